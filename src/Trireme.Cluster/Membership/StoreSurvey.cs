@@ -39,10 +39,10 @@ internal sealed record StoreSurvey(IReadOnlyList<(Uri Url, MemberSight Sight)> M
     /// <summary>Hosts of the members that are silent, for people.</summary>
     public string Silent => string.Join(" and ", Members.Where(m => m.Sight == MemberSight.Silent).Select(m => m.Url.Host));
 
-    /// <summary>Asks all members at once.</summary>
+    /// <summary>Asks all members at once: those that are named, and those of which they know. What a machine has noted is some seconds behind.</summary>
     public static async Task<StoreSurvey> AskAsync(EtcdClusterClient client, IEnumerable<Uri> members, TimeProvider time, CancellationToken cancellationToken)
     {
-        var urls = members.Distinct().ToList();
+        var urls = members.Union(await VotersAsync(client, cancellationToken)).ToList();
         for (var attempt = 1; ; attempt++)
         {
             var survey = new StoreSurvey([.. await Task.WhenAll(urls.Select(async url => (url, await LookAsync(client, url, cancellationToken))))]);
@@ -54,6 +54,18 @@ internal sealed record StoreSurvey(IReadOnlyList<(Uri Url, MemberSight Sight)> M
             }
 
             await Task.Delay(s_pause, time, cancellationToken);
+        }
+    }
+
+    private static async Task<IEnumerable<Uri>> VotersAsync(EtcdClusterClient client, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await client.MemberListAsync(linearizable: false, cancellationToken)).Where(m => !m.IsLearner).SelectMany(m => m.ClientUrls.Take(1));
+        }
+        catch (Exception e) when (e is StoreUnavailableException or EtcdRefusedException)
+        {
+            return [];
         }
     }
 
