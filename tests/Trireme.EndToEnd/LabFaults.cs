@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.Json;
 
 namespace Trireme.EndToEnd;
@@ -48,19 +47,15 @@ internal static class LabFaults
     public static Task<string> RunOnAsync(string machine, params string[] arguments) => RunProgramOnAsync(machine, Repository.Program, arguments);
 
     /// <summary>As <see cref="RunOnAsync"/>, with another program than the installed one.</summary>
-    public static async Task<string> RunProgramOnAsync(string machine, string program, params string[] arguments)
+    public static async Task<string> RunProgramOnAsync(string machine, string program, params string[] arguments) =>
+        (await TryOnAsync(machine, program, arguments)).Succeeded($"{string.Join(' ', arguments)} on {machine}");
+
+    /// <summary>As <see cref="RunProgramOnAsync"/>, however it ends.</summary>
+    public static async Task<ShellResult> TryOnAsync(string machine, string program, params string[] arguments)
     {
         var data = (await Attacks.LabMachineFiles.AllAsync()).Single(m => m.Name == machine).DataDirectory;
-        var process = (await ProcessesAsync(machine)).TryGetValue("supervisor", out var supervisor) ? supervisor : await FirstProcessAsync(machine);
-        return await Shell.RunAsync("nsenter", [
-            "--target", $"{process}", "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--", program, .. arguments, "--data-dir", data], timeout: TimeSpan.FromMinutes(10));
-    }
-
-    // Of a machine that is bare. The very first one stands outside and has made the rest.
-    private static async Task<int> FirstProcessAsync(string machine)
-    {
-        var processes = await Shell.RunAsync("ip", ["netns", "pids", $"trireme-{LabFixture.Name}-{machine}"]);
-        return processes.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(p => int.Parse(p, CultureInfo.InvariantCulture)).Order().ElementAt(1);
+        return await Shell.TryAsync(
+            Repository.Program, ["lab", "exec", machine, "--name", LabFixture.Name, "--", program, .. arguments, "--data-dir", data], timeout: TimeSpan.FromMinutes(10));
     }
 
     /// <summary>Waits until every member votes, every API server is ready and every node is Ready.</summary>

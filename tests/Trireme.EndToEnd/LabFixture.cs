@@ -1,12 +1,13 @@
 using System.Text.Json;
 using Trireme.EndToEnd;
+using Xunit.v3;
 
 [assembly: AssemblyFixture(typeof(LabFixture))]
 
 namespace Trireme.EndToEnd;
 
 /// <summary>One lab of three servers in three zones for all tests, built by the very command that a user types.</summary>
-public sealed class LabFixture : IAsyncLifetime
+public sealed class LabFixture : IAsyncLifetime, INotifyTestLifecycleAsync
 {
     public const string Name = "e2e";
 
@@ -30,6 +31,25 @@ public sealed class LabFixture : IAsyncLifetime
     }
 
     public async ValueTask DisposeAsync() => await TriremeAsync("down", "--name", Name);
+
+    public ValueTask OnTestStartingAsync(IXunitTest test) => ValueTask.CompletedTask;
+
+    /// <summary>A test that fails may leave the lab in pieces. Its logs are kept in <c>artifacts/failures</c>, and the next test gets a new one: one fault is one failure.</summary>
+    public async ValueTask OnTestFinishedAsync(IXunitTest test)
+    {
+        if (TestContext.Current.TestState!.Result != TestResult.Failed)
+        {
+            return;
+        }
+
+        var kept = Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "failures", test.TestMethod.MethodName)).FullName;
+        foreach (var machine in await Attacks.LabMachineFiles.AllAsync())
+        {
+            await Shell.TryAsync("cp", ["-rT", machine["logs"], Path.Combine(kept, machine.Name)]);
+        }
+
+        await InitializeAsync();
+    }
 
     /// <summary>Runs the program; it must succeed.</summary>
     internal static Task<string> TriremeAsync(params string[] arguments) =>
@@ -95,7 +115,9 @@ public sealed class LabFixture : IAsyncLifetime
             }
 
             Assert.True(TimeProvider.System.GetElapsedTime(deadline) < within, $"{what}: not within {within}; last seen: {seen}");
-            await Task.Delay(250);
+
+            // Asking takes the processors from what is waited for.
+            await Task.Delay(TimeProvider.System.GetElapsedTime(deadline).TotalSeconds < 10 ? 250 : 1000);
         }
     }
 }

@@ -36,12 +36,7 @@ public partial class ReplaceTests(LabFixture lab)
         await writer.VerifyAsync();
     }
 
-    private static async Task<ShellResult> ReplaceAsync(LabMachineFiles on, string name)
-    {
-        var supervisor = (await LabFaults.ProcessesAsync(on.Name))["supervisor"];
-        return await Shell.TryAsync("nsenter", [
-            "--target", $"{supervisor}", "--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--", Repository.Program, "replace", name, "--data-dir", on.DataDirectory]);
-    }
+    private static Task<ShellResult> ReplaceAsync(LabMachineFiles on, string name) => LabFaults.TryOnAsync(on.Name, Repository.Program, "replace", name);
 
     // Every server that is known is named, so that any one of them is enough on the day.
     [GeneratedRegex(@"trireme join (--server https://\S+ ){3,}--ca-cert-hash")]

@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using System.Globalization;
 using Trireme.Cluster;
+using Trireme.Cluster.Engines;
 using Trireme.Cluster.Supervision;
 using Trireme.Lab.Network;
 
@@ -229,14 +231,17 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
     /// <summary>Runs a program on the machine to its end.</summary>
     /// <returns>Exit code and what it printed.</returns>
     /// <exception cref="LabException">The machine is off.</exception>
-    public Task<(int ExitCode, string Output)> TryRunAsync(IReadOnlyList<string> command, CancellationToken cancellationToken)
+    public Task<(int ExitCode, string Output)> TryRunAsync(IReadOnlyList<string> command, CancellationToken cancellationToken) =>
+        HostCommand.TryRunAsync("/bin/sh", Entering(command), null, cancellationToken);
+
+    /// <summary>Runs a program on the machine with this process's input and output. A terminal's signals reach it too, and it decides when it ends.</summary>
+    /// <returns>Its exit code.</returns>
+    /// <exception cref="LabException">The machine is off.</exception>
+    public async Task<int> ExecAsync(IReadOnlyList<string> command)
     {
-        var first = FirstProcess() ?? throw IsOff();
-        return HostCommand.TryRunAsync(
-            "/bin/sh",
-            ["-c", $"{Groups.EnterScript(Group)}\nexec nsenter --target {first} --mount --uts --ipc --net --pid --cgroup -- \"$@\"", "lab", .. command],
-            null,
-            cancellationToken);
+        using var process = Process.Start("/bin/sh", Entering(command));
+        await process.WaitForExitAsync();
+        return process.ExitCode;
     }
 
     /// <summary>Runs a program on the machine that must succeed.</summary>
@@ -253,6 +258,20 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         var words = output.LastIndexOf("trireme: ", StringComparison.Ordinal) is >= 0 and var at ? output[(at + "trireme: ".Length)..] : output;
         throw new LabException($"{machine.Name}: {(words.Length > 0 ? words : $"'{string.Join(' ', command)}' failed with exit code {code}")}");
     }
+
+    /// <summary>Brings the images of an archive into the machine's containerd.</summary>
+    /// <exception cref="LabException">The machine is off or not set up, or the archive holds no images.</exception>
+    public Task LoadImagesAsync(FileInfo archive, CancellationToken cancellationToken)
+    {
+        var directory = new MachineDirectory(DataDirectory);
+        var config = MachineConfig.TryLoad(directory) ?? throw new LabException($"machine {machine.Name} is not set up: 'trireme up' does that");
+        var ctr = new EngineChoice(config.Engines, EngineFolder.Of(config)).Find("ctr") ?? "ctr";
+        return RunAsync([ctr, "--address", directory.ContainerdSocket, "--namespace", "k8s.io", "images", "import", archive.FullName], cancellationToken);
+    }
+
+    // Its control group too: by that the lab finds, halts and ends what the program starts.
+    private string[] Entering(IReadOnlyList<string> command) =>
+        ["-c", $"{Groups.EnterScript(Group)}\nexec nsenter --target {FirstProcess() ?? throw IsOff()} --mount --uts --ipc --net --pid --cgroup -- \"$@\"", "lab", .. command];
 
     private LabException IsOff() => new($"machine {machine.Name} is powered off: 'trireme lab poweron {machine.Name}' starts it");
 

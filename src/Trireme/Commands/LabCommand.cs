@@ -13,6 +13,8 @@ internal static class LabCommand
     public static Command Create() => new("lab", "Look at the machines of a lab, break them and mend them")
     {
         List(),
+        Exec(),
+        Load(),
         Signal("kill", "Kill a component with SIGKILL (its supervisor restarts it), or without COMPONENT the whole machine", ComponentSignal.Kill),
         Signal("stop", "Halt a component, or the whole machine, with SIGSTOP: it hangs until 'cont'", ComponentSignal.Stop),
         Signal("cont", "Let a halted component or machine go on", ComponentSignal.Continue),
@@ -41,6 +43,32 @@ internal static class LabCommand
             }
 
             return Task.FromResult(ExitCode.Done);
+        });
+    }
+
+    private static Command Exec()
+    {
+        var name = LabOptions.Name();
+        var machine = new Argument<string>("MACHINE");
+        var command = new Argument<string[]>("COMMAND") { Description = "Behind --; paths in it are absolute", Arity = ArgumentArity.OneOrMore };
+        return new Command("exec", "Run a command on a machine, and end with its exit code") { machine, command, name }.Runs(async (parsed, _) =>
+            (ExitCode)await LabHost.OpenReal(parsed.GetRequiredValue(name)).Machine(parsed.GetRequiredValue(machine)).ExecAsync(parsed.GetRequiredValue(command)));
+    }
+
+    private static Command Load()
+    {
+        var name = LabOptions.Name();
+        var archive = new Argument<FileInfo>("ARCHIVE") { Description = "Images as 'docker save' writes them, or as an OCI layout" }.AcceptExistingOnly();
+        return new Command("load", "Put the images of an archive on every node, without a registry") { archive, name }.Runs(async (parsed, cancellationToken) =>
+        {
+            var lab = LabHost.OpenReal(parsed.GetRequiredValue(name));
+            foreach (var machine in lab.Spec.Machines.Where(m => !m.Witness))
+            {
+                await lab.Machine(machine.Name).LoadImagesAsync(parsed.GetRequiredValue(archive), cancellationToken);
+                Console.WriteLine($"{machine.Name} has the images");
+            }
+
+            return ExitCode.Done;
         });
     }
 
