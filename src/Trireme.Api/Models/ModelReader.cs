@@ -15,6 +15,9 @@ public delegate T ModelReadFunction<T>(ref ModelReader reader);
 /// </remarks>
 public ref struct ModelReader
 {
+    // Longer lists and maps are rarely the same.
+    private const int MaxSharedBytes = 400;
+
     private readonly ReadOnlySpan<byte> _source;
     private Utf8JsonReader _json;
 
@@ -191,13 +194,14 @@ public ref struct ModelReader
             throw Unexpected("an array");
         }
 
-        var list = new List<T>();
+        var (start, isWhole) = ((int)_json.TokenStartIndex, IsWholeField);
+        var list = new List<T>(1);
         while (_json.Read() && _json.TokenType != JsonTokenType.EndArray)
         {
             list.Add(item(ref this));
         }
 
-        return list;
+        return isWhole ? Share(list, start) : list;
     }
 
     /// <summary>Reads an object as a map; JSON null reads as null.</summary>
@@ -209,6 +213,7 @@ public ref struct ModelReader
         }
 
         BeginObject();
+        var (start, isWhole) = ((int)_json.TokenStartIndex, IsWholeField);
         var keys = _projection?.Depth == _json.CurrentDepth + 1 ? _projection : null;
         var map = keys?.NewMap<T>() ?? new Dictionary<string, T>(StringComparer.Ordinal);
         while (NextProperty())
@@ -218,13 +223,23 @@ public ref struct ModelReader
             map[key] = item(ref this);
         }
 
-        return keys is not null && map.Count == 0 ? keys.EmptyMap<T>() : map;
+        return isWhole ? Share(map, start) : keys is not null && map.Count == 0 ? keys.EmptyMap<T>() : map;
     }
 
     public Dictionary<string, List<string>>? ReadStringListMap() =>
         ReadMap(static (ref ModelReader r) => r.ReadList(static (ref ModelReader i) => i.ReadString() ?? "") ?? []);
 
     private readonly bool IsNumber => _json.TokenType == JsonTokenType.Number;
+
+    // Of an object that is read in part. What a projection takes of a value does not follow from its JSON alone.
+    private readonly bool IsWholeField => _projection?.Depth <= _json.CurrentDepth;
+
+    private readonly T Share<T>(T value, int start)
+        where T : class
+    {
+        var json = _source[start..(int)_json.BytesConsumed];
+        return json.Length > MaxSharedBytes ? value : SharedParts<T>.Find(json) ?? SharedParts<T>.Keep(json, value);
+    }
 
     private readonly string Text()
     {

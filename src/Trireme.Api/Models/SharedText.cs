@@ -26,7 +26,8 @@ internal static class SharedText
 
     public static string Keep(int place, string text) => s_texts[place] = text;
 
-    private static uint Hash(ReadOnlySpan<byte> utf8)
+    /// <summary>Quick, and no match for whoever chooses the bytes: what is found by it has to be compared.</summary>
+    public static uint Hash(ReadOnlySpan<byte> utf8)
     {
         const ulong Prime = 0x9E3779B97F4A7C15;
         var hash = (ulong)utf8.Length * Prime;
