@@ -44,7 +44,7 @@ internal sealed class ModelEmitter(ApiFacts facts, HashSet<string> emitted)
         Line(0, $"/// <summary>Known values of <c>{key}</c>.</summary>");
         Line(0, $"public static class {name}");
         Line(0, "{");
-        foreach (var value in values.Where(v => v.Length > 0).DistinctBy(Identifier))
+        foreach (var value in values.Where(v => v.Any(char.IsLetterOrDigit)).DistinctBy(Identifier))
         {
             var identifier = Identifier(value);
             Line(1, $"public const string {(identifier == name ? identifier + "Value" : identifier)} = \"{value}\";");

@@ -21,6 +21,7 @@ using Trireme.Controllers.RootCa;
 using Trireme.Controllers.Runtime;
 using Trireme.Controllers.ServiceAccounts;
 using Trireme.Controllers.StatefulSets;
+using Trireme.Controllers.Unattended;
 
 namespace Trireme.Controllers;
 
@@ -60,6 +61,7 @@ public static class ControllerTable
         ("token-cleaner-controller", c => new TokenCleaner(c)),
         ("clusterrole-aggregation-controller", c => new ClusterRoleAggregationController(c)),
         ("cluster-dns-autoscaler-controller", c => new ClusterDnsController(c)),
+        ("unattended-objects-controller", c => new UnattendedController(c)),
     ];
 
     /// <summary>The middles of upstream's flags <c>--concurrent-…-syncs</c>.</summary>

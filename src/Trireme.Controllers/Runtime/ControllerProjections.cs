@@ -1,4 +1,5 @@
 using Trireme.Api.Models;
+using Trireme.Api.Models.Apiextensions.V1;
 using Trireme.Api.Models.Core.V1;
 
 namespace Trireme.Controllers.Runtime;
@@ -6,18 +7,21 @@ namespace Trireme.Controllers.Runtime;
 /// <summary>What the controllers read of the kinds of which there are many and which they do not write as a whole.</summary>
 internal static class ControllerProjections
 {
+    private const string Metadata =
+        "name generateName namespace uid resourceVersion generation creationTimestamp deletionTimestamp deletionGracePeriodSeconds labels ownerReferences finalizers";
+
     public static IReadOnlyDictionary<Type, Projection> All { get; } = new Dictionary<Type, Projection>
     {
-        [typeof(Pod)] = Projection.Parse("""
+        [typeof(Pod)] = Projection.Parse($$$$"""
             metadata{
-              name generateName namespace uid resourceVersion generation creationTimestamp deletionTimestamp deletionGracePeriodSeconds labels ownerReferences finalizers
+              {{{{Metadata}}}}
               annotations{
                 controller.kubernetes.io/pod-deletion-cost
                 batch.kubernetes.io/job-completion-index batch.kubernetes.io/job-index-failure-count batch.kubernetes.io/job-index-ignored-failure-count
               }
             }
             spec{
-              nodeName hostname subdomain hostNetwork nodeSelector affinity tolerations restartPolicy overhead
+              nodeName hostname subdomain hostNetwork nodeSelector affinity tolerations restartPolicy overhead schedulerName resourceClaims
               resources{requests}
               containers[]{name ports restartPolicy resources{requests}}
               initContainers[]{name ports restartPolicy resources{requests}}
@@ -29,5 +33,6 @@ internal static class ControllerProjections
               initContainerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
             }
             """),
+        [typeof(CustomResourceDefinition)] = Projection.Parse($"metadata{{{Metadata} annotations{{}}}} spec{{conversion{{strategy}}}}"),
     };
 }

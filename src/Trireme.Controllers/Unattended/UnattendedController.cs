@@ -1,0 +1,95 @@
+using Trireme.Api.Models;
+using Trireme.Api.Models.Admissionregistration.V1;
+using Trireme.Api.Models.Apiextensions.V1;
+using Trireme.Api.Models.Batch.V1;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Networking.V1;
+using Trireme.Client.Events;
+using Trireme.Controllers.Jobs;
+using Trireme.Controllers.Runtime;
+
+namespace Trireme.Controllers.Unattended;
+
+/// <summary>Says in an event when an object was accepted and nobody acts on it: because Trireme cannot, or because whom it names is not there. Kubernetes is silent then.</summary>
+public sealed class UnattendedController : IController
+{
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(5);
+
+    // Whom the user has installed for it gets so long to show himself.
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
+
+    // Events last an hour.
+    private static readonly TimeSpan s_again = TimeSpan.FromMinutes(45);
+
+    private readonly ControllerContext _context;
+    private readonly IEventRecorder _events;
+    private readonly List<Func<IEnumerable<(IKubernetesObject Object, string Reason, string Message)>>> _rules = [];
+    private Dictionary<(string? Uid, string Reason), long> _said = [];
+
+    public UnattendedController(ControllerContext context)
+    {
+        _context = context;
+        _events = context.EventRecorder(Name);
+        const string NotCalled = "Trireme does not call admission webhooks yet: requests are admitted without them, whatever their failurePolicy";
+        const string NotEvaluated = "Trireme does not evaluate admission policies yet: requests are admitted without this one";
+        Say<MutatingWebhookConfiguration>("NotEnforced", _ => NotCalled);
+        Say<ValidatingWebhookConfiguration>("NotEnforced", _ => NotCalled);
+        Say<MutatingAdmissionPolicyBinding>("NotEnforced", _ => NotEvaluated);
+        Say<ValidatingAdmissionPolicyBinding>("NotEnforced", _ => NotEvaluated);
+        Say<NetworkPolicy>("NotEnforced", _ => "Trireme's pod network does not enforce network policies yet: unless you have installed something that does, all traffic is allowed");
+        Say<CustomResourceDefinition>("NotConverted", d => d.Spec?.Conversion?.Strategy != "Webhook" ? null
+            : "Trireme does not call conversion webhooks yet: objects have the same fields in all versions");
+        Say<Pod>("NotAllocated", p => p.Spec?.ResourceClaims is null or [] ? null : "Trireme does not allocate resource claims yet: the pod gets none of the devices that it claims");
+        Say<Service>("NoLoadBalancer", s => s.Spec?.Type != "LoadBalancer" || s.Status?.LoadBalancer?.Ingress?.Count > 0 || IsNew(s) ? null
+            : "No load balancer has given this Service an address, and Trireme brings none yet: install one, or use the Service's node ports");
+        Say<Ingress>("NoIngressController", i => i.Status?.LoadBalancer?.Ingress?.Count > 0 || IsNew(i) ? null
+            : "No ingress controller has given this Ingress an address, and Trireme brings none yet");
+        Say<Job>("NoController", j => JobController.IsOurs(j) || j.Status?.StartTime is not null || j.Status?.Conditions?.Count > 0 || IsNew(j) ? null
+            : $"\"{j.Spec?.ManagedBy}\", by which this Job is managed, has not taken it up: see that it runs");
+        Say<Pod>("NoScheduler", p => p.Spec is not { NodeName: null or "", SchedulerName: not "default-scheduler" } || p.Status?.Conditions?.Count > 0 || IsNew(p) ? null
+            : $"No scheduler \"{p.Spec.SchedulerName}\" has looked at this pod: see that it runs, or leave out schedulerName");
+    }
+
+    public string Name => "unattended-objects-controller";
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            Look();
+            await Task.Delay(s_interval, _context.TimeProvider, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Says what is not said yet, or so long ago that it will soon be forgotten. Of a crowd a part, and the rest the next times.</summary>
+    internal void Look()
+    {
+        var time = _context.TimeProvider;
+        var said = new Dictionary<(string?, string), long>();
+        var left = 50;
+        foreach (var (obj, reason, message) in _rules.SelectMany(rule => rule()))
+        {
+            var key = (obj.Metadata.Uid, reason);
+            if (_said.TryGetValue(key, out var at) && time.GetElapsedTime(at) < s_again)
+            {
+                said[key] = at;
+            }
+            else if (left-- > 0)
+            {
+                _events.Event(obj, "Warning", reason, message);
+                said[key] = time.GetTimestamp();
+            }
+        }
+
+        _said = said;
+    }
+
+    private bool IsNew(IKubernetesObject obj) => _context.TimeProvider.GetUtcNow() - obj.Metadata.CreationTimestamp < s_patience;
+
+    private void Say<T>(string reason, Func<T, string?> message)
+        where T : class, IKubernetesObject<T>
+    {
+        var objects = _context.Informers.For<T>().Indexer;
+        _rules.Add(() => objects.List().Where(o => o.Metadata.DeletionTimestamp is null && message(o) is not null).Select(o => ((IKubernetesObject)o, reason, message(o)!)));
+    }
+}
