@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Hosting.Server.Features;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Trireme.ApiServer.Aggregation;
 using Trireme.ApiServer.Audit;
 using Trireme.ApiServer.Authn;
 using Trireme.ApiServer.Authz;
@@ -34,7 +35,7 @@ namespace Trireme.ApiServer;
 /// <remarks>
 /// The pipeline, in order:
 /// <code>
-/// render -> recover -> balance -> authenticate -> audit -> deadline -> impersonate -> flow control -> authorize -> decode -> dispatch -> resources | connect | reviews | discovery
+/// render -> recover -> balance -> authenticate -> audit -> deadline -> impersonate -> flow control -> authorize -> aggregate -> decode -> dispatch -> resources | connect | reviews | discovery
 /// </code>
 /// Shutdown, once <see cref="RunAsync"/> is cancelled:
 /// <list type="number">
@@ -129,8 +130,14 @@ public sealed class ApiServerHost
         var tokens = new BearerTokenAuthenticator(tokenKinds, _time);
         List<IAuthenticator> authenticators = clientAuthorities is null ? [tokens] : [new ClientCertificateAuthenticator(clientAuthorities, _time), tokens];
 
-        // Health and what must happen once.
+        // Other servers that serve a part of the API.
         var loopback = new Loopback(_registry, authorizer);
+        var reachable = new ReachableAddresses(_registry, _options);
+        var frontProxy = new FrontProxy(_options.RequestHeader ?? new() { ClientCaFile = "" }, ClientCertificate(_options.ProxyClientCertificateFile, _options.ProxyClientKeyFile));
+        var extensions = new ApiServices(_registry, loopback, spec => new ExtensionServer(spec, _registry, reachable.Find, frontProxy, _time), _time, Log<ApiServices>());
+        AddExtensionMetrics(extensions);
+
+        // Health and what must happen once.
         var hooks = new BootstrapHooks(_options, _registry, loopback, clientAuthorities, _time, Log<BootstrapHooks>());
         var probe = new StoreProbe(_store, _metrics, _time, Log<StoreProbe>());
         var health = new ServerHealth(
@@ -138,22 +145,20 @@ public sealed class ApiServerHost
             [
                 new HealthCheck("informer-sync", () => _registry.UnsyncedResources is { Count: > 0 } unsynced ? $"not filled yet: {string.Join(", ", unsynced.Take(5))}" : null),
                 .. hooks.Checks,
+                new HealthCheck("poststarthook/apiservice-registration-controller", () => extensions.HasSynced ? null : "not finished"),
                 new HealthCheck("shutdown", () => _shutdown),
             ],
             Log<ServerHealth>());
 
-        var kubeletClient = _options is { KubeletClientCertificateFile: { } clientCertificate, KubeletClientKeyFile: { } clientKey }
-            ? new CertificateFiles(clientCertificate, clientKey, _time, Log<CertificateFiles>())
-            : null;
+        var kubeletClient = ClientCertificate(_options.KubeletClientCertificateFile, _options.KubeletClientKeyFile);
         using var transport = new KubeletTransport(kubeletClient, Authorities(_options.KubeletCertificateAuthorityFile));
         await using var audit = _options.AuditLog is { } auditLog ? new AuditLog(auditLog, _metrics, Log<AuditLog>()) : null;
         using var halts = new HaltWatch(_time);
         using var halted = new HaltedConnections(halts);
         await using var app = Build(certificate, halted);
-        var reachable = new ReachableAddresses(_registry, _options);
+        var forwarder = app.Services.GetRequiredService<IHttpForwarder>();
         var kubelets = new KubeletEndpoint(_registry, reachable, _options.KubeletPreferredAddressTypes, _options.KubeletPort);
-        using var connect = new ConnectHandler(
-            app.Services.GetRequiredService<IHttpForwarder>(), _registry, kubelets, transport, new ProxyTarget(_registry, reachable, _random));
+        using var connect = new ConnectHandler(forwarder, _registry, kubelets, transport, new ProxyTarget(_registry, reachable, _random));
         using var usage = new UsageCollector(new KubeletReader(kubelets, transport, _time), _time);
 
         var issuer = _options.ServiceAccountIssuers[0];
@@ -165,14 +170,18 @@ public sealed class ApiServerHost
             new AccessReviews(authorizer),
             new IdentityReviews(tokens, audiences, _time),
             new TokenRequests(new TokenIssuer(keys, issuer, _time), audiences, _options.ServiceAccountMaxTokenExpiration, _registry, _time),
-            new DiscoveryHandler(() => _registry.Definitions, address, [.. health.Paths, "/metrics", "/version", OpenIdDocuments.ConfigurationPath, OpenIdDocuments.KeysPath]),
+            new DiscoveryHandler(() => _registry.Definitions, address, [.. health.Paths, "/metrics", "/version", OpenIdDocuments.ConfigurationPath, OpenIdDocuments.KeysPath])
+            {
+                Extensions = extensions.Versions,
+            },
             health,
             _metrics,
             OpenIdDocuments.Configuration(issuer, address, keys),
             keys.ToJsonWebKeySet());
 
         // The pipeline, from its end.
-        var authorization = new AuthorizationStage(authorizer, () => rbac.HasSynced && graph.HasSynced, new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync);
+        var aggregation = new AggregationStage(extensions, frontProxy, forwarder, new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync);
+        var authorization = new AuthorizationStage(authorizer, () => rbac.HasSynced && graph.HasSynced, aggregation.InvokeAsync);
         var flowControl = new FlowControlStage(flows, _metrics, _time, authorization.InvokeAsync);
         var impersonation = new ImpersonationStage(authorizer, flowControl.InvokeAsync);
         var deadline = new DeadlineStage(_time, impersonation.InvokeAsync);
@@ -192,7 +201,7 @@ public sealed class ApiServerHost
         var registry = _registry.RunAsync(loops.Token);
         List<Task> background =
         [
-            probe.RunAsync(loops.Token), hooks.RunAsync(stopping), AnnounceWhenReadyAsync(health, stopping),
+            probe.RunAsync(loops.Token), extensions.RunAsync(loops.Token), hooks.RunAsync(stopping), AnnounceWhenReadyAsync(health, stopping),
         ];
         var leases = LeasesAsync(loopback, health, port, stopping);
 
@@ -299,6 +308,21 @@ public sealed class ApiServerHost
             }
         });
     }
+
+    private void AddExtensionMetrics(ApiServices extensions)
+    {
+        var unavailable = _metrics.Gauge("aggregator_unavailable_apiservice", "Whether no replica of an APIService's server answers.", "name");
+        _metrics.OnScrape(() =>
+        {
+            unavailable.Clear();
+            foreach (var version in extensions.Versions())
+            {
+                unavailable.With($"{version.GroupVersion.Version}.{version.GroupVersion.Group}").Set(version.IsCurrent ? 0 : 1);
+            }
+        });
+    }
+
+    private CertificateFiles? ClientCertificate(string? path, string? key) => path is null || key is null ? null : new CertificateFiles(path, key, _time, Log<CertificateFiles>());
 
     private CertificateAuthorityFile? Authorities(string? path) => path is null ? null : new CertificateAuthorityFile(path, _time, Log<CertificateAuthorityFile>());
 

@@ -84,6 +84,12 @@ public sealed record ApiServerOptions
     /// <summary>Names for the proxying of extension servers (<c>--requestheader-*</c>), published for them to read.</summary>
     public RequestHeaderOptions? RequestHeader { get; init; }
 
+    /// <summary>Certificate by which extension servers know this one (<c>--proxy-client-cert-file</c>).</summary>
+    public string? ProxyClientCertificateFile { get; init; }
+
+    /// <summary>Its key (<c>--proxy-client-key-file</c>).</summary>
+    public string? ProxyClientKeyFile { get; init; }
+
     /// <summary>Port of kubelets whose Node object names none.</summary>
     public int KubeletPort { get; init; } = 10250;
 }

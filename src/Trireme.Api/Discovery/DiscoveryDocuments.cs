@@ -1,4 +1,6 @@
 using Trireme.Api.Documents;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Schema;
 
 namespace Trireme.Api.Discovery;
@@ -11,6 +13,10 @@ public static class DiscoveryDocuments
 {
     /// <summary>Media type parameters that ask for the aggregated form.</summary>
     public const string AggregatedMediaType = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+
+    // What Kubernetes gives the groups and versions of custom resources.
+    private const int CustomGroupPriority = 1000;
+    private const int CustomVersionPriority = 100;
 
     /// <summary>The order in which Kubernetes lists its groups; kubectl prefers earlier ones when a short name is ambiguous.</summary>
     private static readonly string[] s_groupOrder =
@@ -41,10 +47,10 @@ public static class DiscoveryDocuments
     }
 
     /// <summary><c>/apis</c>.</summary>
-    public static byte[] ApiGroupList(IEnumerable<ResourceDefinition> resources)
+    public static byte[] ApiGroupList(IEnumerable<ResourceDefinition> resources, params IReadOnlyList<ExtensionVersion> extensions)
     {
         var groups = new ApiArray();
-        foreach (var (group, versions) in Groups(resources))
+        foreach (var (group, versions) in Groups(resources, extensions))
         {
             if (group.Length > 0)
             {
@@ -58,85 +64,46 @@ public static class DiscoveryDocuments
     }
 
     /// <summary><c>/apis/GROUP</c>; null when no resource is of that group.</summary>
-    public static byte[]? ApiGroup(string group, IEnumerable<ResourceDefinition> resources)
-    {
-        var versions = resources.Where(r => r.Group == group).Select(r => r.Version).Distinct(StringComparer.Ordinal).Order(VersionComparer).ToList();
-        return versions.Count == 0 ? null : Group(group, versions, withKind: true).ToUtf8();
-    }
+    public static byte[]? ApiGroup(string group, IEnumerable<ResourceDefinition> resources, params IReadOnlyList<ExtensionVersion> extensions) =>
+        Groups(resources, extensions).Where(g => g.Group == group).Select(g => Group(group, g.Versions, withKind: true).ToUtf8()).FirstOrDefault();
 
     /// <summary><c>/api/v1</c> or <c>/apis/GROUP/VERSION</c>; null when no resource is of that version.</summary>
     public static byte[]? ApiResourceList(GroupVersion groupVersion, IEnumerable<ResourceDefinition> resources)
     {
-        var list = new ApiArray();
-        foreach (var resource in resources.Where(r => r.GroupVersion == groupVersion).OrderBy(r => r.Plural, StringComparer.Ordinal))
-        {
-            list.Add(Resource(resource));
-            foreach (var subresource in resource.Subresources.Values.OrderBy(s => s.Name, StringComparer.Ordinal))
-            {
-                list.Add(Subresource(resource, subresource));
-            }
-        }
-
-        if (list.Count == 0)
-        {
-            return null;
-        }
-
-        var root = Typed("APIResourceList");
-        root.Set("groupVersion", groupVersion.ToString());
-        root.Set("resources", list);
-        return root.ToUtf8();
+        var list = new APIResourceList { Kind = "APIResourceList", ApiVersion = "v1", GroupVersion = groupVersion.ToString(), Resources = [.. Describe(groupVersion, resources)] };
+        return list.Resources.Count == 0 ? null : ModelJson.ToUtf8(list);
     }
 
     /// <summary>The aggregated form of <c>/api</c> (core group only) or <c>/apis</c> (all others).</summary>
-    public static byte[] Aggregated(IEnumerable<ResourceDefinition> resources, bool core)
+    public static byte[] Aggregated(IReadOnlyList<ResourceDefinition> resources, bool core, params IReadOnlyList<ExtensionVersion> extensions)
     {
         var items = new ApiArray();
-        foreach (var group in resources.Where(r => r.Group.Length == 0 == core).GroupBy(r => r.Group).OrderBy(g => g.Key, GroupComparer))
+        foreach (var (group, versions) in Groups(resources, extensions).Where(g => g.Group.Length == 0 == core))
         {
-            items.Add(AggregatedGroup(group.Key, [.. group]));
+            var metadata = new ApiObject();
+            metadata.SetOrRemove("name", group);
+            metadata.Set("creationTimestamp", ApiScalar.Null);
+            var item = new ApiObject();
+            item.Set("metadata", metadata);
+            item.Set("versions", new ApiArray(versions.Select(v => AggregatedVersion(new GroupVersion(group, v), resources, extensions))));
+            items.Add(item);
         }
 
-        return AggregatedList(items).ToUtf8();
-    }
-
-    /// <summary>One group of the aggregated form, for whoever adds groups of other servers.</summary>
-    public static ApiObject AggregatedGroup(string group, IReadOnlyList<ResourceDefinition> resources)
-    {
-        var versions = new ApiArray();
-        foreach (var version in resources.GroupBy(r => r.Version).OrderBy(v => v.Key, VersionComparer))
-        {
-            var entry = new ApiObject();
-            entry.Set("version", version.Key);
-            entry.Set("resources", new ApiArray(version.OrderBy(r => r.Plural, StringComparer.Ordinal).Select(AggregatedResource)));
-            entry.Set("freshness", "Current");
-            versions.Add(entry);
-        }
-
-        var metadata = new ApiObject();
-        metadata.SetOrRemove("name", group);
-        metadata.Set("creationTimestamp", ApiScalar.Null);
-        var result = new ApiObject();
-        result.Set("metadata", metadata);
-        result.Set("versions", versions);
-        return result;
-    }
-
-    /// <summary>The list object around groups of the aggregated form.</summary>
-    public static ApiObject AggregatedList(ApiArray groups)
-    {
         var root = new ApiObject();
         root.Set("kind", "APIGroupDiscoveryList");
         root.Set("apiVersion", "apidiscovery.k8s.io/v2");
         root.Set("metadata", new ApiObject());
-        root.Set("items", groups);
-        return root;
+        root.Set("items", items);
+        return root.ToUtf8();
     }
 
-    private static IEnumerable<(string Group, List<string> Versions)> Groups(IEnumerable<ResourceDefinition> resources) =>
-        resources.GroupBy(r => r.Group)
-            .OrderBy(g => g.Key, GroupComparer)
-            .Select(g => (g.Key, g.Select(r => r.Version).Distinct(StringComparer.Ordinal).Order(VersionComparer).ToList()));
+    private static IEnumerable<(string Group, List<string> Versions)> Groups(IEnumerable<ResourceDefinition> resources, IReadOnlyList<ExtensionVersion> extensions) =>
+        extensions.Select(e => (Name: e.GroupVersion, OfGroup: e.GroupPriority, OfVersion: e.VersionPriority))
+            .Concat(resources.Select(r => (Name: r.GroupVersion, OfGroup: s_groupOrder.Contains(r.Group) ? int.MaxValue : CustomGroupPriority, OfVersion: CustomVersionPriority)))
+            .DistinctBy(v => v.Name)
+            .GroupBy(v => v.Name.Group)
+            .OrderByDescending(g => g.Max(v => v.OfGroup)).ThenBy(g => g.Key, GroupComparer)
+            .Select(g => (g.Key, g.OrderByDescending(v => v.OfVersion).ThenBy(v => v.Name.Version, VersionComparer).Select(v => v.Name.Version).ToList()));
 
     private static ApiObject Group(string group, List<string> versions, bool withKind)
     {
@@ -155,71 +122,86 @@ public static class DiscoveryDocuments
         return node;
     }
 
-    private static ApiObject Resource(ResourceDefinition resource)
+    /// <summary>Our own resources in the words in which other servers tell of theirs.</summary>
+    private static IEnumerable<APIResource> Describe(GroupVersion version, IEnumerable<ResourceDefinition> resources)
     {
-        var node = new ApiObject();
-        node.Set("name", resource.Plural);
-        node.Set("singularName", resource.Singular);
-        node.Set("namespaced", resource.Namespaced);
-        node.Set("kind", resource.Kind);
-        node.Set("verbs", ApiArray.OfStrings(resource.Verbs));
-        SetStrings(node, "shortNames", resource.ShortNames);
-        SetStrings(node, "categories", resource.Categories);
-        return node;
-    }
-
-    private static ApiObject Subresource(ResourceDefinition resource, SubresourceDefinition subresource)
-    {
-        var node = new ApiObject();
-        node.Set("name", $"{resource.Plural}/{subresource.Name}");
-        node.Set("singularName", "");
-        node.Set("namespaced", resource.Namespaced);
-        var kind = subresource.Kind ?? resource.GroupVersionKind;
-        if (kind.GroupVersion != resource.GroupVersion)
+        foreach (var resource in resources.Where(r => r.GroupVersion == version).OrderBy(r => r.Plural, StringComparer.Ordinal))
         {
-            node.SetOrRemove("group", kind.Group);
-            node.Set("version", kind.Version);
-        }
-
-        node.Set("kind", kind.Kind);
-        node.Set("verbs", ApiArray.OfStrings(subresource.Verbs));
-        return node;
-    }
-
-    private static ApiObject AggregatedResource(ResourceDefinition resource)
-    {
-        var node = new ApiObject();
-        node.Set("resource", resource.Plural);
-        node.Set("responseKind", Kind(resource.GroupVersionKind));
-        node.Set("scope", resource.Namespaced ? "Namespaced" : "Cluster");
-        node.Set("singularResource", resource.Singular);
-        node.Set("verbs", ApiArray.OfStrings(resource.Verbs));
-        SetStrings(node, "shortNames", resource.ShortNames);
-        SetStrings(node, "categories", resource.Categories);
-        if (resource.Subresources.Count > 0)
-        {
-            var list = new ApiArray();
+            yield return new APIResource
+            {
+                Name = resource.Plural,
+                SingularName = resource.Singular,
+                Namespaced = resource.Namespaced,
+                Kind = resource.Kind,
+                Verbs = [.. resource.Verbs],
+                ShortNames = [.. resource.ShortNames],
+                Categories = [.. resource.Categories],
+            };
             foreach (var subresource in resource.Subresources.Values.OrderBy(s => s.Name, StringComparer.Ordinal))
             {
-                var entry = new ApiObject();
-                entry.Set("subresource", subresource.Name);
-                entry.Set("responseKind", Kind(subresource.Kind ?? resource.GroupVersionKind));
-                entry.Set("verbs", ApiArray.OfStrings(subresource.Verbs));
-                list.Add(entry);
+                var kind = subresource.Kind ?? resource.GroupVersionKind;
+                var isForeign = kind.GroupVersion != version;
+                yield return new APIResource
+                {
+                    Name = $"{resource.Plural}/{subresource.Name}",
+                    Namespaced = resource.Namespaced,
+                    Group = isForeign ? kind.Group : null,
+                    Version = isForeign ? kind.Version : null,
+                    Kind = kind.Kind,
+                    Verbs = [.. subresource.Verbs],
+                };
             }
+        }
+    }
 
-            node.Set("subresources", list);
+    private static ApiObject AggregatedVersion(GroupVersion version, IEnumerable<ResourceDefinition> resources, IReadOnlyList<ExtensionVersion> extensions)
+    {
+        var extension = extensions.FirstOrDefault(e => e.GroupVersion == version);
+        var families = (extension?.Resources ?? Describe(version, resources)).Where(r => !string.IsNullOrEmpty(r.Name)).GroupBy(r => r.Name!.Split('/')[0]);
+        var node = new ApiObject();
+        node.Set("version", version.Version);
+        node.Set("resources", new ApiArray(families.Select(f => AggregatedResource(version, f))));
+        node.Set("freshness", extension is { IsCurrent: false } ? "Stale" : "Current");
+        return node;
+    }
+
+    // Servers of custom metrics have subresources (pods/requests) of resources that they do not have.
+    private static ApiObject AggregatedResource(GroupVersion version, IGrouping<string, APIResource> family)
+    {
+        var resource = family.FirstOrDefault(r => r.Name == family.Key);
+        var node = new ApiObject();
+        node.Set("resource", family.Key);
+        node.Set("responseKind", resource is null ? Kind(new GroupVersion("", ""), new APIResource()) : Kind(version, resource));
+        node.Set("scope", family.First().Namespaced ? "Namespaced" : "Cluster");
+        node.Set("singularResource", resource?.SingularName ?? "");
+        node.Set("verbs", ApiArray.OfStrings(resource?.Verbs ?? []));
+        SetStrings(node, "shortNames", resource?.ShortNames ?? []);
+        SetStrings(node, "categories", resource?.Categories ?? []);
+        var subresources = new ApiArray();
+        foreach (var subresource in family.Where(r => r.Name != family.Key))
+        {
+            var entry = new ApiObject();
+            entry.Set("subresource", subresource.Name![(family.Key.Length + 1)..]);
+            entry.Set("responseKind", Kind(version, subresource));
+            entry.Set("verbs", ApiArray.OfStrings(subresource.Verbs ?? []));
+            subresources.Add(entry);
+        }
+
+        if (subresources.Count > 0)
+        {
+            node.Set("subresources", subresources);
         }
 
         return node;
     }
 
-    private static ApiObject Kind(GroupVersionKind kind)
+    private static ApiObject Kind(GroupVersion served, APIResource resource)
     {
+        var version = resource.Version is { Length: > 0 } own ? new GroupVersion(resource.Group ?? "", own) : served;
         var node = new ApiObject(3);
-        node.Set("group", kind.Group);
-        node.Set("version", kind.Version);
-        node.Set("kind", kind.Kind);
+        node.Set("group", version.Group);
+        node.Set("version", version.Version);
+        node.Set("kind", resource.Kind ?? "");
         return node;
     }
 
@@ -231,7 +213,7 @@ public static class DiscoveryDocuments
         return root;
     }
 
-    private static void SetStrings(ApiObject node, string name, IReadOnlyList<string> values)
+    private static void SetStrings(ApiObject node, string name, List<string> values)
     {
         if (values.Count > 0)
         {

@@ -40,6 +40,7 @@ internal static class KindRules
         [new("networking.k8s.io", "Ingress")] = NetworkValidation.Ingress,
         [new("networking.k8s.io", "IngressClass")] = NetworkValidation.IngressClass,
         [new("networking.k8s.io", "NetworkPolicy")] = NetworkValidation.NetworkPolicy,
+        [new("apiregistration.k8s.io", "APIService")] = ApiServiceValidation.Validate,
         [new("apiextensions.k8s.io", "CustomResourceDefinition")] = CustomResourceDefinitionValidation.Validate,
     };
 }

@@ -20,8 +20,6 @@ internal sealed class ConnectHandler(IHttpForwarder forwarder, IResourceReader r
     /// <summary>As much of a kubelet's error text as a user gets to see: a machine that was taken over may never stop talking.</summary>
     private const int MaxRefusalBytes = 4096;
 
-    private static readonly ForwarderRequestConfig s_config = new() { ActivityTimeout = TimeSpan.FromHours(4), AllowResponseBuffering = false };
-
     private readonly HttpMessageInvoker _plain = new(ProxyTarget.CreateHandler());
 
     public void Dispose() => _plain.Dispose();
@@ -158,21 +156,8 @@ internal sealed class ConnectHandler(IHttpForwarder forwarder, IResourceReader r
         };
     }
 
-    private async Task ProxyAsync(HttpContext http, Uri target, HttpMessageInvoker invoker, ProxiedLinks? links = null)
-    {
-        var draining = RequestContext.Of(http).Draining;
-        var error = await forwarder.SendAsync(http, target.GetLeftPart(UriPartial.Authority), invoker, s_config, new PassThroughTransformer(target, links), draining);
-        if (error == ForwarderError.None || http.RequestAborted.IsCancellationRequested || draining.IsCancellationRequested || http.Response.HasStarted)
-        {
-            return;
-        }
-
-        var cause = http.Features.Get<IForwarderErrorFeature>()?.Exception;
-        var message = $"error trying to reach service: {cause?.GetBaseException().Message ?? error.ToString()}";
-        throw error is ForwarderError.Request or ForwarderError.RequestTimedOut or ForwarderError.NoAvailableDestinations
-            ? new ApiStatusException(ApiStatus.ServiceUnavailable(message, retryAfterSeconds: 0))
-            : new ApiStatusException(ApiStatus.InternalError(message));
-    }
+    private Task ProxyAsync(HttpContext http, Uri target, HttpMessageInvoker invoker, ProxiedLinks? links = null) =>
+        forwarder.PassAsync(http, invoker, new PassThroughTransformer(target, links));
 
     private async Task<Pod> FindPodAsync(RequestInfo info, CancellationToken cancellationToken)
     {

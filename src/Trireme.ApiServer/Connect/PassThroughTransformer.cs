@@ -11,6 +11,11 @@ internal sealed class PassThroughTransformer(Uri target, ProxiedLinks? links) : 
 {
     private const string Html = "text/html";
 
+    public Uri Target => target;
+
+    /// <summary>Has the last word on the headers of the request.</summary>
+    public Action<HttpRequestHeaders>? Introduce { get; init; }
+
     public override async ValueTask TransformRequestAsync(HttpContext httpContext, HttpRequestMessage proxyRequest, string destinationPrefix, CancellationToken cancellationToken)
     {
         await base.TransformRequestAsync(httpContext, proxyRequest, destinationPrefix, cancellationToken);
@@ -24,6 +29,7 @@ internal sealed class PassThroughTransformer(Uri target, ProxiedLinks? links) : 
             proxyRequest.Headers.Remove(header);
         }
 
+        Introduce?.Invoke(proxyRequest.Headers);
         if (links is not null)
         {
             proxyRequest.Headers.TryAddWithoutValidation("X-Forwarded-Uri", httpContext.Request.Path.ToUriComponent());

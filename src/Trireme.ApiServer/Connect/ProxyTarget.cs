@@ -3,7 +3,6 @@ using Microsoft.AspNetCore.Http;
 using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Authn;
 using Trireme.ApiServer.Requests;
@@ -55,11 +54,7 @@ internal sealed class ProxyTarget(IResourceReader reader, ReachableAddresses add
             throw new ApiStatusException(ApiStatus.ServiceUnavailable($"no service port \"{port}\" found for service \"{name}\"", retryAfterSeconds: 0));
         }
 
-        var endpoints = reader.List("discovery.k8s.io", "endpointslices", info.Namespace)
-            .Select(s => ModelJson.Read<EndpointSlice>(s.Json.Span))
-            .Where(s => s.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.ServiceName) == name)
-            .SelectMany(s => Ready(s, chosen.Name ?? ""))
-            .ToList();
+        var endpoints = ServiceEndpoints.Ready(reader, service, chosen);
         if (endpoints.Count == 0)
         {
             throw new ApiStatusException(ApiStatus.ServiceUnavailable($"no endpoints available for service \"{name}\"", retryAfterSeconds: 0));
@@ -83,18 +78,6 @@ internal sealed class ProxyTarget(IResourceReader reader, ReachableAddresses add
         return number == kubelet.Endpoint.Port
             ? (kubelet, true)
             : (new ConnectTarget(scheme, addresses.Demand(kubelet.Endpoint.Address.ToString(), number)), false);
-    }
-
-    private static IEnumerable<(string Address, int Port)> Ready(EndpointSlice slice, string portName)
-    {
-        var port = slice.Ports?.Find(p => (p.Name ?? "") == portName)?.Port;
-        foreach (var endpoint in port is null ? [] : slice.Endpoints ?? [])
-        {
-            if (endpoint.Conditions?.Ready is null or true && endpoint.Addresses is [var address, ..])
-            {
-                yield return (address, port!.Value);
-            }
-        }
     }
 
     private static (string Scheme, string Name, string Port) Split(string text, string kind) => text.Split(':') switch

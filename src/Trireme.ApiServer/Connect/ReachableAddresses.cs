@@ -33,10 +33,12 @@ internal sealed class ReachableAddresses(IResourceReader reader, ApiServerOption
             throw new ApiStatusException(ApiStatus.ServiceUnavailable("no address is known yet", retryAfterSeconds: 0));
         }
 
-        return AddressRules.TryParse(text, out var address) && port is > 0 and <= IPEndPoint.MaxPort && IsAllowed(address, port)
-            ? new IPEndPoint(address, port)
-            : throw new ApiStatusException(ApiStatus.BadRequest("address not allowed"));
+        return Find(text, port) ?? throw new ApiStatusException(ApiStatus.BadRequest("address not allowed"));
     }
+
+    /// <summary>As <see cref="Demand"/>; null where no connection may go.</summary>
+    public IPEndPoint? Find(string text, int port) =>
+        AddressRules.TryParse(text, out var address) && port is > 0 and <= IPEndPoint.MaxPort && IsAllowed(address, port) ? new IPEndPoint(address, port) : null;
 
     private bool IsAllowed(IPAddress address, int port) =>
         AddressRules.IsGlobalUnicast(address) && !_services.Contains(address) && !(port == options.SecurePort && IsApiServer(address));

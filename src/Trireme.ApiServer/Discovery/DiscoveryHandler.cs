@@ -15,7 +15,10 @@ namespace Trireme.ApiServer.Discovery;
 /// </summary>
 internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> definitions, string serverAddress, IReadOnlyList<string> otherPaths)
 {
-    private volatile Generation _generation = new([]);
+    private volatile Generation _generation = new([], []);
+
+    /// <summary>What other servers serve; the same list for as long as nothing changes.</summary>
+    public Func<IReadOnlyList<ExtensionVersion>> Extensions { get; init; } = static () => [];
 
     /// <summary>How many documents are kept.</summary>
     internal int Kept => _generation.Documents.Count;
@@ -26,11 +29,11 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
     {
         // One document has one path, however many slashes a client puts into it.
         path = "/" + string.Join('/', path.Split('/', StringSplitOptions.RemoveEmptyEntries));
-        var current = definitions();
+        var (current, extensions) = (definitions(), Extensions());
         var generation = _generation;
-        if (!ReferenceEquals(generation.Definitions, current))
+        if (!ReferenceEquals(generation.Definitions, current) || !ReferenceEquals(generation.Extensions, extensions))
         {
-            _generation = generation = new Generation(current);
+            _generation = generation = new Generation(current, extensions);
         }
 
         var mediaType = path switch
@@ -43,7 +46,7 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
         if (!generation.Documents.TryGetValue(key, out var document))
         {
             // Only paths that exist are kept: clients cannot fill the memory with others.
-            if (Make(path, mediaType, current) is not { } bytes)
+            if (Make(path, mediaType, current, extensions) is not { } bytes)
             {
                 await NotFoundAsync(http, path, current);
                 return;
@@ -70,15 +73,15 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
         await JsonAnswer.WriteAsync(http, Compression.Begin(http, document.Utf8.Length) ? document.Gzip : document.Utf8);
     }
 
-    private byte[]? Make(string path, string mediaType, IReadOnlyList<ResourceDefinition> resources) => path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
+    private byte[]? Make(string path, string mediaType, IReadOnlyList<ResourceDefinition> resources, IReadOnlyList<ExtensionVersion> extensions) => path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
     {
         [] => RootPaths.Document(resources, otherPaths),
-        ["api" or "apis"] when mediaType == DiscoveryDocuments.AggregatedMediaType => DiscoveryDocuments.Aggregated(resources, core: path == "/api"),
+        ["api" or "apis"] when mediaType == DiscoveryDocuments.AggregatedMediaType => DiscoveryDocuments.Aggregated(resources, core: path == "/api", extensions),
         ["openapi", "v2"] when mediaType != JsonAnswer.ContentType => OpenApiDocuments.Version2Protobuf(resources),
         ["api"] => DiscoveryDocuments.ApiVersions(serverAddress),
-        ["apis"] => DiscoveryDocuments.ApiGroupList(resources),
+        ["apis"] => DiscoveryDocuments.ApiGroupList(resources, extensions),
         ["api", var version] => DiscoveryDocuments.ApiResourceList(new GroupVersion("", version), resources),
-        ["apis", var group] => DiscoveryDocuments.ApiGroup(group, resources),
+        ["apis", var group] => DiscoveryDocuments.ApiGroup(group, resources, extensions),
         ["openapi", ..] => OpenApiDocuments.Find(path, resources),
         ["apis", var group, var version] => DiscoveryDocuments.ApiResourceList(new GroupVersion(group, version), resources),
         _ => null,
@@ -122,9 +125,11 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
         return false;
     }
 
-    private sealed class Generation(IReadOnlyList<ResourceDefinition> definitions)
+    private sealed class Generation(IReadOnlyList<ResourceDefinition> definitions, IReadOnlyList<ExtensionVersion> extensions)
     {
         public IReadOnlyList<ResourceDefinition> Definitions { get; } = definitions;
+
+        public IReadOnlyList<ExtensionVersion> Extensions { get; } = extensions;
 
         public ConcurrentDictionary<(string Path, string MediaType), Document> Documents { get; } = new();
     }

@@ -153,6 +153,8 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             "--service-account-issuer", $"https://kubernetes.default.svc.{config.ClusterDomain}",
             "--service-cluster-ip-range", config.ServiceCidr,
             "--namespace-max-bytes", (config.EtcdQuotaBytes / 8).ToString(System.Globalization.CultureInfo.InvariantCulture),
+            "--proxy-client-cert-file", Pki(ServerCertificates.FrontProxyClient + ".crt"),
+            "--proxy-client-key-file", Pki(ServerCertificates.FrontProxyClient + ".key"),
             "--requestheader-client-ca-file", Pki("front-proxy-ca.crt"),
             "--requestheader-allowed-names", ServerCertificates.FrontProxyClient,
             "--requestheader-username-headers", "X-Remote-User",

@@ -74,6 +74,9 @@ public abstract class MetricFamily<T>(string name, string help, string type, IRe
     /// <summary>Forgets the metric with these label values.</summary>
     public void Remove(params string[] values) => _children.TryRemove(new LabelValues(values), out _);
 
+    /// <summary>Forgets all, for those that are set anew at each scrape.</summary>
+    public void Clear() => _children.Clear();
+
     private protected abstract T Create();
 
     private protected IEnumerable<(IReadOnlyList<string> Values, T Child)> Children =>

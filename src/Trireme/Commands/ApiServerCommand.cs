@@ -91,6 +91,10 @@ internal static class ApiServerCommand
 
     private static readonly Option<string[]> s_kubeletAddressTypes = ComponentFlags.List("--kubelet-preferred-address-types", "Node address types in the order in which they are tried");
 
+    private static readonly Option<string?> s_proxyCert = FilePath("--proxy-client-cert-file", "Client certificate for extension servers");
+
+    private static readonly Option<string?> s_proxyKey = FilePath("--proxy-client-key-file", "Key of the client certificate for extension servers");
+
     private static readonly Option<string?> s_requestHeaderCa = FilePath("--requestheader-client-ca-file", "Authorities of proxies that speak for others");
 
     private static readonly Option<string[]> s_requestHeaderNames = ComponentFlags.List("--requestheader-allowed-names", "Common names of such proxies");
@@ -128,7 +132,7 @@ internal static class ApiServerCommand
             s_store, s_dataDirectory, s_etcdServers, s_etcdFollowMembers, s_etcdCaFile, s_etcdCertFile, s_etcdKeyFile, s_encryptionKey, s_encryptionConfig, s_advertiseAddress, s_bindAddresses, s_securePort, s_tlsCertFile, s_tlsKeyFile,
             s_clientCaFile, s_tokenAuthFile, s_anonymousAuth, s_serviceAccountKeyFiles, s_signingKeyFile, s_issuers, s_audiences, s_maxTokenExpiration, s_serviceRange,
             s_nodePortRange, s_admissionPlugins, s_namespaceBytes, s_kubeletCert, s_kubeletKey, s_kubeletCa, s_kubeletAddressTypes, s_requestHeaderCa, s_requestHeaderNames, s_requestHeaderUsers,
-            s_requestHeaderGroups, s_requestHeaderExtra, s_shutdownDelay, s_goawayChance, s_maxReads, s_maxWrites, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_verbosity,
+            s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_goawayChance, s_maxReads, s_maxWrites, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_verbosity,
         };
         return command.Runs(RunAsync);
     }
@@ -214,6 +218,8 @@ internal static class ApiServerCommand
             KubeletClientKeyFile = result.GetValue(s_kubeletKey),
             KubeletCertificateAuthorityFile = result.GetValue(s_kubeletCa),
             KubeletPreferredAddressTypes = addressTypes.Length > 0 ? addressTypes : defaults.KubeletPreferredAddressTypes,
+            ProxyClientCertificateFile = result.GetValue(s_proxyCert),
+            ProxyClientKeyFile = result.GetValue(s_proxyKey),
             RequestHeader = RequestHeader(result),
             ShutdownDelay = result.GetValue(s_shutdownDelay),
             GoawayChance = result.GetValue(s_goawayChance) is >= 0 and <= 0.02 and var chance ? chance : throw new UsageException("--goaway-chance must be between 0 and 0.02"),

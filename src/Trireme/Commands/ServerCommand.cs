@@ -197,6 +197,8 @@ internal static class ServerCommand
         KubeletClientCertificateFile = pki.PathOf(ServerCertificates.ApiServerKubeletClient + ".crt"),
         KubeletClientKeyFile = pki.PathOf(ServerCertificates.ApiServerKubeletClient + ".key"),
         KubeletCertificateAuthorityFile = pki.PathOf("ca.crt"),
+        ProxyClientCertificateFile = pki.PathOf(ServerCertificates.FrontProxyClient + ".crt"),
+        ProxyClientKeyFile = pki.PathOf(ServerCertificates.FrontProxyClient + ".key"),
         RequestHeader = new RequestHeaderOptions { ClientCaFile = pki.PathOf(PkiDirectory.FrontProxyCa + ".crt") },
         ShutdownGrace = TimeSpan.FromSeconds(5),
     };
