@@ -20,6 +20,7 @@ public partial class ReadmeTests(LabFixture lab)
             var result = await Shell.TryAsync("/bin/bash", ["-exuc", script], timeout: TimeSpan.FromMinutes(5));
             result.Succeeded(script);
             Assert.Contains("Ready", result.Output, StringComparison.Ordinal);
+            Assert.Contains("still sailing", result.Output, StringComparison.Ordinal);
             Assert.Contains("successfully rolled out", result.Output, StringComparison.Ordinal);
         }
         finally
@@ -31,6 +32,6 @@ public partial class ReadmeTests(LabFixture lab)
     [GeneratedRegex("<!-- tour -->\\s*```sh\\s*(.*?)```", RegexOptions.Singleline)]
     private static partial Regex Tour();
 
-    [GeneratedRegex(@"\./trireme [a-z]+( [a-z]+ server-\d( apiserver)?)?")]
+    [GeneratedRegex(@"\./trireme (lab )?[a-z]+")]
     private static partial Regex TriremeLine();
 }

@@ -5,8 +5,10 @@ namespace Trireme.EndToEnd;
 /// <summary>Databases, jobs and schedules, as people run them.</summary>
 public class WorkloadTests(LabFixture lab, ITestOutputHelper output)
 {
-    private const int Jobs = 30;
-    private const int StatefulSets = 5;
+    private const int Jobs = 200;
+    private const int StatefulSets = 20;
+
+    private static readonly int s_completions = Enumerable.Range(0, Jobs).Sum(Completions);
 
     [Fact]
     public async Task No_pod_is_made_twice_or_counted_wrongly_while_the_leading_controller_managers_die()
@@ -26,29 +28,33 @@ public class WorkloadTests(LabFixture lab, ITestOutputHelper output)
                 {
                     leader = await lab.AskAsync(["-n", "kube-system", "get", "lease", "kube-controller-manager", "-o", "jsonpath={.spec.holderIdentity}"]);
                     var now = await SucceededAsync();
-                    return (leader.Length > 0 && leader != dead && (now > before || now == 2 * Jobs), $"{leader} leads, {now} pods counted");
+                    return (leader.Length > 0 && leader != dead && (now > before || now == s_completions), $"{leader} leads, {now} pods counted");
                 });
                 dead = leader;
                 await LabFixture.LabAsync("kill", leader.Split('_')[0], "controller-manager");
-                output.WriteLine($"{leader} died when {await SucceededAsync()} of {2 * Jobs} pods were counted");
+                output.WriteLine($"{leader} died when {await SucceededAsync()} of {s_completions} pods were counted");
             }
 
-            await lab.AskAsync(["wait", "-n", "crowd", "--for=condition=complete", "jobs", "--all", "--timeout=150s"]);
+            await LabFixture.EventuallyAsync("all jobs are complete", TimeSpan.FromMinutes(10), async () =>
+            {
+                var open = (await lab.AskAsync(["get", "jobs", "-n", "crowd", "--no-headers"])).Split('\n', StringSplitOptions.RemoveEmptyEntries).Where(l => !l.Contains("Complete", StringComparison.Ordinal)).ToList();
+                return (open.Count == 0, string.Join('\n', open));
+            });
             foreach (var n in Enumerable.Range(0, StatefulSets))
             {
                 await lab.AskAsync(["rollout", "status", "-n", "crowd", $"statefulset/set-{n}", "--timeout=150s"]);
             }
 
-            using var jobs = JsonDocument.Parse(await lab.KubectlAsync("get", "jobs", "-n", "crowd", "-o", "json"));
+            using var jobs = JsonDocument.Parse(await lab.AskAsync(["get", "jobs", "-n", "crowd", "-o", "json"]));
             Assert.All(jobs.RootElement.GetProperty("items").EnumerateArray(), job =>
             {
                 var status = job.GetProperty("status");
-                Assert.Equal(2, status.GetProperty("succeeded").GetInt32());
+                Assert.Equal(job.GetProperty("spec").GetProperty("completions").GetInt32(), status.GetProperty("succeeded").GetInt32());
                 Assert.False(status.TryGetProperty("failed", out _));
             });
             var pods = (await lab.KubectlAsync("get", "pods", "-n", "crowd", "-o", "jsonpath={range .items[*]}{.metadata.labels.job-name}{.metadata.labels.apps\\.kubernetes\\.io/pod-index} {end}")).Split(' ', StringSplitOptions.RemoveEmptyEntries);
-            Assert.Equal((2 * Jobs) + (2 * StatefulSets), pods.Length);
-            Assert.All(Enumerable.Range(0, Jobs), n => Assert.Equal(2, pods.Count(p => p == $"job-{n}")));
+            Assert.Equal(s_completions + (2 * StatefulSets), pods.Length);
+            Assert.All(Enumerable.Range(0, Jobs), n => Assert.Equal(Completions(n), pods.Count(p => p == $"job-{n}")));
         }
         finally
         {
@@ -117,8 +123,10 @@ public class WorkloadTests(LabFixture lab, ITestOutputHelper output)
     private async Task<int> SucceededAsync() =>
         (await lab.AskAsync(["get", "jobs", "-n", "crowd", "-o", "jsonpath={.items[*].status.succeeded}"])).Split(' ', StringSplitOptions.RemoveEmptyEntries).Sum(int.Parse);
 
+    private static int Completions(int job) => job < 20 ? 2 : 1;
+
     private static string Job(int n) => $$$$$"""
-        {"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"job-{{{{{n}}}}}"},"spec":{"completions":2,"parallelism":2,"template":{"spec":{"restartPolicy":"Never",
+        {"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"job-{{{{{n}}}}}"},"spec":{"completions":{{{{{Completions(n)}}}}},"parallelism":2,"template":{"spec":{"restartPolicy":"Never",
         "containers":[{"name":"c","image":"localhost/trireme:dev","command":["/usr/local/bin/trireme","--version"]}]}}}}
         """;
 
