@@ -7,7 +7,7 @@ namespace Trireme.Bench.Macro;
 /// <summary>What is measured; the figures of Kubernetes to compare with are in docs/performance.md.</summary>
 internal static class Measurements
 {
-    private const string Space = "bench";
+    public const string Space = "bench";
     private static readonly TimeProvider s_clock = TimeProvider.System;
 
     /// <summary>Pods created per second by a number of callers at once.</summary>
@@ -196,7 +196,7 @@ internal static class Measurements
         return text.Contains("\"uid\"", StringComparison.Ordinal) ? 1 : 0;
     }
 
-    private static async Task PrepareAsync(ClusterUnderTest cluster)
+    public static async Task PrepareAsync(ClusterUnderTest cluster)
     {
         await cluster.SendAsync(HttpMethod.Post, "/api/v1/namespaces", $$$$$"""{"metadata":{"name":"{{{{{Space}}}}}"}}""");
 
@@ -207,7 +207,7 @@ internal static class Measurements
         }
     }
 
-    private static async Task CleanAsync(ClusterUnderTest cluster)
+    public static async Task CleanAsync(ClusterUnderTest cluster)
     {
         await cluster.SendAsync(HttpMethod.Delete, $"/api/v1/namespaces/{Space}/pods?gracePeriodSeconds=0", null);
         await cluster.SendAsync(HttpMethod.Delete, $"/api/v1/namespaces/{Space}", null);
@@ -217,5 +217,5 @@ internal static class Measurements
         }
     }
 
-    private static void Print(string name, string figure) => Console.WriteLine($"{name,-16} {figure}");
+    public static void Print(string name, string figure) => Console.WriteLine($"{name,-16} {figure}");
 }

@@ -3,6 +3,7 @@ using Trireme.Bench.Macro;
 
 const string Usage = """
     usage: Trireme.Bench.Macro create|list|watch|schedule KUBECONFIG [COUNT] [CALLERS]    a cluster that runs, this or any other that speaks the Kubernetes API
+           Trireme.Bench.Macro workloads KUBECONFIG [COUNT]                              its nodes: pods, jobs, a StatefulSet
            Trireme.Bench.Macro server-memory KUBECONFIG PROCESS [COUNT]                  its API server, by the id of its process
            Trireme.Bench.Macro server|lab PROGRAM                                        one embedded server; a lab of three servers
            Trireme.Bench.Macro memory PROGRAM [PODS] [COMPONENT]                         controller manager and scheduler with that many running pods
@@ -29,6 +30,7 @@ Task? measurement = args switch
     ["watch", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.WatchAsync(c, Number(2, 500), Number(3, 500))),
     ["server-memory", var kubeconfig, var process, ..] => OnClusterAsync(kubeconfig, c => Measurements.MemoryAsync(c, int.Parse(process, CultureInfo.InvariantCulture), Number(3, 10_000))),
     ["schedule", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.ScheduleAsync(c, Number(2, 1000), Number(3, 100))),
+    ["workloads", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => new WorkloadMeasurements(c).RunAsync(Number(2, 100))),
     ["server", var program] => new ProcessMeasurements(program).ServerAsync(),
     ["lab", var program] => new ProcessMeasurements(program).LabAsync(),
     ["memory", var program, ..] => new ProcessMeasurements(program).MemoryAsync(Number(2, 10_000), args.ElementAtOrDefault(3)),

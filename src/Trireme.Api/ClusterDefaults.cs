@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace Trireme.Api;
 
 /// <summary>What a cluster is given when nobody says otherwise. Every component must take the same.</summary>
@@ -11,4 +13,20 @@ public static class ClusterDefaults
 
     /// <summary>Zone in which cluster DNS answers.</summary>
     public const string Domain = "cluster.local";
+
+    /// <summary>Where kubelets listen.</summary>
+    public const int KubeletPort = 10250;
+
+    /// <summary>Address of the Service <c>default/kubernetes</c>: the first of the range.</summary>
+    public static IPAddress ApiAddressIn(IPNetwork services) => AddressIn(services, 1);
+
+    /// <summary>Address of cluster DNS: the tenth of the range.</summary>
+    public static IPAddress DnsAddressIn(IPNetwork services) => AddressIn(services, 10);
+
+    private static IPAddress AddressIn(IPNetwork range, byte number)
+    {
+        var bytes = range.BaseAddress.GetAddressBytes();
+        bytes[^1] += number;
+        return new IPAddress(bytes);
+    }
 }

@@ -114,7 +114,6 @@ public sealed class ApiServerHost
         using var graph = new NodeGraph(_registry, Log<NodeGraph>());
         var authorizer = new UnionAuthorizer([new NodeAuthorizer(graph, policy.NodeRules), new RbacAuthorizer(rbac)]);
         using var flows = new FlowController(_options.MaxRequestsInflight, policy.FlowSchemas, policy.PriorityLevels, _registry, Log<FlowController>());
-        AddFlowMetrics(flows);
 
         // Authentication: certificate, then token.
         List<ITokenAuthenticator> tokenKinds =
@@ -135,7 +134,7 @@ public sealed class ApiServerHost
         var reachable = new ReachableAddresses(_registry, _options);
         var frontProxy = new FrontProxy(_options.RequestHeader ?? new() { ClientCaFile = "" }, ClientCertificate(_options.ProxyClientCertificateFile, _options.ProxyClientKeyFile));
         var extensions = new ApiServices(_registry, loopback, spec => new ExtensionServer(spec, _registry, reachable.Find, frontProxy, _time), _time, Log<ApiServices>());
-        AddExtensionMetrics(extensions);
+        ServerMetrics.AddTo(_metrics, flows, extensions, _registry);
 
         // Health and what must happen once.
         var hooks = new BootstrapHooks(_options, _registry, loopback, clientAuthorities, _time, Log<BootstrapHooks>());
@@ -291,35 +290,6 @@ public sealed class ApiServerHost
 
         var leases = new ServerLeases(new ServerAddress(address, port), loopback, _registry, _time, Log<ServerLeases>());
         await leases.RunAsync(stopping);
-    }
-
-    private void AddFlowMetrics(FlowController flows)
-    {
-        var running = _metrics.Gauge("apiserver_flowcontrol_current_executing_requests", "Number of requests in execution in a priority level.", "priority_level");
-        var waiting = _metrics.Gauge("apiserver_flowcontrol_current_inqueue_requests", "Number of requests that wait in the queues of a priority level.", "priority_level");
-        var limit = _metrics.Gauge("apiserver_flowcontrol_nominal_limit_seats", "Concurrency of a priority level.", "priority_level");
-        _metrics.OnScrape(() =>
-        {
-            foreach (var level in flows.Levels)
-            {
-                running.With(level.Name).Set(level.Running);
-                waiting.With(level.Name).Set(level.Waiting);
-                limit.With(level.Name).Set(level.IsExempt ? 0 : level.Concurrency);
-            }
-        });
-    }
-
-    private void AddExtensionMetrics(ApiServices extensions)
-    {
-        var unavailable = _metrics.Gauge("aggregator_unavailable_apiservice", "Whether no replica of an APIService's server answers.", "name");
-        _metrics.OnScrape(() =>
-        {
-            unavailable.Clear();
-            foreach (var version in extensions.Versions())
-            {
-                unavailable.With($"{version.GroupVersion.Version}.{version.GroupVersion.Group}").Set(version.IsCurrent ? 0 : 1);
-            }
-        });
     }
 
     private CertificateFiles? ClientCertificate(string? path, string? key) => path is null || key is null ? null : new CertificateFiles(path, key, _time, Log<CertificateFiles>());

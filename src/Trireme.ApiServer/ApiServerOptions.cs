@@ -91,7 +91,7 @@ public sealed record ApiServerOptions
     public string? ProxyClientKeyFile { get; init; }
 
     /// <summary>Port of kubelets whose Node object names none.</summary>
-    public int KubeletPort { get; init; } = 10250;
+    public int KubeletPort { get; init; } = ClusterDefaults.KubeletPort;
 }
 
 /// <summary>How an extension server recognizes requests that this one passes on.</summary>

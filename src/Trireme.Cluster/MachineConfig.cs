@@ -105,10 +105,10 @@ public sealed partial record MachineConfig
     public IReadOnlyList<string> Components { get; init; } = [];
 
     /// <summary>Cluster IP of DNS: the tenth of the service range.</summary>
-    public IPAddress ClusterDns => ServiceAddress(10);
+    public IPAddress ClusterDns => ClusterDefaults.DnsAddressIn(IPNetwork.Parse(ServiceCidr));
 
     /// <summary>Cluster IP of the API: the first of the service range.</summary>
-    public IPAddress ApiServiceAddress => ServiceAddress(1);
+    public IPAddress ApiServiceAddress => ClusterDefaults.ApiAddressIn(IPNetwork.Parse(ServiceCidr));
 
     public bool IsServer => Role == MachineRole.Server;
 
@@ -164,13 +164,6 @@ public sealed partial record MachineConfig
     public static bool IsRange(string text) => IPNetwork.TryParse(text, out _);
 
     private static TimeSpan DurationOf(string text) => GoDuration.TryParse(text, out var duration) ? duration : TimeSpan.Zero;
-
-    private IPAddress ServiceAddress(int offset)
-    {
-        var bytes = IPNetwork.Parse(ServiceCidr).BaseAddress.GetAddressBytes();
-        bytes[^1] += (byte)offset;
-        return new IPAddress(bytes);
-    }
 
     [GeneratedRegex(@"\A[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?\z")]
     private static partial Regex LabelValue();

@@ -11,7 +11,7 @@ namespace Trireme.Cluster;
 /// </summary>
 /// <param name="client">Of the machine itself.</param>
 /// <param name="node">Name of its Node.</param>
-public sealed class NodeFacts(IApiClient client, string node)
+internal sealed class NodeFacts(IApiClient client, string node)
 {
     private readonly Dictionary<string, string?> _said = [];
 

@@ -1,3 +1,5 @@
+using Trireme.Api;
+
 namespace Trireme.Cluster;
 
 /// <summary>Ports that every machine uses.</summary>
@@ -17,7 +19,7 @@ public static class Ports
     /// <summary>etcd's plain health and metrics, on the loopback address.</summary>
     public const int EtcdMetrics = 2381;
 
-    public const int Kubelet = 10250;
+    public const int Kubelet = ClusterDefaults.KubeletPort;
     public const int KubeletHealthz = 10248;
     public const int ControllerManager = 10257;
     public const int Scheduler = 10259;

@@ -1,4 +1,4 @@
-using Trireme.Controllers.Bootstrap;
+using Trireme.Controllers.BootstrapTokens;
 using Trireme.Controllers.CertificateSigning;
 using Trireme.Controllers.ClusterDns;
 using Trireme.Controllers.ClusterRoles;

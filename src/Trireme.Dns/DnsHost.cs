@@ -26,7 +26,6 @@ public static class DnsHost
     /// <summary>Runs until cancelled.</summary>
     /// <param name="options">How to run.</param>
     /// <param name="client">The API.</param>
-    /// <param name="informers">Shared with other components of the process, which then also run them; null makes and runs its own.</param>
     /// <param name="loggerFactory">Logs.</param>
     /// <param name="time">Clock.</param>
     /// <param name="cancellationToken">Stops.</param>
@@ -35,7 +34,6 @@ public static class DnsHost
     public static async Task RunAsync(
         DnsOptions options,
         IApiClient client,
-        IInformerFactory? informers,
         ILoggerFactory loggerFactory,
         TimeProvider time,
         CancellationToken cancellationToken)
@@ -46,11 +44,11 @@ public static class DnsHost
         ProcessMetrics.AddTo(metrics);
 
         // 1. The records: those saved by a former run first, the API's as soon as it answers.
-        var ownInformers = informers is null ? new InformerFactory(client, loggerFactory, time) : null;
+        var informers = new InformerFactory(client, loggerFactory, time);
         var store = new RecordStore();
         var events = new EventRecorder(client, "coredns", null, loggerFactory.CreateLogger<EventRecorder>(), time);
         var records = new ServiceRecords(zone, (uint)options.Ttl, options.ClusterCidr, options.ServiceCidr);
-        using var controller = new RecordController(store, informers ?? ownInformers!, records, events, options.CacheDirectory, time, logger);
+        using var controller = new RecordController(store, informers, records, events, options.CacheDirectory, time, logger);
         controller.Restore();
 
         // 2. The chain; its order is explained there.
@@ -79,14 +77,9 @@ public static class DnsHost
             }
 
             await using var health = await StartHealthAsync(options, controller, metrics, loggerFactory, time, cancellationToken);
-            var work = new List<Func<CancellationToken, Task>> { controller.RunAsync, events.RunAsync, forward.ProbeAsync, loop.ProbeAsync };
+            var work = new List<Func<CancellationToken, Task>> { controller.RunAsync, informers.RunAsync, events.RunAsync, forward.ProbeAsync, loop.ProbeAsync };
             work.AddRange(udp.Select(u => (Func<CancellationToken, Task>)u.RunAsync));
             work.AddRange(tcp.Select(t => (Func<CancellationToken, Task>)t.RunAsync));
-            if (ownInformers is not null)
-            {
-                work.Add(ownInformers.RunAsync);
-            }
-
             await Loops.RunTogetherAsync(cancellationToken, work);
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

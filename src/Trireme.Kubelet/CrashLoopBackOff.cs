@@ -6,7 +6,7 @@ namespace Trireme.Kubelet;
 /// Delays that double with each failure and are forgotten after twice the maximum without one. One instance serves container restarts (10 s to
 /// 5 min), another image pulls. Thread-safe.
 /// </summary>
-public sealed class CrashLoopBackOff(TimeProvider time, TimeSpan initial, TimeSpan maximum)
+internal sealed class CrashLoopBackOff(TimeProvider time, TimeSpan initial, TimeSpan maximum)
 {
     private readonly ConcurrentDictionary<string, Entry> _entries = new(StringComparer.Ordinal);
 

@@ -202,6 +202,7 @@ public static class KubeletHost
         // Its doors.
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);
+        ProcessMetrics.AddVersion(metrics, Api.ProductVersion.Full);
         CertificateMetrics.AddTo(metrics, options.TlsCertFile, options.ClientCaFile);
         metrics.Gauge("kubelet_node_name", "The node's name. The count is always 1.", "node").With(options.NodeName).Set(1);
         var running = metrics.Gauge("kubelet_running_pods", "Number of pods that have a running pod sandbox").With();
@@ -241,6 +242,7 @@ public static class KubeletHost
             containerCollector.RunAsync,
             imageCollector.RunAsync,
             logManager.RunAsync,
+            new VolumeMetrics(metrics, persistent, paths, time).RunAsync,
             eviction.RunAsync,
             shutdownWatch.RunAsync);
         log.LogInformation("Kubelet of node {Node} stops; containers run on", options.NodeName);

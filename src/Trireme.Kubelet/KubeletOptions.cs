@@ -57,7 +57,7 @@ public sealed record KubeletOptions
     /// <summary>Address of the HTTPS server.</summary>
     public string Address { get; init; } = "0.0.0.0";
 
-    public int Port { get; init; } = 10250;
+    public int Port { get; init; } = ClusterDefaults.KubeletPort;
 
     /// <summary>Port of plain <c>/healthz</c> on 127.0.0.1; 0 for none.</summary>
     public int HealthzPort { get; init; } = 10248;

@@ -4,7 +4,7 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet;
 
 /// <summary>Questions about a pod that many parts of the kubelet ask.</summary>
-public static class PodExtensions
+internal static class PodExtensions
 {
     /// <summary>Annotation that says where a pod came from: <c>api</c> or <c>file</c>.</summary>
     public const string ConfigSourceAnnotation = "kubernetes.io/config.source";

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text.Json.Serialization;
 using Trireme.Api;
 using Trireme.Primitives;
@@ -62,7 +63,7 @@ public readonly record struct LabAddresses(int Index)
     public string ServiceRange => ClusterDefaults.ServiceRange;
 
     /// <summary>Address of cluster DNS.</summary>
-    public string DnsService => "10.96.0.10";
+    public string DnsService => ClusterDefaults.DnsAddressIn(IPNetwork.Parse(ServiceRange)).ToString();
 
     /// <summary>Name of the host's network interface into the lab.</summary>
     public string HostInterface => $"trireme{Index}";

@@ -30,7 +30,7 @@ public sealed class Backoff(TimeSpan initial, TimeSpan max, double factor, doubl
 
     /// <summary>The pause before try number <paramref name="failures"/> + 1, without jitter and without overflow.</summary>
     public static TimeSpan Exponential(TimeSpan initial, TimeSpan max, int failures) =>
-        failures >= 40 ? max : Min(max, initial * (1L << Math.Max(failures, 0)));
+        new((long)Math.Min(max.Ticks, Math.ScaleB(initial.Ticks, Math.Max(failures, 0))));
 
     private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
 }

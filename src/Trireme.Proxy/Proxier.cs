@@ -96,7 +96,7 @@ public sealed partial class Proxier(
     {
         // (1)
         var nodes = _nodes.Indexer.List();
-        var machines = MachineAddresses.Of(options, nodes, _slices.Indexer.Get("default", "kubernetes"));
+        var machines = ReservedAddresses.Of(options, nodes, _slices.Indexer.Get("default", "kubernetes"));
         var (rules, ofServices) = ServiceMap.Build(_services.Indexer.List(), _slices.Indexer.List(), options.NodeName, machines);
         var ranges = PodRanges.Of(nodes, options.NodeName, options.ClusterCidr);
         var routes = NodeRoutes.Build(ranges.Others);

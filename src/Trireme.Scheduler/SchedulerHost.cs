@@ -22,7 +22,6 @@ public static class SchedulerHost
     /// <summary>Runs until cancelled. Losing the Lease stops the scheduling, not the process.</summary>
     /// <param name="options">How to run.</param>
     /// <param name="client">The API.</param>
-    /// <param name="informers">Shared with other components of the process, which then also run them; null makes and runs its own.</param>
     /// <param name="loggerFactory">Logs.</param>
     /// <param name="time">Clock.</param>
     /// <param name="cancellationToken">Stops: bindings under way are ended and the Lease is released.</param>
@@ -30,15 +29,13 @@ public static class SchedulerHost
     public static async Task RunAsync(
         SchedulerOptions options,
         IApiClient client,
-        IInformerFactory? informers,
         ILoggerFactory loggerFactory,
         TimeProvider time,
         CancellationToken cancellationToken)
     {
         var logger = loggerFactory.CreateLogger("Trireme.Scheduler");
         var random = new Random(options.Seed ?? (int)time.GetTimestamp());
-        var ownInformers = informers is null ? new InformerFactory(client, loggerFactory, time, projections: SchedulerProjections.All) : null;
-        informers ??= ownInformers!;
+        var informers = new InformerFactory(client, loggerFactory, time, projections: SchedulerProjections.All);
 
         // 1. The parts, and what feeds them.
         var events = new EventRecorder(client, options.SchedulerName, null, logger, time);
@@ -65,12 +62,7 @@ public static class SchedulerHost
 
         // 3. Watch, whoever leads.
         using var stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var background = new List<Task> { events.RunAsync(stopping.Token) };
-        if (ownInformers is not null)
-        {
-            background.Add(ownInformers.RunAsync(stopping.Token));
-        }
-
+        var background = new List<Task> { events.RunAsync(stopping.Token), informers.RunAsync(stopping.Token) };
         try
         {
             await informers.WaitForSyncAsync(cancellationToken);

@@ -17,7 +17,7 @@ internal sealed class LogWriter : IAsyncDisposable
     private readonly string _path;
     private readonly int _maxBatch;
     private readonly ChangeFeed _feed;
-    private readonly Channel<WriteRequest> _queue = Channel.CreateBounded<WriteRequest>(
+    private readonly Channel<BatchedWrite> _queue = Channel.CreateBounded<BatchedWrite>(
         new BoundedChannelOptions(4096) { SingleReader = true });
 
     private readonly Task _loop;
@@ -64,7 +64,7 @@ internal sealed class LogWriter : IAsyncDisposable
     public long Compacted => Volatile.Read(ref _compacted);
 
     /// <summary>Queues a request and waits until it is on disk. Cancellation ends the wait, not the request.</summary>
-    public async ValueTask SubmitAsync(WriteRequest request, CancellationToken cancellationToken)
+    public async ValueTask SubmitAsync(BatchedWrite request, CancellationToken cancellationToken)
     {
         try
         {
@@ -148,7 +148,7 @@ internal sealed class LogWriter : IAsyncDisposable
 
     private void Run()
     {
-        var batch = new List<WriteRequest>(_maxBatch);
+        var batch = new List<BatchedWrite>(_maxBatch);
         while (_queue.Reader.WaitToReadAsync().AsTask().GetAwaiter().GetResult())
         {
             batch.Clear();
@@ -172,7 +172,7 @@ internal sealed class LogWriter : IAsyncDisposable
         }
     }
 
-    private void WriteBatch(List<WriteRequest> batch)
+    private void WriteBatch(List<BatchedWrite> batch)
     {
         var committing = false;
         try
@@ -204,7 +204,7 @@ internal sealed class LogWriter : IAsyncDisposable
         Acknowledge(batch);
     }
 
-    private void Acknowledge(List<WriteRequest> batch)
+    private void Acknowledge(List<BatchedWrite> batch)
     {
         Volatile.Write(ref _compacted, _nextCompacted);
         Volatile.Write(ref _revision, _next);

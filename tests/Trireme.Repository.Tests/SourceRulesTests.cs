@@ -80,6 +80,8 @@ public partial class SourceRulesTests
     [InlineData("\"topology.kubernetes.io/zone\"", "WellKnownLabels.cs")]
     [InlineData("\"kubernetes.io/service-name\"", "WellKnownLabels.cs")]
     [InlineData("\"node.kubernetes.io/not-ready\"", "WellKnownTaints.cs")]
+    [InlineData("10250", "ClusterDefaults.cs")]
+    [InlineData("Math.Pow(2", "")] // pauses grow in Backoff
     [InlineData("/0.1.0", "")]
     [InlineData("\"1.36", "ProductVersion.cs")]
     [InlineData("v1.36", "")]

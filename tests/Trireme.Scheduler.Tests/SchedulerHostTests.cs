@@ -116,7 +116,7 @@ public sealed class SchedulerHostTests : IAsyncDisposable
     {
         var options = new SchedulerOptions { LeaderElect = leaderElect, SecurePort = null, Seed = 1, PodInitialBackoff = TimeSpan.FromMilliseconds(10) };
         var stopping = new CancellationTokenSource();
-        return new Running(SchedulerHost.RunAsync(options, _api, null, NullLoggerFactory.Instance, TimeProvider.System, stopping.Token), stopping);
+        return new Running(SchedulerHost.RunAsync(options, _api, NullLoggerFactory.Instance, TimeProvider.System, stopping.Token), stopping);
     }
 
     private sealed class Running(Task run, CancellationTokenSource stopping) : IAsyncDisposable

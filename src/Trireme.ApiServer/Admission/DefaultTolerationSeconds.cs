@@ -14,7 +14,8 @@ internal sealed class DefaultTolerationSeconds : IAdmissionPlugin
     /// <inheritdoc/>
     public ValueTask MutateAsync(AdmissionRequest request, CancellationToken cancellationToken)
     {
-        if (request.Operation == AdmissionOperation.Create && request.IsCore("pods") && request.Object?.Spec is { } spec)
+        // Updates too: whoever sends his manifest again does not know of these, and tolerations may not be taken away.
+        if (request.Operation is AdmissionOperation.Create or AdmissionOperation.Update && request.IsCore("pods") && request.Object?.Spec is { } spec)
         {
             Tolerate(spec, WellKnownTaints.NotReady);
             Tolerate(spec, WellKnownTaints.Unreachable);

@@ -79,7 +79,7 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
             return new(false, "ServicePortError", $"{called} is not listening on port {number}");
         }
 
-        replicas = [.. ServiceEndpoints.Ready(reader, service, port).Select(e => reachable(e.Address, e.Port)).OfType<IPEndPoint>().Distinct().Take(MaxReplicas).Select(e => new ConnectTarget("https", e))];
+        replicas = [.. ReadyEndpoints.Of(reader, service, port).Select(e => reachable(e.Address, e.Port)).OfType<IPEndPoint>().Distinct().Take(MaxReplicas).Select(e => new ConnectTarget("https", e))];
         return replicas.Count > 0 ? null : new(false, "MissingEndpoints", $"endpointslices for {called} have no addresses with port name \"{port.Name}\"");
     }
 

@@ -15,17 +15,6 @@ internal static class ServiceRange
         ? range
         : throw new ConfigurationException($"Service cluster IP range \"{text}\" is no CIDR such as {ClusterDefaults.ServiceRange}");
 
-    /// <summary>The range's first usable address: that of <c>default/kubernetes</c>.</summary>
-    public static IPAddress FirstAddress(IPNetwork range)
-    {
-        var bytes = range.BaseAddress.GetAddressBytes();
-        for (var i = bytes.Length - 1; i >= 0 && ++bytes[i] == 0; i--)
-        {
-        }
-
-        return new IPAddress(bytes);
-    }
-
     /// <summary>Service <c>default/kubernetes</c>: no selector, its endpoints are the servers that live.</summary>
     public static Service KubernetesService(IPNetwork range, int securePort) => new()
     {
@@ -38,8 +27,8 @@ internal static class ServiceRange
         Spec = new ServiceSpec
         {
             Type = "ClusterIP",
-            ClusterIP = FirstAddress(range).ToString(),
-            ClusterIPs = [FirstAddress(range).ToString()],
+            ClusterIP = ClusterDefaults.ApiAddressIn(range).ToString(),
+            ClusterIPs = [ClusterDefaults.ApiAddressIn(range).ToString()],
             SessionAffinity = "None",
             IpFamilyPolicy = "SingleStack",
             Ports = [new ServicePort { Name = "https", Port = 443, Protocol = "TCP", TargetPort = new Api.IntOrString(securePort) }],

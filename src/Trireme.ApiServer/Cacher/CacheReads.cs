@@ -6,7 +6,7 @@ using Trireme.Storage;
 namespace Trireme.ApiServer.Cacher;
 
 /// <summary>What get, list and watch have in common: which state of the cache a request may see, and when it must wait for it.</summary>
-internal sealed class CacheReads(Reflector reflector, ConsistentReads consistentReads, TimeProvider time)
+internal sealed class CacheReads(StoreReflector reflector, ConsistentReads consistentReads, TimeProvider time)
 {
     /// <summary>How long a request waits for a version that the cache has not reached, as in Kubernetes.</summary>
     private static readonly TimeSpan s_freshnessTimeout = TimeSpan.FromSeconds(3);

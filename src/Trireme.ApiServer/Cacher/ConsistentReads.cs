@@ -1,3 +1,4 @@
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Cacher;
@@ -10,7 +11,7 @@ namespace Trireme.ApiServer.Cacher;
 /// readers there are. When the store does not answer within <see cref="Patience"/> (less, once it has failed to) the read is answered from the cache and marked: reads
 /// survive the loss of quorum, and never pretend (docs/decisions/reads-without-a-quorum.md).
 /// </remarks>
-public sealed class ConsistentReads(IRevisionedStore store, Reflector reflector, TimeProvider time)
+public sealed class ConsistentReads(IRevisionedStore store, StoreReflector reflector, TimeProvider time)
 {
     /// <summary>How long a reader waits before it gets the cached state with a warning.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
@@ -18,9 +19,7 @@ public sealed class ConsistentReads(IRevisionedStore store, Reflector reflector,
     /// <summary>How long a reader waits while the store is known to be away: enough for an answer of one that is back, and no burden on every read of an outage.</summary>
     public static readonly TimeSpan OutagePatience = TimeSpan.FromMilliseconds(200);
 
-    private readonly Lock _lock = new();
-    private Task<Revision?>? _next;
-    private Task _running = Task.CompletedTask;
+    private CoalescedRead<Revision?>? _probes;
     private volatile bool _isAway; // the newest probe failed
 
     /// <summary>Waits until the cache shows every write that was acknowledged before the call.</summary>
@@ -45,29 +44,13 @@ public sealed class ConsistentReads(IRevisionedStore store, Reflector reflector,
         }
     }
 
-    private Task<Revision?> NewestAsync()
+    // Two that come first at once each make their own, and share nothing that once.
+    private Task<Revision?> NewestAsync() => (_probes ??= new CoalescedRead<Revision?>(ProbeAsync)).ReadAsync();
+
+    private async Task<Revision?> ProbeAsync()
     {
-        lock (_lock)
-        {
-            if (_next is null)
-            {
-                _next = ProbeAfterAsync(_running);
-                _running = _next;
-            }
-
-            return _next;
-        }
-    }
-
-    private async Task<Revision?> ProbeAfterAsync(Task before)
-    {
-        await before.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
-        lock (_lock)
-        {
-            // From here on this probe has begun: who comes now needs the next one.
-            _next = null;
-        }
-
+        // A store that answers at once would keep the first reader probing for all who come after.
+        await Task.Yield();
         using var deadline = new CancellationTokenSource(Patience, time);
         try
         {

@@ -17,6 +17,7 @@ public sealed class ObjectIndexer
 
     private readonly byte[][][] _paths;
     private readonly string[] _defaults;
+    private readonly (int Source, int Reporter) _ofEvents; // -1 for what is no Event
     private readonly HashSet<string> _interned = new(StringComparer.Ordinal);
     private readonly HashSet<string>.AlternateLookup<ReadOnlySpan<char>> _internedBySpan;
 
@@ -27,6 +28,7 @@ public sealed class ObjectIndexer
         FieldPaths = fieldPaths;
         _paths = [.. fieldPaths.Select(path => Steps(JsonPath(path)).Select(Encoding.UTF8.GetBytes).ToArray())];
         _defaults = [.. fieldPaths.Select(AbsentValue)];
+        _ofEvents = (fieldPaths.ToList().IndexOf("source"), fieldPaths.ToList().IndexOf("reportingComponent"));
         _internedBySpan = _interned.GetAlternateLookup<ReadOnlySpan<char>>();
     }
 
@@ -49,6 +51,12 @@ public sealed class ObjectIndexer
         if (scan.MetadataLength == 0)
         {
             throw new JsonException($"Value of {key} has no metadata");
+        }
+
+        // Events of the newer API have no source, and are found by who reported them.
+        if (_ofEvents is ( >= 0 and var source, >= 0 and var reporter) && scan.Fields[source].Length == 0)
+        {
+            scan.Fields[source] = scan.Fields[reporter];
         }
 
         Span<byte> digits = stackalloc byte[20];

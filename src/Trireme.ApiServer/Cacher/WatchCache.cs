@@ -9,7 +9,7 @@ namespace Trireme.ApiServer.Cacher;
 /// The objects of one resource as bytes and its recent changes: serves get, list and watch without the store.
 /// </summary>
 /// <remarks>
-/// Written by the <see cref="Reflector"/> alone, one call at a time; read by everybody. What eventually holds: the cache shows the store's
+/// Written by the <see cref="StoreReflector"/> alone, one call at a time; read by everybody. What eventually holds: the cache shows the store's
 /// state. What always holds: <see cref="Read"/> gives a state that the store really had, at the revision it says; a watcher gets every change
 /// after its starting point once, in order, or is ended.
 /// <para>

@@ -54,7 +54,7 @@ internal sealed class ProxyTarget(IResourceReader reader, ReachableAddresses add
             throw new ApiStatusException(ApiStatus.ServiceUnavailable($"no service port \"{port}\" found for service \"{name}\"", retryAfterSeconds: 0));
         }
 
-        var endpoints = ServiceEndpoints.Ready(reader, service, chosen);
+        var endpoints = ReadyEndpoints.Of(reader, service, chosen);
         if (endpoints.Count == 0)
         {
             throw new ApiStatusException(ApiStatus.ServiceUnavailable($"no endpoints available for service \"{name}\"", retryAfterSeconds: 0));

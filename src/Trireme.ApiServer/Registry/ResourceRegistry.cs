@@ -28,7 +28,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
     private readonly ResourceRegistryOptions _options;
     private readonly TimeProvider _time;
     private readonly ILoggerFactory _loggers;
-    private readonly Reflector _reflector;
+    private readonly StoreReflector _reflector;
     private readonly ConsistentReads _consistentReads;
     private readonly CacheReads _reads;
     private readonly GetHandler _get;
@@ -51,7 +51,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         _time = time;
         _loggers = loggers;
         var random = options.Seed is { } seed ? new Random(seed) : new Random();
-        _reflector = new Reflector(store, options.StoreRoot, time, loggers.CreateLogger<Reflector>());
+        _reflector = new StoreReflector(store, options.StoreRoot, time, loggers.CreateLogger<StoreReflector>());
         _consistentReads = new ConsistentReads(store, _reflector, time);
         _reads = new CacheReads(_reflector, _consistentReads, time);
         _get = new GetHandler(_reads, time);

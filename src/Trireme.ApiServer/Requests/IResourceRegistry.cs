@@ -18,4 +18,7 @@ public interface IResourceRegistry : IResourceRequestHandler, IResourceReader
     /// <summary>Every resource that is served now, in every version, reviews and connect subresources included; discovery is made of it.</summary>
     /// <remarks>Another list object whenever it changes (a CustomResourceDefinition), so that what was made of it can be kept as long as it is the same.</remarks>
     IReadOnlyList<ResourceDefinition> Definitions { get; }
+
+    /// <summary>How many objects each resource has.</summary>
+    IEnumerable<(string Resource, int Count)> ObjectCounts { get; }
 }

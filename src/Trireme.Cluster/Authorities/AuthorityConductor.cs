@@ -32,7 +32,7 @@ public sealed class AuthorityConductor(IApiClient admin, PkiDirectory pki, Witne
     /// <summary>Names of the machines that have not taken up the plan yet.</summary>
     public static IReadOnlyList<string> Awaited(AuthorityPlan plan, IEnumerable<Node> nodes) =>
     [
-        .. nodes.Where(n => n.Metadata.Annotations?.ContainsKey(Machine.IdAnnotation) == true && n.Metadata.Annotations.GetValueOrDefault(TakenUp) != Say(plan.Revision))
+        .. nodes.Where(n => n.Metadata.Annotations?.ContainsKey(MachineIdentity.IdAnnotation) == true && n.Metadata.Annotations.GetValueOrDefault(TakenUp) != Say(plan.Revision))
             .Select(n => n.Metadata.Name!).Order(StringComparer.Ordinal),
     ];
 

@@ -4,7 +4,7 @@ namespace Trireme.Cluster.Authorities;
 /// Leads from one authority to another so that at no moment a machine shows a certificate that another does not trust: all trust the new one, then it signs and everything is issued
 /// anew, then the former goes. A step waits for the machines only where it must.
 /// </summary>
-public static class AuthorityPlanner
+internal static class AuthorityPlanner
 {
     /// <summary>The next revision.</summary>
     /// <param name="plan">The newest.</param>

@@ -9,7 +9,7 @@ namespace Trireme.Cluster.Authorities;
 
 /// <summary>Where the cluster keeps its <see cref="AuthorityPlan"/>: ConfigMap <c>kube-public/trireme-authorities</c>. It is there from the first replacement of an authority on.</summary>
 /// <param name="client">Nodes may read it, administrators write.</param>
-public sealed class AuthorityRecord(IApiClient client)
+internal sealed class AuthorityRecord(IApiClient client)
 {
     private const string Key = "plan";
 

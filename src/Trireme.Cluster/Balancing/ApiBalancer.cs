@@ -13,7 +13,7 @@ namespace Trireme.Cluster.Balancing;
 /// The machine's balancer over all API servers: probes them, learns their list from the API, keeps it on disk, and forwards
 /// connections. With it nothing on the machine depends on one server's address.
 /// </summary>
-public sealed class ApiBalancer : IDisposable
+internal sealed class ApiBalancer : IDisposable
 {
     private const string SlicePath = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes";
 
@@ -27,7 +27,7 @@ public sealed class ApiBalancer : IDisposable
     private readonly MachineConfig _config;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
-    private readonly LocalBalancer _balancer;
+    private readonly ConnectionForwarder _balancer;
     private readonly BackendProber _prober;
     private readonly HaltWatch _halts;
     private volatile HttpClient? _http;
@@ -50,7 +50,7 @@ public sealed class ApiBalancer : IDisposable
         }
 
         _halts = new HaltWatch(time);
-        _balancer = new LocalBalancer(Pool, listeners, inherited, _halts, time, logger);
+        _balancer = new ConnectionForwarder(Pool, listeners, inherited, _halts, time, logger);
         _prober = new BackendProber(Pool, ProbeAsync, time, logger);
         LoadCredentials();
     }

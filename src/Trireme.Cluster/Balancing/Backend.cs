@@ -4,7 +4,7 @@ using System.Net;
 namespace Trireme.Cluster.Balancing;
 
 /// <summary>What a probe of an API server said.</summary>
-public enum BackendHealth
+internal enum BackendHealth
 {
     /// <summary>Nothing is known yet.</summary>
     Unknown,
@@ -21,7 +21,7 @@ public enum BackendHealth
 }
 
 /// <summary>One API server as the balancer sees it.</summary>
-public sealed class Backend(IPEndPoint address)
+internal sealed class Backend(IPEndPoint address)
 {
     // A single missed probe may be the machine's own hiccup; two in a row with a timeout of a second each are a verdict.
     private const int FailuresUntilUnreachable = 2;

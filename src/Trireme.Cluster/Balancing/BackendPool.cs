@@ -3,7 +3,7 @@ using System.Net;
 namespace Trireme.Cluster.Balancing;
 
 /// <summary>The API servers that are known, and the choice among them. Thread-safe; readers see a snapshot.</summary>
-public sealed class BackendPool(Random random)
+internal sealed class BackendPool(Random random)
 {
     private readonly Lock _lock = new(); // serializes changes of the list and use of the random source
     private volatile Backend[] _backends = [];

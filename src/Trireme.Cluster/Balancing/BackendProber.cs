@@ -7,7 +7,7 @@ namespace Trireme.Cluster.Balancing;
 public delegate Task<bool> ReadinessProbe(IPEndPoint address, CancellationToken cancellationToken);
 
 /// <summary>Probes every server of a pool over and over, each on its own, so that a hung one delays no verdict on the others.</summary>
-public sealed class BackendProber(BackendPool pool, ReadinessProbe probe, TimeProvider time, ILogger logger)
+internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);

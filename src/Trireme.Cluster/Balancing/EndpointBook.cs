@@ -6,7 +6,7 @@ namespace Trireme.Cluster.Balancing;
 /// What a running supervisor knows of the other servers: on disk for the next start, and here as long as the disk does not take it. A full disk parts no machine from
 /// the API. Thread-safe.
 /// </summary>
-public sealed class EndpointBook(MachineDirectory directory, ILogger logger)
+internal sealed class EndpointBook(MachineDirectory directory, ILogger logger)
 {
     private readonly Lock _lock = new(); // guards the field, and makes each change one step
     private KnownEndpoints? _unsaved;

@@ -11,7 +11,7 @@ namespace Trireme.Cluster.Balancing;
 /// </summary>
 /// <param name="Listeners">Listening sockets by their address.</param>
 /// <param name="Connections">Clients, each with the connection to its server. Every byte that was read from one is in the other.</param>
-public sealed partial record HandedSockets(IReadOnlyDictionary<IPEndPoint, Socket> Listeners, IReadOnlyList<(IPEndPoint Server, Socket Client, Socket Connection)> Connections)
+internal sealed partial record HandedSockets(IReadOnlyDictionary<IPEndPoint, Socket> Listeners, IReadOnlyList<(IPEndPoint Server, Socket Client, Socket Connection)> Connections)
 {
     private const int SetDescriptorFlags = 2; // F_SETFD
     private const int CloseOnExec = 1; // FD_CLOEXEC

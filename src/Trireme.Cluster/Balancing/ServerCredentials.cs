@@ -5,7 +5,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Balancing;
 
 /// <summary>HTTPS to API servers with a client certificate, trusting the cluster's authority and nothing else.</summary>
-public static class ServerCredentials
+internal static class ServerCredentials
 {
     /// <summary>A handler whose connections may be kept; the caller disposes it.</summary>
     /// <param name="caPem">Certificate of the cluster's authority.</param>

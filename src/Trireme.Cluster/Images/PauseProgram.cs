@@ -9,7 +9,7 @@ namespace Trireme.Cluster.Images;
 /// re-parented to it, which is the other duty of a pod's first process (shareProcessNamespace). As process 1 of its namespace it ends only by
 /// SIGKILL, which is what the runtime sends to a sandbox.
 /// </remarks>
-public static class PauseProgram
+internal static class PauseProgram
 {
     private const ulong LoadAddress = 0x400000;
     private const int HeaderSize = 64 + 56;

@@ -11,13 +11,13 @@ namespace Trireme.Cluster.Joining;
 /// <summary>What a machine learns of a cluster before it trusts anything.</summary>
 /// <param name="AuthorityPem">Certificate of the cluster's authority: what matched a pin, and nothing else that was announced beside it.</param>
 /// <param name="Servers">API servers that the cluster announces.</param>
-public sealed record DiscoveredCluster(string AuthorityPem, IReadOnlyList<Uri> Servers);
+internal sealed record DiscoveredCluster(string AuthorityPem, IReadOnlyList<Uri> Servers);
 
 /// <summary>
 /// Finds a cluster by the address of any of its servers and the pin of its authority: (1) reads <c>kube-public/cluster-info</c> without trust,
 /// (2) takes the authority from it and compares its public key with the pins, (3) reads it again over a connection that this authority vouches for.
 /// </summary>
-public sealed class ClusterDiscovery(IReadOnlyList<string> pins)
+internal sealed class ClusterDiscovery(IReadOnlyList<string> pins)
 {
     private const string InfoPath = "/api/v1/namespaces/kube-public/configmaps/cluster-info";
 
@@ -75,4 +75,4 @@ public sealed class ClusterDiscovery(IReadOnlyList<string> pins)
 }
 
 /// <summary>What answers is not the cluster that was meant.</summary>
-public sealed class DiscoveryException(string message, Exception? inner = null) : ExpectedException(message, inner);
+internal sealed class DiscoveryException(string message, Exception? inner = null) : ExpectedException(message, inner);

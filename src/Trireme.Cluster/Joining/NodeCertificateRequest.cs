@@ -9,7 +9,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Joining;
 
 /// <summary>Asks the cluster to sign a certificate for this machine; the private key never leaves it.</summary>
-public sealed class NodeCertificateRequest(IApiClient client, TimeProvider time)
+internal sealed class NodeCertificateRequest(IApiClient client, TimeProvider time)
 {
     public const string ClientSigner = "kubernetes.io/kube-apiserver-client-kubelet";
     public const string ServingSigner = "kubernetes.io/kubelet-serving";
@@ -71,4 +71,4 @@ public sealed class NodeCertificateRequest(IApiClient client, TimeProvider time)
 }
 
 /// <summary>The cluster does not sign a certificate for this machine.</summary>
-public sealed class CertificateRefusedException(string message) : ExpectedException(message);
+internal sealed class CertificateRefusedException(string message) : ExpectedException(message);

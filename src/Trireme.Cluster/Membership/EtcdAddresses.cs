@@ -3,7 +3,7 @@ using System.Net;
 namespace Trireme.Cluster.Membership;
 
 /// <summary>URLs of the store's member on a machine.</summary>
-public static class EtcdAddresses
+internal static class EtcdAddresses
 {
     /// <summary>Where the other members reach it.</summary>
     public static Uri PeerUrl(IPAddress address) => new($"https://{new IPEndPoint(address, Ports.EtcdPeer)}");

@@ -49,7 +49,7 @@ public sealed record MachineRecord(string MachineId, Uri PeerUrl)
 }
 
 /// <summary>Names of members: the machine's name for people, a dash, and the first twelve digits of the machine id for everything else.</summary>
-public static class MemberName
+internal static class MemberName
 {
     private const int IdLength = 12;
 

@@ -20,7 +20,7 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        var machine = new MachineRecord(Machine.ReadId(directory), EtcdAddresses.PeerUrl(config.AdvertiseAddress));
+        var machine = new MachineRecord(MachineIdentity.ReadId(directory), EtcdAddresses.PeerUrl(config.AdvertiseAddress));
         while (!cancellationToken.IsCancellationRequested)
         {
             var seen = false;

@@ -7,7 +7,7 @@ namespace Trireme.Cluster.Membership;
 /// Each change needs quorum and is made by one member on behalf of all. A failure is <see cref="MembershipException"/>, which tells whether trying
 /// again can help; a change whose answer was lost may have happened, so that callers look at the list before they try again.
 /// </remarks>
-public interface IEtcdMembers : IDisposable
+internal interface IEtcdMembers : IDisposable
 {
     /// <summary>All members, each probed: <see cref="EtcdMember.IsHealthy"/> says whether it answers and knows a leader.</summary>
     Task<IReadOnlyList<EtcdMember>> ListAsync(CancellationToken cancellationToken);
@@ -31,7 +31,7 @@ public interface IEtcdMembers : IDisposable
 /// <param name="message">etcd's own words.</param>
 /// <param name="isTransient">Whether the same request can succeed later.</param>
 /// <param name="inner">What was thrown.</param>
-public sealed class MembershipException(string message, bool isTransient, Exception? inner = null) : ExpectedException(message, inner)
+internal sealed class MembershipException(string message, bool isTransient, Exception? inner = null) : ExpectedException(message, inner)
 {
     public bool IsTransient { get; } = isTransient;
 }

@@ -7,7 +7,7 @@ namespace Trireme.Cluster.Membership;
 /// Several machines may do this at once: etcd orders their changes, allows one learner at a time and refuses what is unsafe, and whoever is refused
 /// plans again from what is there by then.
 /// </remarks>
-public sealed class MembershipExecutor(IEtcdMembers members, TimeProvider time, ILogger logger)
+internal sealed class MembershipExecutor(IEtcdMembers members, TimeProvider time, ILogger logger)
 {
     // Short, because most waits are for a learner that catches up in tens of milliseconds.
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(100);

@@ -17,7 +17,7 @@ namespace Trireme.Cluster.Membership;
 /// <item>members of machines that leave are removed, after whoever takes their place has come.</item>
 /// </list>
 /// </remarks>
-public static class MembershipPlanner
+internal static class MembershipPlanner
 {
     /// <summary>The next step.</summary>
     /// <param name="members">The member list with the outcome of a health probe.</param>

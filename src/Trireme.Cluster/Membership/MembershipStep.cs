@@ -1,7 +1,7 @@
 namespace Trireme.Cluster.Membership;
 
 /// <summary>The one change that may be made next.</summary>
-public abstract record MembershipStep
+internal abstract record MembershipStep
 {
     private MembershipStep()
     {

@@ -4,7 +4,7 @@ namespace Trireme.Cluster.Membership;
 
 /// <summary>etcd's rule for members of different versions: none may be older than the store, nor newer than it by more than one minor version.</summary>
 /// <remarks>The store has the version of its oldest member: <see href="https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/"/>.</remarks>
-public static class StoreVersions
+internal static class StoreVersions
 {
     /// <summary>Why a member may not run this version; null when it may.</summary>
     /// <param name="version">Of etcd on the machine.</param>

@@ -4,7 +4,7 @@ using Trireme.Cluster.Supervision;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>Certificates of a server, and kubeconfigs for people and components.</summary>
-public static class CertificatePhases
+internal static class CertificatePhases
 {
     private static readonly TimeSpan s_emergency = TimeSpan.FromDays(1);
 

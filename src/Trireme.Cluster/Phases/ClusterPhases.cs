@@ -4,7 +4,7 @@ using Trireme.Cluster.Manifests;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>What init puts into the cluster through its API.</summary>
-public static class ClusterPhases
+internal static class ClusterPhases
 {
     public static Phase UploadConfig() => new(
         "upload-config",

@@ -10,7 +10,7 @@ using Trireme.Cluster.VirtualIp;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>Starts the supervisor and, through it, the components.</summary>
-public static class ComponentPhases
+internal static class ComponentPhases
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(90);

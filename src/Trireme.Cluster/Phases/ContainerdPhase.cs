@@ -5,7 +5,7 @@ using Trireme.Cluster.Supervision;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>containerd's configuration, and the images that a cluster needs before it can reach any registry.</summary>
-public static class ContainerdPhase
+internal static class ContainerdPhase
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);

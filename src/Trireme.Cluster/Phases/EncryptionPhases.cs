@@ -12,7 +12,7 @@ using Trireme.Storage.Etcd;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>The keys that encrypt Secrets in the store.</summary>
-public static class EncryptionPhases
+internal static class EncryptionPhases
 {
     /// <summary>Replaces all keys, for all servers, while the cluster runs.</summary>
     public static Phase Rotate() => new(

@@ -5,7 +5,7 @@ using Trireme.Cluster.Supervision;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>The engines that Trireme runs and did not write: it brings sound ones itself, and on a machine that is set up takes them into use.</summary>
-public static class EnginesPhase
+internal static class EnginesPhase
 {
     public static Phase Create() => new("engines", "etcd, containerd and what belongs to them are there", Plan, RunAsync);
 
@@ -79,7 +79,7 @@ public static class EnginesPhase
             throw new PhaseException(reason);
         }
 
-        var machine = new MachineRecord(Machine.ReadId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
+        var machine = new MachineRecord(MachineIdentity.ReadId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
         if (await MemberRestart.RunAsync(members, machine, stop => supervisor.SendAsync(new SupervisorRequest("restart", MachineComponents.Etcd), stop), context.Time, cancellationToken) is { } obstacle)
         {
             throw new PhaseException($"etcd is not restarted: {obstacle}, and without both the store might stand still");

@@ -8,7 +8,7 @@ using Trireme.Cluster.Supervision;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>This machine's store member: the first one of a new store, or one more of a store that is there.</summary>
-public static class EtcdPhases
+internal static class EtcdPhases
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
@@ -25,7 +25,7 @@ public static class EtcdPhases
         {
             context.Update(config =>
             {
-                var name = MemberName.For(config.Name, Machine.EnsureId(context.Directory));
+                var name = MemberName.For(config.Name, MachineIdentity.EnsureId(context.Directory));
                 return config.EtcdMember.Length > 0 ? config : config with
                 {
                     EtcdMember = name,
@@ -78,7 +78,7 @@ public static class EtcdPhases
             using var members = EtcdMembers.Connect(context.Directory, context.Config.AdvertiseAddress, context.Time);
             await SnapshotBefore.TakeAsync(context, $"the removal of {name}", cancellationToken);
             var gone = await new MemberRemoval(members, context.Time, context.Logger)
-                .RemoveLostAsync(name, Machine.ReadId(context.Directory), text => context.Say($"[etcd-remove] {text}"), cancellationToken);
+                .RemoveLostAsync(name, MachineIdentity.ReadId(context.Directory), text => context.Say($"[etcd-remove] {text}"), cancellationToken);
             if (gone.IsStarted)
             {
                 var node = MemberName.MachineNameOf(gone.Name);
@@ -107,7 +107,7 @@ public static class EtcdPhases
 
     private static async Task JoinAsync(PhaseContext context, CancellationToken cancellationToken)
     {
-        var machine = new MachineRecord(Machine.EnsureId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
+        var machine = new MachineRecord(MachineIdentity.EnsureId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
         var name = MemberName.For(context.Config.Name, machine.MachineId);
         using var timeout = new CancellationTokenSource(s_joinPatience, context.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);

@@ -11,7 +11,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>What a machine fetches from the cluster that it joins.</summary>
-public static class JoinPhases
+internal static class JoinPhases
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(100);
 

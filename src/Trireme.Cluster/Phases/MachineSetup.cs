@@ -62,7 +62,7 @@ public static class MachineSetup
             throw new PhaseException($"{directory.Root} is not empty and holds no machine: give another --data-dir or empty it");
         }
 
-        Machine.EnsureId(directory);
+        MachineIdentity.EnsureId(directory);
     }
 
     /// <summary>Whether nothing at all is in the directory; certificates that somebody put there beforehand are something.</summary>

@@ -9,7 +9,7 @@ using Trireme.Cluster.Pki;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>Sees to it that a node's name belongs to one machine: each marks its Node with its machine id, and none joins under a name that is taken.</summary>
-public static class NodeNamePhases
+internal static class NodeNamePhases
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_releasePatience = TimeSpan.FromSeconds(10);
@@ -25,7 +25,7 @@ public static class NodeNamePhases
             if (PemKeyPair.TryLoad(context.Pki.PathOf(ServerCertificates.KubeletClient)) is null)
             {
                 var node = await JoinPhases.WithTokenAsync(context, (client, stop) => client.FindAsync<Node>(null, context.Config.Name, stop), cancellationToken);
-                EnsureFree(node, Machine.EnsureId(context.Directory));
+                EnsureFree(node, MachineIdentity.EnsureId(context.Directory));
             }
         });
 
@@ -39,7 +39,7 @@ public static class NodeNamePhases
             var name = context.Config.Name;
             using var client = context.CreateClient(context.ServerUrls(), ServerCertificates.Admin);
             var node = await ApiRetry.RunAsync(stop => client.FindAsync<Node>(null, name, stop), context.Time, cancellationToken);
-            if (node?.Metadata.Annotations?.GetValueOrDefault(Machine.IdAnnotation) == Machine.ReadId(context.Directory))
+            if (node?.Metadata.Annotations?.GetValueOrDefault(MachineIdentity.IdAnnotation) == MachineIdentity.ReadId(context.Directory))
             {
                 return;
             }
@@ -65,7 +65,7 @@ public static class NodeNamePhases
         async (context, cancellationToken) =>
         {
             using var client = context.CreateClient(context.ServerUrls(), ServerCertificates.KubeletClient);
-            await PatchAsync(context, client, $$$"""{"metadata":{"annotations":{"{{{Machine.IdAnnotation}}}":"{{{Machine.ReadId(context.Directory)}}}"} } }""", cancellationToken);
+            await PatchAsync(context, client, $$$"""{"metadata":{"annotations":{"{{{MachineIdentity.IdAnnotation}}}":"{{{MachineIdentity.ReadId(context.Directory)}}}"} } }""", cancellationToken);
         });
 
     public static Phase MarkControlPlane() => new(
@@ -75,7 +75,7 @@ public static class NodeNamePhases
         (context, cancellationToken) => PatchAsync(
             context,
             context.Admin(),
-            $$$"""{"metadata":{"labels":{"{{{WellKnownLabels.ControlPlane}}}":""},"annotations":{"{{{Machine.IdAnnotation}}}":"{{{Machine.ReadId(context.Directory)}}}"} } }""",
+            $$$"""{"metadata":{"labels":{"{{{WellKnownLabels.ControlPlane}}}":""},"annotations":{"{{{MachineIdentity.IdAnnotation}}}":"{{{MachineIdentity.ReadId(context.Directory)}}}"} } }""",
             cancellationToken));
 
     /// <summary>Checks that a machine may take a Node's name.</summary>
@@ -86,7 +86,7 @@ public static class NodeNamePhases
     {
         // One without an id was made by hand, or its machine has not come to the end of its own join.
         var ready = node?.Status?.Conditions?.Any(c => c is { Type: "Ready", Status: "True" }) == true;
-        if (node is not null && (node.Metadata.Annotations?.GetValueOrDefault(Machine.IdAnnotation) is { } other ? other != machineId : ready))
+        if (node is not null && (node.Metadata.Annotations?.GetValueOrDefault(MachineIdentity.IdAnnotation) is { } other ? other != machineId : ready))
         {
             throw new PhaseException(
                 $"Another machine is Node {node.Metadata.Name} of this cluster{(ready ? ", and it is ready" : "")}: give --name with a name of its own, or 'kubectl delete node {node.Metadata.Name}' if that machine is gone for good");

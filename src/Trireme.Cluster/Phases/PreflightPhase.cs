@@ -11,7 +11,7 @@ using Trireme.Cluster.Supervision;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>Finds what would make a later phase fail, all of it at once, before anything is changed.</summary>
-public static partial class PreflightPhase
+internal static partial class PreflightPhase
 {
     // Any clock before this is a machine whose battery is empty: certificates made on it would not be valid anywhere else.
     private static readonly DateTimeOffset s_earliest = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);

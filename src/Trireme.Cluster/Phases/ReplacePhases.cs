@@ -7,7 +7,7 @@ using Trireme.Cluster.Pki;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>Gives up a machine that is lost for good, so that another can take its place.</summary>
-public static class ReplacePhases
+internal static class ReplacePhases
 {
     /// <summary>Takes what is left of the lost machine out of the cluster: its store member, its Node, the claim to its name.</summary>
     public static Phase GiveUp() => new(
@@ -32,7 +32,7 @@ public static class ReplacePhases
             if (node is null || await removal.IsMemberAsync(name, cancellationToken))
             {
                 await SnapshotBefore.TakeAsync(context, $"the removal of {name}", cancellationToken);
-                await removal.RemoveLostAsync(name, Machine.ReadId(context.Directory), text => context.Say($"[give-up] {text}"), cancellationToken);
+                await removal.RemoveLostAsync(name, MachineIdentity.ReadId(context.Directory), text => context.Say($"[give-up] {text}"), cancellationToken);
             }
         }
 

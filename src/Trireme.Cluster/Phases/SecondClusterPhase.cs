@@ -5,7 +5,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>Keeps init from making a second cluster beside one that lives: on a first server that was wiped and set up again, or on two at the same time.</summary>
-public static class SecondClusterPhase
+internal static class SecondClusterPhase
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3);
 

@@ -4,7 +4,7 @@ using Trireme.Cluster.Supervision;
 namespace Trireme.Cluster.Phases;
 
 /// <summary>Lets the machine come back by itself after a reboot.</summary>
-public static class ServicePhase
+internal static class ServicePhase
 {
     public static Phase Create() => new(
         "service",

@@ -53,7 +53,7 @@ internal static class StoreReplacement
     {
         var directory = context.Directory;
         var etcdutl = StoreRebuild.Find(context.Engines);
-        var name = MemberName.For(context.Config.Name, Machine.EnsureId(directory));
+        var name = MemberName.For(context.Config.Name, MachineIdentity.EnsureId(directory));
         var peer = EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress);
         await ComponentPhases.TellAsync(context, "stop", s_users.Reverse(), cancellationToken);
         try
@@ -109,7 +109,7 @@ internal static class StoreReplacement
     private static async Task RemoveOthersAsync(PhaseContext context, IReadOnlyList<Uri> urls, CancellationToken cancellationToken)
     {
         using var members = EtcdMembers.Connect(context.Directory, urls, context.Time);
-        var own = new MachineRecord(Machine.ReadId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
+        var own = new MachineRecord(MachineIdentity.ReadId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
         var list = await members.ListAsync(cancellationToken);
         if (!list.Any(own.Owns))
         {

@@ -109,7 +109,7 @@ public sealed record MachineNames(string Name, IReadOnlyList<IPAddress> Addresse
     public IReadOnlyList<IPAddress> EndpointAddresses { get; init; } = [];
 
     /// <summary>Cluster IP of the service <c>default/kubernetes</c>.</summary>
-    public IPAddress ApiServiceAddress { get; init; } = new([10, 96, 0, 1]);
+    public IPAddress ApiServiceAddress { get; init; } = ClusterDefaults.ApiAddressIn(IPNetwork.Parse(ClusterDefaults.ServiceRange));
 
     public string ClusterDomain { get; init; } = ClusterDefaults.Domain;
 }

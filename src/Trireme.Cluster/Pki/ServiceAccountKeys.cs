@@ -4,7 +4,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Pki;
 
 /// <summary>The key pair (ECDSA P-256, so tokens are ES256) that signs and verifies service-account tokens; the same on every server.</summary>
-public static class ServiceAccountKeys
+internal static class ServiceAccountKeys
 {
     /// <summary>Makes <c>sa.key</c> and <c>sa.pub</c> in <paramref name="pki"/> when the private key is missing.</summary>
     /// <returns>Whether a new key was made.</returns>

@@ -151,7 +151,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
     /// <exception cref="PhaseException">The cluster cannot let it go; it is a part of it as before.</exception>
     private async Task LeaveAsync(IEtcdMembers members, MachineConfig config, CancellationToken cancellationToken)
     {
-        var machine = new MachineRecord(Machine.ReadId(directory), EtcdAddresses.PeerUrl(config.AdvertiseAddress));
+        var machine = new MachineRecord(MachineIdentity.ReadId(directory), EtcdAddresses.PeerUrl(config.AdvertiseAddress));
         var left = await new MemberRemoval(members, time, _logger).RunAsync(machine, say, cancellationToken);
         if (left.Any(machine.Owns))
         {

@@ -9,7 +9,7 @@ namespace Trireme.Cluster.Snapshots;
 
 /// <summary>Snapshots in a bucket of an S3-compatible service: <c>s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME</c>.</summary>
 /// <remarks>Six calls of a stable protocol: a client library would be larger than all the rest of this program's snapshots.</remarks>
-public sealed class S3Target : ISnapshotTarget
+internal sealed class S3Target : ISnapshotTarget
 {
     /// <summary>Beginning of such a place.</summary>
     public const string Scheme = "s3://";

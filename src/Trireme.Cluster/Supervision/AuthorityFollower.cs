@@ -160,7 +160,7 @@ internal sealed class AuthorityFollower(
         }
 
         using var members = EtcdMembers.Connect(directory, current.AdvertiseAddress, time);
-        var machine = new MachineRecord(Machine.ReadId(directory), EtcdAddresses.PeerUrl(current.AdvertiseAddress));
+        var machine = new MachineRecord(MachineIdentity.ReadId(directory), EtcdAddresses.PeerUrl(current.AdvertiseAddress));
         if (runs && await MemberRestart.RunAsync(members, machine, restartStore, time, cancellationToken) is { } obstacle)
         {
             logger.LogWarning("This machine's store member is not restarted for the new authority yet: {Reason}", obstacle);

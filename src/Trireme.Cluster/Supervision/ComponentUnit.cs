@@ -15,7 +15,7 @@ namespace Trireme.Cluster.Supervision;
 /// The owner runs <see cref="RunAsync"/>; the other methods may be called from any thread. When <see cref="RunAsync"/> is cancelled the
 /// component is left running: that is what lets a new supervisor adopt it.
 /// </remarks>
-public sealed class ComponentUnit
+internal sealed class ComponentUnit
 {
     private readonly Lock _lock = new(); // guards every mutable field below
     private readonly string _pidFile;

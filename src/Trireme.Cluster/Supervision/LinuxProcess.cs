@@ -8,7 +8,7 @@ namespace Trireme.Cluster.Supervision;
 /// <summary>A process as the kernel names it: a process id is reused, id and start time together are not.</summary>
 /// <param name="Pid">Process id.</param>
 /// <param name="StartTime">Clock ticks since boot at which it started (field 22 of <c>/proc/PID/stat</c>).</param>
-public readonly partial record struct LinuxProcess(int Pid, long StartTime)
+internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
 {
     private const int PidfdOpen = 434; // the same number on every architecture
     private const short PollIn = 1;

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;
@@ -205,7 +206,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         ];
         if (config.Zone is { } zone)
         {
-            arguments.AddRange(["--node-labels", "topology.kubernetes.io/zone=" + zone]);
+            arguments.AddRange(["--node-labels", $"{WellKnownLabels.Zone}={zone}"]);
         }
 
         if (config is { IsServer: true, Schedulable: false })

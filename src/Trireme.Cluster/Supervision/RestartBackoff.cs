@@ -3,7 +3,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Supervision;
 
 /// <summary>How long to wait before a component that ended is started again.</summary>
-public sealed class RestartBackoff
+internal sealed class RestartBackoff
 {
     /// <summary>Short, because most deaths are single and every moment without the component counts.</summary>
     public static readonly TimeSpan Initial = TimeSpan.FromMilliseconds(100);

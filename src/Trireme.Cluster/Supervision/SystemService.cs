@@ -4,7 +4,7 @@ namespace Trireme.Cluster.Supervision;
 
 /// <summary>The service of systemd that starts a machine's supervisor after a reboot, and again whenever it dies.</summary>
 /// <param name="directory">The machine's directory; each has a service of its own.</param>
-public sealed class SystemService(MachineDirectory directory)
+internal sealed class SystemService(MachineDirectory directory)
 {
     private const string Units = "/etc/systemd/system";
 

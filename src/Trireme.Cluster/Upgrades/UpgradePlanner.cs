@@ -14,7 +14,7 @@ public sealed record UpgradeMachine(string Name, bool IsServer, ProgramReport? R
 }
 
 /// <summary>What is to be done next for an order.</summary>
-public abstract record UpgradeStep
+internal abstract record UpgradeStep
 {
     private UpgradeStep()
     {
@@ -39,7 +39,7 @@ public abstract record UpgradeStep
 /// down kubelets do, by one and the same rule. The leader of the store is the last of the servers. Workers that are off are left out; one whose kubelet would then be newer than the
 /// servers stops them.
 /// </remarks>
-public static class UpgradePlanner
+internal static class UpgradePlanner
 {
     private const int MaxReason = 500;
 

@@ -6,7 +6,7 @@ using Trireme.Cluster.Membership;
 namespace Trireme.Cluster.Upgrades;
 
 /// <summary>Puts together what is known of each machine from three sides: its Node, its store member, its API server.</summary>
-public static class UpgradeSurvey
+internal static class UpgradeSurvey
 {
     /// <param name="nodes">All Nodes.</param>
     /// <param name="members">All members of the store.</param>

@@ -18,7 +18,7 @@ namespace Trireme.Cluster.VirtualIp;
 /// hear each other again, the lesser says so before it lets go, and the other announces itself once more.
 /// </para>
 /// </remarks>
-public sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig config)
+internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig config)
 {
     private const string AdvertisementInterval = "0.3";
     private const int BeatMaxAgeSeconds = 2;

@@ -39,4 +39,8 @@ public static class ProcessMetrics
             }
         });
     }
+
+    /// <summary>Adds the version of Kubernetes that this process stands for, by which rules find a cluster that runs several.</summary>
+    public static void AddVersion(MetricsRegistry metrics, string version) =>
+        metrics.Gauge("kubernetes_build_info", "Always 1; the label says the version.", "git_version").With(version).Set(1);
 }

@@ -22,7 +22,7 @@ namespace Trireme.Controllers.CertificateSigning;
 /// What an administrator approved for these two is signed, and so are approved requests for other clients of the API (<see cref="ClientRequest"/>). Other
 /// signers are left to others.
 /// </remarks>
-public sealed class CertificateSigningController : Controller
+internal sealed class CertificateSigningController : Controller
 {
     private const string NameTaken = "NameTaken";
 

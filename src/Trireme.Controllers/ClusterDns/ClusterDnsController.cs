@@ -11,7 +11,7 @@ namespace Trireme.Controllers.ClusterDns;
 /// Gives cluster DNS more replicas as the cluster grows: one for each 16 nodes and for each 256 processors, as Kubernetes' cluster-proportional-autoscaler is usually told to. It
 /// never takes one away: a few replicas too many cost little, and how many there are at least is for people to say.
 /// </summary>
-public sealed class ClusterDnsController : Controller
+internal sealed class ClusterDnsController : Controller
 {
     private const int NodesPerReplica = 16;
     private const int ProcessorsPerReplica = 256;

@@ -8,7 +8,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.ClusterRoles;
 
 /// <summary>Fills ClusterRoles that are made of others (<c>admin</c>, <c>edit</c>, <c>view</c>) with the rules of those that their selectors choose.</summary>
-public sealed class ClusterRoleAggregationController : Controller
+internal sealed class ClusterRoleAggregationController : Controller
 {
     private readonly ISharedInformer<ClusterRole> _roles;
 

@@ -18,7 +18,7 @@ namespace Trireme.Controllers.CronJobs;
 /// A Job is called by the minute for which it is started: whoever starts it a second time finds it there. Schedules without a time zone mean UTC, whichever
 /// machine leads.
 /// </remarks>
-public sealed class CronJobController : Controller
+internal sealed class CronJobController : Controller
 {
     private const string Utc = "UTC";
     private const string ScheduledTimestamp = "batch.kubernetes.io/cronjob-scheduled-timestamp";

@@ -16,7 +16,7 @@ namespace Trireme.Controllers.DaemonSets;
 /// too many. 3. Rolling update: remove old pods that serve nobody, then as many others as may be unavailable; with a surge, only
 /// once a new one beside it is available. 4. Report.
 /// </remarks>
-public sealed class DaemonSetController : Controller
+internal sealed class DaemonSetController : Controller
 {
     private const int Burst = 250;
 

@@ -11,7 +11,7 @@ namespace Trireme.Controllers.Deployments;
 
 /// <summary>Rolls Deployments out: one ReplicaSet per pod template, replicas moved from the old ones to the new one.</summary>
 /// <remarks>What happens to one Deployment in one pass is <see cref="DeploymentSync"/>; here is when it happens.</remarks>
-public sealed class DeploymentController : Controller
+internal sealed class DeploymentController : Controller
 {
     private readonly ISharedInformer<Deployment> _deployments;
     private readonly ISharedInformer<ReplicaSet> _replicaSets;

@@ -18,7 +18,7 @@ namespace Trireme.Controllers.Disruption;
 /// allowed (<see cref="BudgetStatus"/>). What cannot be computed allows nothing. An eviction charges the status at the same time as it deletes the pod: a
 /// status that was computed without it fails by its version, and is computed again.
 /// </remarks>
-public sealed class DisruptionController : Controller
+internal sealed class DisruptionController : Controller
 {
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(30);
 

@@ -9,7 +9,7 @@ namespace Trireme.Controllers.EndpointSlices;
 
 /// <summary>Keeps EndpointSlices equal to the pods that each Service selects; proxies and DNS send traffic by them.</summary>
 /// <remarks>What is to be written is planned by <see cref="SlicePlan"/>. See KEP-752 and KEP-1672 (terminating endpoints).</remarks>
-public sealed class EndpointSliceController : Controller
+internal sealed class EndpointSliceController : Controller
 {
     private const string ByService = "service";
 

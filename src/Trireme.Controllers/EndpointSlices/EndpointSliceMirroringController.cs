@@ -10,7 +10,7 @@ namespace Trireme.Controllers.EndpointSlices;
 
 /// <summary>Copies Endpoints that somebody made for a Service without a selector into EndpointSlices, which are all that proxies and DNS read.</summary>
 /// <remarks>What is to be written is planned by <see cref="MirrorPlan"/>. See KEP-752.</remarks>
-public sealed class EndpointSliceMirroringController : Controller
+internal sealed class EndpointSliceMirroringController : Controller
 {
     private const string ByService = "mirrored";
     private const string SkipLabel = "endpointslice.kubernetes.io/skip-mirror";

@@ -10,7 +10,7 @@ using EndpointsObject = Trireme.Api.Models.Core.V1.Endpoints;
 namespace Trireme.Controllers.Endpoints;
 
 /// <summary>Keeps the legacy Endpoints object of each Service equal to its pods, for clients that know nothing of EndpointSlices.</summary>
-public sealed class EndpointsController : Controller
+internal sealed class EndpointsController : Controller
 {
     /// <summary>The object is one piece: beyond this it says so and leaves the rest out, as upstream.</summary>
     private const int MaxAddresses = 1000;

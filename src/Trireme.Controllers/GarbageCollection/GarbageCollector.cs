@@ -26,7 +26,7 @@ namespace Trireme.Controllers.GarbageCollection;
 /// </code>
 /// See https://kubernetes.io/docs/concepts/architecture/garbage-collection/.
 /// </remarks>
-public sealed class GarbageCollector : IController
+internal sealed class GarbageCollector : IController
 {
     private const int MaxAbsent = 4096;
     private static readonly TimeSpan s_discoveryPeriod = TimeSpan.FromSeconds(15);

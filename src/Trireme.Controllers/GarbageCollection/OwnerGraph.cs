@@ -7,7 +7,7 @@ namespace Trireme.Controllers.GarbageCollection;
 /// <summary>Where an object is found.</summary>
 /// <param name="Resource">Null for an owner of a kind that discovery does not know (yet).</param>
 /// <param name="Key">Namespace and name.</param>
-public sealed record ObjectLocation(ResourceInfo? Resource, NamespacedName Key);
+internal sealed record ObjectLocation(ResourceInfo? Resource, NamespacedName Key);
 
 /// <summary>One object as the graph knows it at a moment.</summary>
 /// <param name="Uid">Identity.</param>
@@ -17,7 +17,7 @@ public sealed record ObjectLocation(ResourceInfo? Resource, NamespacedName Key);
 /// <param name="IsBeingDeleted">It has a deletionTimestamp.</param>
 /// <param name="IsDeletingDependents">Deleted in the foreground: it waits for its dependents.</param>
 /// <param name="IsOrphaning">Deleted with its dependents to be kept.</param>
-public sealed record GraphNode(
+internal sealed record GraphNode(
     string Uid, ObjectLocation Location, IReadOnlyList<OwnerReference> Owners, bool IsVirtual, bool IsBeingDeleted, bool IsDeletingDependents, bool IsOrphaning);
 
 /// <summary>Who owns whom, over all kinds. Thread-safe; no I/O.</summary>
@@ -25,7 +25,7 @@ public sealed record GraphNode(
 /// An edge may come before the object that it points to, as informers of different kinds are not in step: a virtual node stands in for it until it is seen,
 /// or until a live look says that it does not exist.
 /// </remarks>
-public sealed class OwnerGraph
+internal sealed class OwnerGraph
 {
     public const string ForegroundFinalizer = "foregroundDeletion";
     public const string OrphanFinalizer = "orphan";

@@ -17,7 +17,7 @@ namespace Trireme.Controllers.Jobs;
 /// Pods of a Job are work that costs something: none is started because a cache is behind. So a round needs a Job that shows what was written
 /// last, and before the first round of a term the caches are held against the API: the leader before may have written what they do not show yet.
 /// </remarks>
-public sealed class JobController : Controller
+internal sealed class JobController : Controller
 {
     private const string ControllerName = "kubernetes.io/job-controller";
 

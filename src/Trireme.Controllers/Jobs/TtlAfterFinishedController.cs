@@ -8,7 +8,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.Jobs;
 
 /// <summary>Removes Jobs, with their pods, when <c>ttlSecondsAfterFinished</c> has passed since their end.</summary>
-public sealed class TtlAfterFinishedController : Controller
+internal sealed class TtlAfterFinishedController : Controller
 {
     private readonly ISharedInformer<Job> _jobs;
 

@@ -14,7 +14,7 @@ namespace Trireme.Controllers.Namespaces;
 /// objects with finalizers. 4. Report in the conditions that kubectl shows. 5. If nothing is left and every kind could be asked, remove
 /// the finalizer <c>kubernetes</c>; else come back. A kind whose server is down keeps the namespace: its objects may still be there.
 /// </remarks>
-public sealed class NamespaceController : Controller
+internal sealed class NamespaceController : Controller
 {
     private const string Finalizer = "kubernetes";
     private const int Parallel = 8;

@@ -6,7 +6,7 @@ using Trireme.Primitives;
 namespace Trireme.Controllers.NodeIpam;
 
 /// <summary>An IPv4 range cut into equal parts: part number to CIDR and back.</summary>
-public sealed class CidrSet
+internal sealed class CidrSet
 {
     private readonly IPNetwork _cluster;
     private readonly uint _first;

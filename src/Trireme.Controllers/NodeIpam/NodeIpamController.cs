@@ -9,7 +9,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.NodeIpam;
 
 /// <summary>Gives each node its part of the cluster's pod range, for good: <c>spec.podCIDR</c> never changes once set.</summary>
-public sealed class NodeIpamController : Controller
+internal sealed class NodeIpamController : Controller
 {
     private readonly ISharedInformer<Node> _nodes;
     private readonly IEventRecorder _events;

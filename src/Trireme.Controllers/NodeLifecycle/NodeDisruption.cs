@@ -20,7 +20,7 @@ internal enum PodMeasures
 
 /// <summary>What the node lifecycle controller tells the one that evicts: whether the silence of nodes means anything now.</summary>
 /// <remarks>Nothing is done before the first verdicts of a term. Thread-safe.</remarks>
-public sealed class NodeDisruption
+internal sealed class NodeDisruption
 {
     /// <summary>In a cluster of at most so many nodes nothing is evicted from a disrupted zone, as upstream's large-cluster-size-threshold.</summary>
     private const int SmallCluster = 50;

@@ -19,7 +19,7 @@ namespace Trireme.Controllers.NodeLifecycle;
 /// soon as its conditions change: 3. set the taints that they call for (<see cref="NodeTaints"/>); NoExecute at a limited rate, and only if its pods may be
 /// evicted (<see cref="NodeDisruption"/>). 4. Mark its pods not ready, unless no node is well. Evicting is <see cref="TaintEvictionController"/>'s.
 /// </remarks>
-public sealed class NodeLifecycleController : Controller
+internal sealed class NodeLifecycleController : Controller
 {
     public const string ByNode = "node";
     private const string LeaseNamespace = "kube-node-lease";

@@ -13,7 +13,7 @@ namespace Trireme.Controllers.NodeLifecycle;
 /// Nobody is evicted for a node's silence as long as that may mean something else (<see cref="NodeDisruption"/>). A pod that a lost node never acknowledged
 /// has nothing to wait for and goes at once, where Kubernetes would let it hang for the five minutes of its default toleration.
 /// </remarks>
-public sealed class TaintEvictionController : Controller
+internal sealed class TaintEvictionController : Controller
 {
     private static readonly TimeSpan s_lookAgain = TimeSpan.FromSeconds(5);
 

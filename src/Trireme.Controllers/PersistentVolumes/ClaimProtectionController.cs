@@ -7,7 +7,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.PersistentVolumes;
 
 /// <summary>A claim that is deleted stays until no pod on any node names it: the data of a running pod does not vanish under it.</summary>
-public sealed class ClaimProtectionController : ProtectionController<PersistentVolumeClaim>
+internal sealed class ClaimProtectionController : ProtectionController<PersistentVolumeClaim>
 {
     private readonly ISharedInformer<Pod> _pods;
 

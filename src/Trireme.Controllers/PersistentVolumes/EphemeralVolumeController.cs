@@ -9,7 +9,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.PersistentVolumes;
 
 /// <summary>Makes the claims of pods' ephemeral volumes. They belong to their pods, with which the garbage collector removes them.</summary>
-public sealed class EphemeralVolumeController : Controller
+internal sealed class EphemeralVolumeController : Controller
 {
     /// <summary>Index of pods by the claims that they use.</summary>
     internal const string ByClaim = "claim";

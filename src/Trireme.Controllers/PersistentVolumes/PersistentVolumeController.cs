@@ -21,7 +21,7 @@ namespace Trireme.Controllers.PersistentVolumes;
 /// consumer are decided by the scheduler, which does the first step. A volume that is to be made is left to the provisioner of its class.
 /// One worker: two claims must not be given the same volume out of one cache.
 /// </remarks>
-public sealed class PersistentVolumeController : Controller
+internal sealed class PersistentVolumeController : Controller
 {
     private const string ByClaim = "claim";
 

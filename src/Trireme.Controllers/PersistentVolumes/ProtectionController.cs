@@ -6,7 +6,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.PersistentVolumes;
 
 /// <summary>Takes a finalizer off objects that are being deleted once nobody uses them, and puts it on those from before there was admission for it.</summary>
-public abstract class ProtectionController<T> : Controller
+internal abstract class ProtectionController<T> : Controller
     where T : class, IKubernetesObject<T>
 {
     private readonly string _finalizer;

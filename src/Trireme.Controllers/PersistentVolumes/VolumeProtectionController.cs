@@ -5,7 +5,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.PersistentVolumes;
 
 /// <summary>A volume that is deleted stays until its claim is gone.</summary>
-public sealed class VolumeProtectionController(ControllerContext context)
+internal sealed class VolumeProtectionController(ControllerContext context)
     : ProtectionController<PersistentVolume>("persistentvolume-protection-controller", VolumeClaims.VolumeProtection, context)
 {
     /// <inheritdoc/>

@@ -20,7 +20,7 @@ namespace Trireme.Controllers.PodAutoscalers;
 /// 4. Write the scale, then the status. What was recommended lately is known in this term only: a new leader takes the number that it finds for somebody's
 /// recommendation, and so takes no pods away before a whole window has passed.
 /// </remarks>
-public sealed class HorizontalPodAutoscalerController : Controller
+internal sealed class HorizontalPodAutoscalerController : Controller
 {
     private const string AbleToScale = "AbleToScale";
     private const string ScalingActive = "ScalingActive";

@@ -8,7 +8,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.PodGc;
 
 /// <summary>Removes pods that nobody else can: ended ones beyond a number, those of nodes that are gone, and those that can never be told to end.</summary>
-public sealed class PodGcController : Controller
+internal sealed class PodGcController : Controller
 {
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(20);
 

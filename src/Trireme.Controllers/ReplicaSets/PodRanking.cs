@@ -9,7 +9,7 @@ namespace Trireme.Controllers.ReplicaSets;
 /// (KEP-2255); more siblings on its node; ready for a shorter time; more restarts; younger. Times are compared by orders of magnitude (KEP-2185), so that
 /// nearly equal ones are chosen among by uid, which is as good as chance.
 /// </remarks>
-public static class PodRanking
+internal static class PodRanking
 {
     private const string DeletionCost = "controller.kubernetes.io/pod-deletion-cost";
 

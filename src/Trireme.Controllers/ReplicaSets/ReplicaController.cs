@@ -9,7 +9,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.ReplicaSets;
 
 /// <summary>What an owner of replicas asks for.</summary>
-public sealed record ReplicaSpec(LabelRequirements Selector, int Replicas, int MinReadySeconds, PodTemplateSpec Template);
+internal sealed record ReplicaSpec(LabelRequirements Selector, int Replicas, int MinReadySeconds, PodTemplateSpec Template);
 
 /// <summary>What is there of it.</summary>
 /// <param name="Replicas">Active pods.</param>
@@ -19,7 +19,7 @@ public sealed record ReplicaSpec(LabelRequirements Selector, int Replicas, int M
 /// <param name="ObservedGeneration">Generation of the owner that was acted upon.</param>
 /// <param name="FailureReason">Why pods could not be created or deleted; null when they could.</param>
 /// <param name="FailureMessage">The same for people.</param>
-public sealed record ReplicaStatus(
+internal sealed record ReplicaStatus(
     int Replicas, int FullyLabeledReplicas, int ReadyReplicas, int AvailableReplicas, long ObservedGeneration, string? FailureReason, string? FailureMessage);
 
 /// <summary>Keeps as many pods of one template alive as asked for: ReplicaSets and ReplicationControllers alike.</summary>
@@ -27,7 +27,7 @@ public sealed record ReplicaStatus(
 /// 1. Claim the pods that the selector chooses. 2. If all that was done before has been seen, create what is missing (in growing batches: when the first
 /// fails the rest is not tried) or delete what is too much, the least valuable first. 3. Report.
 /// </remarks>
-public abstract class ReplicaController<T> : Controller
+internal abstract class ReplicaController<T> : Controller
     where T : class, IKubernetesObject<T>
 {
     /// <summary>At most this many pods are created or deleted at a time.</summary>

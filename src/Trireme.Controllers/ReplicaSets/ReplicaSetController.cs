@@ -7,7 +7,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.ReplicaSets;
 
 /// <summary><see cref="ReplicaController{T}"/> for ReplicaSets.</summary>
-public sealed class ReplicaSetController(ControllerContext context)
+internal sealed class ReplicaSetController(ControllerContext context)
     : ReplicaController<ReplicaSet>("replicaset-controller", context, context.Options.Workers("replicaset", 5))
 {
     protected override ReplicaSpec SpecOf(ReplicaSet owner)

@@ -6,7 +6,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.ReplicaSets;
 
 /// <summary><see cref="ReplicaController{T}"/> for ReplicationControllers, the ReplicaSet's ancestor.</summary>
-public sealed class ReplicationControllerController(ControllerContext context)
+internal sealed class ReplicationControllerController(ControllerContext context)
     : ReplicaController<ReplicationController>("replicationcontroller-controller", context, context.Options.Workers("rc", 2))
 {
     private const string ReplicaFailure = "ReplicaFailure";

@@ -9,7 +9,7 @@ namespace Trireme.Controllers.RootCa;
 
 /// <summary>Publishes the CA bundle of the API servers in each namespace, from where it is mounted into pods beside their token.</summary>
 /// <remarks>The file is read at each reconciliation, and every namespace is looked at again now and then: a rotated CA reaches all of them.</remarks>
-public sealed class RootCaPublisher : Controller
+internal sealed class RootCaPublisher : Controller
 {
     public const string ConfigMapName = "kube-root-ca.crt";
 

@@ -13,7 +13,7 @@ namespace Trireme.Controllers.Runtime;
 /// changed since anyone last looked, and with every object there is.
 /// A failure puts the key back with growing pauses; a conflict (the cache was older than the store) does so quietly.
 /// </remarks>
-public abstract class Controller : IController
+internal abstract class Controller : IController
 {
     private readonly int _workers;
 

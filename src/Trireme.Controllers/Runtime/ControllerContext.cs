@@ -7,7 +7,7 @@ using Trireme.Client.Informers;
 namespace Trireme.Controllers.Runtime;
 
 /// <summary>What all controllers of one manager share.</summary>
-public sealed class ControllerContext
+internal sealed class ControllerContext
 {
     private readonly ConcurrentDictionary<Type, object> _shared = new();
 

@@ -4,7 +4,7 @@ using Trireme.Primitives;
 namespace Trireme.Controllers.Runtime;
 
 /// <summary>Figures of the control loops, in upstream's names where they have one.</summary>
-public sealed class ControllerMetrics(MetricsRegistry registry)
+internal sealed class ControllerMetrics(MetricsRegistry registry)
 {
     private readonly CounterFamily _reconciles =
         registry.Counter("controller_runtime_reconcile_total", "Reconciliations per controller and result", "controller", "result");

@@ -12,7 +12,7 @@ namespace Trireme.Controllers.Runtime;
 /// <remarks>Both write only if the object is still the one that was looked at (uid and resourceVersion). See upstream's controller-ref design.</remarks>
 /// <param name="client">Through which it writes.</param>
 /// <param name="finalizer">What a child gets when it is adopted and loses when it is released; null for nothing.</param>
-public sealed class ControllerRefManager(IApiClient client, string? finalizer = null)
+internal sealed class ControllerRefManager(IApiClient client, string? finalizer = null)
 {
     /// <summary>Name of the informer index by controlling owner.</summary>
     public const string ControllerIndex = "controller";

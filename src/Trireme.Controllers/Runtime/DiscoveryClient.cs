@@ -9,10 +9,10 @@ namespace Trireme.Controllers.Runtime;
 /// <summary>What the API serves.</summary>
 /// <param name="Resources">Each resource once, in the version that its group prefers; subresources are left out.</param>
 /// <param name="FailedGroups">Groups that could not tell, most often because the server behind an APIService is down.</param>
-public sealed record DiscoveryResult(IReadOnlyList<DiscoveredResource> Resources, IReadOnlyList<string> FailedGroups);
+internal sealed record DiscoveryResult(IReadOnlyList<DiscoveredResource> Resources, IReadOnlyList<string> FailedGroups);
 
 /// <summary>A resource and what can be done with it.</summary>
-public sealed record DiscoveredResource(ResourceInfo Info, IReadOnlyList<string> Verbs)
+internal sealed record DiscoveredResource(ResourceInfo Info, IReadOnlyList<string> Verbs)
 {
     public bool Can(params ReadOnlySpan<string> verbs)
     {
@@ -29,7 +29,7 @@ public sealed record DiscoveredResource(ResourceInfo Info, IReadOnlyList<string>
 }
 
 /// <summary>Asks the API which resources it serves.</summary>
-public sealed class DiscoveryClient(IApiClient client)
+internal sealed class DiscoveryClient(IApiClient client)
 {
     /// <exception cref="ApiException">The list of groups itself was refused.</exception>
     /// <exception cref="HttpRequestException">Its answer broke off.</exception>

@@ -8,7 +8,7 @@ namespace Trireme.Controllers.Runtime;
 /// given up: the event was lost, and what is in the cache is the truth. No event says so; the controller must come back by itself
 /// (<see cref="UntilGivenUp"/>). Thread-safe.
 /// </remarks>
-public sealed class Expectations(TimeProvider time)
+internal sealed class Expectations(TimeProvider time)
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(5);
 

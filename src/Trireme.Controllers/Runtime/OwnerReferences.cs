@@ -6,7 +6,7 @@ using Trireme.Client.Informers;
 namespace Trireme.Controllers.Runtime;
 
 /// <summary>Reading and making owner references.</summary>
-public static class OwnerReferences
+internal static class OwnerReferences
 {
     /// <summary>The reference to the one owner that controls the object, or null.</summary>
     public static OwnerReference? ControllerOf(IKubernetesObject obj)

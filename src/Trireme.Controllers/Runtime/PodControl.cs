@@ -7,7 +7,7 @@ using Trireme.Client.Events;
 namespace Trireme.Controllers.Runtime;
 
 /// <summary>Creates and deletes the pods of a controller, and tells users by events.</summary>
-public sealed class PodControl(IApiClient client, IEventRecorder events, Random random)
+internal sealed class PodControl(IApiClient client, IEventRecorder events, Random random)
 {
     /// <summary>A pod as the template says, controlled by <paramref name="owner"/>.</summary>
     /// <param name="owner">The controlling object.</param>

@@ -2,7 +2,7 @@ namespace Trireme.Controllers.Runtime;
 
 /// <summary>What a reconciliation asks for: nothing, or to be called again after a while.</summary>
 /// <param name="RequeueAfter">Null when only a change of the cluster calls for another look.</param>
-public readonly record struct ReconcileResult(TimeSpan? RequeueAfter)
+internal readonly record struct ReconcileResult(TimeSpan? RequeueAfter)
 {
     /// <summary>All is as it should be, as far as can be seen.</summary>
     public static ReconcileResult Done => default;

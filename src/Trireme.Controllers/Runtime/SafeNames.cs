@@ -1,7 +1,7 @@
 namespace Trireme.Controllers.Runtime;
 
 /// <summary>Names that controllers make up.</summary>
-public static class SafeNames
+internal static class SafeNames
 {
     // Upstream's alphabet: no vowels and no look-alikes, so that no words come about.
     private const string Alphabet = "bcdfghjklmnpqrstvwxz2456789";

@@ -7,7 +7,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.ServiceAccounts;
 
 /// <summary>Gives every namespace its ServiceAccount <c>default</c>, under which pods run that name none.</summary>
-public sealed class ServiceAccountController : Controller
+internal sealed class ServiceAccountController : Controller
 {
     private const string DefaultAccount = "default";
 

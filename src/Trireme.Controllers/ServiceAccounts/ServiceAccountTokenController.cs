@@ -16,7 +16,7 @@ namespace Trireme.Controllers.ServiceAccounts;
 /// The token is one that the API server issues, bound to the Secret: it ends with it. Unlike upstream's it also ends by time (the API server's longest life
 /// of a token), and is made anew in its place before that; who reads the Secret again now and then does not notice.
 /// </remarks>
-public sealed class ServiceAccountTokenController : Controller
+internal sealed class ServiceAccountTokenController : Controller
 {
     public const string SecretType = "kubernetes.io/service-account-token";
 

@@ -15,7 +15,7 @@ namespace Trireme.Controllers.StatefulSets;
 /// 1. Claim pods, and number the template as a ControllerRevision. 2. Mend labels and claims of the pods that are there (<see cref="StatefulPods"/>). 3. Do what
 /// <see cref="StatefulPlan"/> says. 4. Report, and forget revisions beyond the limit.
 /// </remarks>
-public sealed class StatefulSetController : Controller
+internal sealed class StatefulSetController : Controller
 {
     private readonly ISharedInformer<StatefulSet> _sets;
     private readonly ISharedInformer<Pod> _pods;

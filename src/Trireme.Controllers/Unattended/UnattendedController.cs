@@ -11,7 +11,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.Unattended;
 
 /// <summary>Says in an event when an object was accepted and nobody acts on it: because Trireme cannot, or because whom it names is not there. Kubernetes is silent then.</summary>
-public sealed class UnattendedController : IController
+internal sealed class UnattendedController : IController
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(5);
 

@@ -23,7 +23,7 @@ namespace Trireme.Kubelet.Admission;
 /// <param name="client">The API, asked when what is known of the node speaks against a pod: labels may be younger than that.</param>
 /// <param name="statuses">Tells which pods have ended.</param>
 /// <param name="allocations">Gets what each pod is given.</param>
-public sealed class PodAdmission(
+internal sealed class PodAdmission(
     Node initial, IReadOnlyDictionary<string, Quantity> allocatable, Sysctls sysctls, AppArmor appArmor, IApiClient client, StatusManager statuses, Allocations allocations)
 {
     private static readonly string[] s_resizable = [ResourceName.Memory, ResourceName.Cpu];

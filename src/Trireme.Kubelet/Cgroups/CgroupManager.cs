@@ -11,7 +11,7 @@ namespace Trireme.Kubelet.Cgroups;
 /// The runtime makes the containers' cgroups below ours and leaves ours behind when a sandbox is removed: they are removed here, deepest first.
 /// On version 1 a child's cpu quota must not exceed its parent's, so the pod is set up before its containers.
 /// </remarks>
-public sealed class CgroupManager : ICgroupManager
+internal sealed class CgroupManager : ICgroupManager
 {
     private const string Kubepods = "kubepods";
     private const string Burstable = "burstable";
@@ -134,6 +134,28 @@ public sealed class CgroupManager : ICgroupManager
         }
 
         return null;
+    }
+
+    public IReadOnlyDictionary<string, long> ContainerCounts(string podUid, string containerId)
+    {
+        var counts = new Dictionary<string, long>(StringComparer.Ordinal);
+        var files = Candidates(podUid).SelectMany(pod => new[] { "cpu", "memory" }.Select(c => $"{_mount}/{(_unified ? "" : c)}{pod}/{containerId}/{c}.stat"));
+        try
+        {
+            foreach (var line in files.Where(File.Exists).SelectMany(File.ReadLines))
+            {
+                if (line.Split(' ') is [var name, var text] && long.TryParse(text, CultureInfo.InvariantCulture, out var count))
+                {
+                    counts[name] = count;
+                }
+            }
+        }
+        catch (IOException)
+        {
+            // Gone since.
+        }
+
+        return counts;
     }
 
     public TimeSpan? CpuTime(string podUid) => Candidates(podUid).Select(c => CpuTimeOf(_mount, c)).FirstOrDefault(t => t is not null);

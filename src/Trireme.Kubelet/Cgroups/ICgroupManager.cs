@@ -3,7 +3,7 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet.Cgroups;
 
 /// <summary>The cgroups above the containers: <c>kubepods</c>, one per quality class, one per pod.</summary>
-public interface ICgroupManager
+internal interface ICgroupManager
 {
     /// <summary>Path of a pod's cgroup as CRI wants it, for example <c>/kubepods/burstable/pod0123</c>.</summary>
     string PodCgroup(Pod pod);
@@ -27,4 +27,7 @@ public interface ICgroupManager
 
     /// <summary>Processor time that a pod has used since it began; null when it has no cgroup.</summary>
     TimeSpan? CpuTime(string podUid);
+
+    /// <summary>What the kernel counts of a container's processor time and memory, by the names of <c>cpu.stat</c> and <c>memory.stat</c>; empty when it has no cgroup.</summary>
+    IReadOnlyDictionary<string, long> ContainerCounts(string podUid, string containerId);
 }

@@ -4,7 +4,7 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet.Cgroups;
 
 /// <summary>What follows for the kernel from what a pod asks for and its quality of service.</summary>
-public static class PodQos
+internal static class PodQos
 {
     /// <summary>Processor time a cgroup gets per period, in microseconds.</summary>
     public const long CpuPeriod = 100_000;
@@ -88,4 +88,4 @@ public static class PodQos
 /// <param name="CpuShares">Weight on cgroup v1's scale (1024 is one core).</param>
 /// <param name="CpuQuota">Microseconds per <see cref="PodQos.CpuPeriod"/>.</param>
 /// <param name="MemoryLimit">Bytes.</param>
-public readonly record struct CgroupResources(long CpuShares, long CpuQuota, long MemoryLimit);
+internal readonly record struct CgroupResources(long CpuShares, long CpuQuota, long MemoryLimit);

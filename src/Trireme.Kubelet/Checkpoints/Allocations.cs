@@ -8,7 +8,7 @@ namespace Trireme.Kubelet.Checkpoints;
 
 /// <summary>What each pod has been given of this node: the resources with which it was taken in, or to which it was resized last (KEP-1287).</summary>
 /// <remarks>It is on disk: after a restart a kubelet goes on with what was given, not with what is wished by then.</remarks>
-public sealed class Allocations(CheckpointStore store, ILogger<Allocations> logger)
+internal sealed class Allocations(CheckpointStore store, ILogger<Allocations> logger)
 {
     private const string Folder = "allocations";
 

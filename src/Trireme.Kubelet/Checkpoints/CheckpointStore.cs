@@ -4,7 +4,7 @@ namespace Trireme.Kubelet.Checkpoints;
 /// Small files that let the kubelet go on without the API, also after its own restart: written whole or not at all, readable by root only. Those of Secrets
 /// and tokens are in a directory of memory, so that no copy of a disk has them.
 /// </summary>
-public sealed class CheckpointStore(string directory)
+internal sealed class CheckpointStore(string directory)
 {
     private const UnixFileMode FileMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode DirectoryMode = FileMode | UnixFileMode.UserExecute;

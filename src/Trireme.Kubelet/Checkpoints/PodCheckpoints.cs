@@ -6,7 +6,7 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet.Checkpoints;
 
 /// <summary>The pods that this node was last told to run, with their last status: what a kubelet without API goes on with.</summary>
-public sealed class PodCheckpoints(CheckpointStore store, ILogger<PodCheckpoints> logger)
+internal sealed class PodCheckpoints(CheckpointStore store, ILogger<PodCheckpoints> logger)
 {
     private const string Folder = "pods";
 

@@ -7,7 +7,7 @@ using Trireme.Kubelet.Cri;
 namespace Trireme.Kubelet.Containers;
 
 /// <summary>Compares what a container shall have with what it runs with.</summary>
-public static class ActualResources
+internal static class ActualResources
 {
     /// <summary>Whether a running container has what its spec says. Amounts that the kernel cannot tell apart are the same.</summary>
     /// <remarks>A runtime that does not tell counts as one that did as it was told.</remarks>

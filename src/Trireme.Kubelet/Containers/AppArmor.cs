@@ -5,7 +5,7 @@ namespace Trireme.Kubelet.Containers;
 /// <summary>Which AppArmor profile a container asks for, and whether this machine can hold it to one.</summary>
 /// <param name="enabled">Where the kernel says whether it knows AppArmor.</param>
 /// <remarks>https://kubernetes.io/docs/tutorials/security/apparmor/</remarks>
-public sealed class AppArmor(string enabled = "/sys/module/apparmor/parameters/enabled")
+internal sealed class AppArmor(string enabled = "/sys/module/apparmor/parameters/enabled")
 {
     private const string AnnotationPrefix = "container.apparmor.security.beta.kubernetes.io/";
     private const string Localhost = "localhost/";

@@ -8,7 +8,7 @@ namespace Trireme.Kubelet.Containers;
 /// Removes containers and sandboxes that nobody looks at any more: of each container the two newest are kept, for its last
 /// state and <c>logs --previous</c>.
 /// </summary>
-public sealed class ContainerGarbageCollector(ICri cri, TimeProvider time, ILogger<ContainerGarbageCollector> logger)
+internal sealed class ContainerGarbageCollector(ICri cri, TimeProvider time, ILogger<ContainerGarbageCollector> logger)
 {
     private const int Kept = 2;
     private static readonly TimeSpan s_period = TimeSpan.FromMinutes(1);

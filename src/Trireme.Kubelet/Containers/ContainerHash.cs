@@ -5,7 +5,7 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet.Containers;
 
 /// <summary>Fingerprint of the part of a container's spec whose change asks for a new container.</summary>
-public static class ContainerHash
+internal static class ContainerHash
 {
     /// <summary>
     /// FNV-1a of name and image. Everything else of a pod's containers is immutable; hashing less means that neither a new API field nor a new

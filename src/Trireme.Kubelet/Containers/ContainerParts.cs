@@ -4,7 +4,7 @@ namespace Trireme.Kubelet.Containers;
 /// <param name="Image">The image it runs.</param>
 /// <param name="Attempt">How often a container of its name was made before.</param>
 /// <param name="Volumes">Where the pod's volumes lie, by name.</param>
-public sealed record ContainerParts(Cri.V1.Image Image, int Attempt, IReadOnlyDictionary<string, string> Volumes)
+internal sealed record ContainerParts(Cri.V1.Image Image, int Attempt, IReadOnlyDictionary<string, string> Volumes)
 {
     /// <summary>Volumes that are images, by name.</summary>
     public IReadOnlyDictionary<string, ImageVolume> ImageVolumes { get; init; } = new Dictionary<string, ImageVolume>();

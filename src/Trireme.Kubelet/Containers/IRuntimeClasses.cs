@@ -9,7 +9,7 @@ using Trireme.Kubelet.Checkpoints;
 namespace Trireme.Kubelet.Containers;
 
 /// <summary>Names of runtime handlers for pods that ask for a RuntimeClass.</summary>
-public interface IRuntimeClasses
+internal interface IRuntimeClasses
 {
     /// <summary>The handler; empty for the default one.</summary>
     /// <exception cref="ApiException">There is no such class.</exception>
@@ -18,7 +18,7 @@ public interface IRuntimeClasses
 
 /// <summary><see cref="IRuntimeClasses"/> from the API. A class's handler is immutable: one that was seen is not asked for again.</summary>
 /// <remarks>The last known ones are kept on disk for a process that starts while no API server can be reached.</remarks>
-public sealed class RuntimeClasses(IApiClient client, CheckpointStore store) : IRuntimeClasses
+internal sealed class RuntimeClasses(IApiClient client, CheckpointStore store) : IRuntimeClasses
 {
     private readonly ConcurrentDictionary<string, string> _handlers = new(StringComparer.Ordinal);
 

@@ -7,7 +7,7 @@ namespace Trireme.Kubelet.Containers;
 /// <summary>An image that is mounted as a volume.</summary>
 /// <param name="Image">The image.</param>
 /// <param name="Place">Where the runtime has mounted it on the machine; null when nobody asked.</param>
-public readonly record struct ImageVolume(Cri.V1.Image Image, string? Place);
+internal readonly record struct ImageVolume(Cri.V1.Image Image, string? Place);
 
 /// <summary>Brings the images that containers mount as volumes (KEP-4639).</summary>
 /// <remarks>

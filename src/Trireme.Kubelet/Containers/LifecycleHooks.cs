@@ -6,7 +6,7 @@ using Trireme.Kubelet.Probes;
 namespace Trireme.Kubelet.Containers;
 
 /// <summary>Runs postStart and preStop hooks.</summary>
-public sealed class LifecycleHooks(ICri cri, HttpActions http, TimeProvider time)
+internal sealed class LifecycleHooks(ICri cri, HttpActions http, TimeProvider time)
 {
     /// <summary>Runs a hook to its end; null when it succeeded, else what went wrong.</summary>
     public async Task<string?> RunAsync(LifecycleHandler hook, Container container, string containerId, string podIP, CancellationToken cancellationToken)

@@ -9,10 +9,10 @@ namespace Trireme.Kubelet.Containers;
 /// <param name="Running">The container at the runtime.</param>
 /// <param name="Message">Text of the Killing event.</param>
 /// <param name="Reason">What asks for it.</param>
-public sealed record ContainerToKill(Container Container, RuntimeContainer Running, string Message, ContainerKillReason Reason);
+internal sealed record ContainerToKill(Container Container, RuntimeContainer Running, string Message, ContainerKillReason Reason);
 
 /// <summary>What asks for the end of a container.</summary>
-public enum ContainerKillReason
+internal enum ContainerKillReason
 {
     SpecChanged,
     LivenessProbe,
@@ -28,7 +28,7 @@ public enum ContainerKillReason
 /// Order of doing: kill the pod or the containers to kill, make the sandbox, start the init containers, start the containers.
 /// Upstream: kuberuntime's computePodActions.
 /// </remarks>
-public sealed record PodActions
+internal sealed record PodActions
 {
     /// <summary>Everything of the pod has to stop: its sandbox is no good, or all its containers are done.</summary>
     public bool KillPod { get; init; }

@@ -4,7 +4,7 @@ using Trireme.Component.Resolver;
 namespace Trireme.Kubelet.Containers;
 
 /// <summary>Host names and resolver settings of pods.</summary>
-public sealed class PodDns(IReadOnlyList<string> clusterDns, string clusterDomain, string resolvConf)
+internal sealed class PodDns(IReadOnlyList<string> clusterDns, string clusterDomain, string resolvConf)
 {
     private const int MaxHostnameLength = 63;
     private const int MaxNameservers = 3;

@@ -25,7 +25,7 @@ public readonly record struct WaitingReason(string Reason, string Message)
 /// <param name="Started">Names of containers that were started.</param>
 /// <param name="RetryAfter">When something that was put off is due; null when nothing was.</param>
 /// <param name="SandboxError">Why there is no sandbox; null when there is one.</param>
-public sealed record PodSyncResult(
+internal sealed record PodSyncResult(
     IReadOnlyDictionary<string, WaitingReason> Waiting, IReadOnlyList<string> Started, TimeSpan? RetryAfter, string? SandboxError);
 
 /// <summary>Makes the runtime have what a pod wants: does what <see cref="PodActions"/> decided. Upstream: kuberuntime.</summary>
@@ -33,7 +33,7 @@ public sealed record PodSyncResult(
 /// Called for one pod by that pod's worker only, for different pods at the same time. It keeps no state but back-off: everything else is read
 /// from the runtime at each sync, so that a death between any two calls is repaired by the next sync.
 /// </remarks>
-public sealed class PodRuntime(
+internal sealed class PodRuntime(
     ICri cri,
     RuntimeConfigFactory configs,
     ImageManager images,

@@ -4,7 +4,7 @@ using Trireme.Kubelet.Cri;
 namespace Trireme.Kubelet.Containers;
 
 /// <summary>Whether a container that does not run should be started (again).</summary>
-public static class RestartDecision
+internal static class RestartDecision
 {
     /// <summary>Why a container waits that runs again once its whole pod has begun anew (KEP-5532).</summary>
     public const string RestartingAll = "RestartingAllContainers";

@@ -12,7 +12,7 @@ using Container = Trireme.Api.Models.Core.V1.Container;
 namespace Trireme.Kubelet.Containers;
 
 /// <summary>Turns pods and containers into what CRI is asked to make.</summary>
-public sealed class RuntimeConfigFactory(
+internal sealed class RuntimeConfigFactory(
     KubeletPaths paths, PodDns dns, ICgroupManager cgroups, EnvironmentBuilder environment, UserNamespaces users, long memoryCapacity, bool seccompDefault = false)
 {
     private const string DefaultTerminationMessagePath = "/dev/termination-log";

@@ -4,7 +4,7 @@ using Trireme.Kubelet.Variables;
 namespace Trireme.Kubelet.Containers;
 
 /// <summary>Security settings of pods and containers in CRI's terms; a container's own setting comes before its pod's.</summary>
-public static class SecurityContexts
+internal static class SecurityContexts
 {
     private const string Processors = "/sys/devices/system/cpu";
 

@@ -15,7 +15,7 @@ namespace Trireme.Kubelet.Cri;
 /// One HTTP/2 connection for all calls. It is made anew by the next call after the runtime was restarted: reconnecting is left to
 /// <see cref="SocketsHttpHandler"/>, without gRPC's own growing back-off, since a connect to a local socket costs nothing.
 /// </remarks>
-public sealed class CriClient : ICri, IDisposable
+internal sealed class CriClient : ICri, IDisposable
 {
     /// <summary>Deadline of calls that only ask.</summary>
     private static readonly TimeSpan s_query = TimeSpan.FromSeconds(30);

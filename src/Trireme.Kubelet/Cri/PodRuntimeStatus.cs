@@ -28,7 +28,7 @@ public sealed record RuntimeContainer(string SandboxId, ContainerStatus Status)
 /// <param name="Uid">Uid of the pod.</param>
 /// <param name="Sandboxes">Newest first.</param>
 /// <param name="Containers">Newest first, those of earlier sandboxes included.</param>
-public sealed record PodRuntimeStatus(
+internal sealed record PodRuntimeStatus(
     string Uid, IReadOnlyList<PodSandboxStatus> Sandboxes, IReadOnlyList<RuntimeContainer> Containers)
 {
     /// <summary>The sandbox in which the pod lives or lived last.</summary>

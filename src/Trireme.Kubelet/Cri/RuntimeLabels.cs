@@ -4,7 +4,7 @@ namespace Trireme.Kubelet.Cri;
 /// Labels and annotations by which a restarted kubelet recognizes its sandboxes and containers; the same names as upstream's, so that
 /// crictl and other tools of a node show them too.
 /// </summary>
-public static class RuntimeLabels
+internal static class RuntimeLabels
 {
     public const string PodName = "io.kubernetes.pod.name";
     public const string PodNamespace = "io.kubernetes.pod.namespace";

@@ -7,7 +7,7 @@ namespace Trireme.Kubelet.Eviction;
 /// <param name="containers">Removes containers.</param>
 /// <param name="images">Removes images.</param>
 /// <param name="hasEnded">Whether a pod, by uid, has ended.</param>
-public sealed class DiskReclaimer(ContainerGarbageCollector containers, ImageGarbageCollector images, Func<string, bool> hasEnded)
+internal sealed class DiskReclaimer(ContainerGarbageCollector containers, ImageGarbageCollector images, Func<string, bool> hasEnded)
 {
     /// <summary>Removes the containers of pods that have ended, then all unused images.</summary>
     public async Task ReclaimAsync(CancellationToken cancellationToken)

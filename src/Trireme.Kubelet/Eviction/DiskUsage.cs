@@ -10,7 +10,7 @@ namespace Trireme.Kubelet.Eviction;
 /// How much of the node's disks pods take: what their containers wrote into their own file systems, volumes that are directories of the node, logs. Of a persistent volume
 /// counts what is beyond its size: so much was promised to it.
 /// </summary>
-public sealed class DiskUsage(ICri cri, KubeletPaths paths, IPersistentVolumes volumes)
+internal sealed class DiskUsage(ICri cri, KubeletPaths paths, IPersistentVolumes volumes)
 {
     /// <summary>What even the smallest file takes: a pod may make millions of them.</summary>
     private const long Block = 4096;
@@ -51,7 +51,7 @@ public sealed class DiskUsage(ICri cri, KubeletPaths paths, IPersistentVolumes v
     }
 
     /// <summary>What lies in a directory itself: what is mounted below is another disk, or memory. Files may come and go meanwhile.</summary>
-    private static DiskAmount SizeOf(string root, params string[] without)
+    internal static DiskAmount SizeOf(string root, params string[] without)
     {
         if (!Directory.Exists(root))
         {

@@ -23,7 +23,7 @@ namespace Trireme.Kubelet.Eviction;
 /// <param name="events">Tells users.</param>
 /// <param name="time">Clock.</param>
 /// <param name="logger">Receives what happens.</param>
-public sealed class EvictionManager(
+internal sealed class EvictionManager(
     KubeletOptions options,
     NodeSignals signals,
     ICgroupManager cgroups,

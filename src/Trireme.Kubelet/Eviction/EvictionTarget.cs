@@ -5,7 +5,7 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet.Eviction;
 
 /// <summary>Who goes when the node is short of something, and what he is told.</summary>
-public static class EvictionTarget
+internal static class EvictionTarget
 {
     /// <summary>What is given back by ending pods, as users are told.</summary>
     public static string ResourceOf(EvictionSignal signal) => signal switch

@@ -7,10 +7,10 @@ namespace Trireme.Kubelet.Eviction;
 /// <summary>How much of something is left.</summary>
 /// <param name="Available">What can still be had.</param>
 /// <param name="Capacity">What there is.</param>
-public readonly record struct Observation(long Available, long Capacity);
+internal readonly record struct Observation(long Available, long Capacity);
 
 /// <summary>Reads what is left of all that a node can run short of.</summary>
-public sealed class NodeSignals(Machine machine, ICri cri)
+internal sealed class NodeSignals(Machine machine, ICri cri)
 {
     private string? _imagePlace;
 

@@ -3,7 +3,7 @@ namespace Trireme.Kubelet.Eviction;
 /// <summary>Room on a disk.</summary>
 /// <param name="Bytes">What the files take.</param>
 /// <param name="Files">How many files and directories there are.</param>
-public readonly record struct DiskAmount(long Bytes, long Files)
+internal readonly record struct DiskAmount(long Bytes, long Files)
 {
     public static DiskAmount operator +(DiskAmount a, DiskAmount b) => new(a.Bytes + b.Bytes, a.Files + b.Files);
 
@@ -15,14 +15,14 @@ public readonly record struct DiskAmount(long Bytes, long Files)
 /// <param name="Name">Name of the container.</param>
 /// <param name="Layer">What it wrote into its own file system.</param>
 /// <param name="Log">Its logs, rotated ones included.</param>
-public readonly record struct ContainerDisk(string Name, DiskAmount Layer, DiskAmount Log);
+internal readonly record struct ContainerDisk(string Name, DiskAmount Layer, DiskAmount Log);
 
 /// <summary>What a pod takes of the node's disks.</summary>
 /// <param name="Containers">By container.</param>
 /// <param name="EmptyDirs">Volumes of kind emptyDir that lie on the disk, by name.</param>
 /// <param name="Others">What the kubelet keeps for it: other volumes, /etc/hosts.</param>
 /// <param name="BeyondClaims">What it has written into persistent volumes of this node beyond their size.</param>
-public sealed record PodDisk(
+internal sealed record PodDisk(
     IReadOnlyList<ContainerDisk> Containers, IReadOnlyDictionary<string, DiskAmount> EmptyDirs, DiskAmount Others, DiskAmount BeyondClaims)
 {
     /// <summary>What limits of ephemeral storage count.</summary>

@@ -6,7 +6,7 @@ namespace Trireme.Kubelet.Eviction;
 /// <param name="thresholds">What is watched.</param>
 /// <param name="transition">How long a condition stays after its cause is gone.</param>
 /// <param name="time">Clock.</param>
-public sealed class PressureTracker(IReadOnlyList<EvictionThreshold> thresholds, TimeSpan transition, TimeProvider time)
+internal sealed class PressureTracker(IReadOnlyList<EvictionThreshold> thresholds, TimeSpan transition, TimeProvider time)
 {
     // Guards all that follows.
     private readonly Lock _lock = new();

@@ -7,7 +7,7 @@ namespace Trireme.Kubelet.Eviction;
 /// <remarks>
 /// To count millions of files takes seconds, so a pod is looked at the less often the longer that takes. https://kubernetes.io/docs/concepts/storage/ephemeral-storage/
 /// </remarks>
-public sealed class StorageLimits(TimeProvider time)
+internal sealed class StorageLimits(TimeProvider time)
 {
     /// <summary>Counting takes at most one part in so many of the time.</summary>
     private const int Rest = 20;

@@ -226,7 +226,7 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
             Capacity = resources,
             Allocatable = resources,
             Addresses = [new NodeAddress { Type = NodeAddressType.InternalIP, Address = AddressOf(name) }, new NodeAddress { Type = NodeAddressType.Hostname, Address = name }],
-            DaemonEndpoints = new NodeDaemonEndpoints { KubeletEndpoint = new DaemonEndpoint { Port = 10250 } },
+            DaemonEndpoints = new NodeDaemonEndpoints { KubeletEndpoint = new DaemonEndpoint { Port = ClusterDefaults.KubeletPort } },
             NodeInfo = new NodeSystemInfo
             {
                 MachineID = name, SystemUUID = name, BootID = name, KernelVersion = "hollow", OsImage = "hollow", ContainerRuntimeVersion = "hollow://1.0.0",

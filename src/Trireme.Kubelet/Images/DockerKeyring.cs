@@ -6,7 +6,7 @@ using Trireme.Kubelet.Cri.V1;
 namespace Trireme.Kubelet.Images;
 
 /// <summary>Credentials out of imagePullSecrets.</summary>
-public sealed class DockerKeyring
+internal sealed class DockerKeyring
 {
     private readonly List<(string Registry, PullCredential Credential)> _entries = [];
 

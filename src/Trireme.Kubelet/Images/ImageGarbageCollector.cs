@@ -5,7 +5,7 @@ using Trireme.Kubelet.Os;
 namespace Trireme.Kubelet.Images;
 
 /// <summary>Removes unused images, the longest unused first, when the disk they lie on gets full.</summary>
-public sealed class ImageGarbageCollector(ICri cri, double highThreshold, double lowThreshold, TimeProvider time, ILogger<ImageGarbageCollector> logger)
+internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, double lowThreshold, TimeProvider time, ILogger<ImageGarbageCollector> logger)
 {
     /// <summary>
     /// No registry has what is named so: once removed it would be gone. Among them is the image of every sandbox, which no container ever shows as its own.

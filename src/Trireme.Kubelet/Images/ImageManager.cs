@@ -6,13 +6,13 @@ using Trireme.Kubelet.Objects;
 namespace Trireme.Kubelet.Images;
 
 /// <summary>What came of making an image available: the image, or the waiting reason that the container shows.</summary>
-public readonly record struct ImageResult(Cri.V1.Image? Image, string Reason, string Message)
+internal readonly record struct ImageResult(Cri.V1.Image? Image, string Reason, string Message)
 {
     public bool IsAvailable => Image is not null;
 }
 
 /// <summary>Makes images available to containers: policy, credentials, a bounded number of pulls at once, back-off after failures.</summary>
-public sealed class ImageManager(
+internal sealed class ImageManager(
     ICri cri, IPodObjects objects, PulledImages pulled, IEventRecorder events, TimeProvider time, int maxParallelPulls)
 {
     private readonly CrashLoopBackOff _backOff = new(time);

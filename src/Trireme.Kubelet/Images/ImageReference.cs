@@ -5,7 +5,7 @@ namespace Trireme.Kubelet.Images;
 /// <param name="Repository">Path at the registry.</param>
 /// <param name="Tag">Empty when only a digest is given.</param>
 /// <param name="Digest">With its algorithm; empty when there is none.</param>
-public readonly record struct ImageReference(string Registry, string Repository, string Tag, string Digest)
+internal readonly record struct ImageReference(string Registry, string Repository, string Tag, string Digest)
 {
     private const string DefaultRegistry = "docker.io";
 

@@ -8,7 +8,7 @@ namespace Trireme.Kubelet.Images;
 /// <summary>What a pull secret says of a registry.</summary>
 /// <param name="Secret">Which secret it is: namespace, name and uid.</param>
 /// <param name="Auth">User and password.</param>
-public readonly record struct PullCredential(string Secret, AuthConfig Auth);
+internal readonly record struct PullCredential(string Secret, AuthConfig Auth);
 
 /// <summary>
 /// Remembers with whose credentials images were pulled, so that a private image that is on the machine already is no gift to other tenants (KEP-2535).
@@ -16,7 +16,7 @@ public readonly record struct PullCredential(string Secret, AuthConfig Auth);
 /// </summary>
 /// <param name="records">On the disk: they last as long as the images.</param>
 /// <param name="secrets">In memory: the key without which hashes of credentials tell nothing.</param>
-public sealed class PulledImages(CheckpointStore records, CheckpointStore secrets)
+internal sealed class PulledImages(CheckpointStore records, CheckpointStore secrets)
 {
     private const string Folder = "images";
     private const string KeyFile = "image-credentials.key";

@@ -6,7 +6,7 @@ using Trireme.Kubelet.Cri.V1;
 namespace Trireme.Kubelet.Logs;
 
 /// <summary>Keeps container logs from filling the disk: a file that has grown too large is moved aside, and the oldest are removed.</summary>
-public sealed class ContainerLogManager(ICri cri, LogLinks links, long maxSize, int maxFiles, TimeProvider time, ILogger<ContainerLogManager> logger)
+internal sealed class ContainerLogManager(ICri cri, LogLinks links, long maxSize, int maxFiles, TimeProvider time, ILogger<ContainerLogManager> logger)
 {
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(10);
 

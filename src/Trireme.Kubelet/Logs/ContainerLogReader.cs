@@ -4,7 +4,7 @@ using System.IO.Pipelines;
 namespace Trireme.Kubelet.Logs;
 
 /// <summary>Which part of a container's log is wanted.</summary>
-public sealed record ContainerLogOptions
+internal sealed record ContainerLogOptions
 {
     /// <summary>Goes on with what is written later, until the container ends.</summary>
     public bool Follow { get; init; }
@@ -26,7 +26,7 @@ public sealed record ContainerLogOptions
 }
 
 /// <summary>Reads container logs in CRI's format and writes their plain text.</summary>
-public sealed class ContainerLogReader(LogDirectory directory, TimeProvider time)
+internal sealed class ContainerLogReader(LogDirectory directory, TimeProvider time)
 {
     private const int BlockSize = 64 * 1024;
     private static readonly TimeSpan s_pollPeriod = TimeSpan.FromMilliseconds(200);

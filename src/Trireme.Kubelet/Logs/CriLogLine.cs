@@ -2,7 +2,7 @@ namespace Trireme.Kubelet.Logs;
 
 /// <summary>One line of a container log as runtimes write it: <c>2026-01-02T03:04:05.678901234Z stdout F text</c>.</summary>
 /// <remarks>Long lines come in pieces marked <c>P</c>; the last piece is marked <c>F</c>. https://git.k8s.io/design-proposals-archive/node/kubelet-cri-logging.md</remarks>
-public readonly ref struct CriLogLine
+internal readonly ref struct CriLogLine
 {
     private CriLogLine(ReadOnlySpan<byte> timestamp, bool isStderr, bool isPartial, ReadOnlySpan<byte> content)
     {

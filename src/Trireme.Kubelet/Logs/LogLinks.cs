@@ -6,7 +6,7 @@ namespace Trireme.Kubelet.Logs;
 /// <summary>Links to the logs of containers, under the names by which collectors of logs know whose they are: <c>POD_NAMESPACE_CONTAINER-ID.log</c>.</summary>
 /// <param name="directory">Where the links lie: <c>/var/log/containers</c> on machines of their own.</param>
 /// <param name="logger">Told when a link could not be made: the container runs all the same.</param>
-public sealed class LogLinks(string directory, ILogger<LogLinks> logger)
+internal sealed class LogLinks(string directory, ILogger<LogLinks> logger)
 {
     private const int LongestName = 255;
     private const string Suffix = ".log";

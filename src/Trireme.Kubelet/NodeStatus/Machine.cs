@@ -9,7 +9,7 @@ using Trireme.Kubelet.Os;
 namespace Trireme.Kubelet.NodeStatus;
 
 /// <summary>What this machine has, from the kernel. A machine that is a cgroup (a lab's) has no more memory than its limit.</summary>
-public sealed class Machine(string rootDirectory)
+internal sealed class Machine(string rootDirectory)
 {
     private const string LimitV1 = "/sys/fs/cgroup/memory/memory.limit_in_bytes";
     private const string UsageV1 = "/sys/fs/cgroup/memory/memory.usage_in_bytes";

@@ -9,7 +9,7 @@ namespace Trireme.Kubelet.NodeStatus;
 
 /// <summary>Renews the node's Lease in kube-node-lease: the heartbeat by which the cluster knows that this machine lives (KEP-589).</summary>
 /// <remarks>An attempt that does not get through is given up after one interval and made again at once, at another server if there is one.</remarks>
-public sealed class NodeLease(
+internal sealed class NodeLease(
     IApiClient client, string nodeName, TimeSpan interval, TimeSpan duration, TimeProvider time, ILogger<NodeLease> logger)
 {
     private const string LeaseNamespace = "kube-node-lease";

@@ -5,10 +5,10 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet.NodeStatus;
 
 /// <summary>Problems that a node's conditions show; null means that there is none.</summary>
-public readonly record struct NodeProblems(string? NotReady, string? MemoryPressure, string? DiskPressure, string? PidPressure);
+internal readonly record struct NodeProblems(string? NotReady, string? MemoryPressure, string? DiskPressure, string? PidPressure);
 
 /// <summary>Composes what the kubelet says of its node.</summary>
-public sealed class NodeStatusBuilder(KubeletOptions options, Machine machine)
+internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine)
 {
     /// <summary>The node's addresses: where servers reach it.</summary>
     public IReadOnlyList<string> HostIPs { get; } = [options.NodeIP ?? Machine.DefaultIP()];

@@ -14,7 +14,7 @@ namespace Trireme.Kubelet.NodeStatus;
 /// The status is written when it changed, every few minutes otherwise, and at once when somebody else changed what is ours: a
 /// node that was declared Unknown while it was cut off says so as soon as it is back.
 /// </remarks>
-public sealed class NodeStatusManager(
+internal sealed class NodeStatusManager(
     KubeletOptions options,
     IApiClient client,
     IInformerFactory informers,

@@ -9,7 +9,7 @@ namespace Trireme.Kubelet.NodeStatus;
 /// A runtime that does not answer is down only after a while: it may just be restarted, and a node that is not ready loses its pods' endpoints. What
 /// the runtime itself says counts at once.
 /// </remarks>
-public sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<RuntimeMonitor> logger)
+internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<RuntimeMonitor> logger)
 {
     private static readonly TimeSpan s_readyPeriod = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_unreadyPeriod = TimeSpan.FromMilliseconds(500);

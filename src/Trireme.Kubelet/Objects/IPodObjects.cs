@@ -3,7 +3,7 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet.Objects;
 
 /// <summary>What pods refer to, as it was last seen: it stays available when no API server can be reached.</summary>
-public interface IPodObjects
+internal interface IPodObjects
 {
     /// <summary>Null when the object does not exist.</summary>
     /// <exception cref="Client.ApiUnavailableException">The API cannot be reached and the object was never seen.</exception>

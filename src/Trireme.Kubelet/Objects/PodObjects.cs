@@ -10,7 +10,7 @@ using Trireme.Kubelet.Checkpoints;
 namespace Trireme.Kubelet.Objects;
 
 /// <summary><see cref="IPodObjects"/> over the API, with checkpoints behind it.</summary>
-public sealed class PodObjects : IPodObjects, IAsyncDisposable
+internal sealed class PodObjects : IPodObjects, IAsyncDisposable
 {
     private const string ServicesFile = "services.jsonl";
     private static readonly TimeSpan s_servicesPatience = TimeSpan.FromSeconds(2);

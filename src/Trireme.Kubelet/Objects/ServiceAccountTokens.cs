@@ -15,7 +15,7 @@ namespace Trireme.Kubelet.Objects;
 /// A token is renewed when 80 % of its life or 24 h are over (KEP-1205). When the API is away the last token is handed out, even past its
 /// time: its pod could not use a better one either, and is not restarted for it.
 /// </remarks>
-public sealed class ServiceAccountTokens(
+internal sealed class ServiceAccountTokens(
     IApiClient client, CheckpointStore checkpoints, TimeProvider time, ILogger<ServiceAccountTokens> logger)
 {
     internal const string Folder = "tokens";

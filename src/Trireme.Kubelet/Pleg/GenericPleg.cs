@@ -11,7 +11,7 @@ namespace Trireme.Kubelet.Pleg;
 /// Everything is listed once per period. Where the runtime has events (containerd 1.7, CRI-O) they wake workers at once and the list is only
 /// the safety net, asked for less often.
 /// </remarks>
-public sealed class GenericPleg(ICri cri, Action<string> wake, TimeSpan period, TimeProvider time, ILogger<GenericPleg> logger)
+internal sealed class GenericPleg(ICri cri, Action<string> wake, TimeSpan period, TimeProvider time, ILogger<GenericPleg> logger)
 {
     private const int EventedSlowdown = 10;
     private static readonly TimeSpan s_unhealthyAfter = TimeSpan.FromMinutes(3);

@@ -4,7 +4,7 @@ using Trireme.Kubelet.Cri.V1;
 namespace Trireme.Kubelet.Pleg;
 
 /// <summary>What the runtime had at one moment: the states of all sandboxes and containers, and whose they are.</summary>
-public sealed record PlegSnapshot(IReadOnlyDictionary<string, (string PodUid, int State)> Parts)
+internal sealed record PlegSnapshot(IReadOnlyDictionary<string, (string PodUid, int State)> Parts)
 {
     public static PlegSnapshot Empty { get; } = new(new Dictionary<string, (string, int)>());
 
@@ -28,7 +28,7 @@ public sealed record PlegSnapshot(IReadOnlyDictionary<string, (string PodUid, in
 }
 
 /// <summary>Finds the pods of which something came, went or changed its state between two looks. Values in, values out.</summary>
-public static class PlegDiff
+internal static class PlegDiff
 {
     /// <summary>Uids of those pods, each once.</summary>
     public static IReadOnlyCollection<string> ChangedPods(PlegSnapshot before, PlegSnapshot after)

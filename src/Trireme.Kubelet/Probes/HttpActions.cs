@@ -8,7 +8,7 @@ using Trireme.Primitives;
 namespace Trireme.Kubelet.Probes;
 
 /// <summary>HTTP requests of probes and lifecycle hooks: any certificate is accepted, connections are not kept.</summary>
-public sealed class HttpActions : IDisposable
+internal sealed class HttpActions : IDisposable
 {
     private const int MaxBody = 10 * 1024;
     private const string UserAgent = "kube-probe/" + ProductVersion.KubernetesMinor;

@@ -21,7 +21,7 @@ public enum ProbeResult
 }
 
 /// <summary>Read side of the probes: the last result for each container.</summary>
-public interface IProbeResults
+internal interface IProbeResults
 {
     /// <summary>The result, <see cref="ProbeResult.Unknown"/> when nothing was probed yet or the container has no such probe.</summary>
     ProbeResult Get(ProbeType type, string containerId);

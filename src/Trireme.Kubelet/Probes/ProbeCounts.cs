@@ -5,7 +5,7 @@ namespace Trireme.Kubelet.Probes;
 
 /// <summary>How often probes found what, for <c>/metrics/probes</c>.</summary>
 /// <param name="metrics">Where it is counted, apart from the kubelet's own figures: there are some for each container.</param>
-public sealed class ProbeCounts(MetricsRegistry metrics)
+internal sealed class ProbeCounts(MetricsRegistry metrics)
 {
     private readonly CounterFamily _total = metrics.Counter(
         "prober_probe_total", "Cumulative number of a liveness, readiness or startup probe for a container by result.",

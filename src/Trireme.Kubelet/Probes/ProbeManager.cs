@@ -6,7 +6,7 @@ using Trireme.Kubelet.Cri;
 namespace Trireme.Kubelet.Probes;
 
 /// <summary>Owns the probes of all pods and remembers their results by container.</summary>
-public sealed class ProbeManager(IProber prober, IEventRecorder events, TimeProvider time) : IProbeResults, IAsyncDisposable
+internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimeProvider time) : IProbeResults, IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<(ProbeType Type, string ContainerId), ProbeResult> _results = new();

@@ -10,7 +10,7 @@ using Trireme.Kubelet.Variables;
 namespace Trireme.Kubelet.Probes;
 
 /// <summary>Probes by exec in the container, HTTP, TCP and the gRPC health protocol.</summary>
-public sealed class Prober(ICri cri, HttpActions http, TimeProvider time) : IProber
+internal sealed class Prober(ICri cri, HttpActions http, TimeProvider time) : IProber
 {
     public async Task<ProbeAttempt> ProbeAsync(Probe probe, ProbeTarget target, CancellationToken cancellationToken)
     {

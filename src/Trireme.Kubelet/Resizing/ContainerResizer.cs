@@ -10,7 +10,7 @@ namespace Trireme.Kubelet.Resizing;
 /// A container's limits must fit into its pod's at any moment: the pod's cgroup grows first and shrinks last, and of the containers those that give come before
 /// those that take.
 /// </remarks>
-public sealed class ContainerResizer(ICri cri, ICgroupManager cgroups, RuntimeConfigFactory configs)
+internal sealed class ContainerResizer(ICri cri, ICgroupManager cgroups, RuntimeConfigFactory configs)
 {
     /// <summary>Resizes what runs and need not restart, and lets the pod's cgroup grow. <see cref="Finish"/> is due once restarts are done.</summary>
     /// <param name="pod">The pod as it was given resources.</param>

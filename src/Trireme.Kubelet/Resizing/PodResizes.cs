@@ -12,7 +12,7 @@ namespace Trireme.Kubelet.Resizing;
 /// A wish is granted as a whole or waits. What waits is tried again when room may have come, in one order for all: those that give before those that take, then by
 /// priority, quality of service and age. So a pod's own worker must not try on its own each time it comes by.
 /// </remarks>
-public sealed class PodResizes(PodAdmission admission, Allocations allocations, IEventRecorder events, TimeProvider time)
+internal sealed class PodResizes(PodAdmission admission, Allocations allocations, IEventRecorder events, TimeProvider time)
 {
     /// <summary>In case that room has come unheard.</summary>
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromMinutes(3);

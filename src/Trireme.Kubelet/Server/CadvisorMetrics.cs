@@ -8,21 +8,22 @@ using Trireme.Kubelet.NodeStatus;
 
 namespace Trireme.Kubelet.Server;
 
-/// <summary><c>/metrics/cadvisor</c>: what containers use, under the names that dashboards read. It comes from the runtime; no cAdvisor runs here.</summary>
+/// <summary><c>/metrics/cadvisor</c>: what containers use, under the names that dashboards read. It comes from the runtime and the kernel; no cAdvisor runs here.</summary>
 internal static class CadvisorMetrics
 {
-    public static async Task WriteAsync(HttpResponse response, ICri cri, Machine machine, CancellationToken cancellationToken)
+    public static async Task WriteAsync(HttpResponse response, ICri cri, UsageReader usage, Machine machine, CancellationToken cancellationToken)
     {
         var stats = await cri.ListContainerStatsAsync(cancellationToken);
         var containers = (await cri.ListContainersAsync(null, cancellationToken)).ToDictionary(c => c.Id, StringComparer.Ordinal);
-        var text = Format(stats, containers, await cri.ListPodSandboxStatsAsync(cancellationToken));
+        var text = Format(stats, containers, await cri.ListPodSandboxStatsAsync(cancellationToken), usage.CountsOf);
         ResourceMetrics.Family(text, "machine_cpu_cores", "gauge", "Number of logical CPU cores.", [("", Number(machine.MilliCpu / 1000), null)]);
         ResourceMetrics.Family(text, "machine_memory_bytes", "gauge", "Amount of memory installed on the machine.", [("", Number(machine.MemoryBytes), null)]);
         response.ContentType = MetricsRegistry.ContentType;
         await response.WriteAsync(text.ToString(), cancellationToken);
     }
 
-    internal static StringBuilder Format(IEnumerable<ContainerStats> stats, Dictionary<string, Container> containers, IEnumerable<PodSandboxStats> sandboxes)
+    internal static StringBuilder Format(
+        IEnumerable<ContainerStats> stats, Dictionary<string, Container> containers, IEnumerable<PodSandboxStats> sandboxes, Func<ContainerStats, IReadOnlyDictionary<string, long>> countsOf)
     {
         var text = new StringBuilder(16 * 1024);
         var known = stats.Where(s => s.Attributes is not null && containers.ContainsKey(s.Attributes.Id)).Select(s => (Labels: LabelsOf(containers[s.Attributes.Id]), Stats: s)).ToList();
@@ -30,6 +31,10 @@ internal static class CadvisorMetrics
         Family("container_memory_working_set_bytes", "gauge", "Current working set in bytes.", s => Number(s.Memory?.WorkingSetBytes));
         Family("container_memory_usage_bytes", "gauge", "Current memory usage in bytes, including all memory regardless of when it was accessed.", s => Number(s.Memory?.UsageBytes));
         Family("container_memory_rss", "gauge", "Size of RSS in bytes.", s => Number(s.Memory?.RssBytes));
+        var counts = known.ToDictionary(k => k.Stats.Attributes.Id, k => countsOf(k.Stats), StringComparer.Ordinal);
+        Family("container_cpu_cfs_periods_total", "counter", "Periods in which a container with a limit wanted a processor.", s => Count(s, "nr_periods"));
+        Family("container_cpu_cfs_throttled_periods_total", "counter", "Those of them in which it was held back.", s => Count(s, "nr_throttled"));
+        Family("container_memory_cache", "gauge", "Bytes of files that are in memory for it.", s => Count(s, "file") ?? Count(s, "cache"));
         Family("container_fs_usage_bytes", "gauge", "Number of bytes that are consumed by the container on this filesystem.", s => Number(s.WritableLayer?.UsedBytes));
         ResourceMetrics.Family(
             text, "container_start_time_seconds", "gauge", "Start time of the container since unix epoch in seconds.",
@@ -42,6 +47,8 @@ internal static class CadvisorMetrics
         Network("container_network_transmit_bytes_total", "Cumulative count of bytes transmitted", i => i.TxBytes);
         Network("container_network_transmit_errors_total", "Cumulative count of errors encountered while transmitting", i => i.TxErrors);
         return text;
+
+        string? Count(ContainerStats container, string name) => counts[container.Attributes.Id].TryGetValue(name, out var count) ? Number(count) : null;
 
         void Family(string name, string type, string help, Func<ContainerStats, string?> value, string more = "") =>
             ResourceMetrics.Family(text, name, type, help, known.Select(k => (more + k.Labels, value(k.Stats), (DateTimeOffset?)null)));

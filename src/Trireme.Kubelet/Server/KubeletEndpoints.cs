@@ -14,7 +14,7 @@ using Trireme.Kubelet.Streaming;
 namespace Trireme.Kubelet.Server;
 
 /// <summary>Answers the requests of clients that were let in.</summary>
-public sealed class KubeletEndpoints(
+internal sealed class KubeletEndpoints(
     PodManager pods,
     StatusManager statuses,
     ICri cri,
@@ -40,7 +40,7 @@ public sealed class KubeletEndpoints(
                 ["pods"] => PodsAsync(http),
                 ["metrics"] => MetricsAsync(http, metrics),
                 ["metrics", "probes"] => MetricsAsync(http, probeMetrics),
-                ["metrics", "cadvisor"] => CadvisorMetrics.WriteAsync(http.Response, cri, machine, cancellationToken),
+                ["metrics", "cadvisor"] => CadvisorMetrics.WriteAsync(http.Response, cri, usage, machine, cancellationToken),
                 ["metrics", "resource"] => ResourceMetrics.WriteAsync(http.Response, usage, cancellationToken),
                 ["stats", "summary"] => StatsSummary.WriteAsync(http.Response, usage, cancellationToken),
                 ["containerLogs", var ns, var pod, var container] => LogsAsync(http, ns, pod, container),

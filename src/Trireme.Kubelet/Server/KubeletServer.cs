@@ -19,7 +19,7 @@ namespace Trireme.Kubelet.Server;
 /// Clients show a certificate of the cluster's CA, and the API says what they may have (<see cref="NodeAccess"/>). The API server's own identity is one of
 /// them: its right hangs on a binding like anybody's.
 /// </remarks>
-public sealed class KubeletServer : IAsyncDisposable
+internal sealed class KubeletServer : IAsyncDisposable
 {
     private readonly WebApplication _app;
 

@@ -30,13 +30,15 @@ internal sealed record PodUsage(string Namespace, string Name, string Uid, Usage
 internal sealed record UsageReport(Usage Node, IReadOnlyList<PodUsage> Pods, string? Failure);
 
 /// <summary>Reads what the machine, its pods and their containers use, at the moment in which somebody asks.</summary>
-public sealed class UsageReader(string nodeName, ICri cri, ICgroupManager cgroups, Machine machine, TimeProvider time)
+internal sealed class UsageReader(string nodeName, ICri cri, ICgroupManager cgroups, Machine machine, TimeProvider time)
 {
     internal string NodeName => nodeName;
 
     internal (long TotalBytes, long AvailableBytes) Disk => machine.Disk;
 
     internal long AvailableMemoryBytes => machine.AvailableMemoryBytes;
+
+    internal IReadOnlyDictionary<string, long> CountsOf(ContainerStats container) => cgroups.ContainerCounts(Label(container, RuntimeLabels.PodUid), container.Attributes.Id);
 
     /// <summary>Reads everything once. A runtime that does not answer leaves what is known of the machine.</summary>
     internal async Task<UsageReport> ReadAsync(CancellationToken cancellationToken)

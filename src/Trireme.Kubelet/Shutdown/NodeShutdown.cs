@@ -14,7 +14,7 @@ namespace Trireme.Kubelet.Shutdown;
 /// <param name="events">Tells users.</param>
 /// <param name="time">Clock.</param>
 /// <param name="logger">Receives what happens.</param>
-public sealed class NodeShutdown(
+internal sealed class NodeShutdown(
     KubeletOptions options,
     Func<IReadOnlyList<Pod>> activePods,
     Action<Pod, TimeSpan, WaitingReason> end,

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Win32.SafeHandles;
 using Tmds.DBus.Protocol;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Shutdown;
 
@@ -14,7 +15,7 @@ namespace Trireme.Kubelet.Shutdown;
 /// <param name="shutdown">Ends the pods.</param>
 /// <param name="time">Clock.</param>
 /// <param name="logger">Receives what happens.</param>
-public sealed class ShutdownWatch(string bus, string configuration, NodeShutdown shutdown, TimeProvider time, ILogger<ShutdownWatch> logger)
+internal sealed class ShutdownWatch(string bus, string configuration, NodeShutdown shutdown, TimeProvider time, ILogger<ShutdownWatch> logger)
 {
     private const int ReloadChecks = 10;
     private static readonly TimeSpan s_reloadPause = TimeSpan.FromMilliseconds(500);
@@ -32,14 +33,15 @@ public sealed class ShutdownWatch(string bus, string configuration, NodeShutdown
         }
 
         var silentSince = time.GetTimestamp();
-        var pause = s_retry;
+        var pauses = new Backoff(s_retry, s_longestRetry);
         string? told = null;
         while (!cancellationToken.IsCancellationRequested)
         {
             try
             {
                 using var logind = await Logind.ConnectAsync(bus);
-                (told, pause) = (null, s_retry);
+                told = null;
+                pauses.Reset();
                 try
                 {
                     await FollowAsync(logind, cancellationToken);
@@ -66,8 +68,7 @@ public sealed class ShutdownWatch(string bus, string configuration, NodeShutdown
                 await CallOffAsync();
             }
 
-            await Task.Delay(_ending is null ? pause : s_retry, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            pause = pause * 2 < s_longestRetry ? pause * 2 : s_longestRetry;
+            await Task.Delay(_ending is null ? pauses.Next() : s_retry, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         if (_ending is { } left)

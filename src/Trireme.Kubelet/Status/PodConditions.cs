@@ -4,7 +4,7 @@ using Trireme.Kubelet.Containers;
 namespace Trireme.Kubelet.Status;
 
 /// <summary>The conditions of a pod that its kubelet owns; all others are kept as they are.</summary>
-public static class PodConditions
+internal static class PodConditions
 {
     private const string PodCompleted = "PodCompleted";
 

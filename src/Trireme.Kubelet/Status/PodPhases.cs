@@ -4,7 +4,7 @@ using Trireme.Kubelet.Containers;
 namespace Trireme.Kubelet.Status;
 
 /// <summary>The phase that follows from the states of a pod's containers.</summary>
-public static class PodPhases
+internal static class PodPhases
 {
     /// <param name="pod">Restart policies and rules, its own and its containers', decide between Running and ended.</param>
     /// <param name="status">Container statuses, computed already.</param>

@@ -14,7 +14,7 @@ namespace Trireme.Kubelet.Status;
 /// <param name="HostIPs">Addresses of the node.</param>
 /// <param name="Messages">Termination message of an exited container.</param>
 /// <param name="Now">Time of transitions.</param>
-public sealed record PodStatusInput(
+internal sealed record PodStatusInput(
     PodRuntimeStatus Runtime,
     PodStatus? Old,
     IReadOnlyDictionary<string, WaitingReason> Waiting,
@@ -34,7 +34,7 @@ public sealed record PodStatusInput(
 }
 
 /// <summary>Computes the status of a pod as upstream's kubelet does. Values in, values out.</summary>
-public static class PodStatusGenerator
+internal static class PodStatusGenerator
 {
     private const string ContainerUnknownMessage = "The container could not be located when the pod was terminated";
 

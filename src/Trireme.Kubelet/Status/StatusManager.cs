@@ -16,7 +16,7 @@ namespace Trireme.Kubelet.Status;
 /// promised: statuses that were replaced before they were sent are skipped. A status is written with the resourceVersion it was merged into, so that
 /// conditions of others (readiness gates) are never overwritten. While no server can be reached everything waits here and workloads go on.
 /// </remarks>
-public sealed class StatusManager(IApiClient client, PodCheckpoints checkpoints, TimeProvider time, ILogger<StatusManager> logger)
+internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoints, TimeProvider time, ILogger<StatusManager> logger)
 {
     private const int Writers = 4;
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(10);

@@ -10,7 +10,7 @@ namespace Trireme.Kubelet.Status;
 /// Only the file that the kubelet itself made for a run is read. What the container has mounted at that path says nothing: a pod can mount a file of its own
 /// there and make it a link to the machine's.
 /// </remarks>
-public sealed class TerminationMessages(KubeletPaths paths, string podUid)
+internal sealed class TerminationMessages(KubeletPaths paths, string podUid)
 {
     private const int MaxFile = 4096;
     private const int MaxLog = 2048;

@@ -3,7 +3,7 @@ namespace Trireme.Kubelet.Variables;
 /// <summary>
 /// Counts what one program is given. A few short words that name a long variable, or many variables that name one ConfigMap, would else fill the kubelet's own memory.
 /// </summary>
-public sealed class ArgumentSpace
+internal sealed class ArgumentSpace
 {
     /// <summary>No kernel takes more arguments and variables than this together (execve(2)).</summary>
     public const int MaxLength = 6 * 1024 * 1024;

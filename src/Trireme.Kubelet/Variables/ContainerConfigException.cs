@@ -1,4 +1,4 @@
 namespace Trireme.Kubelet.Variables;
 
 /// <summary>A container cannot be made as its spec says; shown as <c>CreateContainerConfigError</c> and tried again later.</summary>
-public sealed class ContainerConfigException(string message) : Exception(message);
+internal sealed class ContainerConfigException(string message) : Exception(message);

@@ -6,7 +6,7 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet.Variables;
 
 /// <summary>Fields of a pod and resources of its containers as text, for environment variables and downwardAPI volumes.</summary>
-public static class DownwardApi
+internal static class DownwardApi
 {
     /// <summary>The value of a field such as <c>metadata.name</c> or <c>metadata.labels['app']</c>.</summary>
     /// <param name="pod">The pod; its status carries the addresses.</param>

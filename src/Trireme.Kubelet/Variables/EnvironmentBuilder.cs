@@ -6,7 +6,7 @@ using Trireme.Kubelet.Objects;
 namespace Trireme.Kubelet.Variables;
 
 /// <summary>Makes a container's environment, in upstream's order: services, envFrom, env; the later wins.</summary>
-public sealed class EnvironmentBuilder(IPodObjects objects, Func<IReadOnlyDictionary<string, Quantity>> allocatable)
+internal sealed class EnvironmentBuilder(IPodObjects objects, Func<IReadOnlyDictionary<string, Quantity>> allocatable)
 {
     private const string KubernetesService = "kubernetes";
 

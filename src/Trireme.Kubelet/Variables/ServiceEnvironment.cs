@@ -4,7 +4,7 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Kubelet.Variables;
 
 /// <summary>The variables by which a container finds services without DNS: <c>NAME_SERVICE_HOST</c> and Docker-style links.</summary>
-public static class ServiceEnvironment
+internal static class ServiceEnvironment
 {
     /// <summary>Adds the variables of one service; headless and external ones have none.</summary>
     public static void Add(Dictionary<string, string> variables, Service service)

@@ -3,7 +3,7 @@ using System.Text;
 namespace Trireme.Kubelet.Variables;
 
 /// <summary>Replaces <c>$(NAME)</c> in commands, arguments, variables and paths as Kubernetes does.</summary>
-public static class VariableExpansion
+internal static class VariableExpansion
 {
     // The kernel takes 128 KiB in one argument or variable. Variables that name each other double with every step.
     private const int MaxLength = 128 * 1024;

@@ -6,14 +6,14 @@ namespace Trireme.Kubelet.Volumes;
 /// <param name="Content">The whole content.</param>
 /// <param name="Mode">Permission bits.</param>
 /// <param name="Owner">Uid that owns it; null for root.</param>
-public readonly record struct VolumeFile(byte[] Content, int Mode, long? Owner = null);
+internal readonly record struct VolumeFile(byte[] Content, int Mode, long? Owner = null);
 
 /// <summary>
 /// Replaces all files of a volume at once: a reader sees the old set or the new one, never a mixture. Containers see symbolic links
 /// <c>name → ..data/name</c>; <c>..data</c> points to a directory with a time in its name and is renamed into place.
 /// </summary>
 /// <remarks>The layout is part of what workloads rely on (they watch <c>..data</c>). A death between any two steps leaves the old set in force.</remarks>
-public static class AtomicWriter
+internal static class AtomicWriter
 {
     private const string DataLink = "..data";
     private const string NewDataLink = "..data_tmp";

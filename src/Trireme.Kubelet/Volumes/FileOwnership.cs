@@ -3,7 +3,7 @@ using Trireme.Kubelet.Os;
 namespace Trireme.Kubelet.Volumes;
 
 /// <summary>Gives a volume to a pod's fsGroup: group of everything in it, group bits like the owner's, new files inherit the group.</summary>
-public static class FileOwnership
+internal static class FileOwnership
 {
     private const UnixFileMode ReadWriteMask =
         UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.GroupWrite;

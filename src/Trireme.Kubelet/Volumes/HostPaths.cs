@@ -4,7 +4,7 @@ using Trireme.Kubelet.Os;
 namespace Trireme.Kubelet.Volumes;
 
 /// <summary>Checks and makes what hostPath volumes point to.</summary>
-public static class HostPaths
+internal static class HostPaths
 {
     private const UnixFileMode DirectoryMode = (UnixFileMode)0x1ED; // 0755
     private const UnixFileMode FileMode = (UnixFileMode)0x1A4; // 0644

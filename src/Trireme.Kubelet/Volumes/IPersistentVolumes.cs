@@ -13,10 +13,14 @@ namespace Trireme.Kubelet.Volumes;
 /// <param name="Type">One of <see cref="HostPathType"/>, or null.</param>
 /// <param name="IsManaged">Whether it belongs to pods alone, so that their fsGroup may be put on it.</param>
 /// <param name="CapacityBytes">What it was made for; 0 when nobody said.</param>
-public readonly record struct HostVolume(string Path, string? Type, bool IsManaged, long CapacityBytes = 0);
+internal readonly record struct HostVolume(string Path, string? Type, bool IsManaged, long CapacityBytes = 0)
+{
+    /// <summary>Whose it is.</summary>
+    public NamespacedName Claim { get; init; }
+}
 
 /// <summary>Finds what stands behind a pod's persistentVolumeClaim.</summary>
-public interface IPersistentVolumes
+internal interface IPersistentVolumes
 {
     /// <param name="pod">The pod.</param>
     /// <param name="claimName">Name of the claim.</param>
@@ -37,7 +41,7 @@ public interface IPersistentVolumes
 /// A bound claim stays bound to its volume, whose source is immutable: found once, it needs no API again. It is kept on disk, so that the pod also starts
 /// after a restart while no API server can be reached.
 /// </remarks>
-public sealed class PersistentVolumes(IApiClient client, CheckpointStore store) : IPersistentVolumes
+internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store) : IPersistentVolumes
 {
     private const string Folder = "claims";
 
@@ -75,6 +79,9 @@ public sealed class PersistentVolumes(IApiClient client, CheckpointStore store) 
     }
 
     private static HostVolume PlaceOf(PersistentVolume volume) =>
+        SourceOf(volume) with { Claim = new NamespacedName(volume.Spec?.ClaimRef?.Namespace ?? "", volume.Spec?.ClaimRef?.Name ?? "") };
+
+    private static HostVolume SourceOf(PersistentVolume volume) =>
         volume.Spec?.HostPath is { Path: { } path } host ? new HostVolume(path, host.Type, IsManaged: false)
         : volume.Spec?.Local is { Path: { } local } ? new HostVolume(local, HostPathType.Directory, IsManaged: true, volume.Spec.Capacity?.GetValueOrDefault("storage").LongValue ?? 0)
         : throw new VolumeException($"persistentvolume \"{volume.Metadata.Name}\" needs a driver that is not installed");

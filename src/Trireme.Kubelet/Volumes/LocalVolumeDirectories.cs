@@ -6,7 +6,7 @@ namespace Trireme.Kubelet.Volumes;
 /// <param name="parent">Holds them all; only root gets in, as their own modes keep nobody out.</param>
 /// <param name="reserve">How many bytes of a disk, by its size, volumes leave free: below that pods are evicted.</param>
 /// <param name="space">Bytes of the file system at a path, all and free; null asks the kernel.</param>
-public sealed class LocalVolumeDirectories(string parent, Func<long, long> reserve, Func<string, (long Total, long Free)>? space = null)
+internal sealed class LocalVolumeDirectories(string parent, Func<long, long> reserve, Func<string, (long Total, long Free)>? space = null)
 {
     public string PathOf(string volume) => Path.Combine(parent, volume);
 

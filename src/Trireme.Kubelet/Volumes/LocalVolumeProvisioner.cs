@@ -19,7 +19,7 @@ namespace Trireme.Kubelet.Volumes;
 /// </code>
 /// Each step can be done again: who is killed in between finds the claim, or the volume, as it was. See <see cref="LocalVolumes"/> for why none is made twice.
 /// </remarks>
-public sealed class LocalVolumeProvisioner
+internal sealed class LocalVolumeProvisioner
 {
     private const int Workers = 4;
 

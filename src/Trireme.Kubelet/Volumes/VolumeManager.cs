@@ -11,7 +11,7 @@ namespace Trireme.Kubelet.Volumes;
 /// <summary>The volumes of a pod.</summary>
 /// <param name="Places">Where each lies on the machine, by name.</param>
 /// <param name="Problems">Why some of them still have the content of before.</param>
-public sealed record MountedVolumes(IReadOnlyDictionary<string, string> Places, IReadOnlyList<string> Problems);
+internal sealed record MountedVolumes(IReadOnlyDictionary<string, string> Places, IReadOnlyList<string> Problems);
 
 /// <summary>Sets up a pod's volumes before its containers start, keeps their content fresh, and takes them down when the pod is gone.</summary>
 /// <remarks>All of it is idempotent and keeps its state in the file system only: a restarted kubelet just does it again.</remarks>
@@ -21,7 +21,7 @@ public sealed record MountedVolumes(IReadOnlyDictionary<string, string> Places, 
 /// <param name="memory">Bytes of memory that all pods together may use: what a volume in memory holds that nothing else bounds.</param>
 /// <param name="time">Clock.</param>
 /// <param name="logger">Receives what could not be taken down.</param>
-public sealed class VolumeManager(
+internal sealed class VolumeManager(
     KubeletPaths paths, VolumePayload payload, IPersistentVolumes claims, long memory, TimeProvider time, ILogger<VolumeManager> logger)
 {
     /// <summary>Makes every volume ready and returns where each lies on the machine.</summary>

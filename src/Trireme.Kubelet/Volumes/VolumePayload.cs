@@ -7,7 +7,7 @@ using Trireme.Kubelet.Variables;
 namespace Trireme.Kubelet.Volumes;
 
 /// <summary>Computes the files of configMap, secret, downwardAPI and projected volumes.</summary>
-public sealed class VolumePayload(IPodObjects objects, Func<IReadOnlyDictionary<string, Quantity>> allocatable)
+internal sealed class VolumePayload(IPodObjects objects, Func<IReadOnlyDictionary<string, Quantity>> allocatable)
 {
     private const int DefaultMode = 0x1A4; // 0644
     private const int TokenMode = 0x180; // 0600

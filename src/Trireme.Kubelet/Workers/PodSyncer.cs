@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Events;
@@ -12,6 +13,7 @@ using Trireme.Kubelet.Probes;
 using Trireme.Kubelet.Resizing;
 using Trireme.Kubelet.Status;
 using Trireme.Kubelet.Volumes;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Workers;
 
@@ -19,7 +21,7 @@ namespace Trireme.Kubelet.Workers;
 /// How a pod is brought to run, stopped, and cleaned away: the story of the kubelet. Each step reads what is and does what is missing, so that it
 /// may be cut off anywhere (by a deletion, by the death of this process) and started over.
 /// </summary>
-public sealed class PodSyncer(
+internal sealed class PodSyncer(
     ICri cri,
     PodRuntime runtime,
     VolumeManager volumes,
@@ -44,6 +46,8 @@ public sealed class PodSyncer(
 
     /// <summary>What stands in the way of a resize goes without the kubelet being told.</summary>
     private static readonly TimeSpan s_resizePeriod = TimeSpan.FromSeconds(10);
+
+    private static readonly Histogram<double> s_starts = Meters.Shared.CreateHistogram<double>("kubelet_pod_start_duration_seconds", "s", "From when the node took a pod until it ran.");
 
     private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, WaitingReason>> _waiting = new(StringComparer.Ordinal);
 
@@ -240,9 +244,10 @@ public sealed class PodSyncer(
 
     private PodStatus SetStatus(Pod pod, PodRuntimeStatus current, WaitingReason? failure, bool couldHaveRunning)
     {
+        var before = statuses.Get(pod.Uid()) ?? pod.Status;
         var input = new PodStatusInput(
             current,
-            statuses.Get(pod.Uid()) ?? pod.Status,
+            before,
             _waiting.GetValueOrDefault(pod.Uid()) ?? new Dictionary<string, WaitingReason>(),
             probes,
             hostIPs(),
@@ -254,6 +259,11 @@ public sealed class PodSyncer(
             CouldHaveRunningContainers = couldHaveRunning,
         };
         var status = PodStatusGenerator.Generate(pod, input);
+        if (status.Phase == PodPhase.Running && before is { Phase: PodPhase.Pending, StartTime: { } taken })
+        {
+            s_starts.Record((time.GetUtcNow() - taken).TotalSeconds);
+        }
+
         statuses.Set(pod, status);
         return status;
     }

@@ -1,11 +1,13 @@
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Containers;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Workers;
 
 /// <summary>Where a pod is in its life on this node.</summary>
-public enum PodWorkState
+internal enum PodWorkState
 {
     /// <summary>Containers are started and kept running.</summary>
     Syncing,
@@ -33,6 +35,7 @@ public enum PodWorkState
 /// </remarks>
 internal sealed class PodWorker
 {
+    private static readonly Histogram<double> s_syncs = Meters.Shared.CreateHistogram<double>("kubelet_pod_worker_duration_seconds", "s", "How long one sync of a pod took, its first or a later one.");
     private static readonly TimeSpan s_maxPause = TimeSpan.FromSeconds(30);
 
     private readonly IPodSyncer _syncer;
@@ -194,11 +197,10 @@ internal sealed class PodWorker
                 wake = _wake;
             }
 
-            var pause = Timeout.InfiniteTimeSpan;
+            TimeSpan? rest = null;
             try
             {
-                pause = await StepAsync();
-                failures = pause < TimeSpan.Zero && pause != Timeout.InfiniteTimeSpan ? failures + 1 : 0;
+                rest = await StepAsync();
             }
             catch (OperationCanceledException)
             {
@@ -207,22 +209,17 @@ internal sealed class PodWorker
             }
             catch (Exception e)
             {
-                failures++;
                 _logger.LogWarning("Pod {Pod} was not synced ({State}): {Error}", _pod.Describe(), State, e.Message);
             }
 
-            if (failures > 0)
-            {
-                pause = BackOff(failures);
-            }
-
-            await WaitAsync(wake.Task, pause);
+            failures = rest is null ? failures + 1 : 0;
+            await WaitAsync(wake.Task, rest ?? Spread(Backoff.Exponential(TimeSpan.FromSeconds(1), s_maxPause, failures - 1)));
         }
     }
 
-    private TimeSpan BackOff(int failures)
+    // Pods that began together do not stay in step.
+    private TimeSpan Spread(TimeSpan pause)
     {
-        var pause = TimeSpan.FromSeconds(Math.Min(0.5 * Math.Pow(2, Math.Min(failures, 10)), s_maxPause.TotalSeconds));
         lock (_lock)
         {
             return pause * (0.9 + (_jitter.NextDouble() * 0.2));
@@ -243,8 +240,8 @@ internal sealed class PodWorker
         await delay.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    /// <summary>Does what the state asks for. Returns how long to rest; a negative time means that it failed.</summary>
-    private async Task<TimeSpan> StepAsync()
+    /// <summary>Does what the state asks for. Returns how long to rest; null when it failed.</summary>
+    private async Task<TimeSpan?> StepAsync()
     {
         Pod pod;
         PodWorkState state;
@@ -300,25 +297,19 @@ internal sealed class PodWorker
         }
     }
 
-    private async Task<TimeSpan> SyncAsync(Pod pod, CancellationToken cancellationToken)
+    private async Task<TimeSpan?> SyncAsync(Pod pod, CancellationToken cancellationToken)
     {
+        var began = _time.GetTimestamp();
         var outcome = await _syncer.SyncPodAsync(pod, cancellationToken);
+        s_syncs.Record(_time.GetElapsedTime(began).TotalSeconds, new KeyValuePair<string, object?>("operation_type", pod.Status?.StartTime is null ? "create" : "sync"));
         if (outcome.IsTerminal)
         {
             Advance(PodWorkState.Syncing, PodWorkState.Terminating);
             return TimeSpan.Zero;
         }
 
-        if (outcome.Failed)
-        {
-            return TimeSpan.FromTicks(-1);
-        }
-
-        lock (_lock)
-        {
-            var usual = _syncFrequency * (0.9 + (_jitter.NextDouble() * 0.2));
-            return outcome.RetryAfter is { } soon && soon < usual ? soon : usual;
-        }
+        var usual = Spread(_syncFrequency);
+        return outcome.Failed ? null : outcome.RetryAfter < usual ? outcome.RetryAfter : usual;
     }
 
     /// <summary>Whether nothing is left to do; false when the pod was deleted while it was taken down as one that is only ended.</summary>

@@ -5,7 +5,7 @@ using Trireme.Kubelet.Containers;
 namespace Trireme.Kubelet.Workers;
 
 /// <summary>One worker per pod: pods are worked on in parallel, each by one at a time.</summary>
-public sealed class PodWorkers(IPodSyncer syncer, TimeProvider time, TimeSpan syncFrequency, Random random, ILogger<PodWorkers> logger) : IAsyncDisposable
+internal sealed class PodWorkers(IPodSyncer syncer, TimeProvider time, TimeSpan syncFrequency, Random random, ILogger<PodWorkers> logger) : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
 

@@ -117,7 +117,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
     /// <summary>The components of the machine as the kernel sees them, whatever their supervisor believes.</summary>
     public IReadOnlyList<ComponentState> Components()
     {
-        var components = MachineComponents.Read(new MachineDirectory(DataDirectory), Groups.ProcessesOf(Group));
+        var components = ComponentProcesses.Read(new MachineDirectory(DataDirectory), Groups.ProcessesOf(Group));
         return IsHalted ? [.. components.Select(c => c.State == "running" ? c with { State = "stopped" } : c)] : components;
     }
 
@@ -184,9 +184,9 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
             return;
         }
 
-        if (!MachineComponents.Names.Contains(component))
+        if (!ComponentProcesses.Names.Contains(component))
         {
-            throw new LabException($"there is no component \"{component}\": choose one of {string.Join(", ", MachineComponents.Names)}");
+            throw new LabException($"there is no component \"{component}\": choose one of {string.Join(", ", ComponentProcesses.Names)}");
         }
 
         var state = Components().FirstOrDefault(c => c.Name == component);
@@ -206,7 +206,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
             throw IsOn ? new LabException($"{component} is not running on {machine.Name}") : IsOff();
         }
 
-        await HostCommand.RunAsync("/bin/sh", ["-c", $"kill -{MachineComponents.NameOf(signal)} {process}"], cancellationToken);
+        await HostCommand.RunAsync("/bin/sh", ["-c", $"kill -{ComponentProcesses.NameOf(signal)} {process}"], cancellationToken);
     }
 
     // The machine starts its supervisor by itself, and the supervisor the rest; it can only be told not to wait any longer.

@@ -97,7 +97,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         }
     }
 
-    private static string? AddBalancing(List<KeyValuePair<string, string>> definitions, string chain, ServicePortRule rule, IReadOnlyList<Backend> backends)
+    private static string? AddBalancing(List<KeyValuePair<string, string>> definitions, string chain, ServicePortRule rule, IReadOnlyList<ServiceBackend> backends)
     {
         if (backends.Count == 0)
         {
@@ -133,7 +133,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
     private static string Identify(ServicePortRule rule) =>
         Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{rule.Name}/{NameOf(rule.Protocol)}")).AsSpan(0, 16));
 
-    private static string SuffixOf(string chain, Backend backend) =>
+    private static string SuffixOf(string chain, ServiceBackend backend) =>
         string.Create(CultureInfo.InvariantCulture, $"{chain}-{Convert.ToHexStringLower(backend.Address.GetAddressBytes())}-{backend.Port}");
 
     private static string NameOf(ServiceProtocol protocol) => protocol switch

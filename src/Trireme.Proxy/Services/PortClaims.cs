@@ -13,7 +13,7 @@ internal static class PortClaims
     /// <summary>Settles what several services ask for.</summary>
     /// <returns>The rules in the order of their names, and what was refused.</returns>
     public static (IReadOnlyList<ServicePortRule> Rules, IReadOnlyList<Refusal> Refusals) Settle(
-        IEnumerable<(Service Service, ServicePortRule Rule)> wanted, MachineAddresses machines)
+        IEnumerable<(Service Service, ServicePortRule Rule)> wanted, ReservedAddresses machines)
     {
         var refusals = new List<Refusal>();
         var addresses = new Dictionary<(IPAddress, ServiceProtocol, int), Service>();

@@ -28,11 +28,11 @@ internal sealed class ServiceEndpoints
     /// <summary>Where traffic to a port goes: to what is ready, else to what terminates but still serves; sorted.</summary>
     /// <param name="port">The port.</param>
     /// <param name="local">Whether only endpoints on the node count.</param>
-    public IReadOnlyList<Backend> Of(ServicePort port, bool local) => Choose(port, ready: true, local) is { Count: > 0 } ready ? ready : Choose(port, ready: false, local);
+    public IReadOnlyList<ServiceBackend> Of(ServicePort port, bool local) => Choose(port, ready: true, local) is { Count: > 0 } ready ? ready : Choose(port, ready: false, local);
 
-    private List<Backend> Choose(ServicePort port, bool ready, bool local)
+    private List<ServiceBackend> Choose(ServicePort port, bool ready, bool local)
     {
-        var chosen = new SortedSet<Backend>();
+        var chosen = new SortedSet<ServiceBackend>();
         foreach (var slice in _slices)
         {
             if (!slice.Ports.TryGetValue((port.Name ?? "", port.Protocol ?? "TCP"), out var number))
@@ -42,10 +42,10 @@ internal sealed class ServiceEndpoints
 
             foreach (var address in slice.Addresses(ready, local))
             {
-                if (chosen.Add(new Backend(address, number)) && chosen.Count > _maxPerPort)
+                if (chosen.Add(new ServiceBackend(address, number)) && chosen.Count > _maxPerPort)
                 {
                     AreCut = true;
-                    chosen.Remove(new Backend(address, number));
+                    chosen.Remove(new ServiceBackend(address, number));
                     return [.. chosen];
                 }
             }

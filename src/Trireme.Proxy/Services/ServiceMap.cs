@@ -41,7 +41,7 @@ public static class ServiceMap
     /// <param name="machines">What services may not take from the cluster's machines.</param>
     /// <returns>The rules, and what services ask for and do not get.</returns>
     public static (IReadOnlyList<ServicePortRule> Rules, IReadOnlyList<Refusal> Refusals) Build(
-        IEnumerable<Service> services, IEnumerable<EndpointSlice> slices, string nodeName, MachineAddresses machines)
+        IEnumerable<Service> services, IEnumerable<EndpointSlice> slices, string nodeName, ReservedAddresses machines)
     {
         var slicesByService = slices
             .Where(s => s.AddressType == "IPv4" && s.Metadata.Labels?.ContainsKey(WellKnownLabels.ServiceName) == true)
@@ -134,7 +134,7 @@ public static class ServiceMap
     {
         // In the order of their first addresses a range is within another exactly when it is within the last one kept.
         var disjoint = new List<IPNetwork>();
-        foreach (var range in ranges.Select(IPv4Range).OfType<IPNetwork>().OrderBy(n => Backend.Number(n.BaseAddress)).ThenBy(n => n.PrefixLength))
+        foreach (var range in ranges.Select(IPv4Range).OfType<IPNetwork>().OrderBy(n => ServiceBackend.Number(n.BaseAddress)).ThenBy(n => n.PrefixLength))
         {
             if (disjoint.Count == 0 || !disjoint[^1].Contains(range.BaseAddress))
             {

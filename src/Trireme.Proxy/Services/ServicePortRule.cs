@@ -14,9 +14,9 @@ public enum ServiceProtocol
 /// <summary>An address and port behind a service.</summary>
 /// <param name="Address">IPv4 address of the pod, or whatever the slice names.</param>
 /// <param name="Port">Port there.</param>
-public readonly record struct Backend(IPAddress Address, int Port) : IComparable<Backend>
+public readonly record struct ServiceBackend(IPAddress Address, int Port) : IComparable<ServiceBackend>
 {
-    public int CompareTo(Backend other) => Number(Address).CompareTo(Number(other.Address)) is var order and not 0 ? order : Port.CompareTo(other.Port);
+    public int CompareTo(ServiceBackend other) => Number(Address).CompareTo(Number(other.Address)) is var order and not 0 ? order : Port.CompareTo(other.Port);
 
     /// <summary>An IPv4 address as a number, for comparing.</summary>
     internal static uint Number(IPAddress address)
@@ -55,10 +55,10 @@ public sealed record ServicePortRule
     public int NodePort { get; init; }
 
     /// <summary>Where traffic to a cluster address goes; sorted.</summary>
-    public required IReadOnlyList<Backend> Backends { get; init; }
+    public required IReadOnlyList<ServiceBackend> Backends { get; init; }
 
     /// <summary>Where traffic to a node port or an external address goes; differs from <see cref="Backends"/> when a traffic policy is Local.</summary>
-    public required IReadOnlyList<Backend> ExternalBackends { get; init; }
+    public required IReadOnlyList<ServiceBackend> ExternalBackends { get; init; }
 
     /// <summary>Whether traffic from outside keeps its source address (externalTrafficPolicy Local).</summary>
     public bool PreserveSource { get; init; }

@@ -1,3 +1,5 @@
+using Trireme.Primitives;
+
 namespace Trireme.Scheduler.Queue;
 
 /// <summary>Pods that may be tried again, but not before their back-off is over: 1 s after the first failure, doubling up to 10 s. Guarded by the queue's lock.</summary>
@@ -11,17 +13,7 @@ internal sealed class BackoffQueue(TimeSpan initial, TimeSpan max)
     public long? NextExpiry => _heap.Peek()?.BackoffExpiry;
 
     /// <summary>How long a pod waits after so many failures in a row.</summary>
-    public TimeSpan Duration(int failures)
-    {
-        if (failures <= 0)
-        {
-            return TimeSpan.Zero;
-        }
-
-        // 2^30 seconds are beyond any maximum; more would overflow.
-        var duration = initial * Math.Pow(2, Math.Min(failures - 1, 30));
-        return duration < max ? duration : max;
-    }
+    public TimeSpan Duration(int failures) => failures <= 0 ? TimeSpan.Zero : Backoff.Exponential(initial, max, failures - 1);
 
     public static bool IsBackingOff(QueuedPodInfo pod, long now) => pod.BackoffExpiry > now;
 

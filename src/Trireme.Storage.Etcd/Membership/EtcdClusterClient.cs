@@ -21,7 +21,7 @@ public sealed class EtcdClusterClient : IDisposable
     private readonly TimeProvider _time;
     private readonly MemberPool _pool;
     private readonly TlsCredentials? _tls;
-    private readonly ConcurrentDictionary<Uri, EtcdMember> _byEndpoint = new();
+    private readonly ConcurrentDictionary<Uri, MemberConnection> _byEndpoint = new();
 
     public EtcdClusterClient(EtcdOptions options, TimeProvider time, ILoggerFactory? loggerFactory = null)
     {
@@ -351,7 +351,7 @@ public sealed class EtcdClusterClient : IDisposable
     {
         using var total = new CancellationTokenSource(_options.TotalTimeout, _time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(total.Token, cancellationToken);
-        EtcdMember.Session? session = null;
+        MemberConnection.Session? session = null;
         try
         {
             session = await _pool.GetAsync(stop.Token);
@@ -398,6 +398,6 @@ public sealed class EtcdClusterClient : IDisposable
         }
     }
 
-    private EtcdMember Member(Uri endpoint) =>
-        _byEndpoint.GetOrAdd(endpoint, e => new EtcdMember(e, _tls, _options, _time));
+    private MemberConnection Member(Uri endpoint) =>
+        _byEndpoint.GetOrAdd(endpoint, e => new MemberConnection(e, _tls, _options, _time));
 }

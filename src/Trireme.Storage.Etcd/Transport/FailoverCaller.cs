@@ -41,7 +41,7 @@ internal sealed class FailoverCaller(MemberPool pool, EtcdOptions options, TimeP
         Backoff? backoff = null;
         for (var attempt = 0; ; attempt++)
         {
-            EtcdMember.Session session;
+            MemberConnection.Session session;
             try
             {
                 stop.Token.ThrowIfCancellationRequested();

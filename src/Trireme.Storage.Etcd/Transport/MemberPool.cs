@@ -22,11 +22,11 @@ internal sealed partial class MemberPool : IDisposable
     private readonly Lock _lock = new();
 
     // Guarded by _lock; a list is replaced, never changed.
-    private EtcdMember[] _members;
+    private MemberConnection[] _members;
 
     // Guarded by _lock.
-    private EtcdMember.Session? _current;
-    private Task<EtcdMember.Session?>? _selection;
+    private MemberConnection.Session? _current;
+    private Task<MemberConnection.Session?>? _selection;
     private Task? _verification;
     private int _first;
 
@@ -49,7 +49,7 @@ internal sealed partial class MemberPool : IDisposable
     }
 
     /// <summary>The member in use, if there is one now.</summary>
-    public EtcdMember.Session? Current
+    public MemberConnection.Session? Current
     {
         get
         {
@@ -83,7 +83,7 @@ internal sealed partial class MemberPool : IDisposable
     /// <summary>Looks for members elsewhere from now on. Those that stay keep their connections, and the one in use is left only when it fails.</summary>
     public void Update(IReadOnlyList<Uri> endpoints)
     {
-        List<EtcdMember> gone;
+        List<MemberConnection> gone;
         lock (_lock)
         {
             if (_disposed.IsCancellationRequested || endpoints.Count == 0 || endpoints.SequenceEqual(_members.Select(m => m.Endpoint)))
@@ -101,11 +101,11 @@ internal sealed partial class MemberPool : IDisposable
     }
 
     /// <summary>The member in use, or one that has just proved itself; waits until there is one.</summary>
-    public async ValueTask<EtcdMember.Session> GetAsync(CancellationToken cancellationToken)
+    public async ValueTask<MemberConnection.Session> GetAsync(CancellationToken cancellationToken)
     {
         while (true)
         {
-            Task<EtcdMember.Session?> selection;
+            Task<MemberConnection.Session?> selection;
             lock (_lock)
             {
                 ObjectDisposedException.ThrowIf(_disposed.IsCancellationRequested, typeof(EtcdStore));
@@ -129,7 +129,7 @@ internal sealed partial class MemberPool : IDisposable
 
     /// <summary>A call had no answer in time: gives the member up unless it proves itself again. One that is only slow, as all are when the leader's disk is,
     /// keeps its calls and streams.</summary>
-    public Task DoubtAsync(EtcdMember.Session session, RpcException reason)
+    public Task DoubtAsync(MemberConnection.Session session, RpcException reason)
     {
         lock (_lock)
         {
@@ -140,7 +140,7 @@ internal sealed partial class MemberPool : IDisposable
     }
 
     /// <summary>Gives up a member after a failed call, if it is still the one in use; its streams end.</summary>
-    public void Abandon(EtcdMember.Session session, RpcException? reason)
+    public void Abandon(MemberConnection.Session session, RpcException? reason)
     {
         lock (_lock)
         {
@@ -171,9 +171,9 @@ internal sealed partial class MemberPool : IDisposable
         }
     }
 
-    private EtcdMember NewMember(Uri endpoint) => new(endpoint, _tls, _options, _time);
+    private MemberConnection NewMember(Uri endpoint) => new(endpoint, _tls, _options, _time);
 
-    private async Task VerifyAsync(EtcdMember.Session session, RpcException reason)
+    private async Task VerifyAsync(MemberConnection.Session session, RpcException reason)
     {
         try
         {
@@ -196,15 +196,15 @@ internal sealed partial class MemberPool : IDisposable
     }
 
     /// <summary>One round: probes the members, the last one that failed at the end, and takes the first that answers.</summary>
-    private async Task<EtcdMember.Session?> SelectAsync()
+    private async Task<MemberConnection.Session?> SelectAsync()
     {
-        EtcdMember.Session? selected = null;
+        MemberConnection.Session? selected = null;
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_disposed.Token);
         try
         {
             var members = Volatile.Read(ref _members);
-            var waiting = new Queue<EtcdMember>(members.Select((_, i) => members[(_first + i) % members.Length]));
-            var probes = new List<Task<EtcdMember.Session?>>();
+            var waiting = new Queue<MemberConnection>(members.Select((_, i) => members[(_first + i) % members.Length]));
+            var probes = new List<Task<MemberConnection.Session?>>();
             while (selected is null && (waiting.Count > 0 || probes.Count > 0))
             {
                 if (waiting.TryDequeue(out var member))

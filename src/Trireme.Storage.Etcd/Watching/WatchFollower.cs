@@ -30,7 +30,7 @@ internal sealed class WatchFollower(
     private async ValueTask<bool> MoveNextAsync(
         IAsyncEnumerator<WatchBatch> batches,
         WatchSession session,
-        EtcdMember.Session member,
+        MemberConnection.Session member,
         CancellationToken cancellationToken)
     {
         RpcException? error = null;

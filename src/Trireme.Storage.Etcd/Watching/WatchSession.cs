@@ -12,7 +12,7 @@ namespace Trireme.Storage.Etcd.Watching;
 /// 15220), and Kubernetes trusts them from 3.4.31 and 3.5.13 only. They serve as a sign of life here, whatever version the members have.
 /// </remarks>
 internal sealed class WatchSession(
-    EtcdMember.Session member, Keys keys, EtcdOptions options, TimeProvider time, Func<long> newestSeen)
+    MemberConnection.Session member, Keys keys, EtcdOptions options, TimeProvider time, Func<long> newestSeen)
 {
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
 

@@ -63,7 +63,7 @@ internal static class DnsCommand
             s_kubeconfigFlag, s_clusterDomain, s_clusterCidr, s_serviceCidr, s_listen, s_healthPort, s_upstream, s_cacheDir, s_ttl, s_verbosity,
         };
         return command.RunsComponent(
-            s_kubeconfigFlag, s_verbosity, (parsed, process, stop) => DnsHost.RunAsync(Options(parsed), process.Client, null, process.Loggers, process.Time, stop));
+            s_kubeconfigFlag, s_verbosity, (parsed, process, stop) => DnsHost.RunAsync(Options(parsed), process.Client, process.Loggers, process.Time, stop));
     }
 
     private static void CheckServers(OptionResult result, Option<string[]> option)

@@ -77,7 +77,7 @@ internal static class LabCommand
         var name = LabOptions.Name();
         var machine = new Argument<string>("MACHINE");
         var component = new Argument<string?>("COMPONENT") { Arity = ArgumentArity.ZeroOrOne };
-        component.Description = string.Join(", ", MachineComponents.Names);
+        component.Description = string.Join(", ", ComponentProcesses.Names);
         return new Command(verb, description) { machine, component, name }.Runs(async (parsed, cancellationToken) =>
         {
             var control = LabHost.OpenReal(parsed.GetRequiredValue(name)).Machine(parsed.GetRequiredValue(machine));

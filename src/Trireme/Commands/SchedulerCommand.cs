@@ -51,7 +51,7 @@ internal static class SchedulerCommand
         };
         s_election.AddTo(command);
         return command.RunsComponent(
-            s_kubeconfigFlag, s_verbosity, (parsed, process, stop) => SchedulerHost.RunAsync(Options(parsed), process.Client, null, process.Loggers, process.Time, stop));
+            s_kubeconfigFlag, s_verbosity, (parsed, process, stop) => SchedulerHost.RunAsync(Options(parsed), process.Client, process.Loggers, process.Time, stop));
     }
 
     private static SchedulerOptions Options(ParseResult result) => new()

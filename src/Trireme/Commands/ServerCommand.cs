@@ -163,7 +163,7 @@ internal static class ServerCommand
             loggers,
             time,
             stopping);
-        var scheduler = SchedulerHost.RunAsync(new SchedulerOptions { LeaderElect = false, SecurePort = null }, schedulerClient, null, loggers, time, stopping);
+        var scheduler = SchedulerHost.RunAsync(new SchedulerOptions { LeaderElect = false, SecurePort = null }, schedulerClient, loggers, time, stopping);
         await Task.WhenAll(controllers, scheduler);
     }
 
@@ -207,9 +207,8 @@ internal static class ServerCommand
     {
         var pki = new PkiDirectory(Path.Combine(directory, "pki"), time, loggers.CreateLogger<PkiDirectory>());
         pki.EnsureAuthorities();
-        var service = IPNetwork.TryParse(serviceRange.Split(',')[0], out var range) ? range.BaseAddress.GetAddressBytes() : [10, 96, 0, 0];
-        service[^1]++;
-        var names = new MachineNames(Environment.MachineName.ToLowerInvariant(), [.. addresses.SelectMany(Reachable).Distinct()]) { ApiServiceAddress = new IPAddress(service) };
+        var services = IPNetwork.TryParse(serviceRange.Split(',')[0], out var range) ? range : IPNetwork.Parse(ClusterDefaults.ServiceRange);
+        var names = new MachineNames(Environment.MachineName.ToLowerInvariant(), [.. addresses.SelectMany(Reachable).Distinct()]) { ApiServiceAddress = ClusterDefaults.ApiAddressIn(services) };
         pki.EnsureLeaves(ServerCertificates.For(names, withEtcd: false));
         return pki;
     }

@@ -91,6 +91,8 @@ public sealed class AdmissionTests
         var pod = (await api.PostAsync(Pods, Pod("p", "\"priorityClassName\":\"high\",", """{"limits":{"cpu":"1","memory":"1Gi"}}"""))).Demand(201);
         Assert.Equal(("1000", "PreemptLowerPriority"), (pod.Text("spec.priority"), pod.Text("spec.preemptionPolicy")));
         Assert.Equal(["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"], pod["spec.tolerations"].EnumerateArray().Select(t => t.GetProperty("key").GetString()));
+        var updated = (await api.MergeAsync(Pods + "/p", """{"spec":{"tolerations":[{"key":"own","operator":"Exists"}]}}""")).Demand(200);
+        Assert.Equal(3, updated["spec.tolerations"].GetArrayLength());
         Assert.Equal(("Pending", "Guaranteed"), (pod.Text("status.phase"), pod.Text("status.qosClass")));
         (await api.PostAsync(Pods, Pod("q", "\"priorityClassName\":\"none\","))).Demand(403);
     }

@@ -27,20 +27,20 @@ internal sealed class CacheHarness : IAsyncDisposable
         Memory = store as InMemoryStore ?? new InMemoryStore();
         Store = store ?? Memory;
         seed?.Invoke(Memory);
-        Reflector = new Reflector(Store, "/registry/", TimeProvider.System, NullLogger<Reflector>.Instance);
-        Pods = Reflector.Add(new CachedResource(BuiltInResources.Get("v1", "Pod"), "/registry/"));
-        var reads = new CacheReads(Reflector, new ConsistentReads(Store, Reflector, TimeProvider.System), TimeProvider.System);
+        StoreReflector = new StoreReflector(Store, "/registry/", TimeProvider.System, NullLogger<StoreReflector>.Instance);
+        Pods = StoreReflector.Add(new CachedResource(BuiltInResources.Get("v1", "Pod"), "/registry/"));
+        var reads = new CacheReads(StoreReflector, new ConsistentReads(Store, StoreReflector, TimeProvider.System), TimeProvider.System);
         _list = new ListHandler(reads, TimeProvider.System);
         _watch = new WatchHandler(reads, TimeProvider.System, new Random(1));
         _get = new GetHandler(reads, TimeProvider.System);
-        _running = run ? Reflector.RunAsync(_stop.Token) : Task.CompletedTask;
+        _running = run ? StoreReflector.RunAsync(_stop.Token) : Task.CompletedTask;
     }
 
     public InMemoryStore Memory { get; }
 
     public IRevisionedStore Store { get; }
 
-    public Reflector Reflector { get; }
+    public StoreReflector StoreReflector { get; }
 
     public WatchCache Pods { get; }
 

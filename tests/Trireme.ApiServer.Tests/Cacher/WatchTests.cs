@@ -103,7 +103,7 @@ public sealed class WatchTests
         await using var inner = new InMemoryStore();
         var store = new UnreliableStore(inner);
         var time = new FakeTimeProvider();
-        var reflector = new Reflector(store, "/registry/", time, NullLogger<Reflector>.Instance);
+        var reflector = new StoreReflector(store, "/registry/", time, NullLogger<StoreReflector>.Instance);
         var resource = new CachedResource(BuiltInResources.Get("v1", "Pod"), "/registry/");
         var pods = reflector.Add(resource);
         using var stop = new CancellationTokenSource();
@@ -139,7 +139,7 @@ public sealed class WatchTests
         await using var inner = new InMemoryStore();
         var store = new UnreliableStore(inner);
         var time = new FakeTimeProvider();
-        var reflector = new Reflector(store, "/registry/", time, NullLogger<Reflector>.Instance);
+        var reflector = new StoreReflector(store, "/registry/", time, NullLogger<StoreReflector>.Instance);
         var pods = reflector.Add(new CachedResource(BuiltInResources.Get("v1", "Pod"), "/registry/"));
         using var stop = new CancellationTokenSource();
         var running = reflector.RunAsync(stop.Token);
@@ -212,7 +212,7 @@ public sealed class WatchTests
         await using var cache = new CacheHarness(store);
 
         var list = cache.ListAsync("resourceVersion=0");
-        await cache.Reflector.WaitForAsync(new Revision(1), TestContext.Current.CancellationToken);
+        await cache.StoreReflector.WaitForAsync(new Revision(1), TestContext.Current.CancellationToken);
         Assert.False(cache.Pods.Filled.IsCompleted);
         begin.SetResult();
 

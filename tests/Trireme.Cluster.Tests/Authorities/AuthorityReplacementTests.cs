@@ -97,7 +97,7 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
             new EncryptionKeyFile(pki.PathOf(PkiDirectory.EncryptionKey)).Add(RandomNumberGenerator.GetBytes(32));
         }
 
-        _api.Seed(new Node { Metadata = new ObjectMeta { Name = name, Annotations = new() { [Machine.IdAnnotation] = name } } });
+        _api.Seed(new Node { Metadata = new ObjectMeta { Name = name, Annotations = new() { [MachineIdentity.IdAnnotation] = name } } });
         return (directory, config, pki, new AuthorityFollower(
             directory, () => config, new ApiAuthorityChannel(name, pki, _api, _api, null), null, _ => throw new InvalidOperationException("The store's authority is the same"), _time, NullLogger.Instance));
     }

@@ -38,7 +38,7 @@ public sealed class MovingAddressTests : IDisposable
             await using var server = new EchoServer("a");
             var pool = new BackendPool(new Random(1));
             pool.Update([server.Address]);
-            var balancer = new LocalBalancer(pool, [new BalancerListener(s_virtual, null)], HandedSockets.None, halts, TimeProvider.System, NullLogger.Instance);
+            var balancer = new ConnectionForwarder(pool, [new BalancerListener(s_virtual, null)], HandedSockets.None, halts, TimeProvider.System, NullLogger.Instance);
             var running = balancer.RunAsync(stop.Token);
             await balancer.Bound;
             bound.SetResult();

@@ -39,7 +39,7 @@ public sealed class NodeNamePhasesTests
 
     private static Node Node(string? id, bool ready) => new()
     {
-        Metadata = new ObjectMeta { Name = "worker-1", Annotations = id is null ? null : new() { [Machine.IdAnnotation] = id } },
+        Metadata = new ObjectMeta { Name = "worker-1", Annotations = id is null ? null : new() { [MachineIdentity.IdAnnotation] = id } },
         Status = new NodeStatus { Conditions = [new NodeCondition { Type = "Ready", Status = ready ? "True" : "Unknown" }] },
     };
 }

@@ -32,7 +32,7 @@ public sealed class MachineResetTests : IDisposable
     public async Task A_server_that_cannot_leave_its_cluster_keeps_everything(params string[] noted)
     {
         new MachineConfig { Name = "server-1", AdvertiseAddress = IPAddress.Parse("10.0.0.1"), CreatedCluster = true, EtcdJoinsExisting = true, EtcdMember = "server-1-000000000001" }.Save(Directory);
-        Machine.EnsureId(Directory);
+        MachineIdentity.EnsureId(Directory);
         new KnownEndpoints { EtcdServers = noted }.Save(Directory);
 
         // It has lost the certificates by which it could tell the others.

@@ -1,11 +1,15 @@
+using System.Buffers;
+using System.Text;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Component.Metrics;
 using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Cri.V1;
 using Trireme.Kubelet.Eviction;
 using Trireme.Kubelet.Os;
+using Trireme.Kubelet.Server;
 using Trireme.Kubelet.Volumes;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
@@ -49,6 +53,31 @@ public sealed class DiskUsageTests : IAsyncDisposable
         }
 
         Assert.Equal(8192, await OfPodAsync());
+    }
+
+    [Fact]
+    public async Task Metrics_say_how_full_a_claim_is_for_as_long_as_a_pod_uses_it()
+    {
+        var local = Path.Combine(_paths.LocalVolumes, "pvc-1");
+        _api.AddClaim("data", new PersistentVolumeSpec { Local = new LocalVolumeSource { Path = local } });
+        await _volumes.FindPathAsync(Pods.Make("a"), "data", false, TestContext.Current.CancellationToken);
+        var registry = new MetricsRegistry();
+        var metrics = new VolumeMetrics(registry, _volumes, _paths, TimeProvider.System);
+        Assert.DoesNotContain("\"data\"", Scrape(), StringComparison.Ordinal);
+
+        Write(Path.Combine(local, "file"), 8192);
+        Assert.Contains("kubelet_volume_stats_used_bytes{namespace=\"default\",persistentvolumeclaim=\"data\"} 8192\n", Scrape(), StringComparison.Ordinal);
+
+        _volumes.Release("uid-1");
+        Assert.DoesNotContain("\"data\"", Scrape(), StringComparison.Ordinal);
+
+        string Scrape()
+        {
+            var text = new ArrayBufferWriter<byte>();
+            metrics.Count();
+            registry.WriteTo(text);
+            return Encoding.UTF8.GetString(text.WrittenSpan);
+        }
     }
 
     [Fact]

@@ -128,6 +128,8 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
 
     public TimeSpan? CpuTime(string podUid) => null;
 
+    public IReadOnlyDictionary<string, long> ContainerCounts(string podUid, string containerId) => new Dictionary<string, long>();
+
     public void Event(IKubernetesObject regarding, string type, string reason, string message, string? fieldPath = null)
     {
         lock (Events)

@@ -139,7 +139,7 @@ public class ServiceMapTests
         Assert.Empty(refusals);
     }
 
-    internal static MachineAddresses Machines { get; } =
+    internal static ReservedAddresses Machines { get; } =
         new(IPNetwork.Parse("10.201.0.0/16"), IPNetwork.Parse("10.96.0.0/16"), new HashSet<IPAddress> { IPAddress.Parse("10.99.1.1") });
 
     private static IReadOnlyList<ServicePortRule> Build(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices) =>

@@ -39,17 +39,17 @@ public class StaleFlowsTests
     {
         var before = Dns("10.201.1.5", "10.201.2.5");
 
-        Assert.True(StaleFlows.Differ([before], [before with { ExternalBackends = [new Backend(IPAddress.Parse("10.201.1.5"), 53)] }]));
+        Assert.True(StaleFlows.Differ([before], [before with { ExternalBackends = [new ServiceBackend(IPAddress.Parse("10.201.1.5"), 53)] }]));
         Assert.False(StaleFlows.Differ([before], [Dns("10.201.1.5", "10.201.2.5")]));
         Assert.False(StaleFlows.Differ([before with { Protocol = ServiceProtocol.Tcp }], []));
     }
 
     private static IEnumerable<string> Stale(IReadOnlyList<ServicePortRule> before, IReadOnlyList<ServicePortRule> after) =>
-        StaleFlows.Of(UdpFlow.Parse(Listing), before, after).Select(f => $"{f.Destination}:{f.Port} {f.Backend}").Order(StringComparer.Ordinal);
+        StaleFlows.Of(UdpFlow.Parse(Listing), before, after).Select(f => $"{f.Destination}:{f.Port} {f.ServiceBackend}").Order(StringComparer.Ordinal);
 
     private static ServicePortRule Dns(params string[] backends)
     {
-        Backend[] all = [.. backends.Select(b => new Backend(IPAddress.Parse(b), 53))];
+        ServiceBackend[] all = [.. backends.Select(b => new ServiceBackend(IPAddress.Parse(b), 53))];
         return new ServicePortRule
         {
             Name = "kube-system/dns:dns/53", Protocol = ServiceProtocol.Udp, Port = 53, ClusterAddress = IPAddress.Parse("10.96.0.7"), NodePort = 30053, ExternalAddresses = [IPAddress.Parse("192.0.2.1")], Backends = all, ExternalBackends = all,

@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 namespace Trireme.Cluster;
 
 /// <summary>The machine's identity.</summary>
-public static class Machine
+internal static class MachineIdentity
 {
     /// <summary>Annotation by which a machine's Node bears its id. Nodes without it are no machines of ours.</summary>
     public const string IdAnnotation = "trireme.dev/machine-id";

@@ -2,9 +2,9 @@ using System.Globalization;
 using System.Text;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
-using Trireme.Controllers.Bootstrap;
+using Trireme.Controllers.BootstrapTokens;
 
-namespace Trireme.Controllers.Tests.Bootstrap;
+namespace Trireme.Controllers.Tests.BootstrapTokens;
 
 public sealed class TokenCleanerTests
 {

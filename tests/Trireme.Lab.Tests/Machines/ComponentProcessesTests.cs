@@ -3,7 +3,7 @@ using Trireme.Lab.Machines;
 
 namespace Trireme.Lab.Tests.Machines;
 
-public sealed class MachineComponentsTests : IDisposable
+public sealed class ComponentProcessesTests : IDisposable
 {
     private readonly MachineDirectory _directory = new(Directory.CreateTempSubdirectory("trireme-machine-").FullName);
 
@@ -14,7 +14,7 @@ public sealed class MachineComponentsTests : IDisposable
         File.WriteAllText(_directory.PidFileOf("etcd"), $"999999 1\n{Environment.ProcessId} 2\n");
         File.WriteAllText(_directory.PidFileOf("kubelet"), "999999 1\n");
 
-        var components = MachineComponents.Read(_directory, [Environment.ProcessId]);
+        var components = ComponentProcesses.Read(_directory, [Environment.ProcessId]);
 
         Assert.Equal([new ComponentState("etcd", "running", Environment.ProcessId), new ComponentState("kubelet", "dead", null)], components);
     }

@@ -11,7 +11,7 @@ using Trireme.TestKit.Network;
 
 namespace Trireme.Cluster.Tests.Balancing;
 
-public sealed class LocalBalancerTests : IAsyncLifetime
+public sealed class ConnectionForwarderTests : IAsyncLifetime
 {
     private readonly EchoServer _a = new("a");
     private readonly EchoServer _b = new("b");
@@ -21,10 +21,10 @@ public sealed class LocalBalancerTests : IAsyncLifetime
     private readonly HaltWatch _halts;
     private readonly Dictionary<IPEndPoint, BackendHealth> _answers = [];
     private IPEndPoint _address = new(IPAddress.Loopback, 0);
-    private LocalBalancer? _balancer;
+    private ConnectionForwarder? _balancer;
     private Task _run = Task.CompletedTask;
 
-    public LocalBalancerTests() => _halts = new HaltWatch(_time);
+    public ConnectionForwarderTests() => _halts = new HaltWatch(_time);
 
     public ValueTask InitializeAsync()
     {
@@ -283,7 +283,7 @@ public sealed class LocalBalancerTests : IAsyncLifetime
     }
 
     // Its time stands still: on a slow machine nothing is given up early.
-    private LocalBalancer Balancer(IPEndPoint? preferred, HandedSockets inherited) =>
+    private ConnectionForwarder Balancer(IPEndPoint? preferred, HandedSockets inherited) =>
         new(_pool, [new BalancerListener(_address, preferred)], inherited, _halts, new FakeTimeProvider(), NullLogger.Instance);
 
     private async Task<TcpClient> Connect()

@@ -1,8 +1,8 @@
-namespace Trireme.Storage.Etcd;
+namespace Trireme.Primitives;
 
 /// <summary>Lets any number of callers share linearizable reads: one runs, one is next. A caller joins the next, never the running one, whose answer
 /// may be from before the call.</summary>
-internal sealed class CoalescedRead<T>(Func<Task<T>> read)
+public sealed class CoalescedRead<T>(Func<Task<T>> read)
 {
     private readonly Lock _lock = new();
 
@@ -10,6 +10,7 @@ internal sealed class CoalescedRead<T>(Func<Task<T>> read)
     private TaskCompletionSource<T>? _next;
     private bool _running;
 
+    /// <summary>The answer, or the failure, of a read that begins after this call has.</summary>
     public Task<T> ReadAsync()
     {
         TaskCompletionSource<T> turn;

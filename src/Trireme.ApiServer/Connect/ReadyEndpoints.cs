@@ -7,10 +7,10 @@ using Trireme.ApiServer.Requests;
 namespace Trireme.ApiServer.Connect;
 
 /// <summary>Who stands behind a Service. The server goes to them straight, and needs no proxy on its machine for it.</summary>
-internal static class ServiceEndpoints
+internal static class ReadyEndpoints
 {
     /// <summary>The ready endpoints of one port, as their slices name them: see <see cref="ReachableAddresses"/>.</summary>
-    public static List<(string Address, int Port)> Ready(IResourceReader reader, Service service, ServicePort port) =>
+    public static List<(string Address, int Port)> Of(IResourceReader reader, Service service, ServicePort port) =>
     [
         .. from cached in reader.List("discovery.k8s.io", "endpointslices", service.Metadata.Namespace)
            let slice = ModelJson.Read<EndpointSlice>(cached.Json.Span)

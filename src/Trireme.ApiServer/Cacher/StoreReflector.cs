@@ -21,7 +21,7 @@ namespace Trireme.ApiServer.Cacher;
 /// here instead of listing everything again. Until the watch has brought that past up to the present the caches do not count as filled: a client that
 /// asked for any version must not be shown a state in which, for a node agent, its pods do not exist yet.
 /// </remarks>
-public sealed class Reflector(IRevisionedStore store, string prefix, TimeProvider time, ILogger<Reflector> logger)
+public sealed class StoreReflector(IRevisionedStore store, string prefix, TimeProvider time, ILogger<StoreReflector> logger)
 {
     /// <summary>How many revisions before the newest the first list is made.</summary>
     private const int Backfill = 2000;

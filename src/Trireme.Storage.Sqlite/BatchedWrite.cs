@@ -1,7 +1,7 @@
 namespace Trireme.Storage.Sqlite;
 
 /// <summary>Something for the writer to do as part of its next batch.</summary>
-internal abstract class WriteRequest
+internal abstract class BatchedWrite
 {
     private readonly TaskCompletionSource _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -17,7 +17,7 @@ internal abstract class WriteRequest
 }
 
 /// <summary>A transaction of a caller.</summary>
-internal sealed class CommitRequest(Transaction transaction, CancellationToken cancellationToken) : WriteRequest
+internal sealed class CommitRequest(Transaction transaction, CancellationToken cancellationToken) : BatchedWrite
 {
     /// <summary>The outcome; null when the caller had gone before it was tried.</summary>
     public CommitResult? Result { get; private set; }
@@ -27,13 +27,13 @@ internal sealed class CommitRequest(Transaction transaction, CancellationToken c
 }
 
 /// <summary>Records that history up to a revision is going to be deleted; precedes all deletions.</summary>
-internal sealed class CompactRequest(long revision) : WriteRequest
+internal sealed class CompactRequest(long revision) : BatchedWrite
 {
     public override void Apply(LogWriter writer) => writer.SetCompacted(revision);
 }
 
 /// <summary>Deletes some rows that compaction found to be superseded.</summary>
-internal sealed class DeleteRowsRequest(IReadOnlyList<long> ids) : WriteRequest
+internal sealed class DeleteRowsRequest(IReadOnlyList<long> ids) : BatchedWrite
 {
     public override void Apply(LogWriter writer) => writer.DeleteRows(ids);
 }

@@ -5,10 +5,10 @@ using Trireme.Client;
 using Trireme.Client.Informers;
 using Trireme.Controllers.Runtime;
 
-namespace Trireme.Controllers.Bootstrap;
+namespace Trireme.Controllers.BootstrapTokens;
 
 /// <summary>Removes bootstrap tokens whose time is up.</summary>
-public sealed class TokenCleaner : Controller
+internal sealed class TokenCleaner : Controller
 {
     private const string TokenNamespace = "kube-system";
 

@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Validation;
@@ -12,16 +13,16 @@ namespace Trireme.Proxy.Services;
 /// <param name="ClusterCidr">Range of pod addresses.</param>
 /// <param name="ServiceCidr">Range of service addresses.</param>
 /// <param name="Machines">Addresses of nodes and API servers, the virtual one included.</param>
-public sealed record MachineAddresses(IPNetwork ClusterCidr, IPNetwork ServiceCidr, IReadOnlySet<IPAddress> Machines)
+public sealed record ReservedAddresses(IPNetwork ClusterCidr, IPNetwork ServiceCidr, IReadOnlySet<IPAddress> Machines)
 {
     /// <summary>
     /// Ports of etcd, the API server, the kubelet and the other components (https://kubernetes.io/docs/reference/networking/ports-and-protocols/), that of an upgrade, and that of
     /// SSH, by which a machine is mended.
     /// </summary>
-    private static readonly HashSet<int> s_reserved = [22, 2379, 2380, 2381, 6443, 7444, 10248, 10249, 10250, 10256, 10257, 10259];
+    private static readonly HashSet<int> s_reserved = [22, 2379, 2380, 2381, 6443, 7444, 10248, 10249, ClusterDefaults.KubeletPort, 10256, 10257, 10259];
 
     /// <summary>The addresses as the API knows them.</summary>
-    public static MachineAddresses Of(ProxyOptions options, IEnumerable<Node> nodes, EndpointSlice? apiServers)
+    public static ReservedAddresses Of(ProxyOptions options, IEnumerable<Node> nodes, EndpointSlice? apiServers)
     {
         var machines = new HashSet<IPAddress>(options.MachineAddresses);
         var texts = nodes.SelectMany(n => n.Status?.Addresses ?? []).Select(a => a.Address)
@@ -34,7 +35,7 @@ public sealed record MachineAddresses(IPNetwork ClusterCidr, IPNetwork ServiceCi
             }
         }
 
-        return new MachineAddresses(options.ClusterCidr, options.ServiceCidr, machines);
+        return new ReservedAddresses(options.ClusterCidr, options.ServiceCidr, machines);
     }
 
     /// <summary>Why a service may not have an external address and port; null when it may.</summary>

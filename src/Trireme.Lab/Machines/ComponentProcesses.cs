@@ -1,5 +1,6 @@
 using System.Globalization;
 using Trireme.Cluster;
+using Trireme.Cluster.Supervision;
 
 namespace Trireme.Lab.Machines;
 
@@ -19,11 +20,10 @@ public enum ComponentSignal
 public sealed record ComponentState(string Name, string State, int? ProcessId);
 
 /// <summary>Finds the processes of a machine's components.</summary>
-public static class MachineComponents
+public static class ComponentProcesses
 {
     /// <summary>Every component a machine may have, the supervisor first.</summary>
-    public static IReadOnlyList<string> Names { get; } =
-        ["supervisor", "etcd", "apiserver", "controller-manager", "scheduler", "kubelet", "proxy", "containerd", "keepalived"];
+    public static IReadOnlyList<string> Names { get; } = ["supervisor", .. MachineComponents.Order];
 
     /// <summary>Name of a signal as <c>kill</c> takes it.</summary>
     internal static string NameOf(ComponentSignal signal) => signal switch

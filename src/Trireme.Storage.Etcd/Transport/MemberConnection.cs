@@ -4,7 +4,7 @@ using Trireme.Storage.Etcd.Rpc;
 namespace Trireme.Storage.Etcd.Transport;
 
 /// <summary>One member as a client sees it: its connection, which is replaced when the member was given up.</summary>
-internal sealed class EtcdMember(Uri endpoint, TlsCredentials? tls, EtcdOptions options, TimeProvider time) : IDisposable
+internal sealed class MemberConnection(Uri endpoint, TlsCredentials? tls, EtcdOptions options, TimeProvider time) : IDisposable
 {
     private static readonly RangeRequest s_probe = new() { Key = Keys.First, CountOnly = true };
 
@@ -93,14 +93,14 @@ internal sealed class EtcdMember(Uri endpoint, TlsCredentials? tls, EtcdOptions 
     {
         private readonly CancellationTokenSource _ended = new();
 
-        public Session(EtcdMember member, EtcdChannel channel)
+        public Session(MemberConnection member, EtcdChannel channel)
         {
             Member = member;
             Channel = channel;
             Ended = _ended.Token;
         }
 
-        public EtcdMember Member { get; }
+        public MemberConnection Member { get; }
 
         public EtcdChannel Channel { get; }
 

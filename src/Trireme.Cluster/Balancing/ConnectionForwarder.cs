@@ -9,7 +9,7 @@ namespace Trireme.Cluster.Balancing;
 /// <summary>An address on which the balancer listens.</summary>
 /// <param name="Address">Address and port.</param>
 /// <param name="Preferred">Server that gets the connections while it is ready, null spreads them.</param>
-public sealed record BalancerListener(IPEndPoint Address, IPEndPoint? Preferred);
+internal sealed record BalancerListener(IPEndPoint Address, IPEndPoint? Preferred);
 
 /// <summary>
 /// Forwards TCP connections to the API servers. TLS passes through: the balancer sees no request and needs no key.
@@ -22,7 +22,7 @@ public sealed record BalancerListener(IPEndPoint Address, IPEndPoint? Preferred)
 /// an answer: it is for the balancer that had them to end their connections.
 /// </para>
 /// </remarks>
-public sealed class LocalBalancer(BackendPool pool, IReadOnlyList<BalancerListener> listeners, HandedSockets inherited, HaltWatch halts, TimeProvider time, ILogger logger)
+internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<BalancerListener> listeners, HandedSockets inherited, HaltWatch halts, TimeProvider time, ILogger logger)
 {
     // On one network a connection is made within a millisecond; this long without an answer means that packets vanish.
     private static readonly TimeSpan s_connectTimeout = TimeSpan.FromMilliseconds(700);

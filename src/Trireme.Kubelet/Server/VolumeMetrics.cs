@@ -1,0 +1,72 @@
+using Trireme.Component.Metrics;
+using Trireme.Kubelet.Eviction;
+using Trireme.Kubelet.Os;
+using Trireme.Kubelet.Volumes;
+
+namespace Trireme.Kubelet.Server;
+
+/// <summary>How full the claims are that pods of this node use: what alarms of filling volumes read.</summary>
+/// <remarks>A volume of the default StorageClass shares its disk, so its files are counted and set against its own size. Of any other the disk is told.</remarks>
+internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes volumes, KubeletPaths paths, TimeProvider time)
+{
+    private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
+    private static readonly string[] s_labels = ["namespace", "persistentvolumeclaim"];
+
+    private readonly GaugeFamily[] _families =
+    [
+        metrics.Gauge("kubelet_volume_stats_capacity_bytes", "Size of a claim's volume.", s_labels),
+        metrics.Gauge("kubelet_volume_stats_used_bytes", "What is taken of it.", s_labels),
+        metrics.Gauge("kubelet_volume_stats_available_bytes", "What is left of it, and of its disk.", s_labels),
+        metrics.Gauge("kubelet_volume_stats_inodes", "Files that it can hold.", s_labels),
+        metrics.Gauge("kubelet_volume_stats_inodes_used", "Files that it holds.", s_labels),
+        metrics.Gauge("kubelet_volume_stats_inodes_free", "Files that can still be made.", s_labels),
+    ];
+
+    private List<HostVolume> _told = [];
+
+    /// <summary>Counts now and then, until cancelled: no scrape waits for a million files.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        using var timer = new PeriodicTimer(s_interval, time);
+        while (await timer.WaitForNextTickAsync(cancellationToken))
+        {
+            Count();
+        }
+    }
+
+    internal void Count()
+    {
+        var present = volumes.Found().Distinct().ToList();
+        foreach (var gone in _told.Except(present))
+        {
+            Array.ForEach(_families, f => f.Remove(gone.Claim.Namespace, gone.Claim.Name));
+        }
+
+        foreach (var volume in _told = present)
+        {
+            foreach (var (family, value) in _families.Zip(Figures(volume)))
+            {
+                family.With(volume.Claim.Namespace, volume.Claim.Name).Set(value);
+            }
+        }
+    }
+
+    private long[] Figures(HostVolume volume)
+    {
+        try
+        {
+            var ((bytes, freeBytes), (files, freeFiles)) = (Linux.DiskSpace(volume.Path), Linux.Inodes(volume.Path));
+            if (Path.GetDirectoryName(volume.Path) != paths.LocalVolumes)
+            {
+                return [bytes, bytes - freeBytes, freeBytes, files, files - freeFiles, freeFiles];
+            }
+
+            var used = DiskUsage.SizeOf(volume.Path);
+            return [volume.CapacityBytes, used.Bytes, Math.Clamp(volume.CapacityBytes - used.Bytes, 0, freeBytes), used.Files + freeFiles, used.Files, freeFiles];
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return []; // not made yet, or gone since
+        }
+    }
+}
