@@ -9,6 +9,7 @@ namespace Trireme.Bench.Macro;
 internal sealed partial class ClusterUnderTest : IDisposable
 {
     private readonly X509Certificate2 _certificate;
+    private readonly SslStreamCertificateContext _context;
     private readonly Uri _server;
 
     public ClusterUnderTest(string kubeconfig)
@@ -17,6 +18,7 @@ internal sealed partial class ClusterUnderTest : IDisposable
         _server = new Uri(Field(text, "server"));
         using var pem = X509Certificate2.CreateFromPem(Data(text, "client-certificate"), Data(text, "client-key"));
         _certificate = X509CertificateLoader.LoadPkcs12(pem.Export(X509ContentType.Pkcs12), null);
+        _context = SslStreamCertificateContext.Create(_certificate, null, offline: true);
         Http = Connect();
     }
 
@@ -26,7 +28,7 @@ internal sealed partial class ClusterUnderTest : IDisposable
     /// <summary>A client of its own: one more connection, as one more user has.</summary>
     public HttpClient Connect() => new(new SocketsHttpHandler
     {
-        SslOptions = new SslClientAuthenticationOptions { ClientCertificates = [_certificate], RemoteCertificateValidationCallback = (_, _, _, _) => true },
+        SslOptions = new SslClientAuthenticationOptions { ClientCertificateContext = _context, RemoteCertificateValidationCallback = (_, _, _, _) => true },
         UseProxy = false,
     })
     {

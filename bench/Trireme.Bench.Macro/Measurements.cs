@@ -1,6 +1,6 @@
+using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
-using System.Threading.Channels;
 
 namespace Trireme.Bench.Macro;
 
@@ -66,18 +66,17 @@ internal static class Measurements
     }
 
     /// <summary>Deliveries per second and their delay when many watchers see many events.</summary>
-    public static async Task WatchAsync(ClusterUnderTest cluster, int watchers, int events)
+    public static async Task WatchAsync(ClusterUnderTest cluster, int watchers, int events, int writers)
     {
         await PrepareAsync(cluster);
-        var delays = Channel.CreateUnbounded<double>();
         var ready = new SemaphoreSlim(0);
-        var done = new List<Task>();
+        var done = new List<Task<double[]>>();
         var clients = new List<HttpClient>();
         for (var w = 0; w < watchers; w++)
         {
             var client = cluster.Connect();
             clients.Add(client);
-            done.Add(WatchOneAsync(client, events, ready, delays.Writer));
+            done.Add(WatchOneAsync(client, events, ready));
         }
 
         for (var w = 0; w < watchers; w++)
@@ -86,22 +85,13 @@ internal static class Measurements
         }
 
         var start = s_clock.GetTimestamp();
-        for (var e = 0; e < events; e++)
-        {
-            await cluster.SendAsync(HttpMethod.Post, $"/api/v1/namespaces/{Space}/configmaps", $$$"""{"metadata":{"name":"e{{{e}}}"},"data":{"t":"{{{s_clock.GetTimestamp()}}}"}}""");
-        }
+        await Parallel.ForAsync(0, events, new ParallelOptions { MaxDegreeOfParallelism = writers }, async (e, _) =>
+            await cluster.SendAsync(HttpMethod.Post, $"/api/v1/namespaces/{Space}/configmaps", $$$"""{"metadata":{"name":"e{{{e}}}"},"data":{"t":"{{{s_clock.GetTimestamp()}}}"}}"""));
 
-        await Task.WhenAll(done);
+        var delays = await Task.WhenAll(done);
         var seconds = s_clock.GetElapsedTime(start).TotalSeconds;
-        delays.Writer.Complete();
-        var sorted = new List<double>();
-        await foreach (var delay in delays.Reader.ReadAllAsync())
-        {
-            sorted.Add(delay);
-        }
-
-        sorted.Sort();
-        Print("watch", $"{(double)watchers * events / seconds:0} deliveries/s, p50 {sorted[sorted.Count / 2]:0} ms, p99 {sorted[(int)(sorted.Count * 0.99)]:0} ms ({watchers} watchers, {events} events)");
+        var sorted = delays.SelectMany(d => d).Order().ToList();
+        Print("watch", $"{(double)watchers * events / seconds:0} deliveries/s, p50 {sorted[sorted.Count / 2]:0.#} ms, p99 {sorted[(int)(sorted.Count * 0.99)]:0} ms ({watchers} watchers, {events} events of {writers} writers)");
         clients.ForEach(c => c.Dispose());
         await CleanAsync(cluster);
     }
@@ -160,22 +150,29 @@ internal static class Measurements
         }
     }
 
-    private static async Task WatchOneAsync(HttpClient client, int events, SemaphoreSlim ready, ChannelWriter<double> delays)
+    // It shares the processors with the server, and so looks at no more than the bytes of the time.
+    private static async Task<double[]> WatchOneAsync(HttpClient client, int events, SemaphoreSlim ready)
     {
-        using var response = await client.GetAsync($"/api/v1/namespaces/{Space}/configmaps?watch=true&fieldSelector=metadata.name!%3Dkube-root-ca.crt", HttpCompletionOption.ResponseHeadersRead);
-        using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
+        await using var stream = await client.GetStreamAsync($"/api/v1/namespaces/{Space}/configmaps?watch=true&fieldSelector=metadata.name!%3Dkube-root-ca.crt");
+        var (delays, buffer) = (new double[events], new byte[1 << 15]);
         ready.Release();
-        for (var seen = 0; seen < events;)
+        for (int seen = 0, held = 0; seen < events;)
         {
-            var line = await reader.ReadLineAsync() ?? throw new InvalidOperationException("the watch ended early");
-            var at = line.IndexOf("\"t\":\"", StringComparison.Ordinal);
-            if (at >= 0)
+            held += await stream.ReadAtLeastAsync(buffer.AsMemory(held), 1);
+            var rest = buffer.AsSpan(0, held);
+            for (int end; (end = rest.IndexOf((byte)'\n')) >= 0; rest = rest[(end + 1)..])
             {
-                seen++;
-                var sent = long.Parse(line.AsSpan(at + 5, line.IndexOf('"', at + 5) - at - 5), CultureInfo.InvariantCulture);
-                delays.TryWrite(s_clock.GetElapsedTime(sent).TotalMilliseconds);
+                if (rest[..end].IndexOf("\"t\":\""u8) is >= 0 and var at && Utf8Parser.TryParse(rest[(at + 5)..], out long sent, out _))
+                {
+                    delays[seen++] = s_clock.GetElapsedTime(sent).TotalMilliseconds;
+                }
             }
+
+            rest.CopyTo(buffer);
+            held = rest.Length;
         }
+
+        return delays;
     }
 
     private static async Task<double> CreatePodsAsync(ClusterUnderTest cluster, int count, int callers, int padding, string schedulerName)

@@ -2,7 +2,8 @@ using System.Globalization;
 using Trireme.Bench.Macro;
 
 const string Usage = """
-    usage: Trireme.Bench.Macro create|list|watch|schedule KUBECONFIG [COUNT] [CALLERS]    a cluster that runs, this or any other that speaks the Kubernetes API
+    usage: Trireme.Bench.Macro create|list|schedule KUBECONFIG [COUNT] [CALLERS|NODES]    a cluster that runs, this or any other that speaks the Kubernetes API
+           Trireme.Bench.Macro watch KUBECONFIG [WATCHERS] [EVENTS] [WRITERS]            the same
            Trireme.Bench.Macro workloads KUBECONFIG [COUNT]                              its nodes: pods, jobs, a StatefulSet
            Trireme.Bench.Macro server-memory KUBECONFIG PROCESS [COUNT]                  its API server, by the id of its process
            Trireme.Bench.Macro server|lab PROGRAM                                        one embedded server; a lab of three servers
@@ -27,7 +28,7 @@ Task? measurement = args switch
 {
     ["create", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.CreateAsync(c, Number(2, 3000), Number(3, 32))),
     ["list", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.ListAsync(c, Number(2, 10_000))),
-    ["watch", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.WatchAsync(c, Number(2, 500), Number(3, 500))),
+    ["watch", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.WatchAsync(c, Number(2, 500), Number(3, 500), Number(4, 1))),
     ["server-memory", var kubeconfig, var process, ..] => OnClusterAsync(kubeconfig, c => Measurements.MemoryAsync(c, int.Parse(process, CultureInfo.InvariantCulture), Number(3, 10_000))),
     ["schedule", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.ScheduleAsync(c, Number(2, 1000), Number(3, 100))),
     ["workloads", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => new WorkloadMeasurements(c).RunAsync(Number(2, 100))),
