@@ -137,7 +137,8 @@ internal sealed class ModelEmitter(ApiFacts facts, HashSet<string> emitted)
             Line(2, field.OmitEmpty ? $"if ({property} is {{ Count: > 0 }})" : "");
             Line(2, "{");
             Line(3, $"writer.WriteStartArray({name});");
-            Line(3, field.OmitEmpty ? $"foreach (var item in {property}) {{ {WriteValue(item, "item", nullable: false)} }}" : $"if ({property} is not null) foreach (var item in {property}) {{ {WriteValue(item, "item", nullable: false)} }}");
+            Line(3, field.OmitEmpty ? $"foreach (var item in {property}) {{ {WriteValue(item, "item", nullable: false)} }}"
+                : $"if ({property} is not null) foreach (var item in {property}) {{ {WriteValue(item, "item", nullable: false)} }}");
             Line(3, "writer.WriteEndArray();");
             Line(2, "}");
             return;
@@ -287,7 +288,8 @@ internal sealed class ModelEmitter(ApiFacts facts, HashSet<string> emitted)
     private static string PropertyName(TypeFacts type, FieldFacts field)
     {
         var name = Pascal(field.Json.Replace("x-kubernetes-", "xKubernetes-", StringComparison.Ordinal));
-        return name == type.Name || name is "Resource" or "Read" or "Write" ? name + (name == "Resource" && type.Resource is null ? "" : name == type.Name || type.Resource is not null || name is "Read" or "Write" ? "Value" : "") : name;
+        return name == type.Name || name is "Resource" or "Read" or "Write" ? name
+            + (name == "Resource" && type.Resource is null ? "" : name == type.Name || type.Resource is not null || name is "Read" or "Write" ? "Value" : "") : name;
     }
 
     private static string Pascal(string text)

@@ -118,14 +118,16 @@ public static class KubeletHost
         var volumes = new VolumeManager(
             paths, new VolumePayload(objects, () => allocatable), persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>());
         var localVolumes = new LocalVolumeProvisioner(
-            options.NodeName, new LocalVolumeDirectories(paths.LocalVolumes, total => options.Reserved(EvictionSignal.NodeFsAvailable, total)), persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>());
+            options.NodeName, new LocalVolumeDirectories(paths.LocalVolumes, total => options.Reserved(EvictionSignal.NodeFsAvailable, total)),
+            persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>());
         var statuses = new StatusManager(client, checkpoints, time, loggers.CreateLogger<StatusManager>());
         var monitor = new RuntimeMonitor(cri, time, loggers.CreateLogger<RuntimeMonitor>());
         var allocations = new Allocations(store, loggers.CreateLogger<Allocations>());
         var admission = new PodAdmission(node.NewNode(), allocatable, new Sysctls(options.AllowedUnsafeSysctls), new AppArmor(), client, statuses, allocations);
         var resizes = new PodResizes(admission, allocations, events, time);
         var syncer = new PodSyncer(
-            cri, podRuntime, volumes, admission, resizes, new ContainerResizer(cri, cgroups, configs), probes, statuses, cgroups, objects, paths, () => node.HostIPs, () => monitor.NetworkProblem, events, time,
+            cri, podRuntime, volumes, admission, resizes, new ContainerResizer(cri, cgroups, configs), probes,
+            statuses, cgroups, objects, paths, () => node.HostIPs, () => monitor.NetworkProblem, events, time,
             loggers.CreateLogger<PodSyncer>());
         await using var workers = new PodWorkers(syncer, time, options.SyncFrequency, random, loggers.CreateLogger<PodWorkers>());
         probes.Changed = workers.Wake;
@@ -213,7 +215,8 @@ public static class KubeletHost
             containers.Set(pleg.RunningContainers);
         });
         var endpoints = new KubeletEndpoints(
-            pods, statuses, cri, new ContainerLogReader(new LogDirectory(paths.PodLogs), time), new UsageReader(options.NodeName, cri, cgroups, machine, time), machine, metrics, probeMetrics, () => pleg.Unhealthy, time,
+            pods, statuses, cri, new ContainerLogReader(new LogDirectory(paths.PodLogs), time),
+            new UsageReader(options.NodeName, cri, cgroups, machine, time), machine, metrics, probeMetrics, () => pleg.Unhealthy, time,
             streaming?.Invoke(cri));
         await using var server = await KubeletServer.StartAsync(options, paths, client, endpoints, loggers, time, cancellationToken);
         await using var health = options.HealthzPort == 0 ? null : await HealthServer.StartAsync(

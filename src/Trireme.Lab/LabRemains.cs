@@ -25,7 +25,8 @@ internal static partial class LabRemains
             .Order(StringComparer.Ordinal)
             .ToList();
         return machines.Count > 0 || Directory.Exists(folder)
-            ? new LabSpec(lab, IndexOf(folder) ?? free, Egress: false, Simulated: false, [.. machines.Where(n => n != "switch").Select(n => new LabMachine(n, n.StartsWith("server", StringComparison.Ordinal), "", ""))])
+            ? new LabSpec(lab, IndexOf(folder) ?? free, Egress: false, Simulated: false,
+                [.. machines.Where(n => n != "switch").Select(n => new LabMachine(n, n.StartsWith("server", StringComparison.Ordinal), "", ""))])
             : null;
     }
 

@@ -66,7 +66,8 @@ public class BadInputTests
 
         async Task RefusedAsync(string pin, string server, string token, string cause)
         {
-            var result = await Shell.TryAsync(Repository.Program, ["join", "--data-dir", folder, "--name", "stranger", "--advertise-address", "127.0.0.1", "--server", server, "--token", token, "--ca-cert-hash", pin]);
+            var result = await Shell.TryAsync(
+                Repository.Program, ["join", "--data-dir", folder, "--name", "stranger", "--advertise-address", "127.0.0.1", "--server", server, "--token", token, "--ca-cert-hash", pin]);
             Assert.Equal(1, result.ExitCode);
             Assert.Contains(cause, result.Errors, StringComparison.OrdinalIgnoreCase);
         }

@@ -48,7 +48,8 @@ public class ClientLibraryTests(LabFixture lab)
         }
 
         var output = "";
-        await client.NamespacedPodExecAsync(pod.Metadata.Name, "default", "c", ["/usr/local/bin/trireme", "--version"], false, async (_, stdout, _) => output = await new StreamReader(stdout).ReadToEndAsync(stop), stop);
+        await client.NamespacedPodExecAsync(
+            pod.Metadata.Name, "default", "c", ["/usr/local/bin/trireme", "--version"], false, async (_, stdout, _) => output = await new StreamReader(stdout).ReadToEndAsync(stop), stop);
         Assert.Contains("0.1.0", output, StringComparison.Ordinal);
 
         await client.AppsV1.DeleteNamespacedDeploymentAsync("library", "default", propagationPolicy: "Foreground", cancellationToken: stop);

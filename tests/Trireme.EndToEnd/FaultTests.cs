@@ -19,7 +19,8 @@ public class FaultTests(LabFixture lab, ITestOutputHelper output)
 
         await BreakAsync("kill -9 of an API server", writer, probe, async () => await LabFixture.LabAsync("kill", await LabFaults.VirtualAddressHolderAsync(), "apiserver"));
         await BreakAsync("kill -9 of the etcd leader", writer, probe, async () => await LabFixture.LabAsync("kill", await LabFaults.EtcdLeaderAsync(), "etcd"));
-        await BreakAsync("kill -9 of the leading controller-manager", writer, probe, async () => await LabFixture.LabAsync("kill", await lab.HolderAsync("kube-controller-manager"), "controller-manager"));
+        await BreakAsync(
+            "kill -9 of the leading controller-manager", writer, probe, async () => await LabFixture.LabAsync("kill", await lab.HolderAsync("kube-controller-manager"), "controller-manager"));
         await BreakAsync("kill -9 of the leading scheduler", writer, probe, async () => await LabFixture.LabAsync("kill", await lab.HolderAsync("kube-scheduler"), "scheduler"));
 
         var victim = await LabFaults.EtcdLeaderAsync();

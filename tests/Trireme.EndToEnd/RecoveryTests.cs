@@ -80,7 +80,8 @@ public class RecoveryTests(LabFixture lab)
         Directory.Delete(machine.DataDirectory, recursive: true);
         await LabFixture.LabAsync("poweron", machine.Name);
         await LabFaults.RunOnAsync(
-            machine.Name, "restore", Directory.EnumerateFiles(backups.Path).Single(), "--recovery-key", key, "--name", machine.Name, "--zone", "zone-a", "--advertise-address", $"{machine.Address}", "--others-are-gone");
+            machine.Name, "restore", Directory.EnumerateFiles(backups.Path).Single(), "--recovery-key", key, "--name",
+            machine.Name, "--zone", "zone-a", "--advertise-address", $"{machine.Address}", "--others-are-gone");
         Assert.Equal("dHJpcmVtZQ==", (await lab.AskAsync(["get", "secret", "precious", "-o", "jsonpath={.data.word}"])).Trim());
 
         await LabFixture.LabAsync("poweron", "server-2");

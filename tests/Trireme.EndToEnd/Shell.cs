@@ -16,7 +16,8 @@ internal sealed record ShellResult(int ExitCode, string Output, string Errors)
 /// <summary>Runs programs as a user would.</summary>
 internal static class Shell
 {
-    public static async Task<ShellResult> TryAsync(string program, IEnumerable<string> arguments, IReadOnlyDictionary<string, string>? environment = null, string? input = null, TimeSpan? timeout = null)
+    public static async Task<ShellResult> TryAsync(
+        string program, IEnumerable<string> arguments, IReadOnlyDictionary<string, string>? environment = null, string? input = null, TimeSpan? timeout = null)
     {
         var start = new ProcessStartInfo(program, arguments)
         {

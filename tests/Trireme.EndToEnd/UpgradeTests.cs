@@ -102,7 +102,8 @@ public sealed class UpgradeTests(LabFixture lab, ITestOutputHelper output) : IDi
         foreach (var server in LabFaults.Servers)
         {
             var processes = await LabFaults.ProcessesAsync(server);
-            Assert.All(["supervisor", "apiserver", "controller-manager", "scheduler", "kubelet", "proxy"], name => Assert.Equal((server, name, hash), (server, name, Hash($"/proc/{processes[name]}/exe"))));
+            Assert.All(
+                ["supervisor", "apiserver", "controller-manager", "scheduler", "kubelet", "proxy"], name => Assert.Equal((server, name, hash), (server, name, Hash($"/proc/{processes[name]}/exe"))));
         }
     }
 }

@@ -36,7 +36,8 @@ public class WebSocketClientTests(LabFixture lab)
             var log = await ReadAsync("log", "", "binary.k8s.io");
             Assert.Equal(await lab.KubectlAsync("logs", "talker"), string.Concat(log.Select(m => Encoding.UTF8.GetString(m))));
             var encoded = await ReadAsync("log", "", "base64.binary.k8s.io");
-            Assert.Equal(string.Concat(log.Select(m => Encoding.UTF8.GetString(m))), string.Concat(encoded.Select(m => Encoding.UTF8.GetString(Convert.FromBase64String(Encoding.ASCII.GetString(m))))));
+            Assert.Equal(
+                string.Concat(log.Select(m => Encoding.UTF8.GetString(m))), string.Concat(encoded.Select(m => Encoding.UTF8.GetString(Convert.FromBase64String(Encoding.ASCII.GetString(m))))));
         }
         finally
         {

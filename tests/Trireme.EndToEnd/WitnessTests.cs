@@ -43,7 +43,8 @@ public class WitnessTests
                 await LabFixture.EventuallyAsync($"{server} is back", TimeSpan.FromMinutes(2), async () =>
                 {
                     var status = await Shell.TryAsync(Repository.Program, ["status", "--name", Name, "-o", "json"]);
-                    return (status.ExitCode == 0 && status.Output.Contains("\"healthy\": 3", StringComparison.Ordinal) && !status.Output.Contains("\"ready\": false", StringComparison.Ordinal), status.Output + status.Errors);
+                    return (status.ExitCode == 0 && status.Output.Contains("\"healthy\": 3", StringComparison.Ordinal) && !status.Output.Contains("\"ready\": false", StringComparison.Ordinal),
+                        status.Output + status.Errors);
                 });
             }
 

@@ -37,7 +37,8 @@ public class WorkloadTests(LabFixture lab, ITestOutputHelper output)
 
             await LabFixture.EventuallyAsync("all jobs are complete", TimeSpan.FromMinutes(10), async () =>
             {
-                var open = (await lab.AskAsync(["get", "jobs", "-n", "crowd", "--no-headers"])).Split('\n', StringSplitOptions.RemoveEmptyEntries).Where(l => !l.Contains("Complete", StringComparison.Ordinal)).ToList();
+                var open = (await lab.AskAsync(["get", "jobs", "-n", "crowd", "--no-headers"]))
+                    .Split('\n', StringSplitOptions.RemoveEmptyEntries).Where(l => !l.Contains("Complete", StringComparison.Ordinal)).ToList();
                 return (open.Count == 0, string.Join('\n', open));
             });
             foreach (var n in Enumerable.Range(0, StatefulSets))
@@ -52,7 +53,8 @@ public class WorkloadTests(LabFixture lab, ITestOutputHelper output)
                 Assert.Equal(job.GetProperty("spec").GetProperty("completions").GetInt32(), status.GetProperty("succeeded").GetInt32());
                 Assert.False(status.TryGetProperty("failed", out _));
             });
-            var pods = (await lab.KubectlAsync("get", "pods", "-n", "crowd", "-o", "jsonpath={range .items[*]}{.metadata.labels.job-name}{.metadata.labels.apps\\.kubernetes\\.io/pod-index} {end}")).Split(' ', StringSplitOptions.RemoveEmptyEntries);
+            var pods = (await lab.KubectlAsync("get", "pods", "-n", "crowd", "-o", "jsonpath={range .items[*]}{.metadata.labels.job-name}{.metadata.labels.apps\\.kubernetes\\.io/pod-index} {end}"))
+                .Split(' ', StringSplitOptions.RemoveEmptyEntries);
             Assert.Equal(s_completions + (2 * StatefulSets), pods.Length);
             Assert.All(Enumerable.Range(0, Jobs), n => Assert.Equal(Completions(n), pods.Count(p => p == $"job-{n}")));
         }

@@ -138,7 +138,8 @@ internal sealed class KubeletRig : IAsyncDisposable
         {
             var pod = Pod(name);
             var events = Api.PeekAll<Event>().Select(x => $"{x.Reason}: {x.Message}");
-            throw new TimeoutException($"{e.Message}\npod: {(pod is null ? "none" : System.Text.Encoding.UTF8.GetString(Trireme.Api.Models.ModelJson.ToUtf8(pod)))}\nevents: {string.Join("\n", events)}");
+            throw new TimeoutException(
+                $"{e.Message}\npod: {(pod is null ? "none" : System.Text.Encoding.UTF8.GetString(Trireme.Api.Models.ModelJson.ToUtf8(pod)))}\nevents: {string.Join("\n", events)}");
         }
 
         return Pod(name)!;

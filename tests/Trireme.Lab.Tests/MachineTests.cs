@@ -125,7 +125,8 @@ public sealed class MachineTests : IAsyncLifetime
         var groups = await _lab.Machine("server-1").RunAsync(["cat", "/proc/self/cgroup"], Cancelled);
 
         Assert.DoesNotContain("trireme-lab", groups, StringComparison.Ordinal);
-        Assert.Equal("0", await _lab.Machine("server-1").RunAsync(["/bin/sh", "-c", "mkdir -p /sys/fs/cgroup/memory/x && rmdir /sys/fs/cgroup/memory/x || rmdir /sys/fs/cgroup/x; echo $?"], Cancelled));
+        Assert.Equal(
+            "0", await _lab.Machine("server-1").RunAsync(["/bin/sh", "-c", "mkdir -p /sys/fs/cgroup/memory/x && rmdir /sys/fs/cgroup/memory/x || rmdir /sys/fs/cgroup/x; echo $?"], Cancelled));
         Assert.False(Directory.Exists("/sys/fs/cgroup/memory/x"));
     }
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.RegularExpressions;
 
 namespace Trireme.Repository.Tests;
@@ -103,6 +104,17 @@ public partial class SourceRulesTests
         Assert.Contains($"Trireme = \"{packages}\"", File.ReadAllText(Path.Combine(Checkout.Root, "src/Trireme.Api/ProductVersion.cs")), StringComparison.Ordinal);
     }
 
+    /// <summary>No analyzer holds this one. Long texts stay in one piece, so that a message can be searched for.</summary>
+    [Fact]
+    public void No_line_is_longer_than_the_editor_is_told()
+    {
+        var longest = int.Parse(File.ReadAllText(Path.Combine(Checkout.Root, ".editorconfig")).Split("max_line_length = ")[1].Split('\n')[0], CultureInfo.InvariantCulture);
+        var lines = Checkout.Sources("src")
+            .SelectMany(file => LongText().Replace(File.ReadAllText(file), "\n").Split('\n').Where(l => l.Length > longest).Select(l => $"{Checkout.Relative(file)}: {l.Trim()}"));
+
+        Assert.Empty(lines);
+    }
+
     [Fact]
     public void No_room_is_called_helpers()
     {
@@ -118,6 +130,9 @@ public partial class SourceRulesTests
 
     [GeneratedRegex(@"(new Uri|Uri\.TryCreate|ForAddress)\((string\.Create\([^$]*)?\$""|new Uri\([^)]*"" \+")]
     private static partial Regex UrlOfText();
+
+    [GeneratedRegex("\"{3}[\\s\\S]*?\"{3}|\".{150,}[^\"]\"(?!\")")]
+    private static partial Regex LongText();
 
     // Written so that the rule does not find itself.
     [GeneratedRegex("""S[k]ip\s*=\s*"|\[I[g]nore""")]

@@ -9,7 +9,8 @@ namespace Trireme.Api.Models;
 /// braces is read whole, <c>[]</c> stands behind a list of objects. Of a map the braces name the keys.
 /// </para>
 /// <para>
-/// An object that was read in part cannot be written nor cloned: that would erase the rest. Its whole fields can; their lists and maps may be those of other objects too, and must not be changed. A map that was read in part refuses to be asked for another
+/// An object that was read in part cannot be written nor cloned: that would erase the rest. Its whole fields can; their lists and maps may be those of
+/// other objects too, and must not be changed. A map that was read in part refuses to be asked for another
 /// key. What no one guards at run time is a property that stays null because it was passed over: tests do, which compare the properties that a program reads with its projections.
 /// </para>
 /// </remarks>

@@ -89,7 +89,8 @@ internal sealed class OpenApiPathWriter(Utf8JsonWriter writer, OpenApiSchemaWrit
 
         writer.WriteStartObject(method);
         writer.WriteString("description", $"{verb} {resource.Kind}{(suffix is null ? "" : " " + suffix)}");
-        writer.WriteString("operationId", $"{verb}{Pascal(resource.Group)}{Pascal(resource.Version)}{(resource.Namespaced && suffix != "ForAllNamespaces" ? "Namespaced" : "")}{resource.Kind}{Pascal(suffix ?? "")}");
+        writer.WriteString(
+            "operationId", $"{verb}{Pascal(resource.Group)}{Pascal(resource.Version)}{(resource.Namespaced && suffix != "ForAllNamespaces" ? "Namespaced" : "")}{resource.Kind}{Pascal(suffix ?? "")}");
         writer.WriteStartArray("tags");
         writer.WriteStringValue(resource.Group.Length == 0 ? "core_" + resource.Version : $"{resource.Group.Split('.')[0]}_{resource.Version}");
         writer.WriteEndArray();

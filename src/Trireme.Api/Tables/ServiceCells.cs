@@ -52,7 +52,8 @@ internal static class ServiceCells
             foreach (var address in subset.GetArray("addresses")?.Objects ?? [])
             {
                 var ip = address.GetString("ip") ?? "";
-                all.AddRange(ports.Count == 0 ? [ip] : ports.Select(p => ip.Contains(':', StringComparison.Ordinal) ? $"[{ip}]:{ComputedCells.Number(p["port"])}" : $"{ip}:{ComputedCells.Number(p["port"])}"));
+                all.AddRange(
+                    ports.Count == 0 ? [ip] : ports.Select(p => ip.Contains(':', StringComparison.Ordinal) ? $"[{ip}]:{ComputedCells.Number(p["port"])}" : $"{ip}:{ComputedCells.Number(p["port"])}"));
             }
         }
 

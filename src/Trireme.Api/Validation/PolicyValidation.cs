@@ -117,7 +117,8 @@ internal static class PolicyValidation
         {
             if (name is not ("system-node-critical" or "system-cluster-critical"))
             {
-                errors.Add(FieldError.Forbidden(FieldPath.Of("metadata", "name"), "priority class names with 'system-' prefix are reserved for system use only. error: " + name + " is not a known system priority class"));
+                errors.Add(FieldError.Forbidden(
+                    FieldPath.Of("metadata", "name"), "priority class names with 'system-' prefix are reserved for system use only. error: " + name + " is not a known system priority class"));
             }
         }
         else if (priority["value"]?.AsInt64() > HighestUserPriority)

@@ -98,7 +98,8 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
 
         // These decide what the node may read, as the pod's spec does.
         Demand(
-            request, pod.Metadata.GetAnnotation(PodReferences.MirrorAnnotation) == old.Metadata.GetAnnotation(PodReferences.MirrorAnnotation), $"node \"{node}\" cannot update the mirror pod annotation");
+            request, pod.Metadata.GetAnnotation(PodReferences.MirrorAnnotation) == old.Metadata.GetAnnotation(PodReferences.MirrorAnnotation),
+            $"node \"{node}\" cannot update the mirror pod annotation");
         Demand(request, IsSame(pod.Status?["resourceClaimStatuses"], old.Status?["resourceClaimStatuses"]), $"node \"{node}\" cannot update resource claim statuses");
         Demand(
             request, IsSame(pod.Status?["extendedResourceClaimStatus"], old.Status?["extendedResourceClaimStatus"]), $"node \"{node}\" cannot update extended resource claim status");

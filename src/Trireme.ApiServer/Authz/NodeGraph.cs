@@ -38,7 +38,8 @@ public sealed class NodeGraph : IDisposable
             reader.Subscribe("", "pods", new Observer(this, SetPod)),
             reader.Subscribe("", "persistentvolumes", new Observer(this, SetVolume)),
             reader.Subscribe("", "persistentvolumeclaims", new Observer(this, (name, obj) => SetNode(new ObjectReference("persistentvolumeclaims", name.Namespace, name.Name), SelectedNode(obj)))),
-            reader.Subscribe("storage.k8s.io", "volumeattachments", new Observer(this, (name, obj) => SetNode(new ObjectReference("volumeattachments", "", name.Name), obj?.Spec?.GetString("nodeName")))),
+            reader.Subscribe(
+                "storage.k8s.io", "volumeattachments", new Observer(this, (name, obj) => SetNode(new ObjectReference("volumeattachments", "", name.Name), obj?.Spec?.GetString("nodeName")))),
             reader.Subscribe("resource.k8s.io", "resourceslices", new Observer(this, (name, obj) => SetNode(new ObjectReference("resourceslices", "", name.Name), obj?.Spec?.GetString("nodeName")))),
         ];
     }

@@ -20,7 +20,8 @@ public sealed class BootstrapPolicy
         .. new[]
         {
             "certificate-controller", "clusterrole-aggregation-controller", "cronjob-controller", "daemon-set-controller", "deployment-controller", "disruption-controller",
-            "endpoint-controller", "endpointslice-controller", "endpointslicemirroring-controller", "ephemeral-volume-controller", "generic-garbage-collector", "horizontal-pod-autoscaler", "job-controller", "namespace-controller",
+            "endpoint-controller", "endpointslice-controller", "endpointslicemirroring-controller", "ephemeral-volume-controller",
+            "generic-garbage-collector", "horizontal-pod-autoscaler", "job-controller", "namespace-controller",
             "node-controller", "persistent-volume-binder", "pod-garbage-collector", "pv-protection-controller", "pvc-protection-controller", "replicaset-controller",
             "replication-controller", "root-ca-cert-publisher", "service-account-controller", "statefulset-controller", "ttl-after-finished-controller",
         }.Select(name => "system:controller:" + name),

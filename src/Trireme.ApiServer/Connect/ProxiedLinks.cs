@@ -81,7 +81,8 @@ internal sealed partial class ProxiedLinks(string prefix)
             if (!isTag || _tag.Length > MaxTag || (next == '>' && _quote == 0))
             {
                 // Every byte is a character of its own in this encoding, whatever the page's own is.
-                ready.Write(isTag && _tag.Length <= MaxTag ? Encoding.Latin1.GetBytes(Links().Replace(Encoding.Latin1.GetString(_tag.GetBuffer(), 0, (int)_tag.Length), Lead)) : _tag.GetBuffer().AsSpan(0, (int)_tag.Length));
+                ready.Write(isTag && _tag.Length <= MaxTag ? Encoding.Latin1.GetBytes(Links().Replace(Encoding.Latin1.GetString(_tag.GetBuffer(), 0, (int)_tag.Length), Lead))
+                    : _tag.GetBuffer().AsSpan(0, (int)_tag.Length));
                 _tag.SetLength(0);
                 _quote = 0;
             }

@@ -73,7 +73,8 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
         await JsonAnswer.WriteAsync(http, Compression.Begin(http, document.Utf8.Length) ? document.Gzip : document.Utf8);
     }
 
-    private byte[]? Make(string path, string mediaType, IReadOnlyList<ResourceDefinition> resources, IReadOnlyList<ExtensionVersion> extensions) => path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
+    private byte[]? Make(string path, string mediaType, IReadOnlyList<ResourceDefinition> resources, IReadOnlyList<ExtensionVersion> extensions) =>
+        path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
     {
         [] => RootPaths.Document(resources, otherPaths),
         ["api" or "apis"] when mediaType == DiscoveryDocuments.AggregatedMediaType => DiscoveryDocuments.Aggregated(resources, core: path == "/api", extensions),

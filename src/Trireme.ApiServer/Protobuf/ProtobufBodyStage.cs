@@ -9,7 +9,8 @@ internal sealed class ProtobufBodyStage(RequestHandler next)
 {
     // What has no body to read, or streams one, must not be waited for: it would hold its place for as long as its client likes.
     public Task InvokeAsync(HttpContext http, RequestContext context) =>
-        context.Info is { IsResourceRequest: true, IsReadOnly: false } && !LongRunning.Is(context.Info) && http.Request.ContentType is { } type && type.StartsWith(ProtobufDecoder.MediaType, StringComparison.OrdinalIgnoreCase)
+        context.Info is { IsResourceRequest: true, IsReadOnly: false } && !LongRunning.Is(context.Info) && http.Request.ContentType is { } type
+            && type.StartsWith(ProtobufDecoder.MediaType, StringComparison.OrdinalIgnoreCase)
             ? DecodedAsync(http, context)
             : next(http, context);
 

@@ -22,7 +22,9 @@ public interface IEventRecorder
 }
 
 /// <summary>Writes events to the API in the background: equal ones are counted up in one Event object.</summary>
-/// <remarks>Upstream's limits: per object and source 25 events at once, then one in five minutes; of more than ten alike ones (same object, type and reason) within ten minutes the rest is combined.</remarks>
+/// <remarks>
+/// Upstream's limits: per object and source 25 events at once, then one in five minutes; of more than ten alike ones (same object, type and reason) within ten minutes the rest is combined.
+/// </remarks>
 public sealed class EventRecorder : IEventRecorder
 {
     private const int MaxTracked = 4096;

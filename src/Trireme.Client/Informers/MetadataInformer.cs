@@ -3,7 +3,9 @@ using Trireme.Api.Models;
 
 namespace Trireme.Client.Informers;
 
-/// <summary>A <see cref="ISharedInformer{T}"/> over one resource, of whose objects it knows identity, owners and state of deletion. Its owner decides how long it runs: resources come and go.</summary>
+/// <summary>
+/// A <see cref="ISharedInformer{T}"/> over one resource, of whose objects it knows identity, owners and state of deletion. Its owner decides how long it runs: resources come and go.
+/// </summary>
 public sealed class MetadataInformer
 {
     private readonly SharedInformer<PartialObjectMetadata> _informer;

@@ -45,7 +45,8 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
     public LeaseTerm? Term => Volatile.Read(ref _term);
 
     /// <summary>Campaigns until cancelled; then ends the work, gives the Lease free and returns.</summary>
-    /// <param name="lead">The work of a leader. Its token is cancelled when leadership is lost; it must end soon then. If it ends or fails by itself the Lease is given free and the campaign starts over.</param>
+    /// <param name="lead">The work of a leader. Its token is cancelled when leadership is lost; it must end soon then. If it ends or
+    /// fails by itself the Lease is given free and the campaign starts over.</param>
     /// <param name="cancellationToken">Ends the campaign.</param>
     public async Task RunAsync(Func<CancellationToken, Task> lead, CancellationToken cancellationToken)
     {

@@ -101,7 +101,8 @@ internal sealed class DebianArchive(string folder)
 
     private static ArchivePackage? Read(string stanza)
     {
-        var fields = stanza.Split('\n').Where(l => l.Length > 0 && l[0] != ' ').Select(l => l.Split(": ", 2)).Where(f => f.Length == 2).DistinctBy(f => f[0]).ToDictionary(f => f[0], f => f[1], StringComparer.Ordinal);
+        var fields = stanza.Split('\n').Where(l => l.Length > 0 && l[0] != ' ').Select(l => l.Split(": ", 2))
+            .Where(f => f.Length == 2).DistinctBy(f => f[0]).ToDictionary(f => f[0], f => f[1], StringComparer.Ordinal);
         return fields.TryGetValue("Package", out var name) && fields.TryGetValue("Version", out var version)
             && long.TryParse(fields.GetValueOrDefault("Size"), NumberStyles.None, CultureInfo.InvariantCulture, out var size)
             ? new ArchivePackage(name, version, size)
@@ -132,7 +133,8 @@ internal sealed class DebianArchive(string folder)
 
         return
         [
-            .. targets.Split('\n').Select(l => l.Split(' ')).Where(l => l is [var uri, var suite, "main"] && suite == codename && Uri.IsWellFormedUriString(uri, UriKind.Absolute) && !uri.StartsWith("cdrom:", StringComparison.Ordinal))
+            .. targets.Split('\n').Select(l => l.Split(' '))
+            .Where(l => l is [var uri, var suite, "main"] && suite == codename && Uri.IsWellFormedUriString(uri, UriKind.Absolute) && !uri.StartsWith("cdrom:", StringComparison.Ordinal))
                 .Select(l => l[0].TrimEnd('/')).Append(Canonical).Distinct(),
         ];
     }

@@ -51,7 +51,8 @@ public sealed record Engine(string Name, string Package, string Program, Version
     {
         Defects =
         [
-            new("a container that is being started can be made to write to the host's /proc (CVE-2025-31133, CVE-2025-52565, CVE-2025-52881)", "https://github.com/opencontainers/runc/security/advisories/GHSA-cgrx-mc8f-2prm", new(1, 2, 8), new(1, 3, 3)),
+            new("a container that is being started can be made to write to the host's /proc (CVE-2025-31133, CVE-2025-52565, CVE-2025-52881)",
+                "https://github.com/opencontainers/runc/security/advisories/GHSA-cgrx-mc8f-2prm", new(1, 2, 8), new(1, 3, 3)),
         ],
     };
 

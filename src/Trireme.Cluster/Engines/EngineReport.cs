@@ -23,7 +23,8 @@ public sealed record EngineReport(string Folder, DateTimeOffset? InstalledAt, st
     {
         var path = choice.PathOf(engine);
         var version = choice.VersionOf(engine);
-        return new EngineInUse(engine.Name, version?.ToString(), path, path?.StartsWith(choice.Folder.Root + "/", StringComparison.Ordinal) == true, version is null ? [] : [.. engine.DefectsOf(version)]);
+        return new EngineInUse(
+            engine.Name, version?.ToString(), path, path?.StartsWith(choice.Folder.Root + "/", StringComparison.Ordinal) == true, version is null ? [] : [.. engine.DefectsOf(version)]);
     }
 }
 

@@ -43,7 +43,9 @@ internal static class MemberData
             : null;
     }
 
-    /// <summary>Puts other data in the place of the member's, which is moved aside. The member must not run. Interrupted, it keeps the member from starting until it is done again, see <see cref="TakeBack"/>.</summary>
+    /// <summary>
+    /// Puts other data in the place of the member's, which is moved aside. The member must not run. Interrupted, it keeps the member from starting until it is done again, see <see cref="TakeBack"/>.
+    /// </summary>
     /// <param name="directory">The machine.</param>
     /// <param name="replacement">Directory <c>member</c> of the other data, on the same disk.</param>
     /// <param name="command">The command that does this, for whoever finds it interrupted.</param>

@@ -106,7 +106,8 @@ internal static class MembershipPlanner
 
         if (members.FirstOrDefault(m => m.IsLearner) is { } learner)
         {
-            return new MembershipStep.Wait($"another server is joining ({learner.Describe()}); if it is lost, it is given up after two minutes, or at once by 'trireme replace {learner.Describe()}' on a server");
+            return new MembershipStep.Wait(
+                $"another server is joining ({learner.Describe()}); if it is lost, it is given up after two minutes, or at once by 'trireme replace {learner.Describe()}' on a server");
         }
 
         return members.Any(m => m.HasPeerUrl(newcomer.PeerUrl))

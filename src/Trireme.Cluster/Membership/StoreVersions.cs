@@ -15,8 +15,10 @@ internal static class StoreVersions
         return store switch
         {
             null => null,
-            _ when new Version(version.Major, version.Minor) < store => $"etcd {version} of this machine is older than the store ({store}), which never goes back: 'trireme engines install' brings a newer one",
-            _ when version.Major != store.Major || version.Minor > store.Minor + 1 => $"etcd {version} of this machine is too new for the store ({store}): its members go up by one minor version at a time, all of them before the next",
+            _ when new Version(version.Major, version.Minor) < store =>
+                $"etcd {version} of this machine is older than the store ({store}), which never goes back: 'trireme engines install' brings a newer one",
+            _ when version.Major != store.Major || version.Minor > store.Minor + 1 =>
+                $"etcd {version} of this machine is too new for the store ({store}): its members go up by one minor version at a time, all of them before the next",
             _ => null,
         };
     }

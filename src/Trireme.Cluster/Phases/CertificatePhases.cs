@@ -26,7 +26,8 @@ internal static class CertificatePhases
     public static Phase Kubeconfigs() => new(
         "kubeconfigs",
         "kubeconfig files are written",
-        context => ComponentKubeconfigs.Of(context.Directory, context.Config).Select(f => $"write {f.Path} for {f.User}").Append($"write {context.Directory.AdminKubeconfig} for kubernetes-admin at {context.Config.PublicServer}"),
+        context => ComponentKubeconfigs.Of(context.Directory, context.Config).Select(f => $"write {f.Path} for {f.User}")
+            .Append($"write {context.Directory.AdminKubeconfig} for kubernetes-admin at {context.Config.PublicServer}"),
         (context, _) =>
         {
             ComponentKubeconfigs.Write(context.Directory, context.Config);

@@ -150,7 +150,8 @@ internal static class ComponentPhases
 
             if (context.Time.GetElapsedTime(start) > s_patience)
             {
-                throw new PhaseException(string.Create(CultureInfo.InvariantCulture, $"The API server is not ready after {s_patience.TotalSeconds:0} s: {last} (see {context.Directory.LogOf(MachineComponents.ApiServer)})"));
+                throw new PhaseException(string.Create(
+                    CultureInfo.InvariantCulture, $"The API server is not ready after {s_patience.TotalSeconds:0} s: {last} (see {context.Directory.LogOf(MachineComponents.ApiServer)})"));
             }
 
             await Task.Delay(s_poll, context.Time, cancellationToken);

@@ -80,7 +80,8 @@ internal static class EnginesPhase
         }
 
         var machine = new MachineRecord(MachineIdentity.ReadId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
-        if (await MemberRestart.RunAsync(members, machine, stop => supervisor.SendAsync(new SupervisorRequest("restart", MachineComponents.Etcd), stop), context.Time, cancellationToken) is { } obstacle)
+        if (await MemberRestart.RunAsync(
+            members, machine, stop => supervisor.SendAsync(new SupervisorRequest("restart", MachineComponents.Etcd), stop), context.Time, cancellationToken) is { } obstacle)
         {
             throw new PhaseException($"etcd is not restarted: {obstacle}, and without both the store might stand still");
         }

@@ -50,7 +50,8 @@ internal static class EtcdPhases
             {
                 if (context.Time.GetElapsedTime(start) > s_patience)
                 {
-                    throw new PhaseException(string.Create(CultureInfo.InvariantCulture, $"The store member is not healthy after {s_patience.TotalSeconds:0} s (see {context.Directory.LogOf(MachineComponents.Etcd)})"));
+                    throw new PhaseException(
+                        string.Create(CultureInfo.InvariantCulture, $"The store member is not healthy after {s_patience.TotalSeconds:0} s (see {context.Directory.LogOf(MachineComponents.Etcd)})"));
                 }
 
                 await Task.Delay(s_poll, context.Time, cancellationToken);
@@ -128,7 +129,8 @@ internal static class EtcdPhases
             {
                 await ComponentPhases.TellAsync(context, "stop", [MachineComponents.Etcd], either.Token);
                 var former = MemberData.SetAside(context.Directory, context.Time.GetUtcNow());
-                context.Say($"[etcd-join] the store does not know this machine: it was restored, or has given this member up. What the machine had of it is in {former}; remove it when nobody needs it");
+                context.Say(
+                    $"[etcd-join] the store does not know this machine: it was restored, or has given this member up. What the machine had of it is in {former}; remove it when nobody needs it");
             }
 
             if (!MemberData.IsPresent(context.Directory))
@@ -209,7 +211,8 @@ internal static class EtcdPhases
         // First what was said on the command line: when all machines have new addresses, what is known leads nowhere.
         return [.. context.Servers.Select(s => IPAddress.TryParse(s.Host, out var given) ? EtcdAddresses.ClientUrl(given) : null).OfType<Uri>()
             .Concat(known.EtcdServers.Select(e => new Uri(e)))
-            .Concat(known.ApiServerAddresses().Where(a => !a.Address.Equals(context.Config.AdvertiseAddress) && !a.Address.Equals(context.Config.VirtualIP)).Select(a => EtcdAddresses.ClientUrl(a.Address)))
+            .Concat(known.ApiServerAddresses().Where(a => !a.Address.Equals(context.Config.AdvertiseAddress) && !a.Address.Equals(context.Config.VirtualIP))
+            .Select(a => EtcdAddresses.ClientUrl(a.Address)))
             .Distinct()];
     }
 

@@ -28,7 +28,8 @@ internal static class StoreReplacement
         {
             if (!consent.Replace || work is null)
             {
-                throw new PhaseException("The store lives and has a quorum, so nothing is lost: 'trireme status' shows its members. To give up what it holds and go back to a snapshot, use 'trireme restore --replace'");
+                throw new PhaseException(
+                    "The store lives and has a quorum, so nothing is lost: 'trireme status' shows its members. To give up what it holds and go back to a snapshot, use 'trireme restore --replace'");
             }
 
             await SnapshotBefore.TakeAsync(context, SnapshotHeader.BeforeRestore, work, cancellationToken);

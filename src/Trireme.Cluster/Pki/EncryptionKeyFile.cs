@@ -22,7 +22,8 @@ public sealed class EncryptionKeyFile(string path) : IRootKeys
     {
         var target = Target;
         return File.Exists(target)
-            ? [.. File.ReadAllLines(target).Where(l => l.Length > 0).Select(l => IsKey(l) ? Convert.FromHexString(l) : throw new ConfigurationException($"{target} is damaged: restore it from another server or a backup"))]
+            ? [.. File.ReadAllLines(target).Where(l => l.Length > 0)
+                .Select(l => IsKey(l) ? Convert.FromHexString(l) : throw new ConfigurationException($"{target} is damaged: restore it from another server or a backup"))]
             : [];
     }
 

@@ -71,8 +71,10 @@ internal static class UpgradeChecks
         }
 
         return servers.FirstOrDefault(m => m.Report is null) is { } silent
-            ? new("servers", CheckResult.Refused, $"{silent.Name} does not say what it runs: its version knows no upgrades, or its supervisor does not run. Put the new program in place there by hand, and restart its service")
-            : new("servers", servers.Count > 1 ? CheckResult.Passed : CheckResult.Noted, servers.Count > 1 ? "every API server is ready" : "there is one server only: the API is away for some seconds while it changes");
+            ? new("servers", CheckResult.Refused,
+                $"{silent.Name} does not say what it runs: its version knows no upgrades, or its supervisor does not run. Put the new program in place there by hand, and restart its service")
+            : new("servers", servers.Count > 1 ? CheckResult.Passed : CheckResult.Noted,
+                servers.Count > 1 ? "every API server is ready" : "there is one server only: the API is away for some seconds while it changes");
     }
 
     private static UpgradeCheck Workers(UpgradeCircumstances seen)
@@ -87,7 +89,8 @@ internal static class UpgradeChecks
     {
         if (seen.Members.FirstOrDefault(m => !m.IsHealthy || m.IsLearner) is { } member)
         {
-            return new("store", CheckResult.Refused, $"the store's member of {member.Describe()} {(member.IsLearner ? "has no vote yet" : "does not answer")}: start it, or give it up with 'trireme replace {member.Describe()}'");
+            return new("store", CheckResult.Refused,
+                $"the store's member of {member.Describe()} {(member.IsLearner ? "has no vote yet" : "does not answer")}: start it, or give it up with 'trireme replace {member.Describe()}'");
         }
 
         if (seen.Members.Any(m => m.Status?.IsFull == true))

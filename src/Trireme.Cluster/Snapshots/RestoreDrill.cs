@@ -38,7 +38,8 @@ public sealed class RestoreDrill(MachineDirectory directory, EngineChoice engine
     private static string Difference(IReadOnlyDictionary<string, long> saved, IReadOnlyDictionary<string, long> served)
     {
         var resource = saved.Keys.Union(served.Keys).FirstOrDefault(r => saved.GetValueOrDefault(r) != served.GetValueOrDefault(r));
-        return resource is null ? "the objects differ" : string.Create(CultureInfo.InvariantCulture, $"{saved.GetValueOrDefault(resource)} {resource} were saved, {served.GetValueOrDefault(resource)} are there");
+        return resource is null ? "the objects differ"
+            : string.Create(CultureInfo.InvariantCulture, $"{saved.GetValueOrDefault(resource)} {resource} were saved, {served.GetValueOrDefault(resource)} are there");
     }
 }
 

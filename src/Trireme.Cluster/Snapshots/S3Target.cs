@@ -66,7 +66,8 @@ internal sealed class S3Target : ISnapshotTarget
         string? next = null;
         do
         {
-            var answer = await AskAsync(HttpMethod.Get, "", next is null ? [("list-type", "2"), ("prefix", _prefix)] : [("continuation-token", next), ("list-type", "2"), ("prefix", _prefix)], default, cancellationToken);
+            var answer = await AskAsync(
+                HttpMethod.Get, "", next is null ? [("list-type", "2"), ("prefix", _prefix)] : [("continuation-token", next), ("list-type", "2"), ("prefix", _prefix)], default, cancellationToken);
             foreach (var item in Named(answer, "Contents"))
             {
                 var name = Text(item, "Key")[_prefix.Length..];

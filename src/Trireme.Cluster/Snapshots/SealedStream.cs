@@ -25,7 +25,9 @@ internal static class Sealing
     }
 }
 
-/// <summary>Encrypts what is written to it. Only <see cref="FinishAsync"/> makes it whole; the stream below stays open. Neither this nor its counterpart blocks a thread: they have the asynchronous calls only.</summary>
+/// <summary>
+/// Encrypts what is written to it. Only <see cref="FinishAsync"/> makes it whole; the stream below stays open. Neither this nor its counterpart blocks a thread: they have the asynchronous calls only.
+/// </summary>
 internal sealed class SealingStream(Stream target, byte[] key) : WriteOnlyStream
 {
     private readonly AesGcm _aes = new(key, Sealing.TagLength);

@@ -57,7 +57,8 @@ public static class SnapshotArchive
         key = key.For(header.Key);
         if (header.Key != key.Id)
         {
-            throw new SnapshotException($"The snapshot opens with the recovery key {header.Key}, and this is {key.Id}: 'trireme snapshot key' on a server of its cluster shows the right one, --recovery-key gives it");
+            throw new SnapshotException(
+                $"The snapshot opens with the recovery key {header.Key}, and this is {key.Id}: 'trireme snapshot key' on a server of its cluster shows the right one, --recovery-key gives it");
         }
 
         await using var open = new OpeningStream(source, key.Derive(header.Salt, line));

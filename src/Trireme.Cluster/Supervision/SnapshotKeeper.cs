@@ -10,7 +10,8 @@ using Trireme.Storage.Etcd.Membership;
 namespace Trireme.Cluster.Supervision;
 
 /// <summary>Takes snapshots when they are due: each server looks, and the one whose member leads the store does it for all. The work itself is another process's, whose memory goes with it.</summary>
-internal sealed class SnapshotKeeper(MachineDirectory directory, Func<MachineConfig> config, Func<IReadOnlyList<string>> program, IApiClient client, IEventRecorder events, TimeProvider time, ILogger logger)
+internal sealed class SnapshotKeeper(
+    MachineDirectory directory, Func<MachineConfig> config, Func<IReadOnlyList<string>> program, IApiClient client, IEventRecorder events, TimeProvider time, ILogger logger)
 {
     /// <summary>A restore of at most so much is cheap enough to be tried with each snapshot; a larger one is once a day.</summary>
     internal const long CheapProof = 256 << 20;

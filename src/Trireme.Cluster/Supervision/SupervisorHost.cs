@@ -144,7 +144,8 @@ public sealed class SupervisorHost : IUpgradedSupervisor
 
         if (_config is { IsServer: true, VirtualIP: { } virtualIP })
         {
-            var beat = new VirtualIpBeat(new KeepalivedConfig(_directory, _config).BeatPath, balancer.Pool, new SilentAddress(virtualIP, _config.AdvertiseAddress, _logger), () => _successor is not null, _time);
+            var beat = new VirtualIpBeat(
+                new KeepalivedConfig(_directory, _config).BeatPath, balancer.Pool, new SilentAddress(virtualIP, _config.AdvertiseAddress, _logger), () => _successor is not null, _time);
             loops.Add(_loops.KeepAsync("virtual address beat", beat.RunAsync, leave));
             if (virtualIP.AddressFamily == System.Net.Sockets.AddressFamily.InterNetwork)
             {

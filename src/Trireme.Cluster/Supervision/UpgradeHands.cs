@@ -15,7 +15,8 @@ namespace Trireme.Cluster.Supervision;
 
 /// <summary>What a supervisor does for the upgrade of its machine, and how it tells whether the machine is well.</summary>
 internal sealed class UpgradeHands(
-    MachineDirectory directory, Func<MachineConfig> config, MachinePrograms programs, EndpointBook endpoints, BackendPool pool, IApiClient client, IUpgradedSupervisor supervisor, TimeProvider time, ILogger logger) : IUpgradeHands
+    MachineDirectory directory, Func<MachineConfig> config, MachinePrograms programs, EndpointBook endpoints, BackendPool pool,
+    IApiClient client, IUpgradedSupervisor supervisor, TimeProvider time, ILogger logger) : IUpgradeHands
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(250);
 

@@ -27,7 +27,8 @@ internal sealed class UpgradeKeeper(
     {
         using var client = createClient(ServerCertificates.Admin);
         var server = new ProgramServer(programs.Shelf, new PkiDirectory(directory.Pki, time, logger), new IPEndPoint(config().AdvertiseAddress, Ports.Programs), time, logger);
-        await new UpgradeConductor(config().Name, client, MembersAsync, IsReady, events, time, logger).RunAsync(stop => loops.KeepAsync("programs for other machines", server.RunAsync, stop), cancellationToken);
+        await new UpgradeConductor(config().Name, client, MembersAsync, IsReady, events, time, logger)
+            .RunAsync(stop => loops.KeepAsync("programs for other machines", server.RunAsync, stop), cancellationToken);
     }
 
     private async Task<IReadOnlyList<EtcdMember>> MembersAsync(CancellationToken cancellationToken)

@@ -87,7 +87,8 @@ internal static class UpgradePlanner
     /// <summary>Every turn that is still to come, in the order in which they come if nothing goes wrong.</summary>
     public static IReadOnlyList<UpgradeTurn> Turns(ProgramId program, IReadOnlyList<UpgradeMachine> machines)
     {
-        var present = machines.Where(m => m.Report is not null && (m.IsServer || m.Trouble is null)).OrderBy(m => m.LeadsStore).ThenBy(m => !m.IsServer).ThenBy(m => m.Name, StringComparer.Ordinal).ToList();
+        var present = machines.Where(m => m.Report is not null && (m.IsServer || m.Trouble is null))
+            .OrderBy(m => m.LeadsStore).ThenBy(m => !m.IsServer).ThenBy(m => m.Name, StringComparer.Ordinal).ToList();
         var servers = present.Where(m => m.IsServer && !IsAt(m, MachinePart.ControlPlane, program)).Select(m => new UpgradeTurn(m.Name, MachinePart.ControlPlane));
         var nodes = present.Where(m => !IsAt(m, MachinePart.Node, program)).Select(m => new UpgradeTurn(m.Name, MachinePart.Node)).ToList();
         return present.Any(m => m.Report!.Node.Version > program.Version) ? [.. nodes, .. servers] : [.. servers, .. nodes];

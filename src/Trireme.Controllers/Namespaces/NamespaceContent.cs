@@ -49,7 +49,8 @@ internal sealed class NamespaceContent
         return Set(ns, now, NamespaceConditionType.NamespaceDeletionDiscoveryFailure, FailedGroups.Count > 0, "DiscoveryFailed",
                 $"Discovery failed for some groups, {FailedGroups.Count} failing: {string.Join(", ", FailedGroups)}", "ResourcesDiscovered", "All resources successfully discovered")
             | Set(ns, now, NamespaceConditionType.NamespaceDeletionContentFailure, _failures.Count > 0, "ContentDeletionFailed",
-                $"Failed to delete all resource types, {_failures.Count} remaining: {string.Join(", ", _failures)}", "ContentDeleted", "All content successfully deleted, may be waiting on finalization")
+                $"Failed to delete all resource types, {_failures.Count} remaining: {string.Join(", ", _failures)}",
+                "ContentDeleted", "All content successfully deleted, may be waiting on finalization")
             | Set(ns, now, NamespaceConditionType.NamespaceContentRemaining, _remaining.Count > 0, "SomeResourcesRemain",
                 $"Some resources are remaining: {remaining}", "ContentRemoved", "All content successfully removed")
             | Set(ns, now, NamespaceConditionType.NamespaceFinalizersRemaining, _finalizers.Count > 0, "SomeFinalizersRemain",

@@ -51,7 +51,8 @@ internal sealed class LostLocalVolumes
         }
         else
         {
-            _events.Event(volume, "Warning", "VolumeFailedDelete", $"node {node}, on whose disk the volume lies, is no longer in the cluster: delete the volume by hand if the node does not come back");
+            _events.Event(
+                volume, "Warning", "VolumeFailedDelete", $"node {node}, on whose disk the volume lies, is no longer in the cluster: delete the volume by hand if the node does not come back");
         }
 
         return ReconcileResult.After(s_again);

@@ -142,7 +142,8 @@ internal sealed class PersistentVolumeController : Controller
             Array.ForEach(s_provisionerAnnotations, a => (changed.Metadata.Annotations ??= [])[a] = storageClass!.Provisioner!);
             await Client.UpdateAsync(changed, cancellationToken);
             _events.Event(
-                claim, "Normal", "ExternalProvisioning", $"Waiting for a volume to be created either by the external provisioner '{storageClass!.Provisioner}' or manually by the system administrator");
+                claim, "Normal", "ExternalProvisioning",
+                $"Waiting for a volume to be created either by the external provisioner '{storageClass!.Provisioner}' or manually by the system administrator");
         }
     }
 

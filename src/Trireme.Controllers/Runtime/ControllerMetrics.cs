@@ -22,7 +22,8 @@ internal sealed class ControllerMetrics(MetricsRegistry registry)
         var depth = registry.Gauge("workqueue_depth", "Current depth of workqueue", "name").With(controller);
         var adds = registry.Total("workqueue_adds_total", "Total number of adds handled by workqueue", "name").With(controller);
         var retries = registry.Total("workqueue_retries_total", "Total number of retries handled by workqueue", "name").With(controller);
-        var waited = registry.Histogram("workqueue_queue_duration_seconds", "How long in seconds an item stays in workqueue before being requested", MetricsRegistry.LatencyBuckets, "name").With(controller);
+        var waited = registry.Histogram("workqueue_queue_duration_seconds", "How long in seconds an item stays in workqueue before being requested", MetricsRegistry.LatencyBuckets, "name")
+            .With(controller);
         queue.Waited = time => waited.Observe(time.TotalSeconds);
         registry.OnScrape(() =>
         {

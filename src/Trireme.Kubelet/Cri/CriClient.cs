@@ -300,5 +300,6 @@ internal sealed class CriClient : ICri, IDisposable
 
     /// <summary>As upstream names it: <c>run_podsandbox</c> for RunPodSandboxAsync.</summary>
     private static string OperationOf(string method) => s_operations.GetOrAdd(method, static method =>
-        string.Concat(method[..^"Async".Length].Replace("PodSandbox", "Podsandbox", StringComparison.Ordinal).Select((c, i) => char.IsUpper(c) ? (i == 0 ? "" : "_") + char.ToLowerInvariant(c) : c.ToString())));
+        string.Concat(
+            method[..^"Async".Length].Replace("PodSandbox", "Podsandbox", StringComparison.Ordinal).Select((c, i) => char.IsUpper(c) ? (i == 0 ? "" : "_") + char.ToLowerInvariant(c) : c.ToString())));
 }

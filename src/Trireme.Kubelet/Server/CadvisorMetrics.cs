@@ -27,7 +27,8 @@ internal static class CadvisorMetrics
     {
         var text = new StringBuilder(16 * 1024);
         var known = stats.Where(s => s.Attributes is not null && containers.ContainsKey(s.Attributes.Id)).Select(s => (Labels: LabelsOf(containers[s.Attributes.Id]), Stats: s)).ToList();
-        Family("container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed in seconds.", s => s.Cpu?.UsageCoreNanoSeconds?.Value is { } time ? Number(time / 1e9) : null, "cpu=\"total\",");
+        Family("container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed in seconds.",
+            s => s.Cpu?.UsageCoreNanoSeconds?.Value is { } time ? Number(time / 1e9) : null, "cpu=\"total\",");
         Family("container_memory_working_set_bytes", "gauge", "Current working set in bytes.", s => Number(s.Memory?.WorkingSetBytes));
         Family("container_memory_usage_bytes", "gauge", "Current memory usage in bytes, including all memory regardless of when it was accessed.", s => Number(s.Memory?.UsageBytes));
         Family("container_memory_rss", "gauge", "Size of RSS in bytes.", s => Number(s.Memory?.RssBytes));
@@ -41,7 +42,8 @@ internal static class CadvisorMetrics
             known.Select(k => (k.Labels, (string?)Number(containers[k.Stats.Attributes.Id].CreatedAt / 1e9), (DateTimeOffset?)null)));
 
         var interfaces = sandboxes.SelectMany(s => (s.Linux?.Network?.DefaultInterface is { } main ? s.Linux.Network.Interfaces.Prepend(main) : []).Select(i => (
-            Labels: $"id=\"{s.Attributes.Id}\",image=\"\",interface=\"{i.Name}\",name=\"{s.Attributes.Id}\",namespace=\"{s.Attributes.Metadata?.Namespace}\",pod=\"{s.Attributes.Metadata?.Name}\"", Usage: i))).ToList();
+            Labels: $"id=\"{s.Attributes.Id}\",image=\"\",interface=\"{i.Name}\",name=\"{s.Attributes.Id}\",namespace=\"{s.Attributes.Metadata?.Namespace}\",pod=\"{s.Attributes.Metadata?.Name}\"",
+            Usage: i))).ToList();
         Network("container_network_receive_bytes_total", "Cumulative count of bytes received", i => i.RxBytes);
         Network("container_network_receive_errors_total", "Cumulative count of errors encountered while receiving", i => i.RxErrors);
         Network("container_network_transmit_bytes_total", "Cumulative count of bytes transmitted", i => i.TxBytes);

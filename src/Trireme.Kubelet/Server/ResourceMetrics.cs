@@ -22,9 +22,12 @@ internal static class ResourceMetrics
         var containers = report.Pods.SelectMany(p => p.Containers.Select(c => (Labels: $"container=\"{c.Name}\",{LabelsOf(p)}", Container: c))).ToList();
         var pods = report.Pods.Select(p => (Labels: LabelsOf(p), p.Usage)).ToList();
 
-        Family(text, "container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed by the container in core-seconds", containers.Select(c => (c.Labels, Cpu(c.Container.Usage), At(c.Container.Usage))));
-        Family(text, "container_memory_working_set_bytes", "gauge", "Current working set of the container in bytes", containers.Select(c => (c.Labels, Memory(c.Container.Usage), At(c.Container.Usage))));
-        Family(text, "container_start_time_seconds", "gauge", "Start time of the container since unix epoch in seconds", containers.Select(c => (c.Labels, Seconds(c.Container.StartedAt - DateTimeOffset.UnixEpoch), (DateTimeOffset?)null)));
+        Family(text, "container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed by the container in core-seconds",
+            containers.Select(c => (c.Labels, Cpu(c.Container.Usage), At(c.Container.Usage))));
+        Family(text, "container_memory_working_set_bytes", "gauge", "Current working set of the container in bytes",
+            containers.Select(c => (c.Labels, Memory(c.Container.Usage), At(c.Container.Usage))));
+        Family(text, "container_start_time_seconds", "gauge", "Start time of the container since unix epoch in seconds",
+            containers.Select(c => (c.Labels, Seconds(c.Container.StartedAt - DateTimeOffset.UnixEpoch), (DateTimeOffset?)null)));
         Family(text, "node_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed by the node in core-seconds", [("", Cpu(report.Node), At(report.Node))]);
         Family(text, "node_memory_working_set_bytes", "gauge", "Current working set of the node in bytes", [("", Memory(report.Node), At(report.Node))]);
         Family(text, "pod_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed by the pod in core-seconds", pods.Select(p => (p.Labels, Cpu(p.Usage), At(p.Usage))));

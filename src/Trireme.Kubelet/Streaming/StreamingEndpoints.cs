@@ -20,7 +20,8 @@ public sealed partial class StreamingEndpoints(ICri cri, ILogger<StreamingEndpoi
     private const string ProtocolHeader = "X-Stream-Protocol-Version";
     private const string TunnelPrefix = "SPDY/3.1+";
 
-    private static readonly string[] s_remoteCommandProtocols = ["v5.channel.k8s.io", "v4.channel.k8s.io", "v4.base64.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io", "base64.channel.k8s.io"];
+    private static readonly string[] s_remoteCommandProtocols =
+        ["v5.channel.k8s.io", "v4.channel.k8s.io", "v4.base64.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io", "base64.channel.k8s.io"];
     private static readonly string[] s_portForwardProtocols = ["SPDY/3.1+portforward.k8s.io", "v4.channel.k8s.io", "v4.base64.channel.k8s.io"];
 
     /// <inheritdoc/>
@@ -39,7 +40,8 @@ public sealed partial class StreamingEndpoints(ICri cri, ILogger<StreamingEndpoi
             {
                 await ServeWebSocketAsync(context, request, streams, cancellationToken);
             }
-            else if (context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true } upgrade && context.Request.Headers.Upgrade.ToString().StartsWith("SPDY/3.1", StringComparison.OrdinalIgnoreCase))
+            else if (context.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true } upgrade
+                && context.Request.Headers.Upgrade.ToString().StartsWith("SPDY/3.1", StringComparison.OrdinalIgnoreCase))
             {
                 await ServeSpdyAsync(context, upgrade, request, streams, cancellationToken);
             }
@@ -113,13 +115,15 @@ public sealed partial class StreamingEndpoints(ICri cri, ILogger<StreamingEndpoi
             }
             else
             {
-                await RemoteCommandBridge.RunAsync(client, runtime, streams, isPlain: protocol?.StartsWith("v4.", StringComparison.Ordinal) is not true && protocol != s_remoteCommandProtocols[0], cancellationToken);
+                await RemoteCommandBridge.RunAsync(
+                    client, runtime, streams, isPlain: protocol?.StartsWith("v4.", StringComparison.Ordinal) is not true && protocol != s_remoteCommandProtocols[0], cancellationToken);
             }
         }
     }
 
     private static List<int> PortsOf(IQueryCollection query) =>
-        [.. query["port"].Concat(query["ports"]).OfType<string>().SelectMany(p => p.Split(',')).Select(p => ushort.TryParse(p, NumberStyles.None, CultureInfo.InvariantCulture, out var port) ? port : 0).Where(p => p > 0)];
+        [.. query["port"].Concat(query["ports"]).OfType<string>().SelectMany(p => p.Split(','))
+            .Select(p => ushort.TryParse(p, NumberStyles.None, CultureInfo.InvariantCulture, out var port) ? port : 0).Where(p => p > 0)];
 
     private Task<string> RuntimeUrlAsync(StreamingRequest request, RemoteCommandStreams streams, IQueryCollection query, CancellationToken cancellationToken)
     {

@@ -37,7 +37,8 @@ internal sealed class LocalVolumeProvisioner
     private readonly ConcurrentDictionary<string, PersistentVolume> _released = new(StringComparer.Ordinal);
 
     public LocalVolumeProvisioner(
-        string node, LocalVolumeDirectories directories, IPersistentVolumes mounted, IApiClient client, IInformerFactory informers, IEventRecorder events, TimeProvider time, ILogger<LocalVolumeProvisioner> logger)
+        string node, LocalVolumeDirectories directories, IPersistentVolumes mounted, IApiClient client, IInformerFactory informers,
+        IEventRecorder events, TimeProvider time, ILogger<LocalVolumeProvisioner> logger)
     {
         (_node, _directories, _mounted, _client, _events, _logger) = (node, directories, mounted, client, events, logger);
         _queue = new WorkQueue<NamespacedName>(time, TimeSpan.FromMilliseconds(50));

@@ -25,7 +25,10 @@ internal sealed class VolumeManager(
     KubeletPaths paths, VolumePayload payload, IPersistentVolumes claims, long memory, TimeProvider time, ILogger<VolumeManager> logger)
 {
     /// <summary>Makes every volume ready and returns where each lies on the machine.</summary>
-    /// <remarks>Images (KEP-4639) are the runtime's, which mounts them into containers itself. Files that were written once stay when they cannot be written anew: a ConfigMap that was deleted stops no pod that runs with it.</remarks>
+    /// <remarks>
+    /// Images (KEP-4639) are the runtime's, which mounts them into containers itself. Files that were written once stay when they
+    /// cannot be written anew: a ConfigMap that was deleted stops no pod that runs with it.
+    /// </remarks>
     /// <param name="pod">The pod.</param>
     /// <param name="isRunning">Whether containers of it run: what those have mounted cannot move.</param>
     /// <param name="cancellationToken">Ends waiting for what volumes are made of.</param>

@@ -25,7 +25,8 @@ public sealed class LabNetwork(LabSpec lab)
         foreach (var machine in lab.Machines)
         {
             var space = NamespaceOf(machine.Name);
-            script.Append(CultureInfo.InvariantCulture, $"if [ -e {FileOf(space)} ]; then ip -n {Switch} link show dev {machine.Name}; ip -n {space} -4 -o addr show dev eth0 | grep -q ' {machine.Address}/'; fi\n");
+            script.Append(CultureInfo.InvariantCulture,
+                $"if [ -e {FileOf(space)} ]; then ip -n {Switch} link show dev {machine.Name}; ip -n {space} -4 -o addr show dev eth0 | grep -q ' {machine.Address}/'; fi\n");
         }
 
         return (await HostCommand.TryRunAsync("/bin/sh", ["-c", script.ToString()], null, cancellationToken)).ExitCode == 0;

@@ -43,13 +43,15 @@ public sealed class EncryptionRules
             throw new ConfigurationException("kind and apiVersion: must be EncryptionConfiguration of apiserver.config.k8s.io/v1");
         }
 
-        var entries = document.Root.GetArray("resources")?.Objects.ToList() is { Count: > 0 } given ? given : throw new ConfigurationException("resources: Required value: at least one resources is required");
+        var entries = document.Root.GetArray("resources")?.Objects.ToList() is { Count: > 0 } given ? given
+            : throw new ConfigurationException("resources: Required value: at least one resources is required");
         var rules = new List<(string Prefix, EncryptionRule Rule)>();
         var byName = new Dictionary<string, EncryptionRule>(StringComparer.Ordinal);
         for (var i = 0; i < entries.Count; i++)
         {
             var providers = EncryptionProvider.ParseAll(entries[i].GetArray("providers"), $"resources[{i}].providers");
-            var names = entries[i].GetArray("resources")?.Strings.ToList() is { Count: > 0 } list ? list : throw new ConfigurationException($"resources[{i}].resources: Required value: at least one resource is required");
+            var names = entries[i].GetArray("resources")?.Strings.ToList() is { Count: > 0 } list ? list
+                : throw new ConfigurationException($"resources[{i}].resources: Required value: at least one resource is required");
             foreach (var name in names)
             {
                 var field = $"resources[{i}].resources: Invalid value: \"{name}\"";
@@ -96,9 +98,11 @@ public sealed class EncryptionRules
         return name switch
         {
             "*" => throw new ConfigurationException($"{field}: use '*.' to encrypt all the resources from core API group or *.* to encrypt all resources"),
-            _ when resource.Length == 0 || name.Any(c => !char.IsAsciiLetterLower(c) && !char.IsAsciiDigit(c) && c is not ('.' or '-' or '*')) => throw new ConfigurationException($"{field}: is no resource or resource.group"),
+            _ when resource.Length == 0 || name.Any(c => !char.IsAsciiLetterLower(c) && !char.IsAsciiDigit(c) && c is not ('.' or '-' or '*')) =>
+                throw new ConfigurationException($"{field}: is no resource or resource.group"),
             _ when group == "*" && resource != "*" => throw new ConfigurationException($"{field}: encrypting the same resource across groups is not supported"),
-            _ when group == "events.k8s.io" => throw new ConfigurationException($"{field}: '*.events.k8s.io' objects are stored using the 'events' API group in etcd. Use 'events' instead in the config file"),
+            _ when group == "events.k8s.io" =>
+                throw new ConfigurationException($"{field}: '*.events.k8s.io' objects are stored using the 'events' API group in etcd. Use 'events' instead in the config file"),
             _ => (resource, group),
         };
     }
@@ -173,7 +177,8 @@ internal sealed record EncryptionProvider(EncryptionKind Kind, string Name = "",
 
         foreach (var key in keys.Objects)
         {
-            var name = key.GetString("name") is { Length: > 0 } text && !text.Contains(':', StringComparison.Ordinal) ? text : throw new ConfigurationException($"{field}.name: Required value: a name without ':'");
+            var name = key.GetString("name") is { Length: > 0 } text && !text.Contains(':', StringComparison.Ordinal)
+                ? text : throw new ConfigurationException($"{field}.name: Required value: a name without ':'");
             var secret = new byte[32];
             if (!Convert.TryFromBase64String(key.GetString("secret") ?? "", secret, out var length) || length is not (16 or 24 or 32))
             {

@@ -129,10 +129,12 @@ internal static class ApiServerCommand
     {
         var command = new Command("apiserver", "Serves the Kubernetes API; servers over one store are all active")
         {
-            s_store, s_dataDirectory, s_etcdServers, s_etcdFollowMembers, s_etcdCaFile, s_etcdCertFile, s_etcdKeyFile, s_encryptionKey, s_encryptionConfig, s_advertiseAddress, s_bindAddresses, s_securePort, s_tlsCertFile, s_tlsKeyFile,
+            s_store, s_dataDirectory, s_etcdServers, s_etcdFollowMembers, s_etcdCaFile, s_etcdCertFile, s_etcdKeyFile, s_encryptionKey,
+            s_encryptionConfig, s_advertiseAddress, s_bindAddresses, s_securePort, s_tlsCertFile, s_tlsKeyFile,
             s_clientCaFile, s_tokenAuthFile, s_anonymousAuth, s_serviceAccountKeyFiles, s_signingKeyFile, s_issuers, s_audiences, s_maxTokenExpiration, s_serviceRange,
             s_nodePortRange, s_admissionPlugins, s_namespaceBytes, s_kubeletCert, s_kubeletKey, s_kubeletCa, s_kubeletAddressTypes, s_requestHeaderCa, s_requestHeaderNames, s_requestHeaderUsers,
-            s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_goawayChance, s_maxReads, s_maxWrites, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_verbosity,
+            s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_goawayChance,
+            s_maxReads, s_maxWrites, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_verbosity,
         };
         return command.Runs(RunAsync);
     }
@@ -191,7 +193,8 @@ internal static class ApiServerCommand
 
     private static ApiServerOptions Options(ParseResult result)
     {
-        List<IPAddress> addresses = [.. result.GetValue(s_bindAddresses)!.Select(a => IPAddress.TryParse(a, out var address) ? address : throw new UsageException($"--bind-address {a} is no IP address"))];
+        List<IPAddress> addresses =
+            [.. result.GetValue(s_bindAddresses)!.Select(a => IPAddress.TryParse(a, out var address) ? address : throw new UsageException($"--bind-address {a} is no IP address"))];
         var issuers = result.GetValue(s_issuers)!;
         var addressTypes = result.GetValue(s_kubeletAddressTypes)!;
         var defaults = new ApiServerOptions { TlsCertificateFile = "", TlsPrivateKeyFile = "" };

@@ -75,7 +75,8 @@ internal static class CertsCommand
             }
             catch (Exception e) when (!config.HoldsStore && parsed.GetValue(token) is null && e is ApiException { Code: System.Net.HttpStatusCode.Unauthorized })
             {
-                return CommandFailure.Report("the cluster does not know this machine any more, for its certificate has ended: 'trireme certs renew --token T' with what 'trireme token create' prints on a server");
+                return CommandFailure.Report(
+                    "the cluster does not know this machine any more, for its certificate has ended: 'trireme certs renew --token T' with what 'trireme token create' prints on a server");
             }
         });
     }

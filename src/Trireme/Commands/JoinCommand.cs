@@ -41,7 +41,8 @@ internal static class JoinCommand
             var role = RoleOf(parsed.GetValue(controlPlane), parsed.GetValue(witness));
             if (role != MachineRole.Worker && parsed.GetValue(key) is null)
             {
-                throw new UsageException($"{(role == MachineRole.Server ? "--control-plane" : "--witness")} needs --certificate-key: 'trireme phase upload-certs' on a server prints one with its token");
+                throw new UsageException(
+                    $"{(role == MachineRole.Server ? "--control-plane" : "--witness")} needs --certificate-key: 'trireme phase upload-certs' on a server prints one with its token");
             }
 
             var wanted = new MachineConfig

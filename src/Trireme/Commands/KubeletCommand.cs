@@ -68,7 +68,8 @@ internal static class KubeletCommand
 
     private static readonly Option<string?> s_clientCa = new("--client-ca-file") { Description = "CA of the clients that are let in" };
 
-    private static readonly Option<string[]> s_unsafeSysctls = ComponentFlags.List("--allowed-unsafe-sysctls", "Kernel settings that pods may have beyond the safe ones; 'net.core.*' allows all that begin so");
+    private static readonly Option<string[]> s_unsafeSysctls =
+        ComponentFlags.List("--allowed-unsafe-sysctls", "Kernel settings that pods may have beyond the safe ones; 'net.core.*' allows all that begin so");
 
     private static readonly Option<bool> s_seccompDefault = new("--seccomp-default") { Description = "Give containers that name no seccomp profile the runtime's" };
 
@@ -81,7 +82,8 @@ internal static class KubeletCommand
 
     private static readonly Option<string[]> s_evictionSoftGrace = ComponentFlags.List("--eviction-soft-grace-period", "Grace period of each soft threshold, such as memory.available=1m30s");
 
-    private static readonly Option<string[]> s_evictionReclaim = ComponentFlags.List("--eviction-minimum-reclaim", "What must be free beyond a threshold once pods were ended for it, such as nodefs.available=500Mi");
+    private static readonly Option<string[]> s_evictionReclaim =
+        ComponentFlags.List("--eviction-minimum-reclaim", "What must be free beyond a threshold once pods were ended for it, such as nodefs.available=500Mi");
 
     private static readonly Option<int> s_evictionGrace = new("--eviction-max-pod-grace-period") { Description = "Seconds that a pod gets at most to end for a soft threshold" };
 
@@ -111,7 +113,8 @@ internal static class KubeletCommand
 
     public static Command Create() => new Command("kubelet", "Run the pods of a node")
     {
-        s_kubeconfigFlag, s_name, s_nodeIP, s_nodeLabels, s_taints, s_runtime, s_root, s_logDir, s_containerLogDir, s_manifests, s_clusterDns, s_clusterDomain, s_resolvConf, s_tlsCert, s_tlsKey, s_clientCa,
+        s_kubeconfigFlag, s_name, s_nodeIP, s_nodeLabels, s_taints, s_runtime, s_root, s_logDir, s_containerLogDir,
+        s_manifests, s_clusterDns, s_clusterDomain, s_resolvConf, s_tlsCert, s_tlsKey, s_clientCa,
         s_unsafeSysctls, s_seccompDefault, s_podMaxPids, s_evictionHard, s_evictionSoft, s_evictionSoftGrace,
         s_evictionReclaim, s_evictionGrace, s_evictionTransition, s_shutdownGrace, s_shutdownCritical, s_shutdownByPriority, s_maxPods, s_cgroupRoot, s_address, s_port, s_healthzPort, s_verbosity,
     }.RunsComponent(s_kubeconfigFlag, s_verbosity, (parsed, process, stop) =>

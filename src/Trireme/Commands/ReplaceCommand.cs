@@ -15,7 +15,8 @@ internal static class ReplaceCommand
         var dataDirectory = MachineOptions.DataDirectory();
         var dryRun = MachineOptions.DryRun();
         var verbosity = ComponentFlags.Verbosity();
-        return new Command("replace", "Give up a machine that is lost for good, and prepare the join of another (on a server)") { machine, dataDirectory, dryRun, verbosity }.Runs(async (parsed, cancellationToken) =>
+        return new Command("replace", "Give up a machine that is lost for good, and prepare the join of another (on a server)") { machine, dataDirectory, dryRun, verbosity }.Runs(
+            async (parsed, cancellationToken) =>
         {
             var directory = MachineOptions.Directory(parsed, dataDirectory);
             var config = MachineOptions.LoadServer(directory);

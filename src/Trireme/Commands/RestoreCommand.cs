@@ -90,7 +90,8 @@ internal static class RestoreCommand
             var header = await SnapshotArchive.ReadHeaderAsync(beginning, cancellationToken);
             if (header.Cluster != own)
             {
-                throw new SnapshotException($"{found} is of another cluster ({header.Cluster}) than this machine ({own}): 'trireme snapshot ls' shows this one's, or 'trireme reset' makes a bare machine of it");
+                throw new SnapshotException(
+                    $"{found} is of another cluster ({header.Cluster}) than this machine ({own}): 'trireme snapshot ls' shows this one's, or 'trireme reset' makes a bare machine of it");
             }
         }
 

@@ -32,7 +32,8 @@ internal static class RotateAuthorityCommand
         var status = new Option<bool>("--status") { Description = "Say how far it is, and change nothing" };
         var dataDirectory = MachineOptions.DataDirectory();
         var verbosity = ComponentFlags.Verbosity();
-        return new Command("rotate-ca", "Replace the authorities that sign certificates, while everything runs (on a server)") { authority, drop, abort, status, dataDirectory, verbosity }.Runs(async (parsed, cancellationToken) =>
+        return new Command("rotate-ca", "Replace the authorities that sign certificates, while everything runs (on a server)") { authority, drop, abort, status, dataDirectory, verbosity }.Runs(
+            async (parsed, cancellationToken) =>
         {
             var directory = MachineOptions.Directory(parsed, dataDirectory);
             var config = MachineOptions.LoadConfig(directory);

@@ -101,7 +101,8 @@ internal static class SnapshotCommand
                     await using var stream = await target.OpenAsync(snapshot.Name, cancellationToken);
                     var header = await SnapshotArchive.ReadHeaderAsync(stream, cancellationToken);
                     table.AddRow(
-                        Markup.Escape(snapshot.Name), MachineOptions.Format(header.Created), header.Objects.ToString(CultureInfo.InvariantCulture), Size(snapshot.Bytes), Markup.Escape(header.Machine), Markup.Escape(header.Reason));
+                        Markup.Escape(snapshot.Name), MachineOptions.Format(header.Created), header.Objects.ToString(CultureInfo.InvariantCulture),
+                        Size(snapshot.Bytes), Markup.Escape(header.Machine), Markup.Escape(header.Reason));
                 }
                 catch (SnapshotException e)
                 {
@@ -145,7 +146,8 @@ internal static class SnapshotCommand
         var dataDirectory = MachineOptions.DataDirectory();
         var from = SnapshotOptions.Target();
         var dryRun = MachineOptions.DryRun();
-        return new Command("prune", "Remove snapshots that need not be kept any longer, by the settings snapshotKeep and snapshotKeepFor") { from, dryRun, dataDirectory }.Runs(async (parsed, cancellationToken) =>
+        return new Command("prune", "Remove snapshots that need not be kept any longer, by the settings snapshotKeep and snapshotKeepFor") { from, dryRun, dataDirectory }.Runs(
+            async (parsed, cancellationToken) =>
         {
             var directory = MachineOptions.Directory(parsed, dataDirectory);
             var config = MachineOptions.LoadServer(directory);

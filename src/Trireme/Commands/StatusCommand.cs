@@ -93,7 +93,8 @@ internal static class StatusCommand
             foreach (var m in status.Members)
             {
                 var state = !m.Healthy ? "[red]down[/]" : m.Leader ? "[green]leader[/]" : m.Learner ? "[yellow]learner[/]" : "[green]follower[/]";
-                members.AddRow(Markup.Escape(m.Machine.Length > 0 ? m.Machine : m.Name), m.Id, state, string.Join(' ', m.PeerUrls.Select(u => new Uri(u).Authority)), m.Version, $"{m.DatabaseBytes / 1024} KiB");
+                members.AddRow(
+                    Markup.Escape(m.Machine.Length > 0 ? m.Machine : m.Name), m.Id, state, string.Join(' ', m.PeerUrls.Select(u => new Uri(u).Authority)), m.Version, $"{m.DatabaseBytes / 1024} KiB");
             }
 
             AnsiConsole.Write(members);

@@ -145,7 +145,8 @@ internal static class UpCommand
 
         // A checkout's launcher is not in the PATH: it says how it was called.
         var program = Environment.GetEnvironmentVariable("TRIREME_COMMAND") is { Length: > 0 } command ? command : "trireme";
-        AnsiConsole.MarkupLineInterpolated(CultureInfo.InvariantCulture, $"[grey]export KUBECONFIG=$({program} kubeconfig{(lab.Spec.Name == "default" ? "" : " --name " + lab.Spec.Name)}); kubectl get nodes[/]");
+        AnsiConsole.MarkupLineInterpolated(
+            CultureInfo.InvariantCulture, $"[grey]export KUBECONFIG=$({program} kubeconfig{(lab.Spec.Name == "default" ? "" : " --name " + lab.Spec.Name)}); kubectl get nodes[/]");
     }
 
     /// <summary>What the command line says about the lab; null where it says nothing.</summary>

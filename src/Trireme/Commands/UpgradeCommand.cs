@@ -27,7 +27,8 @@ internal static class UpgradeCommand
         var program = ProgramOption();
         var output = LabOptions.Output();
         var verbosity = ComponentFlags.Verbosity();
-        return new Command("plan", "Show what an upgrade to this program would do and what stands in its way; nothing is changed") { program, output, dataDirectory, verbosity }.Runs(async (parsed, cancellationToken) =>
+        return new Command("plan", "Show what an upgrade to this program would do and what stands in its way; nothing is changed") { program, output, dataDirectory, verbosity }.Runs(
+            async (parsed, cancellationToken) =>
         {
             HandOver(parsed.GetValue(program), ["upgrade", "plan", "--output", parsed.GetRequiredValue(output), "--data-dir", parsed.GetRequiredValue(dataDirectory)]);
             using var context = Open(parsed, dataDirectory, verbosity);
@@ -51,7 +52,8 @@ internal static class UpgradeCommand
         var program = ProgramOption();
         var replace = new Option<bool>("--replace") { Description = "Also while another upgrade is under way: this one takes its place" };
         var verbosity = ComponentFlags.Verbosity();
-        return new Command("apply", "Let every machine run this program; may be killed and run again, and the machines go on without it") { program, replace, dataDirectory, verbosity }.Runs(async (parsed, cancellationToken) =>
+        return new Command("apply", "Let every machine run this program; may be killed and run again, and the machines go on without it") { program, replace, dataDirectory, verbosity }.Runs(
+            async (parsed, cancellationToken) =>
         {
             string[] arguments = ["upgrade", "apply", "--data-dir", parsed.GetRequiredValue(dataDirectory)];
             HandOver(parsed.GetValue(program), parsed.GetValue(replace) ? [.. arguments, "--replace"] : arguments);
@@ -65,10 +67,12 @@ internal static class UpgradeCommand
     {
         var dataDirectory = MachineOptions.DataDirectory();
         var verbosity = ComponentFlags.Verbosity();
-        return new Command("rollback", "Let every machine run again what it ran before the last upgrade, also in the midst of one") { dataDirectory, verbosity }.Runs(async (parsed, cancellationToken) =>
+        return new Command("rollback", "Let every machine run again what it ran before the last upgrade, also in the midst of one") { dataDirectory, verbosity }.Runs(
+            async (parsed, cancellationToken) =>
         {
             using var context = Open(parsed, dataDirectory, verbosity);
-            var former = (await new UpgradeOrders(context.Admin()).ReadAsync(cancellationToken)).Order?.Former ?? throw new PhaseException("No upgrade of this cluster is known that could be turned back: 'FORMER-PROGRAM upgrade apply' does the same");
+            var former = (await new UpgradeOrders(context.Admin()).ReadAsync(cancellationToken)).Order?.Former
+                ?? throw new PhaseException("No upgrade of this cluster is known that could be turned back: 'FORMER-PROGRAM upgrade apply' does the same");
             var shelf = new ProgramShelf(context.Directory);
             if (!shelf.Has(former.Hash))
             {
@@ -172,7 +176,8 @@ internal static class UpgradeCommand
                         Console.WriteLine($"All machines run {order.Program.Describe()}");
                         return;
                     case UpgradeState.Failed:
-                        throw new PhaseException($"The upgrade has stopped. {now.Reason}. Machines that changed before run on as they are: mend it and run this again, or turn back with 'trireme upgrade rollback'");
+                        throw new PhaseException(
+                            $"The upgrade has stopped. {now.Reason}. Machines that changed before run on as they are: mend it and run this again, or turn back with 'trireme upgrade rollback'");
                 }
             }
             catch (Exception e) when (e is ApiUnavailableException or ApiException { Code: >= System.Net.HttpStatusCode.InternalServerError })

@@ -160,7 +160,8 @@ public sealed class ObjectDecoderTests
             SchemaKind.List when depth < 5 => OddValue(schema.Items ?? SchemaNode.AnyValue, depth + 1).Array[0, 2].Select(items => (ApiNode)new ApiArray(items.Select(i => i.DeepClone()))),
             SchemaKind.Bytes => Gen.OneOf<ApiNode>("Zm9v", "Zm9v\n", "Zh==", "Z g=", "Zg=\r=", "Zm9"),
             SchemaKind.Quantity => Gen.OneOf<ApiNode>("1", " 0.5Gi ", "1e3", "1E", "-.5", "1e-12", "9e99", "+1Ki", ApiScalar.NumberText("1.5"), ApiScalar.NumberText("1e3")),
-            SchemaKind.Time or SchemaKind.MicroTime => Gen.OneOf<ApiNode>("2026-01-02T03:04:05Z", "2026-01-02T03:04:05.1234567+01:00", "2026-02-30T00:00:00Z", "2026-01-02 03:04:05Z", "9999-12-31T23:59:59-01:00"),
+            SchemaKind.Time or SchemaKind.MicroTime =>
+                Gen.OneOf<ApiNode>("2026-01-02T03:04:05Z", "2026-01-02T03:04:05.1234567+01:00", "2026-02-30T00:00:00Z", "2026-01-02 03:04:05Z", "9999-12-31T23:59:59-01:00"),
             SchemaKind.IntOrString => Gen.OneOf<ApiNode>("http", 80, ApiScalar.NumberText("80.0"), ApiScalar.NumberText("8e1"), "50%"),
             SchemaKind.String => Gen.OneOf<ApiNode>("a", "", "b\nc"),
             SchemaKind.Boolean => Gen.Bool.Select(b => (ApiNode)b),

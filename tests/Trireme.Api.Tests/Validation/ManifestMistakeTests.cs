@@ -12,25 +12,39 @@ public sealed class ManifestMistakeTests
 
     [Theory]
     [InlineData("apps/v1", "Deployment", "{template: {spec: {containers: [{name: c, image: i}]}}}", "spec.template.metadata.labels: Invalid value: null: `selector` does not match template `labels`")]
-    [InlineData("v1", "Pod", "{containers: [{name: c, image: i, restartPolicyRules: [{action: Restart, exitCodes: {operator: In, values: [1]}}]}]}", "spec.containers[0].restartPolicy: Required value: must specify restartPolicy when restart rules are used")]
-    [InlineData("v1", "Pod", "{containers: [{name: c, image: i, restartPolicy: Never, restartPolicyRules: [{action: Explode, exitCodes: {operator: In}}]}]}", "spec.containers[0].restartPolicyRules[0].action: Unsupported value: \"Explode\": supported values: \"Restart\", \"RestartAllContainers\"")]
-    [InlineData("v1", "Pod", "{containers: [{name: c, image: i, restartPolicy: Never, restartPolicyRules: [{action: Restart}]}]}", "spec.containers[0].restartPolicyRules[0].exitCodes: Required value: must be specified")]
-    [InlineData("v1", "Pod", "{restartPolicy: Never, containers: [{name: c, image: i, resizePolicy: [{resourceName: cpu, restartPolicy: RestartContainer}]}]}", "spec.containers[0].resizePolicy: Invalid value: \"RestartContainer\": must be 'NotRequired' when `restartPolicy` is 'Never'")]
-    [InlineData("v1", "Pod", "{containers: [{name: c, image: i, resizePolicy: [{resourceName: disk, restartPolicy: NotRequired}]}]}", "spec.containers[0].resizePolicy: Unsupported value: \"disk\": supported values: \"cpu\", \"memory\"")]
+    [InlineData("v1", "Pod", "{containers: [{name: c, image: i, restartPolicyRules: [{action: Restart, exitCodes: {operator: In, values: [1]}}]}]}",
+        "spec.containers[0].restartPolicy: Required value: must specify restartPolicy when restart rules are used")]
+    [InlineData("v1", "Pod", "{containers: [{name: c, image: i, restartPolicy: Never, restartPolicyRules: [{action: Explode, exitCodes: {operator: In}}]}]}",
+        "spec.containers[0].restartPolicyRules[0].action: Unsupported value: \"Explode\": supported values: \"Restart\", \"RestartAllContainers\"")]
+    [InlineData("v1", "Pod", "{containers: [{name: c, image: i, restartPolicy: Never, restartPolicyRules: [{action: Restart}]}]}",
+        "spec.containers[0].restartPolicyRules[0].exitCodes: Required value: must be specified")]
+    [InlineData("v1", "Pod", "{restartPolicy: Never, containers: [{name: c, image: i, resizePolicy: [{resourceName: cpu, restartPolicy: RestartContainer}]}]}",
+        "spec.containers[0].resizePolicy: Invalid value: \"RestartContainer\": must be 'NotRequired' when `restartPolicy` is 'Never'")]
+    [InlineData("v1", "Pod", "{containers: [{name: c, image: i, resizePolicy: [{resourceName: disk, restartPolicy: NotRequired}]}]}",
+        "spec.containers[0].resizePolicy: Unsupported value: \"disk\": supported values: \"cpu\", \"memory\"")]
     [InlineData("v1", "Pod", "{containers: [{name: c, image: i}], volumes: [{name: v, image: {}}]}", "spec.volumes[0].image.reference: Required value")]
     [InlineData("v1", "Pod", "{containers: [{name: c, image: i}], ephemeralContainers: [{name: e, image: i}]}", "spec.ephemeralContainers: Forbidden: cannot be set on create")]
-    [InlineData("apps/v1", "Deployment", "{selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}], ephemeralContainers: [{name: e, image: i}]}}}", "spec.template.spec.ephemeralContainers: Forbidden: ephemeral containers not allowed in pod template")]
+    [InlineData(
+        "apps/v1", "Deployment", "{selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}], ephemeralContainers: [{name: e, image: i}]}}}",
+        "spec.template.spec.ephemeralContainers: Forbidden: ephemeral containers not allowed in pod template")]
     [InlineData("v1", "Pod", "{containers: [{name: c, image: i}], affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: a, operator: In}]}]}}}}", "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms[0].matchExpressions[0].values: Required value: must be specified when `operator` is 'In' or 'NotIn'")]
     [InlineData("v1", "Pod", "{containers: [{name: c, image: i}], affinity: {nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 0, preference: {matchExpressions: [{key: a, operator: Exists, values: [x]}]}}]}}}", "spec.affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight: Invalid value: 0: must be in the range 1-100")]
-    [InlineData("v1", "Pod", "{containers: [{name: c, image: i}], dnsConfig: {nameservers: [10.96.10]}}", "spec.dnsConfig.nameservers[0]: Invalid value: \"10.96.10\": must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)")]
-    [InlineData("v1", "Pod", "{containers: [{name: c, image: i}], securityContext: {sysctls: [{name: kernel.shmmax, value: '1'}, {name: foo-, value: '1'}]}}", "spec.securityContext.sysctls[1].name: Invalid value: \"foo-\": must have at most 253 characters and match regex ^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$")]
-    [InlineData("v1", "Node", "{podCIDR: '10.201.9.0/24 via 1.2.3.4', podCIDRs: ['10.201.9.0/24 via 1.2.3.4']}", "spec.podCIDRs[0]: Invalid value: \"10.201.9.0/24 via 1.2.3.4\": must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")]
+    [InlineData("v1", "Pod", "{containers: [{name: c, image: i}], dnsConfig: {nameservers: [10.96.10]}}",
+        "spec.dnsConfig.nameservers[0]: Invalid value: \"10.96.10\": must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)")]
+    [InlineData("v1", "Pod", "{containers: [{name: c, image: i}], securityContext: {sysctls: [{name: kernel.shmmax, value: '1'}, {name: foo-, value: '1'}]}}",
+        "spec.securityContext.sysctls[1].name: Invalid value: \"foo-\": must have at most 253 characters and match regex ^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$")]
+    [InlineData("v1", "Node", "{podCIDR: '10.201.9.0/24 via 1.2.3.4', podCIDRs: ['10.201.9.0/24 via 1.2.3.4']}",
+        "spec.podCIDRs[0]: Invalid value: \"10.201.9.0/24 via 1.2.3.4\": must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")]
     [InlineData("v1", "Node", "{podCIDR: 10.201.9.1/24}", "spec.podCIDRs[0]: Invalid value: \"10.201.9.1/24\": must not have bits set beyond the prefix length")]
     [InlineData("v1", "Node", "{podCIDRs: [10.1.0.0/24, 10.2.0.0/24]}", "spec.podCIDRs: Invalid value: [\"10.1.0.0/24\",\"10.2.0.0/24\"]: may specify no more than one CIDR for each IP family")]
     [InlineData("v1", "Service", "{ports: [{port: 80}], externalIPs: [127.0.0.1]}", "spec.externalIPs[0]: Invalid value: \"127.0.0.1\": may not be in the loopback range (127.0.0.0/8, ::1/128)")]
     [InlineData("v1", "ResourceQuota", "{hard: {foo: '1'}}", "spec.hard[foo]: Invalid value: \"foo\": must be a standard resource for quota")]
-    [InlineData("autoscaling/v2", "HorizontalPodAutoscaler", "{maxReplicas: 2, scaleTargetRef: {kind: D, name: d}, metrics: [{type: Resource}]}", "spec.metrics[0].resource: Required value: must populate information for the given metric source")]
-    [InlineData("apiextensions.k8s.io/v1", "CustomResourceDefinition", "{group: ex.com, scope: X, names: {plural: tests, kind: Test}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}", "spec.scope: Unsupported value: \"X\": supported values: \"Cluster\", \"Namespaced\"")]
+    [InlineData("autoscaling/v2", "HorizontalPodAutoscaler", "{maxReplicas: 2, scaleTargetRef: {kind: D, name: d}, metrics: [{type: Resource}]}",
+        "spec.metrics[0].resource: Required value: must populate information for the given metric source")]
+    [InlineData(
+        "apiextensions.k8s.io/v1", "CustomResourceDefinition",
+        "{group: ex.com, scope: X, names: {plural: tests, kind: Test}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}",
+        "spec.scope: Unsupported value: \"X\": supported values: \"Cluster\", \"Namespaced\"")]
     [InlineData("apiextensions.k8s.io/v1", "CustomResourceDefinition", "{group: ex.com, scope: Cluster, names: {plural: tests, kind: Test}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: foo}}}}}]}", "spec.versions[0].schema.openAPIV3Schema.properties[a].type: Unsupported value: \"foo\": supported values: \"array\", \"boolean\", \"integer\", \"number\", \"object\", \"string\"")]
     public void The_cause_is_named(string apiVersion, string kind, string spec, string expected) =>
         Assert.Contains(expected, Errors(apiVersion, kind, $"spec: {spec}"));

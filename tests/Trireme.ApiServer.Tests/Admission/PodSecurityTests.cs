@@ -11,8 +11,10 @@ public sealed class PodSecurityTests
 
     [Theory]
     [InlineData("hostNetwork: true, hostPID: true", "host namespaces (hostNetwork=true, hostPID=true)")]
-    [InlineData("containers: [{name: a, securityContext: {privileged: true}}, {name: b, securityContext: {privileged: true}}]", "privileged (containers \"a\", \"b\" must not set securityContext.privileged=true)")]
-    [InlineData("initContainers: [{name: a, securityContext: {capabilities: {add: [NET_ADMIN, CHOWN]}}}]", "non-default capabilities (container \"a\" must not include \"NET_ADMIN\" in securityContext.capabilities.add)")]
+    [InlineData("containers: [{name: a, securityContext: {privileged: true}}, {name: b, securityContext: {privileged: true}}]",
+        "privileged (containers \"a\", \"b\" must not set securityContext.privileged=true)")]
+    [InlineData("initContainers: [{name: a, securityContext: {capabilities: {add: [NET_ADMIN, CHOWN]}}}]",
+        "non-default capabilities (container \"a\" must not include \"NET_ADMIN\" in securityContext.capabilities.add)")]
     [InlineData("volumes: [{name: v, hostPath: {path: /}}]", "hostPath volumes (volume \"v\")")]
     [InlineData("ephemeralContainers: [{name: a, ports: [{hostPort: 80}]}]", "hostPort (container \"a\" uses hostPort 80)")]
     [InlineData("containers: [{name: a, livenessProbe: {httpGet: {host: other}}}]", "probe or lifecycle host (container \"a\" must not set host in probes and lifecycle handlers)")]
@@ -28,13 +30,17 @@ public sealed class PodSecurityTests
 
     [Theory]
     [InlineData(Good, null)]
-    [InlineData("os: {name: windows}, securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}, containers: [{name: c, securityContext: {allowPrivilegeEscalation: false}}]", "unrestricted capabilities (container \"c\" must set securityContext.capabilities.drop=[\"ALL\"])")]
+    [InlineData("os: {name: windows}, securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}, containers: [{name: c, securityContext: {allowPrivilegeEscalation: false}}]",
+        "unrestricted capabilities (container \"c\" must set securityContext.capabilities.drop=[\"ALL\"])")]
     [InlineData("securityContext: {runAsNonRoot: true, runAsUser: 0, seccompProfile: {type: Localhost}}", "runAsUser=0 (pod must not set runAsUser=0)")]
     [InlineData("volumes: [{name: v, nfs: {path: /}}, {name: w, emptyDir: {}}]", "restricted volume types (volume \"v\" uses restricted volume type \"nfs\")")]
     [InlineData("securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}, containers: [{name: c, securityContext: {runAsNonRoot: false, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}}]", "runAsNonRoot != true (pod or container \"c\" must set securityContext.runAsNonRoot=true)")]
-    [InlineData("securityContext: {runAsNonRoot: true}, containers: [{name: c, securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}}]", "seccompProfile (pod or container \"c\" must set securityContext.seccompProfile.type to \"RuntimeDefault\" or \"Localhost\")")]
-    [InlineData("securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}, containers: [{name: c, securityContext: {capabilities: {drop: [ALL]}}}]", "allowPrivilegeEscalation != false (container \"c\" must set securityContext.allowPrivilegeEscalation=false)")]
-    [InlineData("securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}, containers: [{name: c, securityContext: {allowPrivilegeEscalation: false}}]", "unrestricted capabilities (container \"c\" must set securityContext.capabilities.drop=[\"ALL\"])")]
+    [InlineData("securityContext: {runAsNonRoot: true}, containers: [{name: c, securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}}]",
+        "seccompProfile (pod or container \"c\" must set securityContext.seccompProfile.type to \"RuntimeDefault\" or \"Localhost\")")]
+    [InlineData("securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}, containers: [{name: c, securityContext: {capabilities: {drop: [ALL]}}}]",
+        "allowPrivilegeEscalation != false (container \"c\" must set securityContext.allowPrivilegeEscalation=false)")]
+    [InlineData("securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}, containers: [{name: c, securityContext: {allowPrivilegeEscalation: false}}]",
+        "unrestricted capabilities (container \"c\" must set securityContext.capabilities.drop=[\"ALL\"])")]
     public void Restricted_demands_every_confinement(string spec, string? finding) =>
         Assert.Equal(finding is null ? [] : [finding], RestrictedChecks.Run(Pod(spec)));
 

@@ -59,7 +59,8 @@ public sealed class CustomResourceTests
     {
         await using var api = await new RegistryHarness().WithNamespaceAsync();
         (await api.PostAsync(Definitions, Definition)).Demand(201);
-        (await api.PostAsync(Definitions, Definition.Replace("widget", "gadget", StringComparison.Ordinal).Replace("Widget", "Gadget", StringComparison.Ordinal).Replace("[\"w\"]", "[]", StringComparison.Ordinal))).Demand(201);
+        (await api.PostAsync(Definitions,
+            Definition.Replace("widget", "gadget", StringComparison.Ordinal).Replace("Widget", "Gadget", StringComparison.Ordinal).Replace("[\"w\"]", "[]", StringComparison.Ordinal))).Demand(201);
         (await api.PostAsync(Widgets, """{"metadata":{"name":"a"},"spec":{"size":1}}""")).Demand(201);
         Assert.Single((await api.GetAsync("/apis/example.com/v1/widgets"))["items"].EnumerateArray());
         Assert.Empty((await api.GetAsync(path)).Demand(200)["items"].EnumerateArray());

@@ -14,7 +14,8 @@ public sealed class RequestMetricsTests
     [Fact]
     public void Only_what_is_served_becomes_a_label_also_of_requests_that_are_refused()
     {
-        var custom = new ResourceDefinition(() => ResourceSchema.Untyped) { Group = "example.com", Version = "v1", Kind = "Widget", Plural = "widgets", Singular = "widget", Namespaced = true, IsCustom = true };
+        var custom = new ResourceDefinition(
+            () => ResourceSchema.Untyped) { Group = "example.com", Version = "v1", Kind = "Widget", Plural = "widgets", Singular = "widget", Namespaced = true, IsCustom = true };
         var metrics = new RequestMetrics(_registry, () => [.. BuiltInResources.All, custom]);
         for (var i = 0; i < 20; i++)
         {

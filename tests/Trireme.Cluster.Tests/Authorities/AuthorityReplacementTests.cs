@@ -99,7 +99,8 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
 
         _api.Seed(new Node { Metadata = new ObjectMeta { Name = name, Annotations = new() { [MachineIdentity.IdAnnotation] = name } } });
         return (directory, config, pki, new AuthorityFollower(
-            directory, () => config, new ApiAuthorityChannel(name, pki, _api, _api, null), null, _ => throw new InvalidOperationException("The store's authority is the same"), _time, NullLogger.Instance));
+            directory, () => config, new ApiAuthorityChannel(name, pki, _api, _api, null), null,
+            _ => throw new InvalidOperationException("The store's authority is the same"), _time, NullLogger.Instance));
     }
 
     private async Task FollowAsync((MachineDirectory Directory, MachineConfig Config, PkiDirectory Pki, AuthorityFollower Follower) server)

@@ -110,7 +110,8 @@ public sealed class EngineInstallerTests : IDisposable
             var version = engine == Engine.Etcd ? etcd : engine.Minimum.ToString();
             var tree = _temporary[$"tree-{engine.Package}-{version}"];
             Directory.CreateDirectory(Path.Combine(tree, "DEBIAN"));
-            File.WriteAllText(Path.Combine(tree, "DEBIAN/control"), $"Package: {engine.Package}\nVersion: {version}-1\nArchitecture: all\nMaintainer: Nobody <nobody@example.org>\nDescription: for a test\n");
+            File.WriteAllText(
+                Path.Combine(tree, "DEBIAN/control"), $"Package: {engine.Package}\nVersion: {version}-1\nArchitecture: all\nMaintainer: Nobody <nobody@example.org>\nDescription: for a test\n");
             var documents = Path.Combine(tree, "usr/share/doc", engine.Package);
             Directory.CreateDirectory(documents);
             File.WriteAllText(Path.Combine(documents, "copyright"), "free\n");

@@ -27,7 +27,8 @@ public sealed class CertificateFactsTests
         Assert.Empty(Warnings("server-1"));
 
         time.Advance(TimeSpan.FromDays(336));
-        Assert.Equal("on server-1, server-2 a certificate ends on 2027-06-01, and should have been renewed long ago: 'trireme certs check' there says which, 'trireme certs renew' does it", Warnings("server-2", "server-1").Single());
+        Assert.Equal("on server-1, server-2 a certificate ends on 2027-06-01, and should have been renewed long ago: 'trireme certs check' there says which, 'trireme certs renew' does it",
+            Warnings("server-2", "server-1").Single());
 
         time.Advance(TimeSpan.FromDays(9 * 365));
         pki.EnsureLeaves(ServerCertificates.Of(config));

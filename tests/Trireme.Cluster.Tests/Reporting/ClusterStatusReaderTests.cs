@@ -52,10 +52,12 @@ public sealed class ClusterStatusReaderTests
     public void Machines_whose_engines_have_known_defects_are_named_with_the_remedy()
     {
         EtcdMember Member(int number, string version) => new((ulong)number, $"server-{number}-00000000000{number}", [], false, true) { Status = new EtcdMemberStatus(false, version, 0, 0) };
-        Node Runs(string name, string runtime) => new() { Metadata = new ObjectMeta { Name = name }, Status = new Api.Models.Core.V1.NodeStatus { NodeInfo = new NodeSystemInfo { ContainerRuntimeVersion = runtime } } };
+        Node Runs(string name, string runtime) =>
+            new() { Metadata = new ObjectMeta { Name = name }, Status = new Api.Models.Core.V1.NodeStatus { NodeInfo = new NodeSystemInfo { ContainerRuntimeVersion = runtime } } };
 
         var warnings = ClusterStatusReader.EngineWarnings(
-            [Member(1, "3.4.23"), Member(2, "3.5.30"), Member(3, "3.4.23")], [Runs("server-1", "containerd://1.6.20~ds1"), Runs("server-2", "containerd://2.1.9"), Runs("other", "cri-o://1.0.0")]).ToList();
+            [Member(1, "3.4.23"), Member(2, "3.5.30"), Member(3, "3.4.23")], [Runs("server-1", "containerd://1.6.20~ds1"), Runs("server-2", "containerd://2.1.9"), Runs("other", "cri-o://1.0.0")])
+                .ToList();
 
         Assert.Equal(2, warnings.Count);
         Assert.StartsWith("etcd 3.4.23 has known defects: it is past the end of its life", warnings[0]);

@@ -119,7 +119,8 @@ internal sealed partial class S3StandIn : IAsyncDisposable
     // One at a time, so that whoever lists has to ask again.
     private string List(string bucket, string prefix, string? after)
     {
-        var keys = Objects.Keys.Select(k => k[(bucket.Length + 1)..]).Where(k => k.StartsWith(prefix, StringComparison.Ordinal) && string.CompareOrdinal(k, after) > 0).Order(StringComparer.Ordinal).ToList();
+        var keys = Objects.Keys.Select(k => k[(bucket.Length + 1)..])
+            .Where(k => k.StartsWith(prefix, StringComparison.Ordinal) && string.CompareOrdinal(k, after) > 0).Order(StringComparer.Ordinal).ToList();
         var first = keys.Count > 0 ? $"<Contents><Key>{keys[0]}</Key><Size>{Objects[$"{bucket}/{keys[0]}"].Length}</Size></Contents>" : "";
         return $"<ListBucketResult xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">{first}{(keys.Count > 1 ? $"<NextContinuationToken>{keys[0]}</NextContinuationToken>" : "")}</ListBucketResult>";
     }

@@ -26,7 +26,8 @@ public class GreedyTenantTests(LabFixture lab)
         }
 
         (await editor.PostAsync($"{Tenant.Home}/secrets", """{"apiVersion":"v1","kind":"Secret","metadata":{"name":"space"},"data":{"a":"YW Jj"}}""")).WasRefused();
-        (await editor.PostAsync(Tenant.Home + "/pods", tenant.Pod("fraction", "true").Replace("\"name\":\"c\",", "\"name\":\"c\",\"ports\":[{\"containerPort\":8080.5}],", StringComparison.Ordinal))).WasRefused();
+        (await editor.PostAsync(Tenant.Home + "/pods", tenant.Pod("fraction", "true").Replace("\"name\":\"c\",", "\"name\":\"c\",\"ports\":[{\"containerPort\":8080.5}],", StringComparison.Ordinal)))
+            .WasRefused();
 
         try
         {

@@ -115,5 +115,6 @@ public sealed class PodObjectsTests : IAsyncDisposable
         _api.Seed(new ConfigMap { Metadata = new() { Name = "settings", Namespace = "default" }, Data = new() { ["a"] = value } });
 
     private PodObjects Make() => new(
-        _api, new InformerFactory(_api, NullLoggerFactory.Instance, TimeProvider.System), new CheckpointStore(_directory["disk"]), new CheckpointStore(_directory["memory"]), TimeProvider.System, NullLoggerFactory.Instance);
+        _api, new InformerFactory(_api, NullLoggerFactory.Instance, TimeProvider.System), new CheckpointStore(_directory["disk"]),
+        new CheckpointStore(_directory["memory"]), TimeProvider.System, NullLoggerFactory.Instance);
 }

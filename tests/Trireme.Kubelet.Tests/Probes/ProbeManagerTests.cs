@@ -78,7 +78,8 @@ public sealed class ProbeManagerTests : IProber, IEventRecorder, IAsyncDisposabl
         var (pod, runtime, _) = With(c => c.ReadinessProbe = new Probe { PeriodSeconds = 1 });
         _probes.Observe(pod, runtime, "10.0.0.7");
 
-        await UntilAsync(() => Text().Contains("prober_probe_total{container=\"a\",namespace=\"default\",pod=\"web\",pod_uid=\"uid-1\",probe_type=\"Readiness\",result=\"successful\"}", StringComparison.Ordinal), "it is counted", advance: true);
+        await UntilAsync(() => Text().Contains("prober_probe_total{container=\"a\",namespace=\"default\",pod=\"web\",pod_uid=\"uid-1\",probe_type=\"Readiness\",result=\"successful\"}",
+            StringComparison.Ordinal), "it is counted", advance: true);
         _probes.Remove("uid-1", ["a-0"]);
         await UntilAsync(() => !Text().Contains("uid-1", StringComparison.Ordinal), "it is forgotten");
 

@@ -27,7 +27,8 @@ public sealed class MountedImageTests : OnContainerd
 
         await Rig.UntilReadyAsync("reader");
         await Eventually.HoldsAsync(
-            async () => await Rig.GetAsync("/containerLogs/default/reader/main") is (HttpStatusCode.OK, var text) && text.StartsWith("root:x:0:\nroot:x:0:\n", StringComparison.Ordinal) && text.EndsWith("sealed\n", StringComparison.Ordinal),
+            async () => await Rig.GetAsync("/containerLogs/default/reader/main") is (HttpStatusCode.OK, var text)
+                && text.StartsWith("root:x:0:\nroot:x:0:\n", StringComparison.Ordinal) && text.EndsWith("sealed\n", StringComparison.Ordinal),
             "the container has read and could not write");
         await Rig.UntilAsync("lost", p => Status(p).State?.Waiting?.Reason == "CreateContainerConfigError", "what is not in the image is missed");
 

@@ -36,7 +36,8 @@ public sealed class ResizeTests : OnContainerd
             """);
         await Rig.UntilAsync("elastic", p => p.Status?.EphemeralContainerStatuses?[0].State?.Running is not null, "somebody looks into the pod");
         await Eventually.HoldsAsync(
-            async () => await Rig.GetAsync("/containerLogs/default/elastic/debug") is (HttpStatusCode.OK, var text) && text.Contains("5000", StringComparison.Ordinal) && text.Contains("16777216", StringComparison.Ordinal),
+            async () => await Rig.GetAsync("/containerLogs/default/elastic/debug") is (HttpStatusCode.OK, var text)
+                && text.Contains("5000", StringComparison.Ordinal) && text.Contains("16777216", StringComparison.Ordinal),
             "the kernel has the new limits");
     }
 

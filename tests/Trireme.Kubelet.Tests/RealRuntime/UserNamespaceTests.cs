@@ -23,7 +23,8 @@ public sealed class UserNamespaceTests : OnContainerd
             spec.HostUsers = false;
             spec.HostNetwork = false;
             spec.Volumes = [new Volume { Name = "data", EmptyDir = new EmptyDirVolumeSource() }, new Volume { Name = "fast", EmptyDir = new EmptyDirVolumeSource { Medium = "Memory" } }];
-            spec.Containers = [Container("main", "cat /proc/self/uid_map; echo x > /data/file; echo x > /fast/file; busybox stat -c %u /data/file /fast/file /etc/hosts; while true; do sleep 1; done")];
+            spec.Containers =
+                [Container("main", "cat /proc/self/uid_map; echo x > /data/file; echo x > /fast/file; busybox stat -c %u /data/file /fast/file /etc/hosts; while true; do sleep 1; done")];
             spec.Containers[0].VolumeMounts = [new VolumeMount { Name = "data", MountPath = "/data" }, new VolumeMount { Name = "fast", MountPath = "/fast" }];
         });
     }

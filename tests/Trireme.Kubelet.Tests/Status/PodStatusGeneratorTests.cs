@@ -169,7 +169,8 @@ public sealed class PodStatusGeneratorTests
         var gone = Generate(pod, PodRuntimeStatus.Empty("uid-1"), going);
 
         Assert.Equal(PodPhase.Running, going.Phase);
-        Assert.All([going, gone], s => Assert.Equal(("True", "TerminationByKubelet", "low on memory"), (Condition(s, "DisruptionTarget").Status, Condition(s, "DisruptionTarget").Reason, Condition(s, "DisruptionTarget").Message)));
+        Assert.All([going, gone], s => Assert.Equal(
+            ("True", "TerminationByKubelet", "low on memory"), (Condition(s, "DisruptionTarget").Status, Condition(s, "DisruptionTarget").Reason, Condition(s, "DisruptionTarget").Message)));
         Assert.DoesNotContain(Generate(pod, runtime, failure: new WaitingReason("Evicted", "over its limit")).Conditions!, c => c.Type == "DisruptionTarget");
     }
 

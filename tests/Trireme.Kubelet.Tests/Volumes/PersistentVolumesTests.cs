@@ -43,7 +43,8 @@ public sealed class PersistentVolumesTests : IAsyncDisposable
     {
         _api.AddClaim("data", new PersistentVolumeSpec { HostPath = new HostPathVolumeSource { Path = "/disk" } }, boundTo: "other");
 
-        await Assert.ThrowsAsync<VolumeException>(() => new PersistentVolumes(_api, new CheckpointStore(_directory.Path)).FindPathAsync(Pods.Make("a"), "data", false, TestContext.Current.CancellationToken));
+        await Assert.ThrowsAsync<VolumeException>(
+            () => new PersistentVolumes(_api, new CheckpointStore(_directory.Path)).FindPathAsync(Pods.Make("a"), "data", false, TestContext.Current.CancellationToken));
     }
 
     [Theory]

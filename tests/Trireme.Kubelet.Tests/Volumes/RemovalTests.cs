@@ -22,7 +22,8 @@ public sealed class RemovalTests : IDisposable
         Directory.CreateSymbolicLink(Path.Combine(volume, "link"), "a");
 
         // Names that are no text, and a path longer than any system call takes.
-        Run("cd \"$1\" && touch \"$(printf 'no\\377text')\" && mkdir \"$(printf 'no\\376text')\" && i=0; while [ $i -lt 60 ]; do mkdir $2 && cd -P $2 || exit 1; i=$((i+1)); done; touch end", volume, new string('x', 100));
+        Run("cd \"$1\" && touch \"$(printf 'no\\377text')\" && mkdir \"$(printf 'no\\376text')\" && i=0; while [ $i -lt 60 ]; do mkdir $2 && cd -P $2 || exit 1; i=$((i+1)); done; touch end",
+            volume, new string('x', 100));
 
         Assert.True(Removal.TryRemove(volume));
         Assert.False(Directory.Exists(volume));

@@ -43,8 +43,10 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
         var configs = new RuntimeConfigFactory(
             Paths, new PodDns(["10.96.0.10"], "cluster.local", "/none"), this, new EnvironmentBuilder(this, () => none), Users, 1L << 30);
         var runtime = new PodRuntime(
-            Cri, configs, images, new LifecycleHooks(Cri, _http, Time), Probes, this, Users, new LogLinks(Links, NullLogger<LogLinks>.Instance), this, new RuntimeClasses(Api, new CheckpointStore(Paths.Checkpoints)), Time, NullLogger<PodRuntime>.Instance);
-        var volumes = new VolumeManager(Paths, new VolumePayload(this, () => none), new PersistentVolumes(Api, new CheckpointStore(Paths.Checkpoints)), 1L << 30, Time, NullLogger<VolumeManager>.Instance);
+            Cri, configs, images, new LifecycleHooks(Cri, _http, Time), Probes, this, Users, new LogLinks(Links, NullLogger<LogLinks>.Instance),
+            this, new RuntimeClasses(Api, new CheckpointStore(Paths.Checkpoints)), Time, NullLogger<PodRuntime>.Instance);
+        var volumes =
+            new VolumeManager(Paths, new VolumePayload(this, () => none), new PersistentVolumes(Api, new CheckpointStore(Paths.Checkpoints)), 1L << 30, Time, NullLogger<VolumeManager>.Instance);
         Statuses = new StatusManager(Api, new PodCheckpoints(new CheckpointStore(Paths.Checkpoints), NullLogger<PodCheckpoints>.Instance), Time, NullLogger<StatusManager>.Instance);
         Admission = new PodAdmission(
             new Node { Metadata = new() { Name = "node-1" } },
@@ -56,7 +58,8 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
             Allocations);
         Resizes = new PodResizes(Admission, Allocations, this, Time);
         Syncer = new PodSyncer(
-            Cri, runtime, volumes, Admission, Resizes, new ContainerResizer(Cri, this, configs), Probes, Statuses, this, this, Paths, () => ["10.99.0.1"], () => NetworkProblem, this, Time, NullLogger<PodSyncer>.Instance);
+            Cri, runtime, volumes, Admission, Resizes, new ContainerResizer(Cri, this, configs), Probes, Statuses, this,
+            this, Paths, () => ["10.99.0.1"], () => NetworkProblem, this, Time, NullLogger<PodSyncer>.Instance);
     }
 
     public FakeTimeProvider Time { get; } = new(Pods.Noon);

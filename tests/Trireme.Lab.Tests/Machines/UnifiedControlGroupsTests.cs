@@ -51,7 +51,8 @@ public sealed class UnifiedControlGroupsTests : IAsyncLifetime
 
         // As a container runtime does it: a group below the root of what it sees, and a process in it.
         var words = await _machine.RunAsync(
-            ["/bin/sh", "-ec", $"grep ^0:: /proc/self/cgroup; mkdir -p {_mount}/kubepods/pod; cat {_mount}/cgroup.subtree_control; echo 0 > {_mount}/kubepods/pod/cgroup.procs; grep ^0:: /proc/self/cgroup"],
+            ["/bin/sh", "-ec",
+                $"grep ^0:: /proc/self/cgroup; mkdir -p {_mount}/kubepods/pod; cat {_mount}/cgroup.subtree_control; echo 0 > {_mount}/kubepods/pod/cgroup.procs; grep ^0:: /proc/self/cgroup"],
             Cancelled);
 
         Assert.Equal(["0::/init", string.Join(' ', there.Intersect(wanted)), "0::/kubepods/pod"], words.Split('\n').Select(w => w.Trim()));

@@ -170,7 +170,8 @@ public sealed class RulesetTests : IDisposable
     private static ServicePortRule Rule(string name, int port, int nodePort, TimeSpan? affinity, int backends)
     {
         var all = Enumerable.Range(1, backends).Select(i => new ServiceBackend(IPAddress.Parse($"10.201.{i}.{port}"), 8080)).ToList();
-        return new ServicePortRule { Name = name, Protocol = ServiceProtocol.Tcp, Port = port, ClusterAddress = IPAddress.Parse($"10.96.0.{port}"), NodePort = nodePort, Backends = all, ExternalBackends = all, Affinity = affinity };
+        return new ServicePortRule { Name = name, Protocol = ServiceProtocol.Tcp, Port = port, ClusterAddress = IPAddress.Parse($"10.96.0.{port}"),
+            NodePort = nodePort, Backends = all, ExternalBackends = all, Affinity = affinity };
     }
 
     private static Ruleset Build(IEnumerable<ServicePortRule> rules) => 

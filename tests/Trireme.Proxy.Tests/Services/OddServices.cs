@@ -49,7 +49,8 @@ internal static class OddServices
     {
         AddressType = "IPv4",
         Metadata = new ObjectMeta { Namespace = "default", Name = "x", Labels = new() { ["kubernetes.io/service-name"] = "s" + service } },
-        Ports = [new EndpointPort { Name = name, Port = port, Protocol = protocol }, new EndpointPort { Name = "", Port = 8080, Protocol = "TCP" }, new EndpointPort { Name = "http", Port = 8080, Protocol = "TCP" }],
+        Ports = [new EndpointPort { Name = name, Port = port, Protocol = protocol }, new EndpointPort { Name = "", Port = 8080, Protocol = "TCP" },
+            new EndpointPort { Name = "http", Port = 8080, Protocol = "TCP" }],
         Endpoints = [.. addresses.Append("10.201.1.5").Append("10.201.2.5").Select(a => new Endpoint { Addresses = [a], NodeName = "n1" })],
     }).List[0, 6];
 

@@ -86,7 +86,8 @@ public class ServiceMapTests
 
     [Fact]
     public void Source_ranges_keep_their_meaning_and_none_lies_within_another() =>
-        Gen.Select(Gen.UInt, Gen.Int[0, 32], (address, length) => new IPNetwork(new IPAddress([.. BitConverter.GetBytes(length == 0 ? 0 : address & (uint.MaxValue << (32 - length))).Reverse()]), length))
+        Gen.Select(
+            Gen.UInt, Gen.Int[0, 32], (address, length) => new IPNetwork(new IPAddress([.. BitConverter.GetBytes(length == 0 ? 0 : address & (uint.MaxValue << (32 - length))).Reverse()]), length))
             .List[1, 12].Sample(ranges =>
             {
                 var service = Web();

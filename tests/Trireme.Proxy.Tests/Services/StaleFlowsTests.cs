@@ -52,7 +52,8 @@ public class StaleFlowsTests
         ServiceBackend[] all = [.. backends.Select(b => new ServiceBackend(IPAddress.Parse(b), 53))];
         return new ServicePortRule
         {
-            Name = "kube-system/dns:dns/53", Protocol = ServiceProtocol.Udp, Port = 53, ClusterAddress = IPAddress.Parse("10.96.0.7"), NodePort = 30053, ExternalAddresses = [IPAddress.Parse("192.0.2.1")], Backends = all, ExternalBackends = all,
+            Name = "kube-system/dns:dns/53", Protocol = ServiceProtocol.Udp, Port = 53, ClusterAddress = IPAddress.Parse("10.96.0.7"),
+            NodePort = 30053, ExternalAddresses = [IPAddress.Parse("192.0.2.1")], Backends = all, ExternalBackends = all,
         };
     }
 }

@@ -38,7 +38,8 @@ public sealed class FilterTests
         { "affinity Gt of equal", Node("n", labels: ("cpu", "8")), Affine("cpu", "Gt", "8"), "1 node(s) didn't match Pod's node affinity/selector." + NotHelpful },
         { "affinity NotIn of absent", Node("n"), Affine("cpu", "NotIn", "8"), null },
         { "affinity DoesNotExist", Node("n", labels: ("cpu", "8")), Affine("cpu", "DoesNotExist"), "1 node(s) didn't match Pod's node affinity/selector." + NotHelpful },
-        { "spread over a label nobody has", Node("n"), Pod("p").WithSpread("rack", Selector("app", "x")), "1 node(s) didn't match pod topology spread constraints (missing required label)." + NotHelpful },
+        { "spread over a label nobody has", Node("n"), Pod("p").WithSpread("rack", Selector("app", "x")),
+            "1 node(s) didn't match pod topology spread constraints (missing required label)." + NotHelpful },
         { "affinity to nobody", Node("n"), Pod("p").WithAffinity(Hostname, Selector("app", "x")), "1 node(s) didn't match pod affinity rules." + NotHelpful },
         { "affinity to itself", Node("n"), Pod("p", labels: ("app", "x")).WithAffinity(Hostname, Selector("app", "x")), null },
     };

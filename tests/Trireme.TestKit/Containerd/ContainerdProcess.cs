@@ -185,7 +185,8 @@ public sealed class ContainerdProcess : IAsyncDisposable
 
     private void Unmount()
     {
-        foreach (var mount in File.ReadLines("/proc/self/mountinfo").Select(l => l.Split(' ')[4]).Where(m => m.StartsWith(_directory.Path, StringComparison.Ordinal) || m.StartsWith(Machine.ContainerdState, StringComparison.Ordinal)).OrderByDescending(m => m.Length).ToList())
+        foreach (var mount in File.ReadLines("/proc/self/mountinfo").Select(l => l.Split(' ')[4])
+            .Where(m => m.StartsWith(_directory.Path, StringComparison.Ordinal) || m.StartsWith(Machine.ContainerdState, StringComparison.Ordinal)).OrderByDescending(m => m.Length).ToList())
         {
             using var umount = Process.Start("umount", ["-l", mount]);
             umount.WaitForExit();

@@ -4,7 +4,9 @@ using Trireme.Dns.Wire;
 
 namespace Trireme.Dns.Plugins.Forward;
 
-/// <summary>Finds upstreams that forward to us. At the start each is asked for a name that nobody else can know; if a query for that name arrives here, asking that upstream would go round for ever.</summary>
+/// <summary>
+/// Finds upstreams that forward to us. At the start each is asked for a name that nobody else can know; if a query for that name arrives here, asking that upstream would go round for ever.
+/// </summary>
 /// <remarks>Whoever knew such a name could turn an upstream off for the whole cluster: names are drawn so that none can be guessed, and count for seconds only.</remarks>
 internal sealed partial class LoopPlugin(ForwardPlugin forward, TimeProvider time, ILogger logger) : IDnsPlugin
 {
