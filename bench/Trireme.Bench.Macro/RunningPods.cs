@@ -51,7 +51,7 @@ internal static class RunningPods
 
     private static string Status(int n) => $$$$"""
         {"status":{"phase":"Running","hostIP":"10.0.0.{{{{n % Nodes}}}}","podIP":"10.{{{{n >> 16}}}}.{{{{(n >> 8) & 255}}}}.{{{{n & 255}}}}","podIPs":[{"ip":"10.{{{{n >> 16}}}}.{{{{(n >> 8) & 255}}}}.{{{{n & 255}}}}"}],"startTime":"2026-01-01T00:00:00Z",
-        "conditions":[{{{{string.Join(',', new[] { "PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled" }.Select(t => $$"""{"type":"{{t}}","status":"True","lastTransitionTime":"2026-01-01T00:00:00Z"}"""))}}}}],
+        "conditions":[{{{{string.Join(',', new[] { "PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled" }.Select(t => $$"""{"type":"{{t}}","status":"True","lastTransitionTime":"{{new DateTime(2026, 1, 1).AddSeconds(n):s}}Z"}"""))}}}}],
         "containerStatuses":[{"name":"web","image":"registry.example.com/shop/web:v1.{{{{n % 20}}}}.0","imageID":"registry.example.com/shop/web@sha256:{{{{n:x64}}}}",
         "containerID":"containerd://{{{{n:x64}}}}","ready":true,"started":true,"restartCount":0,"state":{"running":{"startedAt":"2026-01-01T00:00:00Z"}}}]}}
         """;

@@ -190,6 +190,8 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncLifetime
 
         public Task WaitForSyncAsync(CancellationToken cancellationToken) => informer.WaitForSyncAsync(cancellationToken);
 
+        public void RemoveEventHandler(ResourceEventHandler<Pod> handler) => throw new NotSupportedException();
+
         public void AddEventHandler(ResourceEventHandler<Pod> handler) => informer.AddEventHandler(handler with
         {
             OnDelete = pod =>

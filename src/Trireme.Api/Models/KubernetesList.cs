@@ -55,7 +55,9 @@ public static class ModelJson
         where T : IModel<T>
     {
         var reader = new ModelReader(utf8, projection);
-        return T.Read(ref reader);
+        var value = T.Read(ref reader);
+        ((Action<T>?)projection?.Trim)?.Invoke(value);
+        return value;
     }
 
     /// <summary>The object as compact UTF-8 JSON.</summary>

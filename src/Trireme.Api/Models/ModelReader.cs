@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Globalization;
 using System.Text.Json;
 
@@ -18,19 +19,28 @@ public ref struct ModelReader
     // Longer lists and maps are rarely the same.
     private const int MaxSharedBytes = 400;
 
+    [ThreadStatic]
+    private static ArrayBufferWriter<byte>? s_taken;
+
     private readonly ReadOnlySpan<byte> _source;
     private Utf8JsonReader _json;
 
     // Speaks of the object being read or of one around it, as their depths tell; null when all is read.
     private Projection? _projection;
 
+    // Of an object that is read in part: its JSON without what was passed over, up to a place in the source. Values that are equal here are equal.
+    private readonly ArrayBufferWriter<byte>? _taken;
+    private int _takenUpTo;
+
     /// <summary>Starts before the first token of <paramref name="utf8"/> and moves onto it.</summary>
     /// <param name="utf8">One value.</param>
-    /// <param name="projection">What of it is read; null for all.</param>
+    /// <param name="projection">What of it is read; null for all. A thread reads one object in part at a time.</param>
     public ModelReader(ReadOnlySpan<byte> utf8, Projection? projection = null)
     {
         _projection = projection;
         _source = utf8;
+        _taken = projection is null ? null : s_taken ??= new ArrayBufferWriter<byte>();
+        _taken?.ResetWrittenCount();
         _json = new Utf8JsonReader(utf8, new JsonReaderOptions { MaxDepth = JsonDepth.Read });
         _json.Read();
     }
@@ -108,8 +118,10 @@ public ref struct ModelReader
     /// <summary>Passes over the property on which the reader stands, name and value.</summary>
     public void SkipProperty()
     {
+        TakeUpTo(_json.TokenStartIndex);
         _json.Read();
         _json.Skip();
+        _takenUpTo = (int)_json.BytesConsumed;
     }
 
     public string? ReadString() => _json.TokenType switch
@@ -194,14 +206,14 @@ public ref struct ModelReader
             throw Unexpected("an array");
         }
 
-        var (start, isWhole) = ((int)_json.TokenStartIndex, IsWholeField);
+        var (start, parts) = (TakeUpTo(_json.TokenStartIndex), _projection);
         var list = new List<T>(1);
         while (_json.Read() && _json.TokenType != JsonTokenType.EndArray)
         {
             list.Add(item(ref this));
         }
 
-        return isWhole ? Share(list, start) : list;
+        return Share(list, start, parts);
     }
 
     /// <summary>Reads an object as a map; JSON null reads as null.</summary>
@@ -213,7 +225,7 @@ public ref struct ModelReader
         }
 
         BeginObject();
-        var (start, isWhole) = ((int)_json.TokenStartIndex, IsWholeField);
+        var (start, parts) = (TakeUpTo(_json.TokenStartIndex), _projection);
         var keys = _projection?.Depth == _json.CurrentDepth + 1 ? _projection : null;
         var map = keys?.NewMap<T>() ?? new Dictionary<string, T>(StringComparer.Ordinal);
         while (NextProperty())
@@ -223,7 +235,7 @@ public ref struct ModelReader
             map[key] = item(ref this);
         }
 
-        return isWhole ? Share(map, start) : keys is not null && map.Count == 0 ? keys.EmptyMap<T>() : map;
+        return keys is not null && map.Count == 0 ? keys.EmptyMap<T>() : Share(map, start, parts);
     }
 
     public Dictionary<string, List<string>>? ReadStringListMap() =>
@@ -231,15 +243,17 @@ public ref struct ModelReader
 
     private readonly bool IsNumber => _json.TokenType == JsonTokenType.Number;
 
-    // Of an object that is read in part. What a projection takes of a value does not follow from its JSON alone.
-    private readonly bool IsWholeField => _projection?.Depth <= _json.CurrentDepth;
-
-    private readonly T Share<T>(T value, int start)
-        where T : class
+    /// <returns>How much is taken by then.</returns>
+    private int TakeUpTo(long place)
     {
-        var json = _source[start..(int)_json.BytesConsumed];
-        return json.Length > MaxSharedBytes ? value : SharedParts<T>.Find(json) ?? SharedParts<T>.Keep(json, value);
+        _taken?.Write(_source[_takenUpTo..(int)place]);
+        _takenUpTo = (int)place;
+        return _taken?.WrittenCount ?? 0;
     }
+
+    private T Share<T>(T value, int start, Projection? projection)
+        where T : class =>
+        projection is null || TakeUpTo(_json.BytesConsumed) - start > MaxSharedBytes ? value : SharedParts<T>.Of(_taken!.WrittenSpan[start..], projection, value);
 
     private readonly string Text()
     {

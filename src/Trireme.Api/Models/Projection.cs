@@ -33,6 +33,9 @@ public sealed class Projection
     /// <summary>The object in which this one is a field; null for the outermost.</summary>
     internal Projection? Parent { get; }
 
+    /// <summary>See <see cref="Then"/>.</summary>
+    internal Delegate? Trim { get; private set; }
+
     /// <summary>How deep in the JSON of the whole object the names stand.</summary>
     internal int Depth { get; }
 
@@ -68,6 +71,14 @@ public sealed class Projection
         }
 
         return current == root ? root : throw new FormatException($"A brace is not closed in {fields}");
+    }
+
+    /// <summary>Lets somebody take away from each object, right after it was read, what no names of fields can say.</summary>
+    /// <returns>This projection.</returns>
+    public Projection Then<T>(Action<T> trim)
+    {
+        Trim = trim;
+        return this;
     }
 
     /// <summary>Whether a field is read.</summary>

@@ -23,6 +23,9 @@ public interface ISharedInformer<T>
 
     /// <summary>Adds a handler; for objects that are there already it is called as if they had just been added.</summary>
     void AddEventHandler(ResourceEventHandler<T> handler);
+
+    /// <summary>Takes a handler away; it is not called after this has returned.</summary>
+    void RemoveEventHandler(ResourceEventHandler<T> handler);
 }
 
 /// <summary>Read access to an informer's copy.</summary>

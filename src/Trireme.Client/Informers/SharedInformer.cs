@@ -44,6 +44,14 @@ internal sealed class SharedInformer<T> : ISharedInformer<T>, IInformer, IReflec
         }
     }
 
+    public void RemoveEventHandler(ResourceEventHandler<T> handler)
+    {
+        lock (_dispatch)
+        {
+            _handlers.Remove(handler);
+        }
+    }
+
     public Task RunAsync(CancellationToken cancellationToken) => _reflector.RunAsync(cancellationToken);
 
     void IReflectorSink<T>.Replace(IReadOnlyList<T> objects, IEnumerable<NamespacedName> unreadable)

@@ -14,6 +14,10 @@ public sealed class HeapTrimmer(TimeProvider time)
     // Growth that is worth one, besides a quarter of what was needed: more than what the youngest generation takes between its own collections.
     private const long WorthBytes = 32 << 20;
 
+    // A process that does next to nothing has time for a smaller gain.
+    private const long RestingBytes = 4 << 20;
+    private const long WorthAtRestBytes = 6 << 20;
+
     /// <summary>Watches over the process until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -28,7 +32,8 @@ public sealed class HeapTrimmer(TimeProvider time)
                 allocated = GC.GetTotalAllocatedBytes();
                 var now = Environment.WorkingSet;
                 trimmed = Math.Min(trimmed, now);
-                if (allocated - before < QuietBytes && now - trimmed > WorthBytes + (trimmed / 4))
+                var worth = allocated - before < RestingBytes ? WorthAtRestBytes + (trimmed / 8) : WorthBytes + (trimmed / 4);
+                if (allocated - before < QuietBytes && now - trimmed > worth)
                 {
                     GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
                     trimmed = Environment.WorkingSet;

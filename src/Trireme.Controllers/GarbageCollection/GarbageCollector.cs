@@ -189,6 +189,12 @@ internal sealed class GarbageCollector : IController
                 return;
             }
 
+            // As nearly all are. Nobody need be asked: when an owner goes, its dependents come here again.
+            if (!node.IsBeingDeleted && _graph.HasOnlyLivingOwners(node))
+            {
+                return;
+            }
+
             if (await FetchAsync(node.Location, cancellationToken) is not { } live || live.Metadata.Uid != uid)
             {
                 // The informer will say so too; it may be slow.

@@ -63,6 +63,10 @@ internal sealed class OwnerGraph
         }
     }
 
+    /// <summary>Whether every owner that an object names is there, as what and where it is named, and is not being deleted.</summary>
+    public bool HasOnlyLivingOwners(GraphNode node) => node.Owners.All(reference =>
+        Find(reference.Uid ?? "") is { IsVirtual: false, IsBeingDeleted: false } owner && owner.Location.Resource?.Kind == reference.Kind && Owns(owner, node));
+
     /// <summary>Takes in an object as an informer shows it.</summary>
     /// <returns>The uids of what must be looked at because of it.</returns>
     public IReadOnlyList<string> Put(ObjectLocation location, ObjectMeta meta, Func<OwnerReference, string, ObjectLocation> locate)

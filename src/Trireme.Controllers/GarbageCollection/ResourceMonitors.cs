@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
@@ -24,7 +25,7 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
         {
             lock (_lock)
             {
-                return _monitors.Count > 0 && _monitors.Values.All(m => m.Informer.Informer.HasSynced);
+                return _monitors.Count > 0 && _monitors.Values.All(m => m.HasSynced());
             }
         }
     }
@@ -77,7 +78,11 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
 
             foreach (var (key, info) in wanted.Where(w => !_monitors.ContainsKey(w.Key)))
             {
-                Start(key, info, onChange, onDelete, cancellationToken);
+                // Pods are the most, and the other controllers hold them already.
+                var own = key == ("", "pods") ? null : informers.ForMetadata(info);
+                _monitors.Add(key, own is null
+                    ? Start(informers.For<Pod>(), stop => Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, stop), meta => onChange(info, meta), onDelete, cancellationToken)
+                    : Start(own.Informer, own.RunAsync, meta => onChange(info, meta), onDelete, cancellationToken));
             }
         }
 
@@ -86,7 +91,7 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
             // With the kind its objects are gone, but nobody watches any more who could tell.
             await monitor.Running;
             monitor.Stop.Dispose();
-            foreach (var gone in monitor.Informer.Informer.Indexer.List())
+            foreach (var gone in monitor.Objects())
             {
                 onDelete(gone.Metadata);
             }
@@ -107,12 +112,11 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
         monitors.ForEach(m => m.Stop.Dispose());
     }
 
-    private void Start(
-        (string Group, string Plural) key, ResourceInfo info, Action<ResourceInfo, ObjectMeta> onChange, Action<ObjectMeta> onDelete, CancellationToken cancellationToken)
+    private static Monitor Start<T>(ISharedInformer<T> informer, Func<CancellationToken, Task> run, Action<ObjectMeta> onChange, Action<ObjectMeta> onDelete, CancellationToken cancellationToken)
+        where T : class, IKubernetesObject<T>
     {
-        var informer = informers.ForMetadata(info);
-        informer.Informer.AddEventHandler(new ResourceEventHandler<PartialObjectMetadata>(
-            obj => onChange(info, obj.Metadata),
+        var handler = new ResourceEventHandler<T>(
+            obj => onChange(obj.Metadata),
             (old, now) =>
             {
                 if (old.Metadata.Uid != now.Metadata.Uid)
@@ -121,12 +125,22 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
                     onDelete(old.Metadata);
                 }
 
-                onChange(info, now.Metadata);
+                onChange(now.Metadata);
             },
-            gone => onDelete(gone.Metadata)));
+            gone => onDelete(gone.Metadata));
         var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        _monitors.Add(key, new Monitor(informer, stop, Task.Run(() => informer.RunAsync(stop.Token), CancellationToken.None)));
+
+        // Not under the caller's lock, which the handler needs.
+        var listening = Task.Run(() => informer.AddEventHandler(handler), CancellationToken.None);
+        return new Monitor(() => listening.IsCompleted && informer.HasSynced, informer.Indexer.List, stop, FollowAsync());
+
+        async Task FollowAsync()
+        {
+            await listening.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            await run(stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Run(() => informer.RemoveEventHandler(handler), CancellationToken.None);
+        }
     }
 
-    private sealed record Monitor(MetadataInformer Informer, CancellationTokenSource Stop, Task Running);
+    private sealed record Monitor(Func<bool> HasSynced, Func<IEnumerable<IKubernetesObject>> Objects, CancellationTokenSource Stop, Task Running);
 }

@@ -32,7 +32,7 @@ internal static class ControllerProjections
               containerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
               initContainerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
             }
-            """),
+            """).Then<Pod>(NodeMatters.Drop),
         [typeof(CustomResourceDefinition)] = Projection.Parse($"metadata{{{Metadata} annotations{{}}}} spec{{conversion{{strategy}}}}"),
     };
 }

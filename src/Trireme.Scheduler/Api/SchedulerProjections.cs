@@ -27,7 +27,7 @@ internal static class SchedulerProjections
               containerStatuses[]{name allocatedResources resources}
               initContainerStatuses[]{name allocatedResources resources}
             }
-            """),
+            """).Then<Pod>(NodeMatters.Drop),
         [typeof(Node)] = Projection.Parse($$$"""
             metadata{ {{{Metadata}}} }
             spec{unschedulable taints}

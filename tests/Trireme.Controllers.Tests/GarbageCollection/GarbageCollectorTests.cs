@@ -23,6 +23,20 @@ public sealed class GarbageCollectorTests
     }
 
     [Fact]
+    public async Task A_new_leader_does_not_ask_for_each_object_whose_owners_it_sees()
+    {
+        await using var harness = await StartAsync();
+        await harness.EndTermAsync();
+        var owner = harness.Api.Seed(Objects.ReplicaSet(1, "rs"));
+        harness.Api.Seed(Owned(Objects.Pod("kept", node: null), owner));
+        harness.Api.Seed(Owned(Objects.Pod("lost", node: null), new ReplicaSet { Metadata = new ObjectMeta { Name = "ghost", Uid = "no-such-uid" } }));
+        harness.StartTerm();
+
+        await harness.UntilAsync(() => harness.Api.Peek<Pod>(Objects.Ns, "lost") is null, TimeSpan.FromMilliseconds(10));
+        Assert.DoesNotContain(harness.Api.Requests, r => r.Key.Name == "kept");
+    }
+
+    [Fact]
     public async Task An_object_whose_owner_never_existed_goes()
     {
         await using var harness = await StartAsync();
