@@ -44,6 +44,11 @@ internal static class PodDefaults
         }
 
         spec.Default("enableServiceLinks", true);
+        if (spec.GetInt64("terminationGracePeriodSeconds") < 0)
+        {
+            spec.Set("terminationGracePeriodSeconds", 1);
+        }
+
         var hostNetwork = spec.GetBoolean("hostNetwork") == true;
         foreach (var field in (ReadOnlySpan<string>)["containers", "initContainers"])
         {

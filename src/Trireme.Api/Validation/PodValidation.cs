@@ -75,6 +75,7 @@ internal static partial class PodValidation
         }
 
         ValidateNames(spec, path, errors);
+        ValidateHostnameOverride(spec, path.Child("hostnameOverride"), errors);
         MetadataValidation.ValidateLabels(spec.GetObject("nodeSelector"), path.Child("nodeSelector"), errors);
         ValidateDns(spec, path, errors);
         ValidateTolerations(spec.GetArray("tolerations"), path.Child("tolerations"), errors);
@@ -88,6 +89,20 @@ internal static partial class PodValidation
 
             index++;
         }
+    }
+
+    private static void ValidateHostnameOverride(ApiObject spec, FieldPath path, List<FieldError> errors)
+    {
+        const int KernelsLongest = 64;
+        if (spec.GetString("hostnameOverride") is not { } name)
+        {
+            return;
+        }
+
+        string[] rivals = ["setHostnameAsFQDN", "hostNetwork"];
+        errors.AddRange(rivals.Where(r => spec.GetBoolean(r) == true).Select(r => FieldError.Forbidden(path, $"may not be specified when {r} is true")));
+        errors.AddRange(name.Length > KernelsLongest ? [FieldError.TooLong(path, KernelsLongest)] : []);
+        MetadataValidation.Report(NameRules.Dns1123Subdomain(name), path, name, errors);
     }
 
     private static void ValidateNames(ApiObject spec, FieldPath path, List<FieldError> errors)

@@ -13,8 +13,12 @@ internal sealed class PodDns(IReadOnlyList<string> clusterDns, string clusterDom
     /// <summary>Short host name and, for a pod with a subdomain, the domain under which it can be found.</summary>
     public (string Hostname, string? Domain) HostnameOf(Pod pod)
     {
-        var name = pod.Spec?.HostnameOverride is { Length: > 0 } given ? given
-            : pod.Spec?.Hostname is { Length: > 0 } hostname ? hostname : pod.Name();
+        if (pod.Spec?.HostnameOverride is { Length: > 0 } given)
+        {
+            return (given, null); // all that the pod is to know of its name (KEP-4762)
+        }
+
+        var name = pod.Spec?.Hostname is { Length: > 0 } hostname ? hostname : pod.Name();
         if (name.Length > MaxHostnameLength)
         {
             name = name[..MaxHostnameLength].TrimEnd('-', '.');

@@ -11,6 +11,7 @@ namespace Trireme.Kubelet.Probes;
 internal sealed class HttpActions : IDisposable
 {
     private const int MaxBody = 10 * 1024;
+    private const int MaxRedirects = 10;
     private const string UserAgent = "kube-probe/" + ProductVersion.KubernetesMinor;
 
     private readonly HttpClient _client = new(
@@ -34,18 +35,30 @@ internal sealed class HttpActions : IDisposable
 
     public void Dispose() => _client.Dispose();
 
-    /// <summary>Sends the request and returns status and the beginning of the body.</summary>
-    /// <exception cref="HttpRequestException">No answer.</exception>
+    /// <summary>Sends the request and returns status and the beginning of the body. Redirections are followed on the same host only.</summary>
+    /// <exception cref="HttpRequestException">No answer, or redirections without an end.</exception>
     public async Task<(HttpStatusCode Code, string Body)> GetAsync(HTTPGetAction action, Container container, string podIP, CancellationToken cancellationToken)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, UrlOf(action, container, podIP));
-        request.Headers.ConnectionClose = true;
-        AddHeaders(request, action.HttpHeaders ?? []);
-        using var response = await _client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
-        await using var stream = await response.Content.ReadAsStreamAsync(cancellationToken);
-        var buffer = new byte[MaxBody];
-        var length = await stream.ReadAtLeastAsync(buffer, MaxBody, throwOnEndOfStream: false, cancellationToken);
-        return (response.StatusCode, Encoding.UTF8.GetString(buffer, 0, length));
+        var url = UrlOf(action, container, podIP);
+        for (var redirects = 0; redirects < MaxRedirects; redirects++)
+        {
+            using var request = new HttpRequestMessage(HttpMethod.Get, url);
+            request.Headers.ConnectionClose = true;
+            AddHeaders(request, action.HttpHeaders ?? []);
+            using var response = await _client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+            if ((int)response.StatusCode is 301 or 302 or 303 or 307 or 308 && Uri.TryCreate(url, response.Headers.Location, out var next) && next.Host == url.Host)
+            {
+                url = next;
+                continue;
+            }
+
+            await using var stream = await response.Content.ReadAsStreamAsync(cancellationToken);
+            var buffer = new byte[MaxBody];
+            var length = await stream.ReadAtLeastAsync(buffer, MaxBody, throwOnEndOfStream: false, cancellationToken);
+            return (response.StatusCode, Encoding.UTF8.GetString(buffer, 0, length));
+        }
+
+        throw new HttpRequestException($"stopped after {MaxRedirects} redirects");
     }
 
     /// <summary>The port's number; a name is looked up among the container's ports. 0 when there is none.</summary>

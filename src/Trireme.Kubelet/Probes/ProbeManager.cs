@@ -127,6 +127,9 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
     internal void ReportFailure(ProbeType type, Pod pod, string container, string output) =>
         events.Event(pod, "Warning", "Unhealthy", $"{type} probe failed: {output.Trim()}", $"spec.containers{{{container}}}");
 
+    internal void ReportWarning(ProbeType type, Pod pod, string container, string warning) =>
+        events.Event(pod, "Warning", "ProbeWarning", $"{type} probe warning: {warning.Trim()}", $"spec.containers{{{container}}}");
+
     internal void ReportUnknown(ProbeType type, Pod pod, string container, string output) =>
         events.Event(pod, "Warning", "Unhealthy", $"{type} probe errored and resulted in unknown state: {output.Trim()}", $"spec.containers{{{container}}}");
 

@@ -18,7 +18,7 @@ internal sealed class ProbeWorker
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _stopping;
 
-    // A new container must not wait for the rest of a period: its first attempt is due at once.
+    // A new container must not wait for the rest of a period: its first attempt is due at once, and that of readiness again when it has started.
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
 
     private volatile Observation? _observed;
@@ -43,9 +43,10 @@ internal sealed class ProbeWorker
     /// <summary>Tells the worker how its pod is now.</summary>
     public void Observe(Pod pod, Container container, RuntimeContainer? running, string podIP)
     {
-        var isNew = running is not null && _observed?.Running?.Id != running.Id;
-        _observed = new Observation(pod, container, running, podIP);
-        if (isNew)
+        var hasStarted = running is not null && _manager.HasStarted(container, running);
+        var isDue = running is not null && (_observed?.Running?.Id != running.Id || (_type == ProbeType.Readiness && hasStarted && !_observed.HasStarted));
+        _observed = new Observation(pod, container, running, podIP, hasStarted);
+        if (isDue)
         {
             _wake.Writer.TryWrite(true);
         }
@@ -129,6 +130,11 @@ internal sealed class ProbeWorker
             _manager.ReportFailure(_type, observed.Pod, _containerName, attempt.Output);
         }
 
+        if (attempt.Warning is { } warning)
+        {
+            _manager.ReportWarning(_type, observed.Pod, _containerName, warning);
+        }
+
         var threshold = Math.Max(1, attempt.Success ? _probe.SuccessThreshold : _probe.FailureThreshold == 0 ? 3 : _probe.FailureThreshold);
         if (_run < threshold)
         {
@@ -143,5 +149,5 @@ internal sealed class ProbeWorker
         }
     }
 
-    private sealed record Observation(Pod Pod, Container Container, RuntimeContainer? Running, string PodIP);
+    private sealed record Observation(Pod Pod, Container Container, RuntimeContainer? Running, string PodIP, bool HasStarted);
 }

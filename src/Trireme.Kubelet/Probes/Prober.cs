@@ -63,7 +63,7 @@ internal sealed class Prober(ICri cri, HttpActions http, TimeProvider time) : IP
         {
             var (code, body) = await http.GetAsync(get, target.Container, target.PodIP, cancellationToken);
             return (int)code is >= 200 and < 400
-                ? new ProbeAttempt(true, body)
+                ? new ProbeAttempt(true, body) { Warning = (int)code >= 300 ? $"Probe terminated redirects, Response body: {body}" : null }
                 : new ProbeAttempt(false, $"HTTP probe failed with statuscode: {(int)code}");
         }
         catch (Exception e) when (e is HttpRequestException or IOException or UriFormatException)

@@ -26,7 +26,8 @@ internal static class CadvisorMetrics
         IEnumerable<ContainerStats> stats, Dictionary<string, Container> containers, IEnumerable<PodSandboxStats> sandboxes, Func<ContainerStats, IReadOnlyDictionary<string, long>> countsOf)
     {
         var text = new StringBuilder(16 * 1024);
-        var known = stats.Where(s => s.Attributes is not null && containers.ContainsKey(s.Attributes.Id)).Select(s => (Labels: LabelsOf(containers[s.Attributes.Id]), Stats: s)).ToList();
+        var known = stats.Where(s => UsageReader.Runs(s) && s.Attributes is not null && containers.ContainsKey(s.Attributes.Id))
+            .Select(s => (Labels: LabelsOf(containers[s.Attributes.Id]), Stats: s)).ToList();
         Family("container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed in seconds.",
             s => s.Cpu?.UsageCoreNanoSeconds?.Value is { } time ? Number(time / 1e9) : null, "cpu=\"total\",");
         Family("container_memory_working_set_bytes", "gauge", "Current working set in bytes.", s => Number(s.Memory?.WorkingSetBytes));

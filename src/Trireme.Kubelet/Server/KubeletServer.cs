@@ -16,7 +16,7 @@ namespace Trireme.Kubelet.Server;
 
 /// <summary>The kubelet's HTTPS server: what the API server asks a node for (logs, exec, statistics).</summary>
 /// <remarks>
-/// Clients show a certificate of the cluster's CA, and the API says what they may have (<see cref="NodeAccess"/>). The API server's own identity is one of
+/// Clients show a certificate of the cluster's CA or a token, and the API says what they may have (<see cref="NodeAccess"/>). The API server's own identity is one of
 /// them: its right hangs on a binding like anybody's.
 /// </remarks>
 internal sealed class KubeletServer : IAsyncDisposable
@@ -40,7 +40,7 @@ internal sealed class KubeletServer : IAsyncDisposable
         var authority = options.ClientCaFile is { } ca ? new CertificateAuthorityFile(ca, time, log) : null;
         if (authority is null)
         {
-            log.LogWarning("No --client-ca-file: nobody is let in at port {Port}, logs and exec do not work", options.Port);
+            log.LogWarning("No --client-ca-file: no certificate is let in at port {Port}, logs and exec do not work", options.Port);
         }
 
         var builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions());
@@ -69,7 +69,8 @@ internal sealed class KubeletServer : IAsyncDisposable
         var app = builder.Build();
         app.UseWebSockets();
         var access = new NodeAccess(client, options.NodeName, time);
-        app.Run(http => AnswerAsync(http, authority, access, endpoints, log));
+        var tokens = new BearerTokens(client, time);
+        app.Run(http => AnswerAsync(http, authority, tokens, access, endpoints, log));
         await app.ListenAsync(cancellationToken);
         log.LogInformation("Kubelet listens on {Address}:{Port}, files under {Root}", options.Address, options.Port, paths.Root);
         return new KubeletServer(app);
@@ -82,31 +83,31 @@ internal sealed class KubeletServer : IAsyncDisposable
         await _app.DisposeAsync();
     }
 
-    private static async Task AnswerAsync(HttpContext http, CertificateAuthorityFile? authority, NodeAccess access, KubeletEndpoints endpoints, ILogger log)
+    private static async Task AnswerAsync(HttpContext http, CertificateAuthorityFile? authority, BearerTokens tokens, NodeAccess access, KubeletEndpoints endpoints, ILogger log)
     {
-        if (http.Connection.ClientCertificate is not { } certificate || authority is null || !authority.Verify(certificate, null, KeyPurpose.ClientAuth, out _)
-            || !CertificateSubject.TryRead(certificate, out var subject, out _))
-        {
-            await PlainAsync(http, StatusCodes.Status401Unauthorized, "Unauthorized");
-            return;
-        }
-
+        var caller = http.Connection.ClientCertificate is { } certificate && authority?.Verify(certificate, null, KeyPurpose.ClientAuth, out _) == true
+            && CertificateSubject.TryRead(certificate, out var subject, out _)
+            ? new Caller(subject.CommonName, subject.Organizations)
+            : null;
         bool allowed;
         try
         {
-            allowed = await access.MayAsync(subject, http.Request, http.RequestAborted);
+            caller ??= await tokens.OwnerAsync(http.Request, http.RequestAborted);
+            allowed = caller is not null && await access.MayAsync(caller, http.Request, http.RequestAborted);
         }
         catch (Exception e) when (e is ApiException or ApiUnavailableException)
         {
-            log.LogWarning("Whether {User} may use this kubelet cannot be asked: {Reason}", subject.CommonName, e.Message);
-            await PlainAsync(http, StatusCodes.Status500InternalServerError, $"Authorization error (user={subject.CommonName}): {e.Message}");
+            log.LogWarning("Whether {User} may use this kubelet cannot be asked: {Reason}", caller?.Name ?? "the bearer of a token", e.Message);
+            await PlainAsync(http, StatusCodes.Status500InternalServerError, caller is null ? "Authentication error" : $"Authorization error (user={caller.Name}): {e.Message}");
             return;
         }
 
         if (!allowed)
         {
             var (verb, subresource) = NodeAccess.RightFor(http.Request);
-            await PlainAsync(http, StatusCodes.Status403Forbidden, $"Forbidden (user={subject.CommonName}, verb={verb}, resource=nodes, subresource={subresource})");
+            await (caller is null
+                ? PlainAsync(http, StatusCodes.Status401Unauthorized, "Unauthorized")
+                : PlainAsync(http, StatusCodes.Status403Forbidden, $"Forbidden (user={caller.Name}, verb={verb}, resource=nodes, subresource={subresource})"));
             return;
         }
 

@@ -2,9 +2,11 @@ using System.Collections.Concurrent;
 using Microsoft.AspNetCore.Http;
 using Trireme.Api.Models.Authorization.V1;
 using Trireme.Client;
-using Trireme.Component.Certificates;
 
 namespace Trireme.Kubelet.Server;
+
+/// <summary>A client, as its certificate or token says.</summary>
+internal sealed record Caller(string Name, IReadOnlyList<string> Groups);
 
 /// <summary>Asks the API whether a client may have what it asks this kubelet for: a right to the node's subresources, given and withdrawn by RBAC.</summary>
 /// <remarks>
@@ -24,12 +26,12 @@ internal sealed class NodeAccess(IApiClient client, string node, TimeProvider ti
     /// <summary>Whether a client may make a request.</summary>
     /// <exception cref="ApiException">The API refuses to say.</exception>
     /// <exception cref="ApiUnavailableException">No API server answers.</exception>
-    public async Task<bool> MayAsync(CertificateSubject who, HttpRequest request, CancellationToken cancellationToken)
+    public async Task<bool> MayAsync(Caller who, HttpRequest request, CancellationToken cancellationToken)
     {
         var (verb, subresource) = RightFor(request);
 
-        // No name in a subject holds a line break.
-        var question = new Question(who.CommonName, string.Join('\n', who.Organizations), verb, subresource);
+        // No name of a group holds a line break.
+        var question = new Question(who.Name, string.Join('\n', who.Groups), verb, subresource);
         return await AskAsync(question, who, cancellationToken) || (subresource != Proxy && await AskAsync(question with { Subresource = Proxy }, who, cancellationToken));
     }
 
@@ -53,7 +55,7 @@ internal sealed class NodeAccess(IApiClient client, string node, TimeProvider ti
         return (verb, first is "healthz" or "pods" or "metrics" or "stats" ? first : Proxy);
     }
 
-    private async Task<bool> AskAsync(Question question, CertificateSubject who, CancellationToken cancellationToken)
+    private async Task<bool> AskAsync(Question question, Caller who, CancellationToken cancellationToken)
     {
         if (_answers.TryGetValue(question, out var known) && time.GetElapsedTime(known.At) < (known.Allowed ? s_allowedFor : s_refusedFor))
         {
@@ -65,8 +67,8 @@ internal sealed class NodeAccess(IApiClient client, string node, TimeProvider ti
             {
                 Spec = new SubjectAccessReviewSpec
                 {
-                    User = who.CommonName,
-                    Groups = [.. who.Organizations, "system:authenticated"],
+                    User = who.Name,
+                    Groups = [.. who.Groups.Union(["system:authenticated"])],
                     ResourceAttributes = new ResourceAttributes { Verb = question.Verb, Version = "v1", Resource = "nodes", Subresource = question.Subresource, Name = node },
                 },
             },

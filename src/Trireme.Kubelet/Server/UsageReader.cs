@@ -68,7 +68,7 @@ internal sealed class UsageReader(string nodeName, ICri cri, ICgroupManager cgro
 
         return
         [
-            .. stats.GroupBy(s => Label(s, RuntimeLabels.PodUid))
+            .. stats.Where(Runs).GroupBy(s => Label(s, RuntimeLabels.PodUid))
                 .Select(pod => new PodUsage(
                     Label(pod.First(), RuntimeLabels.PodNamespace),
                     Label(pod.First(), RuntimeLabels.PodName),
@@ -90,6 +90,9 @@ internal sealed class UsageReader(string nodeName, ICri cri, ICgroupManager cgro
             new Usage(at, cpu, (long?)stats.Memory?.WorkingSetBytes?.Value),
             stats.Cpu?.UsageNanoCores?.Value);
     }
+
+    /// <summary>The runtime tells of ended containers too, for their files. One that was restarted would be there twice under one name.</summary>
+    internal static bool Runs(ContainerStats stats) => stats.Cpu is not null || stats.Memory is not null;
 
     private static string Label(ContainerStats stats, string name) =>
         stats.Attributes?.Labels.TryGetValue(name, out var value) == true ? value : "";

@@ -31,7 +31,7 @@ internal static class PodConditions
         {
             ReadyToStart(pod, input),
             Initialized(pod, status),
-            Ready(pod, status, containers, input.Old),
+            Ready(pod, status, containers),
             containers,
             new() { Type = PodConditionType.PodScheduled, Status = ConditionStatus.True },
         };
@@ -138,7 +138,7 @@ internal static class PodConditions
         return condition;
     }
 
-    private static PodCondition Ready(Pod pod, PodStatus status, PodCondition containers, PodStatus? old)
+    private static PodCondition Ready(Pod pod, PodStatus status, PodCondition containers)
     {
         if (containers.Status != ConditionStatus.True)
         {
@@ -151,8 +151,9 @@ internal static class PodConditions
             };
         }
 
+        // Others set these, in the API: the status that this kubelet made last knows nothing of it.
         var missing = (pod.Spec?.ReadinessGates ?? []).Select(g => g.ConditionType)
-            .Where(gate => old?.Conditions?.FirstOrDefault(c => c.Type == gate)?.Status != ConditionStatus.True).ToList();
+            .Where(gate => pod.Status?.Conditions?.FirstOrDefault(c => c.Type == gate)?.Status != ConditionStatus.True).ToList();
         return missing.Count == 0
             ? new PodCondition { Type = PodConditionType.Ready, Status = ConditionStatus.True }
             : new PodCondition

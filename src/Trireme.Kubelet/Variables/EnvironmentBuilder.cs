@@ -136,6 +136,6 @@ internal sealed class EnvironmentBuilder(IPodObjects objects, Func<IReadOnlyDict
                     : $"couldn't find key {secretKey} in Secret {pod.Namespace()}/{secretName}");
         }
 
-        return null;
+        return from.FileKeyRef is null ? null : throw new ContainerConfigException("fileKeyRef is not supported by this node: let the container read the file itself");
     }
 }

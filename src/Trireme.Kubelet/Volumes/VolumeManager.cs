@@ -207,7 +207,8 @@ internal sealed class VolumeManager(
 
         if (isNew)
         {
-            File.SetUnixFileMode(directory, (UnixFileMode)0x1FF); // 0777: containers run as any user
+            // 0777: containers run as any user. One in memory is sticky, as every tmpfs and so Kubernetes' are.
+            File.SetUnixFileMode(directory, (UnixFileMode)0x1FF | (empty.Medium == StorageMedium.Memory ? UnixFileMode.StickyBit : 0));
             if (pod.Spec?.SecurityContext?.FsGroup is { } group)
             {
                 FileOwnership.SetGroup(directory, group, readOnly: false);

@@ -98,6 +98,16 @@ public sealed class AdmissionTests
     }
 
     [Fact]
+    public async Task A_negative_grace_period_becomes_a_second_and_a_host_name_is_overridden_only_by_a_name_and_where_the_pod_has_its_own()
+    {
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        var pod = (await api.PostAsync(Pods, Pod("p", "\"terminationGracePeriodSeconds\":-1,\"hostnameOverride\":\"a.b\","))).Demand(201);
+        Assert.Equal("1", pod.Text("spec.terminationGracePeriodSeconds"));
+        (await api.PostAsync(Pods, Pod("q", "\"hostnameOverride\":\"a b\","))).Demand(422);
+        (await api.PostAsync(Pods, Pod("q", "\"hostnameOverride\":\"a\",\"hostNetwork\":true,"))).Demand(422);
+    }
+
+    [Fact]
     public async Task A_limit_range_gives_defaults_and_bounds()
     {
         await using var api = await new RegistryHarness().WithNamespaceAsync();

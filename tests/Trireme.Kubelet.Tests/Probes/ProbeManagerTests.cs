@@ -60,6 +60,21 @@ public sealed class ProbeManagerTests : IProber, IEventRecorder, IAsyncDisposabl
     }
 
     [Fact]
+    public async Task Readiness_is_asked_as_soon_as_the_container_has_started()
+    {
+        _answer = false;
+        var (pod, runtime, container) = With(c => (c.StartupProbe, c.ReadinessProbe) = (new Probe { PeriodSeconds = 1, FailureThreshold = 1000 }, new Probe { PeriodSeconds = 100_000 }));
+        _probes.Observe(pod, runtime, "10.0.0.7");
+        await AdvanceUntilAttemptsAsync(3);
+        _answer = true;
+        await UntilAsync(() => _probes.HasStarted(container, runtime.Containers[0]), "started", advance: true);
+
+        _probes.Observe(pod, runtime, "10.0.0.7"); // as the sync does that follows every new result
+
+        await UntilAsync(() => _probes.IsReady(container, runtime.Containers[0]), "ready");
+    }
+
+    [Fact]
     public async Task An_attempt_that_says_nothing_about_the_container_does_not_count()
     {
         (_answer, _unknown) = (false, true);

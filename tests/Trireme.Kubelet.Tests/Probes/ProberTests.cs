@@ -50,6 +50,24 @@ public sealed class ProberTests : IDisposable
     }
 
     [Theory]
+    [InlineData("302 Found\r\nLocation: /healthz", "500 Sick", false)]
+    [InlineData("302 Found\r\nLocation: http://127.0.0.2:1/", null, true)]
+    public async Task A_redirection_is_followed_on_the_same_host_and_elsewhere_a_success_with_a_warning(string first, string? second, bool isWell)
+    {
+        var probing = ProbeAsync(new Probe { HttpGet = new HTTPGetAction { Path = "/", Port = Port } });
+        foreach (var answer in new[] { first, second }.OfType<string>())
+        {
+            using var deadline = Eventually.Deadline();
+            using var client = await _listener.AcceptSocketAsync(deadline.Token);
+            await client.ReceiveAsync(new byte[4096], deadline.Token);
+            await client.SendAsync(System.Text.Encoding.ASCII.GetBytes($"HTTP/1.1 {answer}\r\nContent-Length: 0\r\n\r\n"), deadline.Token);
+        }
+
+        var attempt = await probing;
+        Assert.Equal((isWell, isWell), (attempt.Success, attempt.Warning is not null));
+    }
+
+    [Theory]
     [InlineData(null, "/healthz?full=1#x", "http://10.201.1.5:8080/healthz?full=1")]
     [InlineData(null, "@169.254.169.254/", "http://10.201.1.5:8080/@169.254.169.254/")]
     [InlineData("fd00::5", "a b", "http://[fd00::5]:8080/a%20b")]

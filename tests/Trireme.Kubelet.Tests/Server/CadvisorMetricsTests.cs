@@ -30,13 +30,16 @@ public class CadvisorMetricsTests
         };
 
         var counts = new Dictionary<string, long> { ["nr_throttled"] = 3 };
-        var text = CadvisorMetrics.Format([stats, new ContainerStats { Attributes = new ContainerAttributes { Id = "gone" } }], new() { ["c1"] = container }, [sandbox], _ => counts).ToString();
+        var text = CadvisorMetrics.Format([stats, new ContainerStats { Attributes = new ContainerAttributes { Id = "gone" }, Cpu = stats.Cpu }], new() { ["c1"] = container }, [sandbox], _ => counts)
+            .ToString();
 
         const string labels = "container=\"main\",id=\"c1\",image=\"app:1\",name=\"c1\",namespace=\"default\",pod=\"web\"";
         Assert.Contains($"\ncontainer_cpu_usage_seconds_total{{cpu=\"total\",{labels}}} 1.5\n", text, StringComparison.Ordinal);
         Assert.Contains($"\ncontainer_memory_working_set_bytes{{{labels}}} 4096\n", text, StringComparison.Ordinal);
         Assert.Contains("\ncontainer_network_receive_bytes_total{id=\"s1\",image=\"\",interface=\"eth0\",name=\"s1\",namespace=\"default\",pod=\"web\"} 7\n", text, StringComparison.Ordinal);
         Assert.Contains($"\ncontainer_cpu_cfs_throttled_periods_total{{{labels}}} 3\n", text, StringComparison.Ordinal);
+        (stats.Cpu, stats.Memory) = (null, null); // it has ended
+        Assert.DoesNotContain("main", CadvisorMetrics.Format([stats], new() { ["c1"] = container }, [], _ => counts).ToString(), StringComparison.Ordinal);
         Assert.DoesNotContain("gone", text, StringComparison.Ordinal);
     }
 }

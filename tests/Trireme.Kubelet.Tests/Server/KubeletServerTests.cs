@@ -6,6 +6,8 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Api.Models.Authentication.V1;
+using Trireme.Api.Models.Core.V1;
 using Trireme.ApiServer.Requests;
 using Trireme.Component.Certificates;
 using Trireme.Kubelet.Server;
@@ -86,12 +88,36 @@ public sealed class KubeletServerTests : IAsyncLifetime
         var time = new FakeTimeProvider();
         var access = new NodeAccess(_api, "n1", time);
         var request = new DefaultHttpContext { Request = { Method = "GET", Path = "/containerLogs/a/b/c" } }.Request;
-        var reader = new CertificateSubject("reader", []);
+        var reader = new Caller("reader", []);
         Assert.True(await access.MayAsync(reader, request, CancellationToken.None));
         _api.Allows = static _ => false;
         Assert.True(await access.MayAsync(reader, request, CancellationToken.None));
         time.Advance(TimeSpan.FromMinutes(6));
         Assert.False(await access.MayAsync(reader, request, CancellationToken.None));
+    }
+
+    [Fact]
+    public async Task A_token_is_asked_about_again_after_a_while_and_strangers_neither_flood_the_API_nor_push_it_out()
+    {
+        var time = new FakeTimeProvider();
+        var tokens = new BearerTokens(_api, time);
+        _api.Seed(new ServiceAccount { Metadata = new() { Namespace = "default", Name = "prometheus" } });
+        var issued = await _api.CreateSubresourceAsync<TokenRequest, TokenRequest>(
+            ServiceAccount.Resource, "default", "prometheus", "token", new TokenRequest { Spec = new() }, CancellationToken.None);
+        Assert.Equal("system:serviceaccount:default:prometheus", (await OwnerAsync(issued.Status!.Token!))?.Name);
+
+        time.Advance(TimeSpan.FromMinutes(3));
+        _api.ClearRequests();
+        for (var guess = 0; guess < 100; guess++)
+        {
+            Assert.Null(await OwnerAsync($"guess-{guess}"));
+        }
+
+        Assert.NotNull(await OwnerAsync(issued.Status.Token!));
+        Assert.Equal(20 + 1, _api.Requests.Count);
+
+        Task<Caller?> OwnerAsync(string token) =>
+            tokens.OwnerAsync(new DefaultHttpContext { Request = { Headers = { Authorization = $"Bearer {token}" } } }.Request, CancellationToken.None);
     }
 
     private async Task<HttpStatusCode> GetAsync(X509Certificate2? certificate, string path)

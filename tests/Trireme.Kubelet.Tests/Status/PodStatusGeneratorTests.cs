@@ -43,12 +43,16 @@ public sealed class PodStatusGeneratorTests
         var pod = Pods.Make("a");
         pod.Spec!.ReadinessGates = [new PodReadinessGate { ConditionType = "example.org/lb" }];
         var runtime = Pods.Runtime(Pods.Running(pod.Spec.Containers![0]));
-        var old = new PodStatus { Conditions = [new PodCondition { Type = "example.org/lb", Status = "True" }] };
+        var closed = Generate(pod, runtime);
+        Assert.Equal("ReadinessGatesNotReady", Condition(closed, "Ready").Reason);
 
-        Assert.Equal("ReadinessGatesNotReady", Condition(Generate(pod, runtime), "Ready").Reason);
-        var open = Generate(pod, runtime, old);
+        pod.Status = new PodStatus { Conditions = [new PodCondition { Type = "example.org/lb", Status = "True" }] };
+        var open = Generate(pod, runtime, closed);
         Assert.Equal("True", Condition(open, "Ready").Status);
-        Assert.Equal("True", Condition(open, "example.org/lb").Status);
+        Assert.Equal("True", Condition(Generate(pod, runtime, pod.Status), "example.org/lb").Status);
+
+        pod.Status.Conditions[0].Status = "False";
+        Assert.Equal("False", Condition(Generate(pod, runtime, open), "Ready").Status);
     }
 
     [Fact]
