@@ -60,7 +60,7 @@ public static partial class NameRules
         return problems;
     }
 
-    /// <summary>RFC 1035 label: services.</summary>
+    /// <summary>RFC 1035 label: names and versions of resources.</summary>
     public static IReadOnlyList<string> Dns1035Label(string value)
     {
         List<string> problems = [];

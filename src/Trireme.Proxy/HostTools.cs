@@ -97,7 +97,7 @@ public sealed partial class HostTools(ILogger<HostTools> logger) : IHostTools
         // Its failure means that there is no such flow any more.
         string[] arguments =
         [
-            "-D", "-p", "udp", "--orig-dst", flow.Destination.ToString(), "--orig-port-dst", flow.Port.ToString(CultureInfo.InvariantCulture), "--reply-src", flow.ServiceBackend.ToString(),
+            "-D", "-p", "udp", "--orig-dst", flow.Destination.ToString(), "--orig-port-dst", flow.Port.ToString(CultureInfo.InvariantCulture), "--reply-src", flow.Backend.ToString(),
         ];
         _ = await RunAsync("conntrack", arguments, null, cancellationToken);
     }

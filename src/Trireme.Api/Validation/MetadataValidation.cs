@@ -131,8 +131,7 @@ internal static class MetadataValidation
 
     private static IReadOnlyList<string> NamesOf(ResourceDefinition resource, string name) => (resource.Group, resource.Kind) switch
     {
-        ("", "Service") => NameRules.Dns1123Label(name), // may begin with a digit (KEP-5311)
-        ("", "Namespace") or ("apps", "StatefulSet") => NameRules.Dns1123Label(name),
+        ("", "Namespace" or "Service") or ("apps", "StatefulSet") => NameRules.Dns1123Label(name),
         ("rbac.authorization.k8s.io", _) or ("certificates.k8s.io", _) or ("apiregistration.k8s.io", _) => NameRules.PathSegmentName(name),
         ("batch", "CronJob") when name.Length > 52 => [NameRules.MaxLength(52)],
         ("networking.k8s.io", "IPAddress") => AddressRules.TryParse(name, out var address) && address.ToString() == name ? [] : ["must be a valid IP address in canonical form"],

@@ -198,7 +198,7 @@ internal static class NetworkValidation
         {
             if (Checks.RequireString(service, "name", path.Child("service"), errors))
             {
-                MetadataValidation.Report(NameRules.Dns1035Label(service.GetString("name")!), path.Child("service", "name"), service["name"]!, errors);
+                MetadataValidation.Report(NameRules.Dns1123Label(service.GetString("name")!), path.Child("service", "name"), service["name"]!, errors);
             }
 
             var name = service.Find("port", "name")?.AsString() is { Length: > 0 };

@@ -24,6 +24,8 @@ internal sealed class AggregationStage(ApiServices services, FrontProxy proxy, I
 
     private async Task PassAsync(HttpContext http, RequestContext context, ExtensionServer server)
     {
+        // A server that has just started, or a renewed caBundle, costs no request.
+        await server.Asked.WaitAsync(http.RequestAborted);
         if (server.Replicas is not { Count: > 0 } replicas)
         {
             throw new ApiStatusException(ApiStatus.ServiceUnavailable("the server is currently unable to handle the request", retryAfterSeconds: 0));

@@ -25,7 +25,11 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
     private static readonly UserInfo s_asker = new("system:kube-aggregator", UserInfo.SystemMasters);
 
+    private readonly TaskCompletionSource _asked = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private byte[] _told = [];
+
+    /// <summary>Completes when the replicas were asked once, or never will be.</summary>
+    public Task Asked => _asked.Task;
 
     /// <summary>What it serves; the same object for as long as that stays.</summary>
     public ExtensionVersion Version { get; private set; } = new(new GroupVersion(spec.Group ?? "", spec.Version ?? ""), spec.GroupPriorityMinimum, spec.VersionPriority, [], false);
@@ -36,7 +40,11 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
     /// <summary>Connections to them; there once a replica was asked.</summary>
     public HttpMessageInvoker? Connections { get; private set; }
 
-    public void Dispose() => Connections?.Dispose();
+    public void Dispose()
+    {
+        _asked.TrySetResult();
+        Connections?.Dispose();
+    }
 
     /// <summary>Asks all replicas what they serve.</summary>
     public async Task<Availability> LookAsync(CancellationToken cancellationToken)
@@ -54,6 +62,7 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
             Version = Version with { IsCurrent = Replicas.Count > 0 };
         }
 
+        _asked.TrySetResult();
         return missing ?? (answer is null ? new(false, "FailedDiscoveryCheck", answers[0].Failure!) : new(true, "Passed", "all checks passed"));
     }
 

@@ -10,7 +10,7 @@ namespace Trireme.Client.Transport;
 internal sealed class WatchStream<T>(Stream stream, ListOptions options) : IDisposable
     where T : class, IKubernetesObject<T>
 {
-    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(32768);
+    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(4096); // most watches are silent, and it grows with the objects
     private int _start;
     private int _end;
 

@@ -43,8 +43,13 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
 
             // The former too: should this be taken back when half of the servers have given up its key.
             (keys[wanted.Id], keys[plan.Authorities[name].Trusted[0].Id]) = (made.Pem.PrivateKeyPem, former.Pem.PrivateKeyPem);
-            plan = plan.With(name, plan.Authorities[name] with { Wanted = wanted, Former = plan.Authorities[name].Trusted[0],
-                KeepsFormer = keepsFormer && name == PkiDirectory.ClusterCa, Link = name == PkiDirectory.ClusterCa ? former.Vouch(made) : null });
+            plan = plan.With(name, plan.Authorities[name] with
+            {
+                Wanted = wanted,
+                Former = plan.Authorities[name].Trusted[0],
+                KeepsFormer = keepsFormer && name == PkiDirectory.ClusterCa,
+                Link = name == PkiDirectory.ClusterCa ? former.Vouch(made) : null,
+            });
         }
 
         await new AuthorityKeys(admin, pki).AddAsync(keys, cancellationToken);

@@ -130,7 +130,7 @@ internal sealed class OwnerGraph
             {
                 if (_entries.TryGetValue(owner.Uid ?? "", out var ownerEntry))
                 {
-                    ownerEntry.Dependents.Remove(uid);
+                    ownerEntry.Release(uid);
                     if (IsWaitingLocked(owner.Uid!))
                     {
                         look.Add(owner.Uid!);
@@ -173,7 +173,7 @@ internal sealed class OwnerGraph
         {
             if (_entries.TryGetValue(gone.Uid ?? "", out var owner))
             {
-                owner.Dependents.Remove(node.Uid);
+                owner.Release(node.Uid);
                 DropIfForgottenLocked(gone.Uid!, owner);
             }
         }
@@ -189,7 +189,7 @@ internal sealed class OwnerGraph
                 look.Add(uid);
             }
 
-            owner.Dependents.Add(node.Uid);
+            owner.Adopt(node.Uid);
         }
     }
 
@@ -203,8 +203,14 @@ internal sealed class OwnerGraph
 
     private sealed class Entry(GraphNode node)
     {
+        private HashSet<string>? _dependents; // most objects own nothing
+
         public GraphNode Node { get; set; } = node;
 
-        public HashSet<string> Dependents { get; } = new(StringComparer.Ordinal);
+        public IReadOnlyCollection<string> Dependents => (IReadOnlyCollection<string>?)_dependents ?? [];
+
+        public void Adopt(string uid) => (_dependents ??= new(StringComparer.Ordinal)).Add(uid);
+
+        public void Release(string uid) => _dependents?.Remove(uid);
     }
 }

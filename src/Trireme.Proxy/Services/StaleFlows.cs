@@ -54,7 +54,7 @@ public static class StaleFlows
     public static bool Differ(IReadOnlyList<ServicePortRule> before, IReadOnlyList<ServicePortRule> after) =>
         !before.Where(r => r.Protocol == ServiceProtocol.Udp).Select(Targets).SequenceEqual(after.Where(r => r.Protocol == ServiceProtocol.Udp).Select(Targets), StringComparer.Ordinal);
 
-    private static bool IsStale(UdpFlow flow, HashSet<IPAddress> backends) => flow.IsTranslated ? !backends.Contains(flow.ServiceBackend) : backends.Count > 0;
+    private static bool IsStale(UdpFlow flow, HashSet<IPAddress> backends) => flow.IsTranslated ? !backends.Contains(flow.Backend) : backends.Count > 0;
 
     private static HashSet<IPAddress> Addresses(IEnumerable<ServiceBackend> backends) => backends.Select(b => b.Address).ToHashSet();
 

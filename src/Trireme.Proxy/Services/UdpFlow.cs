@@ -7,12 +7,12 @@ namespace Trireme.Proxy.Services;
 /// <summary>Where the kernel sends packets of UDP flows that it has seen, whoever sends them.</summary>
 /// <param name="Destination">Address that the client sends to.</param>
 /// <param name="Port">Port that the client sends to.</param>
-/// <param name="ServiceBackend">Address that answers: the destination itself when it was not translated.</param>
+/// <param name="Backend">Address that answers: the destination itself when it was not translated.</param>
 /// <param name="IsUnreplied">Whether no answer was ever seen.</param>
-public readonly record struct UdpFlow(IPAddress Destination, int Port, IPAddress ServiceBackend, bool IsUnreplied)
+public readonly record struct UdpFlow(IPAddress Destination, int Port, IPAddress Backend, bool IsUnreplied)
 {
     /// <summary>Whether the destination was translated.</summary>
-    public bool IsTranslated => !ServiceBackend.Equals(Destination);
+    public bool IsTranslated => !Backend.Equals(Destination);
 
     /// <summary>Reads <c>conntrack -L</c>: two tuples a line, the way there and the way back.</summary>
     public static IReadOnlyCollection<UdpFlow> Parse(string listing)

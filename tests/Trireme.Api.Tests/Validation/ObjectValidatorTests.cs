@@ -86,7 +86,8 @@ public sealed class ObjectValidatorTests
     {
         const string service = """{"apiVersion":"v1","kind":"Service","metadata":{"name":"s","namespace":"n"},"spec":{"ports":[{"port":80},{"port":81}]}}""";
         Assert.Equal(["spec.ports[0].name: Required value", "spec.ports[1].name: Required value"], Create(service).Select(e => e.ToString()));
-        Assert.Contains("a DNS-1035 label must consist of", FieldError.Aggregate(Create(service.Replace("\"s\"", "\"1s\"", StringComparison.Ordinal))), StringComparison.Ordinal);
+        Assert.Contains("RFC 1123 label must consist of", FieldError.Aggregate(Create(service.Replace("\"s\"", "\"s_\"", StringComparison.Ordinal))), StringComparison.Ordinal);
+        Assert.DoesNotContain("metadata.name", FieldError.Aggregate(Create(service.Replace("\"s\"", "\"1s\"", StringComparison.Ordinal))), StringComparison.Ordinal); // KEP-5311
     }
 
     [Fact]

@@ -45,7 +45,7 @@ public class StaleFlowsTests
     }
 
     private static IEnumerable<string> Stale(IReadOnlyList<ServicePortRule> before, IReadOnlyList<ServicePortRule> after) =>
-        StaleFlows.Of(UdpFlow.Parse(Listing), before, after).Select(f => $"{f.Destination}:{f.Port} {f.ServiceBackend}").Order(StringComparer.Ordinal);
+        StaleFlows.Of(UdpFlow.Parse(Listing), before, after).Select(f => $"{f.Destination}:{f.Port} {f.Backend}").Order(StringComparer.Ordinal);
 
     private static ServicePortRule Dns(params string[] backends)
     {
