@@ -39,12 +39,16 @@ internal sealed class CriClient : ICri, IDisposable
     private readonly ImageService.ImageServiceClient _images;
     private readonly TimeProvider _time;
 
+    // A hundred sandboxes at once are not made sooner: all are done last, and meanwhile probes fail for want of a processor.
+    private readonly FairPlaces _sandboxes;
+
     /// <param name="endpoint">Path of the socket, with or without <c>unix://</c>.</param>
     /// <param name="time">Clock of the deadlines.</param>
     public CriClient(string endpoint, TimeProvider time)
     {
         var path = endpoint.StartsWith("unix://", StringComparison.Ordinal) ? endpoint["unix://".Length..] : endpoint;
         _time = time;
+        _sandboxes = new FairPlaces(2 * Environment.ProcessorCount, TimeSpan.FromSeconds(10), time);
         var handler = new SocketsHttpHandler
         {
             UseProxy = false,
@@ -82,11 +86,12 @@ internal sealed class CriClient : ICri, IDisposable
     public Task<StatusResponse> StatusAsync(CancellationToken cancellationToken) =>
         CallAsync(o => _runtime.StatusAsync(new StatusRequest(), o), s_query, cancellationToken);
 
-    public async Task<string> RunPodSandboxAsync(PodSandboxConfig config, string runtimeHandler, CancellationToken cancellationToken) =>
-        (await CallAsync(
-            o => _runtime.RunPodSandboxAsync(new RunPodSandboxRequest { Config = config, RuntimeHandler = runtimeHandler }, o),
-            s_action * 2,
-            cancellationToken)).PodSandboxId;
+    public async Task<string> RunPodSandboxAsync(PodSandboxConfig config, string runtimeHandler, CancellationToken cancellationToken)
+    {
+        using var place = await _sandboxes.TakeAsync(config.Metadata.Namespace, cancellationToken);
+        var request = new RunPodSandboxRequest { Config = config, RuntimeHandler = runtimeHandler };
+        return (await CallAsync(o => _runtime.RunPodSandboxAsync(request, o), s_action * 2, cancellationToken)).PodSandboxId;
+    }
 
     public Task StopPodSandboxAsync(string sandboxId, CancellationToken cancellationToken) =>
         IgnoreMissingAsync(CallAsync(

@@ -18,7 +18,7 @@ internal sealed class ImageManager(
     private readonly CrashLoopBackOff _backOff = new(time);
     private readonly Dictionary<string, DateTimeOffset> _failedAt = new(StringComparer.Ordinal);
     private readonly Lock _lock = new();
-    private readonly PullPlaces _places = new(maxParallelPulls, time);
+    private readonly FairPlaces _places = new(maxParallelPulls, TimeSpan.FromMinutes(1), time);
 
     /// <summary>Makes the image of a container available.</summary>
     public Task<ImageResult> EnsureAsync(Pod pod, Container container, Cri.V1.PodSandboxConfig sandbox, CancellationToken cancellationToken) =>

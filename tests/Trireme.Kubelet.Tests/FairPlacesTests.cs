@@ -1,14 +1,13 @@
 using Microsoft.Extensions.Time.Testing;
-using Trireme.Kubelet.Images;
 
-namespace Trireme.Kubelet.Tests.Images;
+namespace Trireme.Kubelet.Tests;
 
-public sealed class PullPlacesTests
+public sealed class FairPlacesTests
 {
     private readonly FakeTimeProvider _time = new();
-    private readonly PullPlaces _places;
+    private readonly FairPlaces _places;
 
-    public PullPlacesTests() => _places = new PullPlaces(2, _time);
+    public FairPlacesTests() => _places = new FairPlaces(2, TimeSpan.FromMinutes(1), _time);
 
     [Fact]
     public async Task Pulls_that_never_end_do_not_keep_others_from_beginning()
@@ -23,7 +22,7 @@ public sealed class PullPlacesTests
     }
 
     [Fact]
-    public async Task Who_pulls_least_comes_first_then_who_waits_longest()
+    public async Task Who_underWay_least_comes_first_then_who_waits_longest()
     {
         var greedy = await Task.WhenAll(Take("greedy"), Take("greedy"));
         Task<IDisposable>[] waiting = [Take("greedy"), Take("b"), Take("c")];

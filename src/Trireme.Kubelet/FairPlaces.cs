@@ -1,23 +1,23 @@
-namespace Trireme.Kubelet.Images;
+namespace Trireme.Kubelet;
 
-/// <summary>Places for a few pulls at the same time, so that no registry's slowness, and no tenant's, keeps a node from starting pods.</summary>
+/// <summary>Places for a few pieces of work at the same time, so that no tenant's crowd, and nothing that hangs, keeps a node from starting pods.</summary>
 /// <remarks>
-/// A pull that has had its place for a minute gives it to the next one and goes on beside it: large images take as long as they take, and pulls that never end
-/// cost no place. Of those that wait the namespace comes first that has the fewest pulls, then who has waited longest. Thread-safe.
+/// Work that has had its place for a turn gives it to the next and goes on beside it: large images take as long as they take, and what never ends
+/// costs no place. Of those that wait the namespace comes first that has the least under way, then who has waited longest. Thread-safe.
 /// </remarks>
-internal sealed class PullPlaces(int places, TimeProvider time)
+internal sealed class FairPlaces(int places, TimeSpan turn, TimeProvider time)
 {
-    private static readonly TimeSpan s_turn = TimeSpan.FromMinutes(1);
+    private readonly TimeSpan _turn = turn;
 
     // Guards all that follows.
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, int> _pulls = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, int> _underWay = new(StringComparer.Ordinal);
     private readonly List<Waiter> _waiting = [];
     private readonly TimeProvider _time = time;
     private int _free = places;
 
     /// <summary>Waits for a place.</summary>
-    /// <returns>To be disposed when the pull has ended.</returns>
+    /// <returns>To be disposed when the work has ended.</returns>
     public async Task<IDisposable> TakeAsync(string @namespace, CancellationToken cancellationToken)
     {
         var waiter = new Waiter(@namespace, new TaskCompletionSource<IDisposable>(TaskCreationOptions.RunContinuationsAsynchronously));
@@ -43,11 +43,11 @@ internal sealed class PullPlaces(int places, TimeProvider time)
 
     private void FillLocked()
     {
-        while (_free > 0 && _waiting.MinBy(w => _pulls.GetValueOrDefault(w.Namespace)) is { } next)
+        while (_free > 0 && _waiting.MinBy(w => _underWay.GetValueOrDefault(w.Namespace)) is { } next)
         {
             _waiting.Remove(next);
             _free--;
-            _pulls[next.Namespace] = _pulls.GetValueOrDefault(next.Namespace) + 1;
+            _underWay[next.Namespace] = _underWay.GetValueOrDefault(next.Namespace) + 1;
             next.Place.SetResult(new Place(this, next.Namespace));
         }
     }
@@ -56,15 +56,15 @@ internal sealed class PullPlaces(int places, TimeProvider time)
 
     private sealed class Place : IDisposable
     {
-        private readonly PullPlaces _owner;
+        private readonly FairPlaces _owner;
         private readonly string _namespace;
         private readonly ITimer _timer;
         private bool _isGiven;
 
-        public Place(PullPlaces owner, string @namespace)
+        public Place(FairPlaces owner, string @namespace)
         {
             (_owner, _namespace) = (owner, @namespace);
-            _timer = owner._time.CreateTimer(_ => Give(), null, s_turn, Timeout.InfiniteTimeSpan);
+            _timer = owner._time.CreateTimer(_ => Give(), null, owner._turn, Timeout.InfiniteTimeSpan);
         }
 
         public void Dispose()
@@ -72,9 +72,9 @@ internal sealed class PullPlaces(int places, TimeProvider time)
             _timer.Dispose();
             lock (_owner._lock)
             {
-                if (--_owner._pulls[_namespace] == 0)
+                if (--_owner._underWay[_namespace] == 0)
                 {
-                    _owner._pulls.Remove(_namespace);
+                    _owner._underWay.Remove(_namespace);
                 }
             }
 
