@@ -31,7 +31,7 @@ internal static class Pods
     {
         volume.Capacity = new() { ["storage"] = "1Gi" };
         volume.AccessModes ??= ["ReadWriteOnce"];
-        volume.ClaimRef = new ObjectReference { Uid = boundTo ?? "claim-" + name };
+        volume.ClaimRef = new ObjectReference { Namespace = "default", Name = name, Uid = boundTo ?? "claim-" + name };
         if (volume.Local is not null)
         {
             var here = new NodeSelectorRequirement { Key = "kubernetes.io/hostname", Operator = "In", Values = ["node-1"] };
