@@ -10,6 +10,9 @@ namespace Trireme.Primitives;
 public sealed class WorkQueue<T> : IDisposable
     where T : notnull
 {
+    // The first list puts every object into many queues, once.
+    private const int KeptCapacity = 1024;
+
     // Timers take 49 days at most; keys may wait for years.
     private static readonly TimeSpan s_longestTimer = TimeSpan.FromDays(30);
 
@@ -133,6 +136,10 @@ public sealed class WorkQueue<T> : IDisposable
         {
             _processing.Add(key);
             _dirty.Remove(key);
+            if (_dirty is { Count: 0, Capacity: > KeptCapacity })
+            {
+                _dirty.TrimExcess();
+            }
         }
 
         return key;

@@ -5,13 +5,26 @@ namespace Trireme.Api.Models;
 internal static class SharedParts<T>
     where T : class
 {
-    private static readonly Entry?[] s_entries = new Entry?[1024];
+    private static readonly Entry?[] s_entries = new Entry?[4096];
+    private static readonly uint[] s_seen = new uint[4096];
 
-    /// <summary>What was read lately from this very JSON by this projection; else the value, which is kept for the next.</summary>
+    /// <summary>What was read lately from this very JSON by this projection; else the value, which is kept for the next if it comes for the second time.</summary>
     public static T Of(ReadOnlySpan<byte> json, Projection projection, T value)
     {
-        ref var place = ref s_entries[SharedText.Hash(json) % (uint)s_entries.Length];
-        return place is { } entry && entry.Projection == projection && json.SequenceEqual(entry.Json) ? entry.Value : (place = new Entry(json.ToArray(), projection, value)).Value;
+        var hash = SharedText.Hash(json);
+        var place = hash % (uint)s_entries.Length;
+        if (s_entries[place] is { } entry && entry.Projection == projection && json.SequenceEqual(entry.Json))
+        {
+            return entry.Value;
+        }
+
+        // What only one object has would push out what many have, and be kept for nobody.
+        if (Interlocked.Exchange(ref s_seen[place], hash) == hash)
+        {
+            s_entries[place] = new Entry(json.ToArray(), projection, value);
+        }
+
+        return value;
     }
 
     private sealed record Entry(byte[] Json, Projection Projection, T Value);

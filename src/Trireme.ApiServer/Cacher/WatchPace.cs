@@ -13,8 +13,8 @@ internal sealed class WatchPace(TimeProvider time, int processors)
     /// <summary>As long as there are no more than these, every event is sent alone.</summary>
     public const int FewWatchers = 100;
 
-    // About half of what a processor can send: the rest is left to the writes that are watched. More shortens no delay, for these then wait.
-    private const double TurnsPerProcessorSecond = 8_000;
+    // Most of what a processor can send: the rest is left to the writes that are watched. More shortens no delay, for these then wait.
+    private const double TurnsPerProcessorSecond = 14_000;
 
     // Whatever the number of watchers, none waits longer. People and controllers do not notice this.
     private static readonly TimeSpan s_longest = TimeSpan.FromMilliseconds(100);

@@ -48,9 +48,9 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
             }
 
             var index = new Index(indexName, keys, failed);
-            foreach (var (key, obj) in _objects)
+            foreach (var (_, obj) in _objects)
             {
-                index.Add(key, obj);
+                index.Add(obj);
             }
 
             _indices.Add(indexName, index);
@@ -81,10 +81,10 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
 
             _objects[key] = obj;
             _all = null;
-            _byNamespace.Add(key.Namespace, key, obj);
+            _byNamespace.Add(key.Namespace, obj);
             foreach (var index in _indices.Values)
             {
-                index.Add(key, obj);
+                index.Add(obj);
             }
 
             return old;
@@ -110,10 +110,10 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
 
     private void RemoveFromIndices(NamespacedName key, T old)
     {
-        _byNamespace.Remove(key.Namespace, key);
+        _byNamespace.Remove(key.Namespace, old);
         foreach (var index in _indices.Values)
         {
-            index.Remove(key, old);
+            index.Remove(old);
         }
     }
 
@@ -121,19 +121,19 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
     {
         public Bucket Objects { get; } = new();
 
-        public void Add(NamespacedName key, T obj)
+        public void Add(T obj)
         {
             foreach (var value in KeysOf(obj))
             {
-                Objects.Add(value, key, obj);
+                Objects.Add(value, obj);
             }
         }
 
-        public void Remove(NamespacedName key, T obj)
+        public void Remove(T obj)
         {
             foreach (var value in KeysOf(obj))
             {
-                Objects.Remove(value, key);
+                Objects.Remove(value, obj);
             }
         }
 
@@ -154,7 +154,7 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
 
     private sealed class Bucket
     {
-        private readonly Dictionary<string, (Dictionary<NamespacedName, T> Objects, T[]? Array)> _entries = new(StringComparer.Ordinal);
+        private readonly Dictionary<string, (HashSet<T> Objects, T[]? Array)> _entries = new(StringComparer.Ordinal);
 
         public T[] List(string value)
         {
@@ -165,23 +165,23 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
 
             if (entry.Array is null)
             {
-                entry.Array = [.. entry.Objects.Values];
+                entry.Array = [.. entry.Objects];
                 _entries[value] = entry;
             }
 
             return entry.Array;
         }
 
-        public void Add(string value, NamespacedName key, T obj)
+        public void Add(string value, T obj)
         {
-            var objects = _entries.TryGetValue(value, out var entry) ? entry.Objects : [];
-            objects[key] = obj;
+            var objects = _entries.TryGetValue(value, out var entry) ? entry.Objects : new HashSet<T>(ReferenceEqualityComparer.Instance);
+            objects.Add(obj);
             _entries[value] = (objects, null);
         }
 
-        public void Remove(string value, NamespacedName key)
+        public void Remove(string value, T obj)
         {
-            if (_entries.TryGetValue(value, out var entry) && entry.Objects.Remove(key))
+            if (_entries.TryGetValue(value, out var entry) && entry.Objects.Remove(obj))
             {
                 if (entry.Objects.Count == 0)
                 {

@@ -14,7 +14,7 @@ public sealed class HeapTrimmer(TimeProvider time)
     // Growth that is worth one, besides a quarter of what was needed: more than what the youngest generation takes between its own collections.
     private const long WorthBytes = 32 << 20;
 
-    // A process that does next to nothing has time for a smaller gain.
+    // A process that does next to nothing has time for a smaller gain, and one that has just come to rest after a burst for any.
     private const long RestingBytes = 4 << 20;
     private const long WorthAtRestBytes = 6 << 20;
 
@@ -23,6 +23,7 @@ public sealed class HeapTrimmer(TimeProvider time)
     {
         var trimmed = Environment.WorkingSet;
         var allocated = GC.GetTotalAllocatedBytes();
+        var burst = false;
         using var timer = new PeriodicTimer(s_interval, time);
         try
         {
@@ -32,11 +33,18 @@ public sealed class HeapTrimmer(TimeProvider time)
                 allocated = GC.GetTotalAllocatedBytes();
                 var now = Environment.WorkingSet;
                 trimmed = Math.Min(trimmed, now);
-                var worth = allocated - before < RestingBytes ? WorthAtRestBytes + (trimmed / 8) : WorthBytes + (trimmed / 4);
+                var rests = allocated - before < RestingBytes;
+                var worth = !rests ? WorthBytes + (trimmed / 4) : burst ? trimmed / 32 : WorthAtRestBytes + (trimmed / 8);
+                burst = !rests && (burst || allocated - before > WorthBytes);
                 if (allocated - before < QuietBytes && now - trimmed > worth)
                 {
                     GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
                     trimmed = Environment.WorkingSet;
+                }
+                else if (rests)
+                {
+                    // The trickle uses the same pages again, instead of as many new ones as the processor's cache has.
+                    GC.Collect(0);
                 }
             }
         }

@@ -42,7 +42,7 @@ internal sealed class PodGcController : Controller
         }
 
         var gone = await GoneNodesAsync(pods, cancellationToken);
-        foreach (var pod in pods)
+        foreach (var pod in pods.Where(p => p.Metadata.DeletionTimestamp is not null || gone.Contains(p.Spec?.NodeName ?? "")))
         {
             await TryAsync(pod, () => CollectAsync(pod, gone, cancellationToken));
         }

@@ -15,6 +15,7 @@ public class SharedPartsTests
     [Fact]
     public void Objects_that_are_read_in_part_share_and_those_that_may_be_changed_do_not()
     {
+        Read(Json, s_part); // what comes only once is not kept
         Assert.Same(Read(Json, s_part).Spec!.HostAliases, Read(Json.Replace("[\"a\"]", "[\"passed over\"]", StringComparison.Ordinal), s_part).Spec!.HostAliases);
         Assert.Equal("10.0.0.2", Read(Json.Replace("0.1", "0.2", StringComparison.Ordinal), s_part).Spec!.HostAliases![0].Ip);
         Assert.NotSame(Read(Json, null).Spec!.HostAliases, Read(Json, null).Spec!.HostAliases);
@@ -23,6 +24,7 @@ public class SharedPartsTests
     [Fact]
     public void A_list_of_which_one_reader_took_a_part_is_whole_for_the_next()
     {
+        Read(Json, s_part);
         Assert.Null(Read(Json, s_part).Spec!.HostAliases![0].Hostnames);
         Assert.Equal(["a"], Read(Json, Projection.Parse("spec{hostAliases}")).Spec!.HostAliases![0].Hostnames);
     }
