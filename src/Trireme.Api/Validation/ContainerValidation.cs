@@ -161,6 +161,25 @@ internal static class ContainerValidation
         }
     }
 
+    /// <summary>Files of variables lie in emptyDirs of the pod (KEP-3721): the node reads them, with more rights than the pod has.</summary>
+    public static void ValidateVariableFiles(ApiObject container, ApiArray? volumes, FieldPath path, List<FieldError> errors)
+    {
+        foreach (var (index, variable) in (container.GetArray("env")?.Objects ?? []).Index())
+        {
+            if (variable.GetObject("valueFrom")?.GetObject("fileKeyRef") is not { } file)
+            {
+                continue;
+            }
+
+            var name = file.GetString("volumeName") ?? "";
+            if (volumes?.Objects.FirstOrDefault(v => v.GetString("name") == name) is var volume && volume?["emptyDir"] is null)
+            {
+                var at = path.Child("env").Index(index).Child("valueFrom", "fileKeyRef").Child("volumeName");
+                errors.Add(volume is null ? FieldError.NotFound(at, name) : FieldError.Invalid(at, name, "referenced volume must be of type emptyDir"));
+            }
+        }
+    }
+
     private static void ValidateValueSource(ApiObject variable, ApiObject source, FieldPath path, List<FieldError> errors)
     {
         var given = s_valueSources.Where(s => source[s] is not null).ToList();
@@ -196,6 +215,17 @@ internal static class ContainerValidation
                 {
                     MetadataValidation.Report(NameRules.ConfigMapKey(reference.GetString("key")!), path.Child(keyed, "key"), reference["key"]!, errors);
                 }
+            }
+        }
+
+        if (source.GetObject("fileKeyRef") is { } file)
+        {
+            var at = path.Child("fileKeyRef");
+            Checks.RequireString(file, "key", at, errors);
+            Checks.RequireString(file, "volumeName", at, errors);
+            if (Checks.RequireString(file, "path", at, errors) && file.GetString("path")!.Split('/').Contains(".."))
+            {
+                errors.Add(FieldError.Invalid(at.Child("path"), file["path"], "must not contain '..'"));
             }
         }
 

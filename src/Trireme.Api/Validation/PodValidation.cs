@@ -67,6 +67,13 @@ internal static partial class PodValidation
         ContainerValidation.Validate(spec.GetArray("initContainers"), path.Child("initContainers"), volumes, names, isInit: true, hostNetwork, errors);
         ContainerValidation.ValidateEphemeral(spec, path.Child("ephemeralContainers"), volumes, names, errors);
         ContainerPolicyValidation.Validate(spec, path, errors);
+        foreach (var list in (ReadOnlySpan<string>)["initContainers", "containers", "ephemeralContainers"])
+        {
+            foreach (var (place, container) in (spec.GetArray(list)?.Objects ?? []).Index())
+            {
+                ContainerValidation.ValidateVariableFiles(container, spec.GetArray("volumes"), path.Child(list).Index(place), errors);
+            }
+        }
 
         Checks.RequireNotNegative(spec, "terminationGracePeriodSeconds", path, errors);
         if (spec.GetInt64("activeDeadlineSeconds") is { } deadline and (< 1 or > int.MaxValue))

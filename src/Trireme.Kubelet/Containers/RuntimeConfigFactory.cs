@@ -74,7 +74,7 @@ internal sealed class RuntimeConfigFactory(
     {
         var (image, attempt) = (parts.Image, parts.Attempt);
         var space = new ArgumentSpace();
-        var variables = await environment.BuildAsync(pod, container, space, cancellationToken);
+        var variables = await environment.BuildAsync(pod, container, parts.Volumes, space, cancellationToken);
         string Expand(string text) => space.Take(VariableExpansion.Expand(text, name => variables.GetValueOrDefault(name)));
         var config = new ContainerConfig
         {

@@ -12,10 +12,12 @@ internal sealed class EnvironmentBuilder(IPodObjects objects, Func<IReadOnlyDict
 
     /// <param name="pod">The pod with its addresses in the status.</param>
     /// <param name="container">One of its containers.</param>
+    /// <param name="volumes">Places of its volumes, by name.</param>
     /// <param name="space">Counts names and values.</param>
     /// <param name="cancellationToken">Ends waiting for ConfigMaps and Secrets.</param>
     /// <exception cref="ContainerConfigException">Something it refers to does not exist, or there is too much of it.</exception>
-    public async Task<IReadOnlyDictionary<string, string>> BuildAsync(Pod pod, Container container, ArgumentSpace space, CancellationToken cancellationToken)
+    public async Task<IReadOnlyDictionary<string, string>> BuildAsync(
+        Pod pod, Container container, IReadOnlyDictionary<string, string> volumes, ArgumentSpace space, CancellationToken cancellationToken)
     {
         var services = await ServiceVariablesAsync(pod, cancellationToken);
         var result = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -30,7 +32,7 @@ internal sealed class EnvironmentBuilder(IPodObjects objects, Func<IReadOnlyDict
         foreach (var variable in container.Env ?? [])
         {
             var value = variable.ValueFrom is { } from
-                ? await ValueFromAsync(pod, container, from, cancellationToken)
+                ? await ValueFromAsync(pod, container, from, volumes, cancellationToken)
                 : VariableExpansion.Expand(variable.Value ?? "", Lookup);
             if (value is not null)
             {
@@ -102,7 +104,7 @@ internal sealed class EnvironmentBuilder(IPodObjects objects, Func<IReadOnlyDict
     }
 
     /// <summary>Null when an optional key is missing: the variable is left out.</summary>
-    private async Task<string?> ValueFromAsync(Pod pod, Container container, EnvVarSource from, CancellationToken cancellationToken)
+    private async Task<string?> ValueFromAsync(Pod pod, Container container, EnvVarSource from, IReadOnlyDictionary<string, string> volumes, CancellationToken cancellationToken)
     {
         if (from.FieldRef is { FieldPath: { } path })
         {
@@ -136,6 +138,6 @@ internal sealed class EnvironmentBuilder(IPodObjects objects, Func<IReadOnlyDict
                     : $"couldn't find key {secretKey} in Secret {pod.Namespace()}/{secretName}");
         }
 
-        return from.FileKeyRef is null ? null : throw new ContainerConfigException("fileKeyRef is not supported by this node: let the container read the file itself");
+        return from.FileKeyRef is null ? null : EnvironmentFile.Read(from.FileKeyRef, volumes);
     }
 }
