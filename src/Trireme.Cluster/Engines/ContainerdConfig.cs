@@ -5,6 +5,9 @@ namespace Trireme.Cluster.Engines;
 /// <summary>containerd's configuration file, in the format that its version reads without complaint.</summary>
 public static class ContainerdConfig
 {
+    // Mirrors, authorities and plain HTTP of registries, where containerd's documents put them.
+    private const string Registries = "/etc/containerd/certs.d";
+
     // Reads version 3 of the format, in which the parts of CRI are plugins of their own.
     private static readonly Version s_second = new(2, 0);
 
@@ -53,6 +56,9 @@ public static class ContainerdConfig
               [plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
                 SystemdCgroup = false
 
+          [plugins."io.containerd.grpc.v1.cri".registry]
+            config_path = "{{Registries}}"
+
           [plugins."io.containerd.grpc.v1.cri".cni]
             bin_dir = "{{cniPlugins}}"
             conf_dir = "{{directory.CniConfig}}"
@@ -81,6 +87,9 @@ public static class ContainerdConfig
 
         [plugins."io.containerd.cri.v1.images"]
           snapshotter = "overlayfs"
+
+          [plugins."io.containerd.cri.v1.images".registry]
+            config_path = "{{Registries}}"
 
           [plugins."io.containerd.cri.v1.images".pinned_images]
             sandbox = "{{TriremeImages.PauseReference}}"

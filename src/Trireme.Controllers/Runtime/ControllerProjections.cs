@@ -33,6 +33,13 @@ internal static class ControllerProjections
               initContainerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
             }
             """).Then<Pod>(NodeMatters.Drop),
-        [typeof(CustomResourceDefinition)] = Projection.Parse($"metadata{{{Metadata} annotations{{}}}} spec{{conversion{{strategy}}}}"),
+        [typeof(CustomResourceDefinition)] = Projection.Parse($"metadata{{{Metadata} annotations{{}}}} spec{{conversion{{strategy}} versions}}").Then<CustomResourceDefinition>(DropSchemas),
     };
+
+    /// <summary>Leaves the versions that have CEL rules, and of these the names: a schema can be a megabyte.</summary>
+    private static void DropSchemas(CustomResourceDefinition definition) => definition.Spec?.Versions =
+    [
+        .. (definition.Spec.Versions ?? []).Where(v => ModelJson.ToUtf8(v).AsSpan().IndexOf("\"x-kubernetes-validations\":"u8) >= 0)
+            .Select(v => new CustomResourceDefinitionVersion { Name = v.Name }),
+    ];
 }
