@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Cluster.Supervision;
 using Trireme.TestKit;
@@ -67,6 +68,8 @@ public sealed class ComponentUnitTests : IAsyncLifetime
         Assert.Equal(pid, await UntilRunning(unit));
         await Abandon(unit);
 
+        // Or it would become the newer one by itself.
+        await Until(() => new FileInfo($"/proc/{pid}/exe").LinkTarget == program);
         File.Delete(program);
         File.Copy("/bin/sleep", program);
         await File.AppendAllTextAsync(program, "a newer one", TestContext.Current.CancellationToken);
@@ -247,11 +250,5 @@ public sealed class ComponentUnitTests : IAsyncLifetime
         return unit.Status().Pid!.Value;
     }
 
-    private static async Task Until(Func<bool> condition)
-    {
-        while (!condition())
-        {
-            await Task.Delay(10, TestContext.Current.CancellationToken);
-        }
-    }
+    private static Task Until(Func<bool> condition, [CallerArgumentExpression(nameof(condition))] string what = "") => Eventually.HoldsAsync(condition, what);
 }

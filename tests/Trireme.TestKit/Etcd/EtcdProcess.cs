@@ -89,7 +89,14 @@ public sealed partial class EtcdProcess
     }
 
     /// <summary>Suspends it: the kernel goes on accepting connections, nobody answers.</summary>
-    public void Pause() => _ = Signal(_pid, SigStop);
+    public void Pause()
+    {
+        // One thread takes the signal, when it gets a processor, and only then stops the others.
+        if (Signal(_pid, SigStop) == 0)
+        {
+            SpinWait.SpinUntil(() => File.ReadAllText($"/proc/{_pid}/stat").Contains(") T ", StringComparison.Ordinal), Eventually.Limit);
+        }
+    }
 
     /// <summary>Lets it go on.</summary>
     public void Resume() => _ = Signal(_pid, SigCont);
