@@ -1,3 +1,5 @@
+using Trireme.Api;
+
 namespace Trireme.Client.LeaderElection;
 
 /// <summary>For which Lease to campaign, as whom, and how patiently.</summary>
@@ -10,6 +12,9 @@ public sealed record LeaderElectionOptions
 
     /// <summary>Unique per process life, for example <c>HOST_UUID</c>: a restarted process is another candidate.</summary>
     public required string Identity { get; init; }
+
+    /// <summary>Of the candidate's program. The oldest leads: what it writes, all API servers and all its successors understand.</summary>
+    public Version Version { get; init; } = Version.Parse(ProductVersion.Trireme);
 
     /// <summary>How long after the last renewal it saw another candidate waits before it takes the Lease.</summary>
     public TimeSpan LeaseDuration { get; init; } = TimeSpan.FromSeconds(4);

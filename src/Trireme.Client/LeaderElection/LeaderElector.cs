@@ -129,6 +129,12 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
             var left = options.RenewDeadline - time.GetElapsedTime(renewedAt);
             if (left > TimeSpan.Zero && await TryAcquireOrRenewAsync(left, cancellationToken))
             {
+                if (Seniority.PreferredHolder(_observed) is { } older)
+                {
+                    logger.LogInformation("Leaves {Lease} to {Identity}, which is of an older version", options.Name, older);
+                    return;
+                }
+
                 renewedAt = _observedAt;
                 period = options.RetryPeriod;
                 continue;
@@ -211,9 +217,15 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
             Observe(lease, time.GetTimestamp());
         }
 
-        // 3. Another's lease stands until it was not renewed for its duration since we saw it change.
-        if (!string.IsNullOrEmpty(holder) && holder != options.Identity && time.GetElapsedTime(_observedAt) < Duration(lease))
+        // 3. Another's lease stands until it was not renewed for its duration since we saw it change. So long a released one is kept for who asked for it.
+        var owner = string.IsNullOrEmpty(holder) ? Seniority.PreferredHolder(lease) : holder;
+        if (owner is not null && owner != options.Identity && time.GetElapsedTime(_observedAt) < Duration(lease))
         {
+            if (Seniority.Ask(lease, options) is { } asked)
+            {
+                await _client.UpdateAsync(asked, cancellationToken);
+            }
+
             return false;
         }
 
@@ -238,6 +250,7 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
             spec.LeaseTransitions = old is null ? 0 : (spec.LeaseTransitions ?? 0) + 1;
             spec.HolderIdentity = options.Identity;
             spec.AcquireTime = now;
+            Seniority.Take(lease, options);
         }
 
         spec.LeaseDurationSeconds = Math.Max(1, (int)Math.Ceiling(options.LeaseDuration.TotalSeconds));

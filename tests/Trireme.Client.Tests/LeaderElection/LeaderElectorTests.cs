@@ -176,6 +176,34 @@ public sealed class LeaderElectorTests : IAsyncDisposable
         await running;
     }
 
+    [Fact]
+    public async Task Of_mixed_versions_the_oldest_leads_for_as_long_as_it_is_there()
+    {
+        await using var newer = Candidate("newer", minor: 10);
+        await UntilAsync(() => newer.Elector.IsLeader);
+        await using (var older = Candidate("older", minor: 9))
+        {
+            await UntilAsync(() => older.Elector.IsLeader);
+            await PassAsync(TimeSpan.FromSeconds(10));
+            Assert.Equal((true, 1), (older.Elector.IsLeader, older.Terms));
+        }
+
+        await UntilAsync(() => newer.Elector.IsLeader);
+        Assert.Equal(1, _mostLeading);
+    }
+
+    [Fact]
+    public async Task A_lease_that_is_kept_for_somebody_who_has_died_is_taken_and_then_held()
+    {
+        var kept = Held("", _time.GetUtcNow());
+        kept.Metadata.Annotations = new() { ["trireme.dev/preferred-holder"] = "dead" };
+        await _api.CreateAsync(kept, TestContext.Current.CancellationToken);
+        await using var a = Candidate("a");
+        await UntilAsync(() => a.Elector.IsLeader);
+        await PassAsync(TimeSpan.FromSeconds(10));
+        Assert.Equal((true, 1), (a.Elector.IsLeader, a.Terms));
+    }
+
     public ValueTask DisposeAsync() => _api.DisposeAsync();
 
     private static Lease Held(string holder, DateTimeOffset renewed) => new()
@@ -184,7 +212,7 @@ public sealed class LeaderElectorTests : IAsyncDisposable
         Spec = new LeaseSpec { HolderIdentity = holder, LeaseDurationSeconds = 4, RenewTime = renewed, AcquireTime = renewed, LeaseTransitions = 0 },
     };
 
-    private Runner Candidate(string identity, bool fail = false) => new(this, identity, fail);
+    private Runner Candidate(string identity, bool fail = false, int minor = 1) => new(this, identity, fail, minor);
 
     private Task PassAsync(TimeSpan duration)
     {
@@ -221,9 +249,9 @@ public sealed class LeaderElectorTests : IAsyncDisposable
         private readonly CancellationTokenSource _stop = new();
         private readonly Task _running;
 
-        public Runner(LeaderElectorTests test, string identity, bool fail)
+        public Runner(LeaderElectorTests test, string identity, bool fail, int minor)
         {
-            var options = new LeaderElectionOptions { Name = "test", Identity = identity };
+            var options = new LeaderElectionOptions { Name = "test", Identity = identity, Version = new Version(0, minor) };
             Elector = new LeaderElector(test._api, options, NullLogger.Instance, test._time);
             _running = Elector.RunAsync(
                 async token =>
