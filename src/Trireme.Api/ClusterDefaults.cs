@@ -17,6 +17,9 @@ public static class ClusterDefaults
     /// <summary>Where kubelets listen.</summary>
     public const int KubeletPort = 10250;
 
+    /// <summary>Where pods reach the DNS server of their own node; as with Kubernetes' NodeLocal DNSCache (KEP-1024).</summary>
+    public static IPAddress NodeLocalDns { get; } = new([169, 254, 20, 10]);
+
     /// <summary>Address of the Service <c>default/kubernetes</c>: the first of the range.</summary>
     public static IPAddress ApiAddressIn(IPNetwork services) => AddressIn(services, 1);
 

@@ -1,8 +1,6 @@
-using System.Globalization;
 using System.Net;
-using Trireme.Api;
+using System.Text;
 using Trireme.Api.Documents;
-using Trireme.Cluster.Snapshots;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster;
@@ -14,34 +12,7 @@ public sealed partial record MachineConfig
     private const string Kind = "MachineConfig";
     private const string ComponentsKey = "components";
 
-    // In the order of the file. What reads a value gets null where the file has none, and refuses a wrong one with a FormatException.
-    private static readonly Setting[] s_settings =
-    [
-        new("name", c => c.Name, (c, v) => c with { Name = v! }) { IsRequired = true },
-        new("role", c => c.RoleName, (c, v) => c with { Role = RoleOf(v!) }) { IsRequired = true },
-        new("zone", c => c.Zone, (c, v) => c with { Zone = v }),
-        new("advertiseAddress", c => c.AdvertiseAddress.ToString(), (c, v) => c with { AdvertiseAddress = IPAddress.Parse(v!) }) { IsRequired = true },
-        new("virtualIP", c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = v is null ? null : IPAddress.Parse(v) }) { IsOfCluster = true },
-        new("controlPlaneEndpoint", c => c.ControlPlaneEndpoint, (c, v) => c with { ControlPlaneEndpoint = Checked(v, "HOST:PORT", IsEndpoint) }) { IsOfCluster = true },
-        new("podCIDR", c => c.PodCidr, (c, v) => c with { PodCidr = Checked(v, "address range", IsRange) ?? c.PodCidr }) { IsOfCluster = true },
-        new("serviceCIDR", c => c.ServiceCidr, (c, v) => c with { ServiceCidr = Checked(v, "address range", IsRange) ?? c.ServiceCidr }) { IsOfCluster = true },
-        new("clusterDomain", c => c.ClusterDomain,
-            (c, v) => c with { ClusterDomain = Checked(v, "domain", t => Uri.CheckHostName(t) == UriHostNameType.Dns) ?? c.ClusterDomain }) { IsOfCluster = true },
-        new("schedulable", c => TextOf(c.Schedulable), (c, v) => c with { Schedulable = v != "false" }),
-        new("engines", c => c.Engines, (c, v) => c with { Engines = v }),
-        new("engineFolder", c => c.EngineFolder, (c, v) => c with { EngineFolder = v }),
-        new("etcdQuota", c => c.HoldsStore ? c.EtcdQuota : null, (c, v) => c with { EtcdQuota = Checked(v, "size of at least 16Mi", IsQuota) ?? c.EtcdQuota }) { IsOfCluster = true },
-        new("snapshotInterval", c => c.IsServer ? c.SnapshotInterval : null,
-            (c, v) => c with { SnapshotInterval = Checked(v, "duration such as 6h", IsDuration) ?? c.SnapshotInterval }) { IsOfCluster = true },
-        new("snapshotKeep", c => c.IsServer ? c.SnapshotKeep : null, (c, v) => c with { SnapshotKeep = Checked(v, "number from 1 on", IsCount) ?? c.SnapshotKeep }) { IsOfCluster = true },
-        new("snapshotKeepFor", c => c.IsServer ? c.SnapshotKeepFor : null,
-            (c, v) => c with { SnapshotKeepFor = Checked(v, "duration such as 720h", IsDuration) ?? c.SnapshotKeepFor }) { IsOfCluster = true },
-        new("snapshotTarget", c => c.SnapshotTarget, (c, v) => c with { SnapshotTarget = Checked(v, "absolute path or s3://BUCKET", IsTarget) }) { IsOfCluster = true },
-        new("etcdMember", c => c.EtcdMember, (c, v) => c with { EtcdMember = v ?? "" }),
-        new("etcdInitialCluster", c => c.EtcdInitialCluster, (c, v) => c with { EtcdInitialCluster = v ?? "" }),
-        new("etcdJoinsExisting", c => TextOf(c.EtcdJoinsExisting), (c, v) => c with { EtcdJoinsExisting = v == "true" }),
-        new("createdCluster", c => TextOf(c.CreatedCluster), (c, v) => c with { CreatedCluster = v == "true" }),
-    ];
+    private static MachineConfig Blank => new() { Name = "", AdvertiseAddress = IPAddress.None };
 
     /// <summary>What the file holds beside this version's settings: written again, for the version that knows it.</summary>
     private ApiObject? Unknown { get; init; }
@@ -68,14 +39,19 @@ public sealed partial record MachineConfig
                 throw new ConfigurationException($"kind is {kind ?? "missing"}, not {Kind}");
             }
 
-            var config = new MachineConfig { Name = "", AdvertiseAddress = IPAddress.None }.With(root, s_settings);
+            if (s_settings.FirstOrDefault(s => s.IsRequired && string.IsNullOrEmpty(root.GetString(s.Key))) is { } missing)
+            {
+                throw new ConfigurationException($"{missing.Key} is missing");
+            }
+
+            var config = Blank.With(root, s_settings);
             if (config is { Role: MachineRole.Worker, EtcdMember.Length: > 0 })
             {
                 config = config with { Role = MachineRole.Witness }; // an earlier version wrote it so
             }
 
             var components = root.GetArray(ComponentsKey)?.Strings ?? [];
-            root.RemoveAll(key => key is "apiVersion" or "kind" or ComponentsKey || s_settings.Any(s => s.Key == key));
+            root.RemoveAll(IsKnown);
             return config with { Components = [.. components], Unknown = root.Count > 0 ? root : null };
         }
         catch (Exception e) when (e is ApiDocumentException or ConfigurationException)
@@ -97,13 +73,85 @@ public sealed partial record MachineConfig
         return YamlDocuments.ToYaml(root);
     }
 
-    /// <summary>The settings that all machines of the cluster share, as YAML.</summary>
-    public string ToClusterYaml() => YamlDocuments.ToYaml(ToObject("ClusterConfig", s_settings.Where(s => s.IsOfCluster)));
+    /// <summary>What the user may say, as YAML in which each setting is explained, and those without a value are comments.</summary>
+    public string ToExplainedYaml()
+    {
+        var text = new StringBuilder(YamlDocuments.ToYaml(ToObject(Kind, [])));
+        foreach (var group in s_settings.Where(s => s.Scope != Scope.State).GroupBy(s => s.Scope))
+        {
+            text.Append(group.Key == Scope.Machine ? "\n## This machine\n" : "\n## The cluster: said at init, and taken from there by machines that join\n");
+            foreach (var setting in group)
+            {
+                var value = setting.Get(this) is { Length: > 0 } given && given != IPAddress.None.ToString() ? given : null;
+                text.Append("\n# ").Append(setting.Meaning).Append('\n').Append(value is null ? $"# {setting.Key}:\n" : YamlDocuments.ToYaml(new ApiObject { { setting.Key, value } }));
+            }
+        }
 
-    /// <summary>This machine with the cluster's settings.</summary>
+        return text.ToString();
+    }
+
+    /// <summary>Reads what a person has written for a machine. Without a name it has the empty one, without an address <see cref="IPAddress.None"/>.</summary>
+    /// <param name="yaml">Text of the file; null for none. What another machine has noted of itself there is left out.</param>
+    /// <param name="source">Name of the file, for messages.</param>
+    /// <param name="role">The role, unless the file says one.</param>
+    /// <exception cref="ConfigurationException">It is of another version, a name is no setting's, or a value is wrong; the message names all of them.</exception>
+    public static MachineConfig ParseWishes(string? yaml, string source, MachineRole role = MachineRole.Server)
+    {
+        var config = Blank with { Role = role };
+        if (yaml is null)
+        {
+            return config;
+        }
+
+        var root = ConfigurationException.Reading(source, () => YamlDocuments.ParseSettings(yaml));
+        if ((root.GetString("apiVersion"), root.GetString("kind")) != (ApiVersion, Kind))
+        {
+            throw new ConfigurationException($"{source} must have apiVersion {ApiVersion} and kind {Kind}: 'trireme config print --defaults' shows such a file");
+        }
+
+        var problems = new List<string>();
+        foreach (var (key, _) in root)
+        {
+            try
+            {
+                config = IsKnown(key) ? config.With(root, s_settings.Where(s => s.Key == key && s.Scope != Scope.State)) : throw new ConfigurationException($"unknown field \"{key}\"");
+            }
+            catch (ConfigurationException e)
+            {
+                problems.Add(e.Message.TrimEnd('.'));
+            }
+        }
+
+        problems.AddRange(config.Contradictions());
+        return problems.Count == 0 ? config : throw new ConfigurationException($"{source} is invalid: {string.Join("; ", problems)}");
+    }
+
+    /// <summary>What is wrong with the settings, taken together.</summary>
+    public IEnumerable<string> Contradictions()
+    {
+        var (pods, services) = (IPNetwork.Parse(PodCidr), IPNetwork.Parse(ServiceCidr));
+        string?[] found =
+        [
+            Zone is null || IsZone(Zone) ? null : $"zone \"{Zone}\" cannot be the value of a label",
+            pods.Contains(services.BaseAddress) || services.Contains(pods.BaseAddress) ? $"the ranges of pods ({PodCidr}) and services ({ServiceCidr}) overlap" : null,
+            ExternalEtcd.Contradiction,
+            ExternalEtcd.IsUsed && Role == MachineRole.Witness ? "a cluster with an external etcd has no use for a witness" : null,
+        ];
+        return found.OfType<string>();
+    }
+
+    /// <summary>The settings that all machines of the cluster share, as YAML.</summary>
+    public string ToClusterYaml() => YamlDocuments.ToYaml(ToObject("ClusterConfig", s_settings.Where(s => s.Scope == Scope.Cluster)));
+
+    /// <summary>This machine with the cluster's settings, and without those that the cluster does not have.</summary>
     /// <exception cref="ConfigurationException">The text holds no settings.</exception>
-    public MachineConfig WithClusterYaml(string yaml) =>
-        With(ConfigurationException.Reading("The cluster's settings", () => YamlDocuments.ParseSettings(yaml)), s_settings.Where(s => s.IsOfCluster));
+    public MachineConfig WithClusterYaml(string yaml)
+    {
+        var own = Blank.With(ToObject(Kind, s_settings.Where(s => s.Scope != Scope.Cluster)), s_settings) with { Components = Components, Unknown = Unknown };
+        return own.With(ConfigurationException.Reading("The cluster's settings", () => YamlDocuments.ParseSettings(yaml)), s_settings.Where(s => s.Scope == Scope.Cluster));
+    }
+
+    private static bool IsKnown(string key) => key is "apiVersion" or "kind" or ComponentsKey || s_settings.Any(s => s.Key == key);
 
     private ApiObject ToObject(string kind, IEnumerable<Setting> settings)
     {
@@ -117,46 +165,7 @@ public sealed partial record MachineConfig
     }
 
     private MachineConfig With(ApiObject root, IEnumerable<Setting> settings) => settings.Aggregate(this, (config, setting) =>
-    {
-        var value = root.GetString(setting.Key) is { Length: > 0 } text ? text : null;
-        return value is null && (setting.IsRequired || root[setting.Key] is ApiObject or ApiArray)
-            ? throw new ConfigurationException($"{setting.Key} is missing")
-            : ConfigurationException.Reading($"{setting.Key} {value}", () => setting.Set(config, value));
-    });
-
-    private static string TextOf(bool value) => value ? "true" : "false";
-
-    private static MachineRole RoleOf(string text) => text switch
-    {
-        "server" => MachineRole.Server,
-        "worker" => MachineRole.Worker,
-        "witness" => MachineRole.Witness,
-        _ => throw new FormatException("it is neither server, worker nor witness"),
-    };
-
-    // Settings go into command lines, rules and certificates, and must be what they say.
-    private static string? Checked(string? text, string kind, Func<string, bool> isRight) =>
-        text is null || isRight(text) ? text : throw new FormatException($"it is no {kind}");
-
-    // etcd takes no less than what its own tables and one large request need.
-    private static bool IsQuota(string text) => Quantity.TryParse(text, out var bytes) && bytes >= 16 << 20;
-
-    private static bool IsDuration(string text) => GoDuration.TryParse(text, out var duration) && duration >= TimeSpan.Zero;
-
-    private static bool IsCount(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0;
-
-    private static bool IsTarget(string text) => text.StartsWith('/') || SnapshotTargets.IsRemote(text);
-
-    /// <summary>A value of the file.</summary>
-    /// <param name="Key">Its name there.</param>
-    /// <param name="Get">Its text; null or empty leaves it out.</param>
-    /// <param name="Set">The configuration with the value of a file.</param>
-    private sealed record Setting(string Key, Func<MachineConfig, string?> Get, Func<MachineConfig, string?, MachineConfig> Set)
-    {
-        /// <summary>Whether there is no machine without it.</summary>
-        public bool IsRequired { get; init; }
-
-        /// <summary>Whether all machines of a cluster share it: a joining one takes it from there.</summary>
-        public bool IsOfCluster { get; init; }
-    }
+        root[setting.Key] is ApiObject or ApiArray ? throw new ConfigurationException($"{setting.Key} must be one value")
+        : root.GetString(setting.Key) is { Length: > 0 } value ? ConfigurationException.Reading($"{setting.Key} {value}", () => setting.Set(config, value))
+        : config);
 }

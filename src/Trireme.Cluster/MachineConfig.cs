@@ -11,7 +11,7 @@ namespace Trireme.Cluster;
 /// <summary>What a machine is in the cluster.</summary>
 public enum MachineRole
 {
-    /// <summary>Holds a store member and the control plane, and may run pods.</summary>
+    /// <summary>Holds the control plane, usually a store member, and may run pods.</summary>
     Server,
 
     /// <summary>Runs pods only.</summary>
@@ -27,7 +27,7 @@ public enum MachineRole
 /// What this machine is and of which cluster: the content of <c>config.yaml</c>, written by init and join and read by the supervisor,
 /// which derives every component's command line from it.
 /// </summary>
-/// <remarks>A new setting is a property here and a line in the table of MachineConfig.Yaml.cs.</remarks>
+/// <remarks>A new setting is a property here and a line in the table of MachineConfig.Settings.cs.</remarks>
 public sealed partial record MachineConfig
 {
     /// <summary>Name of the node.</summary>
@@ -41,8 +41,17 @@ public sealed partial record MachineConfig
     /// <summary>The address under which the other machines reach this one.</summary>
     public required IPAddress AdvertiseAddress { get; init; }
 
-    /// <summary>Address that follows a healthy server by VRRP; null without one.</summary>
+    /// <summary>The address under which the store still knows this machine's member; null when that is <see cref="AdvertiseAddress"/>.</summary>
+    public IPAddress? FormerAddress { get; init; }
+
+    /// <summary>Address that leads to a healthy server; null without one.</summary>
     public IPAddress? VirtualIP { get; init; }
+
+    /// <summary>Whether every healthy server has <see cref="VirtualIP"/>, for a routing daemon to announce; else one has it, by VRRP.</summary>
+    public bool VirtualIPIsRouted { get; init; }
+
+    /// <summary>Whether this machine takes part in VRRP.</summary>
+    public bool SpeaksVrrp => IsServer && VirtualIP is not null && !VirtualIPIsRouted;
 
     /// <summary><c>HOST:PORT</c> of a load balancer or DNS name before the servers; null without one.</summary>
     public string? ControlPlaneEndpoint { get; init; }
@@ -52,6 +61,9 @@ public sealed partial record MachineConfig
     public string ServiceCidr { get; init; } = ClusterDefaults.ServiceRange;
 
     public string ClusterDomain { get; init; } = ClusterDefaults.Domain;
+
+    /// <summary>Whether pods ask a DNS server of their own node before the replicas of cluster DNS.</summary>
+    public bool NodeLocalDns { get; init; } = true;
 
     /// <summary>Whether pods may run here; false taints a server as Kubernetes taints control-plane nodes.</summary>
     public bool Schedulable { get; init; } = true;
@@ -70,6 +82,15 @@ public sealed partial record MachineConfig
 
     /// <summary><see cref="EtcdQuota"/> in bytes.</summary>
     public long EtcdQuotaBytes => new Quantity(EtcdQuota).LongValue;
+
+    /// <summary>How long a store member may be away before a machine that waits for its place gives it up, such as <c>5m</c>.</summary>
+    public string ReplaceAfter { get; init; } = "5m";
+
+    /// <summary><see cref="ReplaceAfter"/> as a time.</summary>
+    public TimeSpan VoterPatience => DurationOf(ReplaceAfter);
+
+    /// <summary>An etcd that somebody else runs; without servers, Trireme runs one.</summary>
+    public ExternalEtcd ExternalEtcd { get; init; } = new();
 
     /// <summary>Time from one snapshot of the store to the next, such as <c>6h</c>; <c>0</c> for none.</summary>
     public string SnapshotInterval { get; init; } = "6h";
@@ -98,6 +119,9 @@ public sealed partial record MachineConfig
     /// </summary>
     public bool EtcdJoinsExisting { get; init; }
 
+    /// <summary>Whether this server has no store member because there are enough, and takes the next place that becomes free.</summary>
+    public bool StandsBy { get; init; }
+
     /// <summary>Whether this machine made the cluster; every other one joined it.</summary>
     public bool CreatedCluster { get; init; }
 
@@ -115,8 +139,11 @@ public sealed partial record MachineConfig
     /// <summary>What the machine is, in a word: <c>server</c>, <c>worker</c> or <c>witness</c>.</summary>
     public string RoleName => Role.ToString().ToLowerInvariant();
 
-    /// <summary>Whether the machine holds a member of the store.</summary>
-    public bool HoldsStore => Role is MachineRole.Server or MachineRole.Witness;
+    /// <summary>Whether the machine holds a member of the store, or <see cref="StandsBy"/> to.</summary>
+    public bool HoldsStore => Role != MachineRole.Worker && !ExternalEtcd.IsUsed;
+
+    /// <summary>Whether the machine has the authorities of its own certificates; else the cluster signs them.</summary>
+    public bool SignsItself => Role != MachineRole.Worker;
 
     /// <summary>Whether the machine is a node of the cluster.</summary>
     public bool IsNode => Role != MachineRole.Witness;
@@ -149,6 +176,7 @@ public sealed partial record MachineConfig
         {
             EndpointNames = host is null ? [] : [host],
             EndpointAddresses = endpointAddresses,
+            FormerAddress = FormerAddress,
             ApiServiceAddress = ApiServiceAddress,
             ClusterDomain = ClusterDomain,
         };

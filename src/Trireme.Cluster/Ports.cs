@@ -13,6 +13,9 @@ public static class Ports
     /// <summary>Where machines fetch a program from a server while an upgrade is under way.</summary>
     public const int Programs = 7444;
 
+    /// <summary>UDP: where servers answer machines of their link that have lost all of them.</summary>
+    public const int Search = 7445;
+
     public const int EtcdClient = 2379;
     public const int EtcdPeer = 2380;
 

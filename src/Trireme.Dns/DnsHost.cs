@@ -1,6 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
@@ -14,6 +16,7 @@ using Trireme.Dns.Plugins.Forward;
 using Trireme.Dns.Plugins.Kubernetes;
 using Trireme.Dns.Transport;
 using Trireme.Dns.Wire;
+using Trireme.Primitives;
 
 namespace Trireme.Dns;
 
@@ -48,23 +51,11 @@ public static class DnsHost
         var store = new RecordStore();
         var events = new EventRecorder(client, "coredns", null, loggerFactory.CreateLogger<EventRecorder>(), time);
         var records = new ServiceRecords(zone, (uint)options.Ttl, options.ClusterCidr, options.ServiceCidr);
-        using var controller = new RecordController(store, informers, records, events, options.CacheDirectory, time, logger);
+        using var controller = new RecordController(store, informers, informers.For<Namespace>(), records, events, options.CacheDirectory, time, logger);
         controller.Restore();
 
-        // 2. The chain; its order is explained there.
-        var forward = new ForwardPlugin(Upstreams(options, logger), time, logger);
-        var loop = new LoopPlugin(forward, time, logger);
-        var chain = new Chain(
-        [
-            new ErrorsPlugin(metrics, time, logger),
-            loop,
-            new KubernetesPlugin(store, zone, (uint)options.Ttl, (uint)options.NegativeTtl, () => controller.IsReady, new Random()),
-            new CachePlugin(new CacheOptions { MaxTtl = options.CacheTtl, MaxNegativeTtl = options.CacheTtl }, metrics, time, () => forward.AllAreDown),
-            forward,
-        ]);
-
-        // 3. Listen, before the API is reached: names outside of the cluster are answered all along.
-        var handler = new QueryHandler(chain);
+        // 2. Listen, before the API is reached: names outside of the cluster are answered all along.
+        var (handler, probe) = CreateChain(options, store, controller, metrics, time, logger);
         var udp = new List<UdpServer>();
         var tcp = new List<TcpServer>();
         try
@@ -77,7 +68,7 @@ public static class DnsHost
             }
 
             await using var health = await StartHealthAsync(options, controller, metrics, loggerFactory, time, cancellationToken);
-            var work = new List<Func<CancellationToken, Task>> { controller.RunAsync, informers.RunAsync, events.RunAsync, forward.ProbeAsync, loop.ProbeAsync };
+            var work = new List<Func<CancellationToken, Task>> { controller.RunAsync, informers.RunAsync, events.RunAsync, probe };
             work.AddRange(udp.Select(u => (Func<CancellationToken, Task>)u.RunAsync));
             work.AddRange(tcp.Select(t => (Func<CancellationToken, Task>)t.RunAsync));
             await Loops.RunTogetherAsync(cancellationToken, work);
@@ -91,6 +82,55 @@ public static class DnsHost
             udp.ForEach(u => u.Dispose());
             tcp.ForEach(t => t.Dispose());
         }
+    }
+
+    /// <summary>Runs the server of one node until cancelled: over UDP at <see cref="ClusterDefaults.NodeLocalDns"/>, and on the copies that the node has anyway.</summary>
+    /// <remarks>It listens only once it has records: while nobody does, the node's rules lead to the replicas.</remarks>
+    /// <exception cref="FormatException">The cluster domain is no name.</exception>
+    public static async Task RunOnNodeAsync(
+        DnsOptions options, IInformerFactory informers, MetricsRegistry metrics, ILoggerFactory loggerFactory, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var logger = loggerFactory.CreateLogger("Trireme.Dns");
+        var store = new RecordStore();
+        var records = new ServiceRecords(DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, options.ClusterCidr, options.ServiceCidr);
+        using var controller = new RecordController(store, informers, null, records, null, options.CacheDirectory, time, logger);
+        controller.Restore();
+        var (handler, probe) = CreateChain(options, store, controller, metrics, time, logger);
+        await Loops.RunTogetherAsync(cancellationToken, controller.RunAsync, probe, async stop =>
+        {
+            var pauses = new Backoff(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(10));
+            for (string? said = null; ;)
+            {
+                await Task.Delay(pauses.Next(), time, stop);
+                try
+                {
+                    using var server = controller.IsReady ? new UdpServer(new IPEndPoint(ClusterDefaults.NodeLocalDns, DnsOptions.Port), handler, logger, sharesPort: true) : null;
+                    await (server?.RunAsync(stop) ?? Task.CompletedTask);
+                }
+                catch (SocketException e)
+                {
+                    logger.Log(said == e.Message ? LogLevel.Debug : LogLevel.Warning, "This node's DNS server cannot listen now, and its pods ask the replicas: {Reason}", e.Message);
+                    said = e.Message;
+                }
+            }
+        });
+    }
+
+    /// <returns>What answers, and the loop that looks after its upstream servers. <see cref="Chain"/> explains the order.</returns>
+    private static (QueryHandler Handler, Func<CancellationToken, Task> Probe) CreateChain(
+        DnsOptions options, RecordStore store, RecordController controller, MetricsRegistry metrics, TimeProvider time, ILogger logger)
+    {
+        var forward = new ForwardPlugin(Upstreams(options, logger), time, logger);
+        var loop = new LoopPlugin(forward, time, logger);
+        var chain = new Chain(
+        [
+            new ErrorsPlugin(metrics, time, logger),
+            loop,
+            new KubernetesPlugin(store, DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, (uint)options.NegativeTtl, () => controller.IsReady, new Random()),
+            new CachePlugin(new CacheOptions { MaxTtl = options.CacheTtl, MaxNegativeTtl = options.CacheTtl }, metrics, time, () => forward.AllAreDown),
+            forward,
+        ]);
+        return (new QueryHandler(chain), stop => Loops.RunTogetherAsync(stop, forward.ProbeAsync, loop.ProbeAsync));
     }
 
     private static List<IUpstream> Upstreams(DnsOptions options, ILogger logger)

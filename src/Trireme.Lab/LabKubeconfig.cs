@@ -35,6 +35,7 @@ public static class LabKubeconfig
         foreach (var cluster in kubeconfig.GetArray("clusters")?.Objects ?? [])
         {
             cluster.GetObject("cluster")?.Set("server", url);
+            cluster.GetObject("cluster")?.Remove("extensions");
         }
 
         PrivateFile.Write(path, YamlDocuments.ToYaml(kubeconfig));

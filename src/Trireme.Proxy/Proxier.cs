@@ -53,6 +53,7 @@ public sealed partial class Proxier(
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         await host.EnableForwardingAsync(cancellationToken);
+        await LeadToLocalDnsAsync(cancellationToken);
         if (await _saved.RestoreAsync(cancellationToken) is { } restored)
         {
             LogRestored(restored);
@@ -98,6 +99,7 @@ public sealed partial class Proxier(
         var nodes = _nodes.Indexer.List();
         var machines = ReservedAddresses.Of(options, nodes, _slices.Indexer.Get("default", "kubernetes"));
         var (rules, ofServices) = ServiceMap.Build(_services.Indexer.List(), _slices.Indexer.List(), options.NodeName, machines);
+        rules = NodeLocalDns.WithFallBack(rules, options.ServiceCidr); // also where it is off: pods may be older than that
         var ranges = PodRanges.Of(nodes, options.NodeName, options.ClusterCidr);
         var routes = NodeRoutes.Build(ranges.Others);
         var wanted = Ruleset.Build(rules, options.ClusterCidr, options.ServiceCidr, ranges.Own);
@@ -153,11 +155,21 @@ public sealed partial class Proxier(
         _refusals = now;
     }
 
+    private async Task LeadToLocalDnsAsync(CancellationToken cancellationToken)
+    {
+        if (options.NodeLocalDns
+            && (await host.ApplyRoutesAsync(NodeLocalDns.Route, cancellationToken) ?? await host.ApplyRulesAsync(NodeLocalDns.Script(options.ClusterCidr), cancellationToken)) is { } complaint)
+        {
+            LogNoLocalDns(complaint);
+        }
+    }
+
     private async Task CheckAsync(CancellationToken cancellationToken)
     {
         if (_applied is not null && !await host.HasRulesAsync(cancellationToken))
         {
             LogLost("rules");
+            await LeadToLocalDnsAsync(cancellationToken);
             _applied = null;
         }
 
@@ -264,6 +276,9 @@ public sealed partial class Proxier(
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Somebody else has changed the {What} of this node: they are made again")]
     private partial void LogLost(string what);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Pods cannot be led to this node's DNS server, and ask the replicas: {Reason}")]
+    private partial void LogNoLocalDns(string reason);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Failed to sync, will retry: {Reason}")]
     private partial void LogSyncFailed(string reason);

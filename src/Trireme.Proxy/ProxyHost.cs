@@ -3,6 +3,7 @@ using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Component.Health;
+using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 
 namespace Trireme.Proxy;
@@ -11,7 +12,15 @@ namespace Trireme.Proxy;
 public static class ProxyHost
 {
     /// <summary>Runs until cancelled. What is in force then stays in force: services outlive the proxy.</summary>
-    public static async Task RunAsync(ProxyOptions options, IApiClient client, ILoggerFactory loggers, TimeProvider time, CancellationToken cancellationToken)
+    /// <param name="options">How to run.</param>
+    /// <param name="client">The API.</param>
+    /// <param name="beside">What else runs in the process, on the proxy's copies of services and endpoints and with its metrics.</param>
+    /// <param name="loggers">Logs.</param>
+    /// <param name="time">Clock.</param>
+    /// <param name="cancellationToken">Stops.</param>
+    public static async Task RunAsync(
+        ProxyOptions options, IApiClient client, Func<IInformerFactory, MetricsRegistry, CancellationToken, Task> beside,
+        ILoggerFactory loggers, TimeProvider time, CancellationToken cancellationToken)
     {
         var informers = new InformerFactory(client, loggers, time);
         var events = new EventRecorder(client, "kube-proxy", options.NodeName, loggers.CreateLogger<EventRecorder>(), time);
@@ -26,20 +35,6 @@ public static class ProxyHost
             loggers,
             time,
             cancellationToken);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var informing = Task.WhenAll(informers.RunAsync(stop.Token), events.RunAsync(stop.Token));
-        try
-        {
-            await proxier.RunAsync(cancellationToken);
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Asked to stop.
-        }
-        finally
-        {
-            await stop.CancelAsync();
-            await informing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
+        await Loops.RunTogetherAsync(cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync);
     }
 }

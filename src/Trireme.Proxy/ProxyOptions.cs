@@ -27,6 +27,9 @@ public sealed record ProxyOptions
     /// <summary>Folder for the last known rules and routes, from which a node that restarts without an API server goes on; null keeps none.</summary>
     public string? StateFolder { get; init; }
 
+    /// <summary>Whether pods are led to a DNS server of this node, see <see cref="Services.NodeLocalDns"/>.</summary>
+    public bool NodeLocalDns { get; init; }
+
     /// <summary>Largest packet of the pod network's bridge; 0 leaves it to the kernel.</summary>
     public int Mtu { get; init; }
 

@@ -188,4 +188,26 @@ public sealed class MachineConfigTests
         Assert.Equal(MachineComponents.Order, MachineComponents.Of(Config));
         Assert.Equal(["containerd", "kubelet", "proxy"], MachineComponents.Of(Config with { Role = MachineRole.Worker }));
     }
+
+    [Fact]
+    public void What_is_printed_for_people_reads_back_and_no_file_brings_the_state_of_another_machine()
+    {
+        var wished = Config with { EtcdMember = "", EtcdInitialCluster = "", EtcdJoinsExisting = false, Components = [] };
+        Assert.Equal(wished, MachineConfig.ParseWishes(Config.ToExplainedYaml(), "file"));
+        Assert.Equal(wished, MachineConfig.ParseWishes(Config.ToYaml(), "file"));
+        var defaults = MachineConfig.ParseWishes(null, "");
+        Assert.Equal(defaults, MachineConfig.ParseWishes(defaults.ToExplainedYaml(), "file"));
+    }
+
+    [Theory]
+    [InlineData("virtualIp: 10.0.0.9\nschedulable: nope", "unknown field \"virtualIp\"", "neither true nor false")]
+    [InlineData("podCIDR: 10.0.0.0/8\nzone: a b", "overlap", "value of a label")]
+    [InlineData("etcdServers: https://etcd:2379\nreplaceAfter: 1s", "etcdCAFile", "at least 10s")]
+    [InlineData("etcdServers: http://etcd:2379 --anonymous-auth\nzone: [a]", "HOST:PORT", "one value")]
+    public void All_that_is_wrong_in_a_file_is_said_at_once(string yaml, string first, string second)
+    {
+        var said = Assert.Throws<ConfigurationException>(() => MachineConfig.ParseWishes($"apiVersion: trireme.dev/v1alpha1\nkind: MachineConfig\n{yaml}", "file")).Message;
+        Assert.Contains(first, said);
+        Assert.Contains(second, said);
+    }
 }

@@ -110,13 +110,13 @@ public sealed class RecordControllerTests : IAsyncDisposable
     private static bool Has(Running running, string name) => running.Store.TryGet(DnsName.Parse(name).Wire, out _);
 
     private RecordController Controller(RecordStore store, string? directory) => new(
-        store, new InformerFactory(_api, NullLoggerFactory.Instance, TimeProvider.System), DnsFixture.Records, _events, directory, TimeProvider.System, NullLogger.Instance);
+        store, new InformerFactory(_api, NullLoggerFactory.Instance, TimeProvider.System), null, DnsFixture.Records, _events, directory, TimeProvider.System, NullLogger.Instance);
 
     private Running Start(string? directory)
     {
         var store = new RecordStore();
         var informers = new InformerFactory(_api, NullLoggerFactory.Instance, TimeProvider.System);
-        var controller = new RecordController(store, informers, DnsFixture.Records, _events, directory, TimeProvider.System, NullLogger.Instance);
+        var controller = new RecordController(store, informers, informers.For<Namespace>(), DnsFixture.Records, _events, directory, TimeProvider.System, NullLogger.Instance);
         controller.Restore();
         var stopping = new CancellationTokenSource();
         return new Running(store, controller, Task.WhenAll(informers.RunAsync(stopping.Token), controller.RunAsync(stopping.Token)), stopping);

@@ -1,9 +1,11 @@
 using System.Net;
+using System.Text.Json;
+using Trireme.EndToEnd.Traffic;
 
 namespace Trireme.EndToEnd;
 
 /// <summary>Machines whose address changes, as with DHCP.</summary>
-public class AddressTests(LabFixture lab)
+public class AddressTests(LabFixture lab, ITestOutputHelper output)
 {
     [Fact]
     public async Task A_server_that_gets_another_address_stays_the_same_node_and_the_same_member_of_the_store()
@@ -27,6 +29,36 @@ public class AddressTests(LabFixture lab)
         }
 
         Assert.Equal(member, await MemberAsync(machine.Address));
+    }
+
+    [Fact]
+    public async Task When_all_machines_get_other_addresses_at_once_they_find_each_other_and_stay_the_same_members()
+    {
+        await using var own = await OwnLab.UpAsync("e2e-moved", "--servers", "2", "--witness", "--workers", "1");
+        await using var writer = new Writer(own.Kubeconfig);
+        await writer.AwaitWritesAsync(20);
+        var before = await own.AwaitAsync(voters: 3, servers: 2);
+        await Task.WhenAll(((string[])["server-1", "server-2", "witness-1", "worker-1"]).Select(async machine =>
+        {
+            (await own.ExecAsync(machine, "ip", "addr", "del", $"{own.AddressOf(machine)}/24", "dev", "eth0")).Succeeded("ip");
+            (await own.ExecAsync(machine, "ip", "addr", "add", $"{own.AddressOf(machine)}7/24", "dev", "eth0")).Succeeded("ip");
+        }));
+
+        await LabFixture.EventuallyAsync("store and nodes know the new addresses, and no detour is left", TimeSpan.FromMinutes(5), async () =>
+        {
+            var status = await own.AwaitAsync(voters: 3, servers: 2);
+            Assert.Equal(Of(before, "members", "id"), Of(status, "members", "id"));
+            return (Of(status, "members", "peerUrls").All(url => url.Contains("7:2380", StringComparison.Ordinal)) && Of(status, "nodes", "address").Count(a => a.EndsWith('7')) == 3
+                && !(await own.ExecAsync("server-1", "nft", "list", "tables")).Output.Contains("detours", StringComparison.Ordinal), status.ToString());
+        });
+        await writer.AwaitWritesAsync(20);
+        await writer.VerifyAsync();
+        output.WriteLine($"longest gap {writer.TakeLongestGap().TotalSeconds:0.0} s");
+
+        // Keys go to servers by their addresses, and to no witness.
+        await own.RunAsync("server-2", "phase", "rotate-encryption-key");
+
+        static List<string> Of(JsonElement status, string list, string field) => [.. status.GetProperty(list).EnumerateArray().Select(e => e.GetProperty(field).ToString())];
     }
 
     private async Task MoveAsync(IPAddress from, IPAddress to)

@@ -15,8 +15,8 @@ public sealed class Witnesses(MachineDirectory directory, MachineConfig config, 
     /// <returns>Names of those that have not taken it up.</returns>
     public async Task<IReadOnlyList<string>> TellAsync(AuthorityPlan plan, IEnumerable<Node> nodes, CancellationToken cancellationToken)
     {
-        using var members = EtcdMembers.Connect(directory, config.AdvertiseAddress, time);
-        var names = (await members.ListAsKnownAsync(cancellationToken)).Where(m => m.IsStarted).Select(m => MemberName.MachineNameOf(m.Name)).Except(nodes.Select(n => n.Metadata.Name!)).ToList();
+        var members = await EtcdMembers.ListOwnAsync(directory, config, time, cancellationToken);
+        var names = members.Where(m => m.IsStarted).Select(m => MemberName.MachineNameOf(m.Name)).Except(nodes.Select(n => n.Metadata.Name!)).ToList();
         if (names.Count == 0)
         {
             return [];

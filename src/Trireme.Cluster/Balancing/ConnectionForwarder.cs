@@ -66,6 +66,11 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
                 _sockets[listener.Address] = inherited.Listeners.GetValueOrDefault(listener.Address) ?? Listen(listener.Address);
             }
 
+            foreach (var (_, unwanted) in inherited.Listeners.Where(l => !_sockets.ContainsKey(l.Key)))
+            {
+                unwanted.Dispose(); // the machine had another role
+            }
+
             _bound.TrySetResult();
             foreach (var (server, client, connection) in inherited.Connections)
             {

@@ -13,6 +13,9 @@ public sealed record KnownEndpoints
     /// <summary>Client URLs of the store's members.</summary>
     public IReadOnlyList<string> EtcdServers { get; init; } = [];
 
+    /// <summary>What follows from how far away they are; null before it was measured.</summary>
+    public Membership.StoreTiming? StoreTiming { get; init; }
+
     /// <summary>
     /// How long a server is remembered after the cluster ceased to list it. A server that is down is not listed, and must be found again
     /// when it returns, also if it is by then the only one.

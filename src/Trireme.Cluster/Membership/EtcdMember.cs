@@ -44,6 +44,12 @@ public sealed record MachineRecord(string MachineId, Uri PeerUrl)
     /// <summary>False for a machine that leaves or is lost for good: its member is to go.</summary>
     public bool Keep { get; init; } = true;
 
+    /// <summary>The machine in a directory.</summary>
+    public static MachineRecord Of(MachineDirectory directory, MachineConfig config) => new(MachineIdentity.ReadId(directory), EtcdAddresses.PeerUrl(config.AdvertiseAddress));
+
+    /// <summary>The machine of a member, as one whose member is to go. Before the member's first start its id is not known, only its address.</summary>
+    public static MachineRecord Leaving(EtcdMember member) => new(MemberName.MachineIdOf(member.Name), member.PeerUrls[0]) { Keep = false };
+
     /// <summary>Whether a member's name is that of this machine.</summary>
     public bool Owns(EtcdMember member) => MemberName.MachineIdOf(member.Name) is { Length: > 0 } id && id == MemberName.Shorten(MachineId);
 }

@@ -7,12 +7,18 @@ namespace Trireme.Cluster.Membership;
 /// Keeps the list of the store's members on disk, and this machine's own member right: it is promoted when a join was interrupted before
 /// that, and updated when the machine has come back with another address.
 /// </summary>
-internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook endpoints, MachineConfig config, TimeProvider time, ILogger logger)
+internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook endpoints, Func<MachineConfig> config, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_timingInterval = TimeSpan.FromHours(1);
     private static readonly TimeSpan s_intervalUntilSeen = TimeSpan.FromSeconds(1);
 
-    /// <summary>Raised when the list of members has changed.</summary>
+    private long? _measured;
+
+    /// <summary>The members at the last look; null when the store did not say.</summary>
+    public IReadOnlyList<EtcdMember>? Members { get; private set; }
+
+    /// <summary>Raised when the list of members, or the timing that follows from it, has changed.</summary>
     public event Action? Changed;
 
     /// <summary>Raised when the cluster goes on with another store: this machine's member has to end.</summary>
@@ -20,20 +26,21 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        var machine = new MachineRecord(MachineIdentity.ReadId(directory), EtcdAddresses.PeerUrl(config.AdvertiseAddress));
         while (!cancellationToken.IsCancellationRequested)
         {
             var seen = false;
-            if (config.EtcdMember.Length > 0 && Directory.Exists(directory.Etcd))
+            if (config().StandsBy || (config().EtcdMember.Length > 0 && Directory.Exists(directory.Etcd)))
             {
                 try
                 {
                     await LookForSuccessorAsync(cancellationToken);
-                    using var members = EtcdMembers.Connect(directory, config.AdvertiseAddress, time);
-                    seen = await LookAsync(members, machine, cancellationToken);
+                    using var members = EtcdMembers.Connect(directory, config().AdvertiseAddress, time);
+                    seen = await LookAsync(members, MachineRecord.Of(directory, config()), cancellationToken);
+                    await MeasureAsync(cancellationToken);
                 }
                 catch (Exception e) when (e is MembershipException or IOException or System.Security.Cryptography.CryptographicException)
                 {
+                    Members = null;
                     logger.LogDebug("The store's members are not known now: {Reason}", e.Message);
                 }
             }
@@ -45,7 +52,7 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
     /// <summary>Notes it when another store has taken the place of this machine's. Asked before the member starts too: with others that come back it would be a second cluster.</summary>
     public async Task LookForSuccessorAsync(CancellationToken cancellationToken)
     {
-        var known = endpoints.Known.Members(config.AdvertiseAddress);
+        var known = endpoints.Known.Members(config().AdvertiseAddress);
         if (File.Exists(directory.EtcdSuperseded))
         {
             // Who noted it may have been killed before he could end the member.
@@ -69,7 +76,7 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
 
     private async Task<bool> LookAsync(IEtcdMembers members, MachineRecord machine, CancellationToken cancellationToken)
     {
-        var list = await members.ListAsync(cancellationToken);
+        var list = Members = await members.ListAsync(cancellationToken);
         Remember([.. list.Where(m => !m.IsLearner).SelectMany(m => m.ClientUrls).Select(u => u.GetLeftPart(UriPartial.Authority)).Order(StringComparer.Ordinal)]);
 
         if (list.Any(m => machine.Owns(m) && !m.IsLearner))
@@ -83,7 +90,7 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
             await new MembershipExecutor(members, time, logger).StepAsync(list, [machine], cancellationToken);
         }
 
-        if (config.Role == MachineRole.Witness && WitnessHeir(list, machine) is { } heir)
+        if (config().Role == MachineRole.Witness && MembershipPlanner.HeirOf(list.FirstOrDefault(machine.Owns), list) is { } heir)
         {
             await members.MoveLeaderAsync(heir.Id, cancellationToken);
             logger.LogInformation("Store member {Name} leads from now on: this witness may have a slow disk, and every write would wait for it", heir.Name);
@@ -92,15 +99,29 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
         return list.Count > 0;
     }
 
-    /// <summary>Who is to lead instead of a witness; null when it does not lead, or nobody else can.</summary>
-    internal static EtcdMember? WitnessHeir(IReadOnlyList<EtcdMember> members, MachineRecord witness) =>
-        members.Any(m => witness.Owns(m) && m.Status?.IsLeader == true) ? members.FirstOrDefault(m => m is { IsLearner: false, IsHealthy: true } && !witness.Owns(m)) : null;
+    private async Task MeasureAsync(CancellationToken cancellationToken)
+    {
+        if (_measured is { } last && time.GetElapsedTime(last) < s_timingInterval)
+        {
+            return;
+        }
+
+        _measured = time.GetTimestamp();
+        var timing = await StoreTiming.MeasureAsync(directory, endpoints.Known.EtcdServers.Select(e => new Uri(e)), time, cancellationToken);
+        if (timing != (endpoints.Known.StoreTiming ?? StoreTiming.Least))
+        {
+            endpoints.Change(known => known with { StoreTiming = timing });
+            logger.LogWarning("Disk or network have changed: from its next start on the store member waits {Election} ms for its leader", timing.ElectionMilliseconds);
+            Changed?.Invoke();
+        }
+    }
 
     private void Remember(List<string> urls)
     {
         if (urls.Count > 0 && !endpoints.Known.EtcdServers.SequenceEqual(urls))
         {
             endpoints.Change(known => known with { EtcdServers = urls });
+            _measured = null;
             logger.LogInformation("Store members are now {Members}", string.Join(", ", urls));
             Changed?.Invoke();
         }

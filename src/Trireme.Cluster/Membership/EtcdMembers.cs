@@ -1,6 +1,7 @@
 using System.Net;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
+using Trireme.Primitives;
 using Trireme.Storage;
 using Trireme.Storage.Etcd;
 using Trireme.Storage.Etcd.Membership;
@@ -37,12 +38,27 @@ internal sealed class EtcdMembers : IEtcdMembers
     public static EtcdStore OpenStore(MachineDirectory directory, IPAddress own, TimeProvider time) =>
         new(Options(directory, KnownEndpoints.Load(directory).Members(own)) with { FollowMembers = true }, time);
 
-    private static EtcdOptions Options(MachineDirectory directory, IReadOnlyList<Uri> endpoints)
+    /// <summary>The members of an etcd that somebody else runs, for looking at.</summary>
+    public static EtcdMembers Connect(ExternalEtcd etcd, TimeProvider time) => new(new EtcdClusterClient(etcd.Options, time));
+
+    /// <summary>The members that are on the cluster's machines, as any one knows them; none when the store is external.</summary>
+    public static async Task<IReadOnlyList<EtcdMember>> ListOwnAsync(MachineDirectory directory, MachineConfig config, TimeProvider time, CancellationToken cancellationToken)
+    {
+        using var members = config.HoldsStore ? Connect(directory, config.AdvertiseAddress, time) : null;
+        return members is null ? [] : await members.ListAsKnownAsync(cancellationToken);
+    }
+
+    /// <summary>How this machine reaches members of the cluster's own store.</summary>
+    /// <exception cref="IOException">This machine has no certificates for etcd.</exception>
+    /// <exception cref="ConfigurationException">The store is external: everything that would tend it ends here.</exception>
+    public static EtcdOptions Options(MachineDirectory directory, IReadOnlyList<Uri> endpoints)
     {
         var certificate = Path.Combine(directory.Pki, ServerCertificates.EtcdHealthcheckClient);
         if (!File.Exists(certificate + ".crt"))
         {
-            throw new FileNotFoundException($"Certificate {certificate}.crt is missing");
+            throw MachineConfig.TryLoad(directory)?.ExternalEtcd.Servers is { } external
+                ? new ConfigurationException($"The store of this cluster is your own etcd ({external}): its members, its room and its snapshots are tended with etcdctl")
+                : new FileNotFoundException($"Certificate {certificate}.crt is missing");
         }
 
         var tls = new EtcdTlsFiles(Path.Combine(directory.Pki, "etcd", "ca.crt"), certificate + ".crt", certificate + ".key");

@@ -69,9 +69,7 @@ internal sealed class MemberRemoval(IEtcdMembers members, TimeProvider time, ILo
             throw new PhaseException($"Store member {member.Name} is of no machine of ours: remove it with etcdctl");
         }
 
-        // Of a machine that is lost its member is all that is known; before its first start not even the id.
-        var machine = new MachineRecord(MemberName.MachineIdOf(member.Name), member.PeerUrls[0]);
-        await RunAsync(machine, say, cancellationToken);
+        await RunAsync(MachineRecord.Leaving(member), say, cancellationToken);
         return member;
     }
 

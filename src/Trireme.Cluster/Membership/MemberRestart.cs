@@ -22,7 +22,7 @@ internal static class MemberRestart
             return $"store member {absent.Describe()} does not answer";
         }
 
-        if (list.Any(m => machine.Owns(m) && m.Status?.IsLeader == true) && list.FirstOrDefault(m => !m.IsLearner && !machine.Owns(m)) is { } heir)
+        if (MembershipPlanner.HeirOf(list.FirstOrDefault(machine.Owns), list) is { } heir)
         {
             await members.MoveLeaderAsync(heir.Id, cancellationToken);
         }

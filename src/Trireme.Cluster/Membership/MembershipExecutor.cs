@@ -89,6 +89,9 @@ internal sealed class MembershipExecutor(IEtcdMembers members, TimeProvider time
                 await members.UpdateAsync(update.Member.Id, update.PeerUrl, cancellationToken);
                 logger.LogInformation("Store member {Name} is now at {PeerUrl}", update.Member.Name, update.PeerUrl);
                 break;
+            case MembershipStep.MoveLeader move:
+                await members.MoveLeaderAsync(move.Heir.Id, cancellationToken);
+                break;
             case MembershipStep.Remove remove:
                 await members.RemoveAsync(remove.Member.Id, cancellationToken);
                 logger.LogInformation("Removed store member {Name}", remove.Member.Name);
@@ -131,7 +134,8 @@ internal sealed class MembershipExecutor(IEtcdMembers members, TimeProvider time
         }
     }
 
-    private void Report(string reason)
+    /// <summary>Says what is being waited for, unless that was said last.</summary>
+    public void Report(string reason)
     {
         if (reason != _lastReason)
         {

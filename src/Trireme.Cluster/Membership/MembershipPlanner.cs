@@ -14,7 +14,7 @@ namespace Trireme.Cluster.Membership;
 /// <item>a dead member whose address a new machine needs is removed, because etcd refuses two members with one address;</item>
 /// <item>a dead member whose machine is given up is removed: that never costs margin, and while a voter is dead etcd takes nobody in;</item>
 /// <item>a machine without a member is added as learner;</item>
-/// <item>members of machines that leave are removed, after whoever takes their place has come.</item>
+/// <item>members of machines that leave are removed, after whoever takes their place has come, and when they no longer lead.</item>
 /// </list>
 /// </remarks>
 internal static class MembershipPlanner
@@ -40,6 +40,14 @@ internal static class MembershipPlanner
             ?? RemoveLeaving(members, machines, quorum)
             ?? new MembershipStep.Done();
     }
+
+    /// <summary>Whether a server is to have a member without taking a living one's place: there are too few, or one is at its address.</summary>
+    public static bool HasPlace(IReadOnlyList<EtcdMember> members, MachineRecord machine) =>
+        Quorum.Of(members).Voters < Quorum.EnoughVoters || members.Any(m => machine.Owns(m) || m.HasPeerUrl(machine.PeerUrl));
+
+    /// <summary>Who is to lead instead of a member; null when that does not lead, or nobody else can.</summary>
+    public static EtcdMember? HeirOf(EtcdMember? member, IReadOnlyList<EtcdMember> members) =>
+        member?.Status?.IsLeader == true ? members.FirstOrDefault(m => m is { IsLearner: false, IsHealthy: true } && m.Id != member.Id) : null;
 
     private static MembershipStep? UpdateAddress(IReadOnlyList<EtcdMember> members, IReadOnlyList<MachineRecord> machines, Quorum quorum)
     {
@@ -122,8 +130,10 @@ internal static class MembershipPlanner
 
     private static MembershipStep? RemoveLeaving(IReadOnlyList<EtcdMember> members, IReadOnlyList<MachineRecord> machines, Quorum quorum) =>
         members.FirstOrDefault(m => !m.IsLearner && OwnerOf(m, machines) is { Keep: false }) is not { } leaving ? null
-            : MayRemove(leaving, quorum) ? new MembershipStep.Remove(leaving)
+            : MayRemove(leaving, quorum) ? HandOver(leaving, members) ?? new MembershipStep.Remove(leaving)
             : new MembershipStep.Wait($"without {leaving.Describe()} the store would lose its quorum: {quorum.Healthy} of {quorum.Voters} members answer, and {new Quorum(quorum.Voters - 1, 0).Needed} of the other {quorum.Voters - 1} would be needed");
+
+    private static MembershipStep? HandOver(EtcdMember leaving, IReadOnlyList<EtcdMember> members) => HeirOf(leaving, members) is { } heir ? new MembershipStep.MoveLeader(heir) : null;
 
     private static bool MayRemove(EtcdMember member, Quorum quorum)
     {

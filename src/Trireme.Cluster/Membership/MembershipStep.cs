@@ -37,6 +37,12 @@ internal abstract record MembershipStep
         public override string Awaited => "the others to learn the member's new address";
     }
 
+    /// <summary>Lets another member lead, so that the leader can go without an election.</summary>
+    public sealed record MoveLeader(EtcdMember Heir) : MembershipStep
+    {
+        public override string Awaited => $"{Heir.Describe()} to lead the store";
+    }
+
     /// <summary>Removes a member whose machine is gone or leaves.</summary>
     public sealed record Remove(EtcdMember Member) : MembershipStep
     {

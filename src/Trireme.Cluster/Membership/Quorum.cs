@@ -5,6 +5,9 @@ namespace Trireme.Cluster.Membership;
 /// <param name="Healthy">Voters that answer.</param>
 public readonly record struct Quorum(int Voters, int Healthy)
 {
+    /// <summary>More voters would make every write slower, and guard against what does not happen: further servers stand by.</summary>
+    public const int EnoughVoters = 5;
+
     /// <summary>Votes that a decision needs.</summary>
     public int Needed => (Voters / 2) + 1;
 

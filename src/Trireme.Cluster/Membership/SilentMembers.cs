@@ -19,6 +19,12 @@ internal sealed class SilentMembers(TimeProvider time)
     /// <returns>Those that are away for too long, as machines whose member is to go.</returns>
     public List<MachineRecord> Note(IReadOnlyList<EtcdMember> members)
     {
+        // After a power cut, or when it was this machine that was cut off, all get their time anew.
+        if (!Quorum.Of(members).IsHeld)
+        {
+            _since.Clear();
+        }
+
         foreach (var member in members)
         {
             if (member.IsHealthy)
@@ -31,7 +37,7 @@ internal sealed class SilentMembers(TimeProvider time)
             }
         }
 
-        return [.. members.Where(IsGivenUp).Select(m => new MachineRecord(MemberName.MachineIdOf(m.Name), m.PeerUrls[0]) { Keep = false })];
+        return [.. members.Where(IsGivenUp).Select(MachineRecord.Leaving)];
     }
 
     /// <summary>What a machine that wants in is told to wait for; null when all answer.</summary>
@@ -40,7 +46,7 @@ internal sealed class SilentMembers(TimeProvider time)
         var away = members.Where(m => !m.IsHealthy).ToList();
         return away.Count == 0
             ? null
-            : $"{string.Join(" and ", away.Select(m => m.Describe()))} to answer, without which the store takes nobody in: after {VoterPatience.TotalMinutes:0} minutes it is given up, 'trireme replace {away[0].Describe()}' on a server does so at once";
+            : $"{string.Join(" and ", away.Select(m => m.Describe()))} to answer, without which the store takes nobody in: after {VoterPatience.TotalMinutes:0.#} minutes it is given up, 'trireme replace {away[0].Describe()}' on a server does so at once";
     }
 
     private bool IsGivenUp(EtcdMember member) =>

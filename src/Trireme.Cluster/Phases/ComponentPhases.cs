@@ -24,14 +24,14 @@ internal static class ComponentPhases
         context => [$"let the supervisor run {string.Join(", ", Wanted(context, components))}"],
         async (context, cancellationToken) =>
         {
-            if (components.Contains(MachineComponents.Keepalived) && context.Config is { IsServer: true, VirtualIP: not null })
+            if (components.Contains(MachineComponents.Keepalived) && context.Config.SpeaksVrrp)
             {
                 new KeepalivedConfig(context.Directory, context.Config).Write();
             }
 
             var wanted = Wanted(context, components);
             context.Update(c => c with { Components = [.. MachineComponents.Order.Where(n => c.Components.Contains(n) || wanted.Contains(n))] });
-            await EnsureSupervisorAsync(context, cancellationToken);
+            await TellAsync(context, "start", wanted, cancellationToken); // also those that an interrupted command has stopped
         });
 
     /// <summary>Waits until this machine's API server is ready.</summary>
@@ -41,7 +41,7 @@ internal static class ComponentPhases
         context => [$"wait for {MachineConfig.ApiServerUrl(context.Config.AdvertiseAddress)}readyz"],
         WaitApiAsync);
 
-    /// <summary>Lets the supervisor <c>start</c> or <c>stop</c> those of the components that the machine runs, one after the other. Returns when they have ended, or are being started.</summary>
+    /// <summary>Lets the supervisor start, stop or restart those of the components that the machine runs, one after the other. Returns when they have ended, or are being started.</summary>
     /// <exception cref="PhaseException">It does not.</exception>
     internal static async Task TellAsync(PhaseContext context, string verb, IEnumerable<string> components, CancellationToken cancellationToken)
     {
@@ -60,10 +60,25 @@ internal static class ComponentPhases
         }
     }
 
+    /// <summary>What the supervisor says of itself, before the machine gets another role.</summary>
+    /// <exception cref="PhaseException">It would not follow.</exception>
+    internal static async Task<SupervisorResponse> BeforeRoleChangeAsync(PhaseContext context, CancellationToken cancellationToken) =>
+        await new SupervisorClient(context.Directory).SendAsync(new SupervisorRequest("list"), cancellationToken) is { Role: not null } supervisor ? supervisor
+            : throw new PhaseException("This machine runs an earlier version, which cannot change its role: 'trireme upgrade apply' on a server first");
+
+    /// <summary>Stops components for good, the last first.</summary>
+    internal static async Task EndAsync(PhaseContext context, IReadOnlyList<string> components, CancellationToken cancellationToken)
+    {
+        await TellAsync(context, "stop", components.Reverse(), cancellationToken);
+        context.Update(c => c with { Components = [.. c.Components.Except(components)] });
+        await EnsureSupervisorAsync(context, cancellationToken);
+    }
+
     private static List<string> Wanted(PhaseContext context, IReadOnlyList<string> components) =>
         [.. MachineComponents.Of(context.Config).Where(components.Contains)];
 
-    private static async Task EnsureSupervisorAsync(PhaseContext context, CancellationToken cancellationToken)
+    /// <summary>Returns when a supervisor runs, and by the configuration as it is now.</summary>
+    internal static async Task EnsureSupervisorAsync(PhaseContext context, CancellationToken cancellationToken)
     {
         var client = new SupervisorClient(context.Directory);
         var start = context.Time.GetTimestamp();
@@ -88,7 +103,8 @@ internal static class ComponentPhases
                 }
             }
 
-            if (!spawned)
+            // One that lives and does not answer is starting anew in another role.
+            if (!spawned && ProcessLauncher.Recall(context.Directory.PidFileOf("supervisor")) is null)
             {
                 var service = new SystemService(context.Directory);
                 if (SystemService.IsPossible && service.IsInstalled)

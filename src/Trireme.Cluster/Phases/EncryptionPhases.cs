@@ -1,6 +1,5 @@
 using System.Net;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
@@ -39,17 +38,7 @@ internal static class EncryptionPhases
     private static async Task RotateAsync(PhaseContext context, CancellationToken cancellationToken)
     {
         var (directory, own) = (context.Directory, context.Config.AdvertiseAddress);
-        using var members = EtcdMembers.Connect(directory, own, context.Time);
-        var certificate = context.Pki.PathOf(ServerCertificates.ApiServerEtcdClient);
-        var etcd = new EtcdStore(
-            new EtcdOptions
-            {
-                Endpoints = KnownEndpoints.Load(directory).Members(own),
-                FollowMembers = true,
-                Tls = new EtcdTlsFiles(context.Pki.PathOf(PkiDirectory.EtcdCa + ".crt"), certificate + ".crt", certificate + ".key"),
-            },
-            context.Time,
-            context.Loggers);
+        var etcd = context.Config.HoldsStore ? EtcdMembers.OpenStore(directory, own, context.Time) : new EtcdStore(context.Config.ExternalEtcd.Options, context.Time);
         await using var store = EncryptingStore.Open(
             etcd,
             new EncryptionOptions
@@ -65,11 +54,11 @@ internal static class EncryptionPhases
         List<string> servers;
         do
         {
-            servers = await ServersAsync(members, cancellationToken);
+            servers = await ServersAsync(context, cancellationToken);
             await rotation.RunAsync(servers, cancellationToken);
             await WithdrawAsync(context, cancellationToken);
         }
-        while ((await ServersAsync(members, cancellationToken)).Except(servers).Any()); // one that joined meanwhile came with the old key
+        while ((await ServersAsync(context, cancellationToken)).Except(servers).Any()); // one that joined meanwhile came with the old key
     }
 
     private static async Task WithdrawAsync(PhaseContext context, CancellationToken cancellationToken)
@@ -81,6 +70,14 @@ internal static class EncryptionPhases
         }
     }
 
-    private static async Task<List<string>> ServersAsync(EtcdMembers members, CancellationToken cancellationToken) =>
-        [.. (await members.ListAsync(cancellationToken)).SelectMany(m => m.PeerUrls).Select(u => IPAddress.Parse(u.Host.Trim('[', ']')).ToString()).Distinct()];
+    // A witness has a member and no Node, and gets no key. Nor does a server whose member was given up.
+    private static async Task<List<string>> ServersAsync(PhaseContext context, CancellationToken cancellationToken)
+    {
+        using var store = context.Config.HoldsStore ? EtcdMembers.Connect(context.Directory, context.Config.AdvertiseAddress, context.Time) : null;
+        var members = store is null ? [] : await store.ListAsync(cancellationToken);
+        var nodes = (await ApiRetry.RunAsync(stop => context.Admin().ListAsync<Node>(null, null, stop), context.Time, cancellationToken)).Items;
+        var voting = members.Where(m => nodes.Any(n => n.Metadata.Name == m.Describe())).SelectMany(m => m.PeerUrls).Select(u => IPAddress.Parse(u.IdnHost).ToString());
+        var others = nodes.Where(n => MemberlessServer.WordOf(n) is not null).Select(n => n.Status?.Addresses?.Find(a => a.Type == "InternalIP")?.Address).OfType<string>();
+        return [.. voting.Union(others).Union([context.Config.AdvertiseAddress.ToString()])];
+    }
 }

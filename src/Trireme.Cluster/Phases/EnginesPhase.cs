@@ -79,7 +79,7 @@ internal static class EnginesPhase
             throw new PhaseException(reason);
         }
 
-        var machine = new MachineRecord(MachineIdentity.ReadId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
+        var machine = MachineRecord.Of(context.Directory, context.Config);
         if (await MemberRestart.RunAsync(
             members, machine, stop => supervisor.SendAsync(new SupervisorRequest("restart", MachineComponents.Etcd), stop), context.Time, cancellationToken) is { } obstacle)
         {

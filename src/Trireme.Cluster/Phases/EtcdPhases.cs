@@ -1,39 +1,35 @@
 using System.Globalization;
 using System.Net;
 using Trireme.Cluster.Balancing;
-using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Supervision;
 
 namespace Trireme.Cluster.Phases;
 
-/// <summary>This machine's store member: the first one of a new store, or one more of a store that is there.</summary>
+/// <summary>The first member of a new store, and what people do to one that is there.</summary>
 internal static class EtcdPhases
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
-
-    // A joiner may stand behind several others, each of which takes a second or two, and behind a lost one, which is given up after five minutes.
-    private static readonly TimeSpan s_joinPatience = TimeSpan.FromMinutes(10);
 
     /// <summary>Prepares the first member of a new store.</summary>
     public static Phase Bootstrap() => new(
         "etcd",
         "the first store member is configured",
         context => [$"make this machine the first store member, with data in {context.Directory.Etcd}"],
-        (context, _) =>
+        async (context, cancellationToken) =>
         {
+            await EtcdJoinPhase.MeasureAsync(context, [], cancellationToken);
             context.Update(config =>
             {
                 var name = MemberName.For(config.Name, MachineIdentity.EnsureId(context.Directory));
                 return config.EtcdMember.Length > 0 ? config : config with
                 {
                     EtcdMember = name,
-                    EtcdInitialCluster = $"{name}={Format(EtcdAddresses.PeerUrl(config.AdvertiseAddress))}",
+                    EtcdInitialCluster = $"{name}={EtcdAddresses.PeerUrl(config.AdvertiseAddress).GetLeftPart(UriPartial.Authority)}",
                 };
             });
             PrivateFile.CreateDirectory(context.Directory.Etcd);
-            return Task.CompletedTask;
         });
 
     /// <summary>Waits for the first member, and notes that its store exists from now on.</summary>
@@ -60,13 +56,6 @@ internal static class EtcdPhases
             context.Update(config => config with { EtcdJoinsExisting = true });
             MemberData.Promise(context.Directory);
         });
-
-    /// <summary>Adds this machine's member as a learner, starts it, and gives it its vote when it has caught up.</summary>
-    public static Phase Join() => new(
-        "etcd-join",
-        "the store member votes",
-        context => [$"add a store member at {EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress)} as learner, start it, and promote it when it has caught up"],
-        JoinAsync);
 
     /// <summary>Removes the member of a machine that is lost for good, so that it is no longer counted, or that others can join.</summary>
     public static Phase Remove() => new(
@@ -105,126 +94,6 @@ internal static class EtcdPhases
                 throw new PhaseException($"The store could not be tidied up: {e.Message}", e);
             }
         });
-
-    private static async Task JoinAsync(PhaseContext context, CancellationToken cancellationToken)
-    {
-        var machine = new MachineRecord(MachineIdentity.EnsureId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
-        var name = MemberName.For(context.Config.Name, machine.MachineId);
-        using var timeout = new CancellationTokenSource(s_joinPatience, context.Time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-        var reason = "the store to answer";
-        try
-        {
-            await FindSuccessorAsync(context, either.Token);
-            using var members = EtcdMembers.Connect(context.Directory, Candidates(context), context.Time);
-            var executor = new MembershipExecutor(members, context.Time, context.Logger)
-            {
-                Progress = text =>
-                {
-                    reason = text;
-                    context.Say($"[etcd-join] waiting: {text}");
-                },
-            };
-            if (MemberData.IsPresent(context.Directory) && !await executor.KnowsAsync(machine, either.Token))
-            {
-                await ComponentPhases.TellAsync(context, "stop", [MachineComponents.Etcd], either.Token);
-                var former = MemberData.SetAside(context.Directory, context.Time.GetUtcNow());
-                context.Say(
-                    $"[etcd-join] the store does not know this machine: it was restored, or has given this member up. What the machine had of it is in {former}; remove it when nobody needs it");
-            }
-
-            if (!MemberData.IsPresent(context.Directory))
-            {
-                await EnterAsync(context, executor, machine, name, either.Token);
-            }
-
-            PrivateFile.CreateDirectory(context.Directory.Etcd);
-            Remember(context.Directory, Candidates(context));
-            await ComponentPhases.Start("etcd-start", MachineComponents.Etcd).Run(context, either.Token);
-            await ComponentPhases.TellAsync(context, "start", [MachineComponents.Etcd], either.Token);
-            var voting = await executor.PromoteAsync(machine, either.Token);
-            MemberData.Promise(context.Directory);
-            Remember(context.Directory, [.. voting.Where(m => !m.IsLearner).SelectMany(m => m.ClientUrls)]);
-        }
-        catch (OperationCanceledException) when (timeout.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
-        {
-            throw new PhaseException($"The store member could not join: still waiting for {reason} (see {context.Directory.LogOf(MachineComponents.Etcd)})");
-        }
-        catch (MembershipException e)
-        {
-            throw new PhaseException($"The store refused this machine's member: {e.Message}", e);
-        }
-    }
-
-    /// <summary>Turns to the store that has taken the place of this machine's, if there is one: members of the former one would tell of that.</summary>
-    private static async Task FindSuccessorAsync(PhaseContext context, CancellationToken cancellationToken)
-    {
-        var candidates = Candidates(context);
-        using var client = EtcdMembers.CreateClient(context.Directory, candidates, context.Time);
-        while (true)
-        {
-            if (await StoreSuccession.FindAsync(context.Directory, client, EtcdAddresses.ClientUrl(context.Config.AdvertiseAddress), candidates, cancellationToken) is { } successor)
-            {
-                Remember(context.Directory, [successor]);
-                return;
-            }
-
-            if (!File.Exists(context.Directory.EtcdSuperseded))
-            {
-                return;
-            }
-
-            // The supervisor has seen it. Without data of its own this machine has nothing left to compare, else that store is only slow to answer.
-            if (!MemberData.IsPresent(context.Directory))
-            {
-                Remember(context.Directory, [EtcdAddresses.ClientUrl(IPAddress.Parse((await File.ReadAllTextAsync(context.Directory.EtcdSuperseded, cancellationToken)).Trim()))]);
-                return;
-            }
-
-            await Task.Delay(s_poll, context.Time, cancellationToken);
-        }
-    }
-
-    private static async Task EnterAsync(PhaseContext context, MembershipExecutor executor, MachineRecord machine, string name, CancellationToken cancellationToken)
-    {
-        if (context.Engines.VersionOf(Engine.Etcd) is { } version && StoreVersions.WhyNot(version, await executor.ListAsync(machine, cancellationToken)) is { } reason)
-        {
-            throw new PhaseException(reason);
-        }
-
-        // A member whose data was deleted under it may still run, or be tried again at any moment.
-        await ComponentPhases.TellAsync(context, "stop", [MachineComponents.Etcd], cancellationToken);
-        var list = await executor.EnterAsync(machine, cancellationToken);
-        MemberData.Forget(context.Directory);
-        context.Update(config => config with
-        {
-            EtcdMember = name,
-            EtcdJoinsExisting = true,
-            EtcdInitialCluster = string.Join(',', list.SelectMany(m => m.PeerUrls.Select(u => $"{(m.HasPeerUrl(machine.PeerUrl) ? name : m.Name)}={Format(u)}"))),
-        });
-    }
-
-    private static List<Uri> Candidates(PhaseContext context)
-    {
-        var known = KnownEndpoints.Load(context.Directory);
-
-        // First what was said on the command line: when all machines have new addresses, what is known leads nowhere.
-        return [.. context.Servers.Select(s => IPAddress.TryParse(s.Host, out var given) ? EtcdAddresses.ClientUrl(given) : null).OfType<Uri>()
-            .Concat(known.EtcdServers.Select(e => new Uri(e)))
-            .Concat(known.ApiServerAddresses().Where(a => !a.Address.Equals(context.Config.AdvertiseAddress) && !a.Address.Equals(context.Config.VirtualIP))
-            .Select(a => EtcdAddresses.ClientUrl(a.Address)))
-            .Distinct()];
-    }
-
-    private static void Remember(MachineDirectory directory, IReadOnlyList<Uri> members)
-    {
-        if (members.Count > 0)
-        {
-            (KnownEndpoints.Load(directory) with { EtcdServers = [.. members.Select(Format).Order(StringComparer.Ordinal)] }).Save(directory);
-        }
-    }
-
-    private static string Format(Uri url) => url.GetLeftPart(UriPartial.Authority);
 
     private static async Task<bool> IsHealthyAsync(HttpClient http, Uri url, CancellationToken cancellationToken)
     {

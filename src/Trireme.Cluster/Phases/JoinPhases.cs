@@ -43,6 +43,16 @@ internal static class JoinPhases
                 throw new PhaseException($"{merged.VirtualIP} is the virtual address of the cluster: give --advertise-address with an address that is this machine's own");
             }
 
+            if (merged.Contradictions().FirstOrDefault() is { } contradiction)
+            {
+                throw new PhaseException($"This machine cannot join: {contradiction}");
+            }
+
+            if (merged is { IsServer: true, ExternalEtcd.IsUsed: true })
+            {
+                await ExternalEtcdPhase.HoldsClusterAsync(merged.ExternalEtcd, context.Time, cancellationToken);
+            }
+
             context.Update(config => JoinMaterial.Merge(map, config));
             if (merged.VirtualIP is { } virtualIP)
             {

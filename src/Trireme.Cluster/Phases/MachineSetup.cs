@@ -29,7 +29,7 @@ public static class MachineSetup
     }
 
     /// <summary>The configuration that join works on.</summary>
-    /// <exception cref="PhaseException">The machine made a cluster of its own, or has another role or name.</exception>
+    /// <exception cref="PhaseException">The machine made a cluster of its own, has another name, or a role from which no join leads to the wanted one.</exception>
     public static MachineConfig ForJoin(MachineDirectory directory, MachineConfig wanted)
     {
         if (MachineConfig.TryLoad(directory) is not { } present)
@@ -43,9 +43,10 @@ public static class MachineSetup
             throw new PhaseException($"This machine made a cluster of its own ({directory.Root}): run 'trireme reset' before it joins another");
         }
 
-        return present.Role == wanted.Role
-            ? Continue(present, wanted)
-            : throw new PhaseException($"This machine is a {present.RoleName} already: run 'trireme reset' before it joins in another role");
+        var remedy = present.IsServer && wanted.IsNode ? "'trireme demote' makes it a worker" : "run 'trireme reset' before it joins in another role";
+        return present.Role == wanted.Role || (present.Role == MachineRole.Worker && wanted.IsServer)
+            ? Continue(present, wanted) with { Role = wanted.Role }
+            : throw new PhaseException($"This machine is a {present.RoleName} already: {remedy}");
     }
 
     /// <summary>Checks that a snapshot may be restored in a directory, and makes it this machine's.</summary>

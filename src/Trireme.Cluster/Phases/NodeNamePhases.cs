@@ -1,9 +1,11 @@
 using System.Globalization;
 using System.Text;
+using System.Text.Json.Nodes;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Manifests;
+using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 
 namespace Trireme.Cluster.Phases;
@@ -72,11 +74,16 @@ internal static class NodeNamePhases
         "mark-control-plane",
         "the node is labelled as control plane",
         context => [$"wait for Node {context.Config.Name} and label it {WellKnownLabels.ControlPlane}"],
-        (context, cancellationToken) => PatchAsync(
-            context,
-            context.Admin(),
-            $$$"""{"metadata":{"labels":{"{{{WellKnownLabels.ControlPlane}}}":""},"annotations":{"{{{MachineIdentity.IdAnnotation}}}":"{{{MachineIdentity.ReadId(context.Directory)}}}"} } }""",
-            cancellationToken));
+        (context, cancellationToken) =>
+        {
+            var annotations = new JsonObject
+            {
+                [MachineIdentity.IdAnnotation] = MachineIdentity.ReadId(context.Directory),
+                [MemberlessServer.Annotation] = MemberlessServer.Word(context.Config),
+            };
+            var metadata = new JsonObject { ["labels"] = new JsonObject { [WellKnownLabels.ControlPlane] = "" }, ["annotations"] = annotations };
+            return PatchAsync(context, context.Admin(), new JsonObject { ["metadata"] = metadata }.ToJsonString(), cancellationToken);
+        });
 
     /// <summary>Checks that a machine may take a Node's name.</summary>
     /// <param name="node">The Node that has the name; null when none has.</param>

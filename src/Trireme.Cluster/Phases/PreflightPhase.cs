@@ -6,6 +6,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Membership;
 using Trireme.Cluster.Supervision;
 
 namespace Trireme.Cluster.Phases;
@@ -17,8 +18,6 @@ internal static partial class PreflightPhase
     private static readonly DateTimeOffset s_earliest = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     private static readonly Version s_oldestKernel = new(5, 6);
-
-    private const string DiskProbe = ".fsync";
 
     private const string Etcd = "etcd";
 
@@ -47,6 +46,11 @@ internal static partial class PreflightPhase
             throw new PhaseException(string.Join("\n", problems));
         }
 
+        if (HasSupervisor(context.Directory) && MachineConfig.TryLoad(context.Directory) is { } present && present.Role != context.Config.Role)
+        {
+            await ComponentPhases.BeforeRoleChangeAsync(context, cancellationToken);
+        }
+
         if (!context.Provision().WillInstall)
         {
             foreach (var warning in context.Engines.Warnings(context.Provision().Needed))
@@ -66,9 +70,9 @@ internal static partial class PreflightPhase
 
         if (context.Config.HoldsStore)
         {
-            var slowest = await Task.Run(() => MeasureDisk(context), cancellationToken);
+            var slowest = await Task.Run(() => StoreTiming.MeasureDisk(context.Directory, 50, context.Time)[^1], cancellationToken);
             var verdict = slowest > s_slowDisk ? ": slow for a store, every write will wait for it" : "";
-            context.Say(string.Create(CultureInfo.InvariantCulture, $"[preflight] the disk confirms a write within {slowest.TotalMilliseconds:0.0} ms (p99){verdict}"));
+            context.Say(string.Create(CultureInfo.InvariantCulture, $"[preflight] the disk confirms a write within {slowest.TotalMilliseconds:0.0} ms (the slowest of 50){verdict}"));
         }
     }
 
@@ -85,6 +89,11 @@ internal static partial class PreflightPhase
         if (!NodeName().IsMatch(config.Name) || config.Name.Length > 63)
         {
             yield return $"\"{config.Name}\" is no node name: give --name with lower case letters, digits, '-' and '.'";
+        }
+
+        foreach (var contradiction in config.Contradictions())
+        {
+            yield return $"The settings do not go together: {contradiction}";
         }
 
         if (context.Time.GetUtcNow() is var now && now < s_earliest)
@@ -126,9 +135,11 @@ internal static partial class PreflightPhase
         {
             yield return $"No network interface of this machine has the address {config.AdvertiseAddress}: give --advertise-address with one that it has";
         }
-        else if (!HasSupervisor(context.Directory))
+        else
         {
-            foreach (var port in WantedPorts(config))
+            // A machine that runs uses its ports itself; a worker that becomes a server needs more.
+            var own = !HasSupervisor(context.Directory) ? [] : WantedPorts(config with { Role = MachineConfig.TryLoad(context.Directory)?.Role ?? config.Role });
+            foreach (var port in WantedPorts(config).Except(own))
             {
                 if (IsUsed(port))
                 {
@@ -141,7 +152,7 @@ internal static partial class PreflightPhase
     private static List<(string Program, string Package)> MissingPackages(MachineConfig config)
     {
         List<(string Program, string Package)> needed = config.IsNode ? [("nft", "nftables"), ("ip", "iproute2"), ("mount", "mount")] : [];
-        if (config is { IsServer: true, VirtualIP: not null })
+        if (config.SpeaksVrrp)
         {
             needed.Add(("keepalived", "keepalived"));
         }
@@ -151,7 +162,7 @@ internal static partial class PreflightPhase
 
     /// <summary>What an earlier try leaves that was killed before the machine had its identity.</summary>
     private static bool IsTrace(MachineDirectory directory, string entry) =>
-        Path.GetFileName(entry) == DiskProbe || entry.StartsWith(directory.MachineId + ".", StringComparison.Ordinal);
+        Path.GetFileName(entry) == StoreTiming.DiskProbe || entry.StartsWith(directory.MachineId + ".", StringComparison.Ordinal);
 
     private static string? DataDirectoryProblem(MachineDirectory directory)
     {
@@ -234,26 +245,6 @@ internal static partial class PreflightPhase
         return Encoding.UTF8.GetByteCount(longest) is var length && length > MaxSocketPath
             ? $"--data-dir {directory.Root} is too long by {length - MaxSocketPath} characters: sockets in it could not be opened"
             : null;
-    }
-
-    private static TimeSpan MeasureDisk(PhaseContext context)
-    {
-        PrivateFile.CreateDirectory(context.Directory.Root);
-        var path = Path.Combine(context.Directory.Root, DiskProbe);
-        var times = new List<TimeSpan>();
-        using (var file = new FileStream(path, FileMode.Create, FileAccess.Write, FileShare.None, 0, FileOptions.DeleteOnClose))
-        {
-            var block = new byte[2048];
-            for (var i = 0; i < 50; i++)
-            {
-                file.Write(block);
-                var start = context.Time.GetTimestamp();
-                file.Flush(flushToDisk: true);
-                times.Add(context.Time.GetElapsedTime(start));
-            }
-        }
-
-        return times.Order().ElementAt(times.Count - 1);
     }
 
     [GeneratedRegex(@"\A[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*\z")]

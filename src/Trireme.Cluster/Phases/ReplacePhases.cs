@@ -26,8 +26,9 @@ internal static class ReplacePhases
             throw new PhaseException($"Node {name} is ready: the machine is not lost, or has been for less than half a minute. 'trireme reset' on it takes it out");
         }
 
-        using (var members = EtcdMembers.Connect(context.Directory, context.Config.AdvertiseAddress, context.Time))
+        if (context.Config.HoldsStore)
         {
+            using var members = EtcdMembers.Connect(context.Directory, context.Config.AdvertiseAddress, context.Time);
             var removal = new MemberRemoval(members, context.Time, context.Logger);
             if (node is null || await removal.IsMemberAsync(name, cancellationToken))
             {

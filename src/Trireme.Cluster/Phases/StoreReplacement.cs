@@ -65,7 +65,7 @@ internal static class StoreReplacement
             var contents = await StoreRebuild.RunAsync(etcdutl, database, work["etcd"], (name, peer), known, context.Time, cancellationToken);
 
             // From here on to the end: half of it would be no store at all.
-            context.Update(config => config with { EtcdMember = name, EtcdInitialCluster = $"{name}={peer.GetLeftPart(UriPartial.Authority)}", EtcdJoinsExisting = true });
+            context.Update(config => config with { EtcdMember = name, EtcdInitialCluster = $"{name}={peer.GetLeftPart(UriPartial.Authority)}", EtcdJoinsExisting = true, StandsBy = false });
             (KnownEndpoints.Load(directory) with { EtcdServers = [EtcdAddresses.ClientUrl(context.Config.AdvertiseAddress).GetLeftPart(UriPartial.Authority)] }).Save(directory);
             if (MemberData.Exchange(directory, Path.Combine(work["etcd"], "member"), command, context.Time.GetUtcNow()) is { } former)
             {
@@ -110,7 +110,7 @@ internal static class StoreReplacement
     private static async Task RemoveOthersAsync(PhaseContext context, IReadOnlyList<Uri> urls, CancellationToken cancellationToken)
     {
         using var members = EtcdMembers.Connect(context.Directory, urls, context.Time);
-        var own = new MachineRecord(MachineIdentity.ReadId(context.Directory), EtcdAddresses.PeerUrl(context.Config.AdvertiseAddress));
+        var own = MachineRecord.Of(context.Directory, context.Config);
         var list = await members.ListAsync(cancellationToken);
         if (!list.Any(own.Owns))
         {
@@ -121,7 +121,7 @@ internal static class StoreReplacement
         {
             context.Say($"removing {other.Describe()} from the store that is given up");
             await new MemberRemoval(members, context.Time, context.Logger)
-                .RunAsync(new MachineRecord(MemberName.MachineIdOf(other.Name), other.PeerUrls[0]), context.Say, cancellationToken);
+                .RunAsync(MachineRecord.Leaving(other), context.Say, cancellationToken);
         }
     }
 }

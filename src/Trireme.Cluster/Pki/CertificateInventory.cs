@@ -84,12 +84,12 @@ public sealed record CertificateInventory(IReadOnlyList<CertificateEntry> Entrie
     /// <summary>Reads what a machine of this configuration has.</summary>
     public static CertificateInventory Read(MachineDirectory directory, MachineConfig config, DateTimeOffset now)
     {
-        var leaves = config.HoldsStore ? ServerCertificates.Of(config) : ServerCertificates.KubeletOf(config.CertificateNames());
+        var leaves = config.SignsItself ? ServerCertificates.Of(config) : ServerCertificates.KubeletOf(config.CertificateNames());
         string[] authorities = [PkiDirectory.ClusterCa, PkiDirectory.EtcdCa, PkiDirectory.FrontProxyCa];
         return new CertificateInventory(
         [
             .. authorities.Where(a => File.Exists(Path.Combine(directory.Pki, a + ".crt"))).SelectMany(a => Authority(directory, a, now)),
-            .. leaves.Select(l => Entry(l.Name, Load(directory, l.Name)?[0], authority: false, config.HoldsStore ? "by itself" : "by itself, signed by the cluster", now)),
+            .. leaves.Select(l => Entry(l.Name, Load(directory, l.Name)?[0], authority: false, config.SignsItself ? "by itself" : "by itself, signed by the cluster", now)),
         ]);
     }
 

@@ -16,9 +16,10 @@ public static class KubeconfigWriter
     /// <param name="server">URL of an API server or of a balancer before several.</param>
     /// <param name="caPem">Certificate of the cluster's authority.</param>
     /// <param name="client">Client certificate and key.</param>
+    /// <param name="others">Further servers, for clients that know <see cref="Kubeconfig.ServersExtension"/>.</param>
     /// <returns>Whether it was written.</returns>
-    public static bool Write(string path, string user, Uri server, string caPem, PemKeyPair client) => PrivateFile.Ensure(path, ToYaml(
-        new ApiObject { { "server", Authority(server) }, { "certificate-authority-data", Base64(caPem) } },
+    public static bool Write(string path, string user, Uri server, string caPem, PemKeyPair client, params IEnumerable<Uri> others) => PrivateFile.Ensure(path, ToYaml(
+        ClusterOf(caPem, [.. others.Prepend(server).Distinct()]),
         user,
         new ApiObject { { "client-certificate-data", Base64(client.CertificatePem) }, { "client-key-data", Base64(client.PrivateKeyPem) } }));
 
@@ -34,15 +35,18 @@ public static class KubeconfigWriter
         new ApiObject { { "client-certificate", $"pki/{certificate}.crt" }, { "client-key", $"pki/{certificate}.key" } }));
 
     /// <summary>A kubeconfig with the authority and every server, and no credentials: what a cluster announces of itself.</summary>
-    public static string Announcement(string caPem, IReadOnlyList<Uri> servers) => ToYaml(new ApiObject
+    public static string Announcement(string caPem, IReadOnlyList<Uri> servers) => ToYaml(ClusterOf(caPem, servers));
+
+    private static ApiObject ClusterOf(string caPem, IReadOnlyList<Uri> servers)
     {
-        { "server", Authority(servers[0]) },
-        { "certificate-authority-data", Base64(caPem) },
+        var cluster = new ApiObject { { "server", Authority(servers[0]) }, { "certificate-authority-data", Base64(caPem) } };
+        if (servers.Count > 1)
         {
-            "extensions",
-            new ApiArray([new ApiObject { { "name", Kubeconfig.ServersExtension }, { "extension", new ApiObject { { "servers", ApiArray.OfStrings(servers.Select(Authority)) } } } }])
-        },
-    });
+            cluster.Add("extensions", Named(Kubeconfig.ServersExtension, "extension", new ApiObject { { "servers", ApiArray.OfStrings(servers.Select(Authority)) } }));
+        }
+
+        return cluster;
+    }
 
     private static string ToYaml(ApiObject server, string? user = null, ApiObject? credentials = null)
     {

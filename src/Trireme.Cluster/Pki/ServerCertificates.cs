@@ -26,7 +26,7 @@ public static class ServerCertificates
 
     /// <summary>What a server machine needs.</summary>
     /// <param name="names">Names and addresses under which this machine is reached.</param>
-    /// <param name="withEtcd">False for a server on the embedded store.</param>
+    /// <param name="withEtcd">False for a server on the embedded or an external store.</param>
     public static IReadOnlyList<LeafCertificate> For(MachineNames names, bool withEtcd = true)
     {
         var (machineNames, machineAddresses) = OfMachine(names);
@@ -66,7 +66,8 @@ public static class ServerCertificates
         var member = new CertificateSpec(names.Name, CertificateUsage.Server | CertificateUsage.Client) { DnsNames = machineNames, Addresses = machineAddresses };
         return
         [
-            new(EtcdServer, PkiDirectory.EtcdCa, member), new(EtcdPeer, PkiDirectory.EtcdCa, member),
+            new(EtcdServer, PkiDirectory.EtcdCa, member),
+            new(EtcdPeer, PkiDirectory.EtcdCa, names.FormerAddress is { } former ? member with { Addresses = [.. machineAddresses.Union([former])] } : member),
             new(EtcdHealthcheckClient, PkiDirectory.EtcdCa, Client("kube-etcd-healthcheck-client")),
         ];
     }
@@ -74,7 +75,7 @@ public static class ServerCertificates
     /// <summary>Those that a machine signs itself: none on a worker.</summary>
     public static IReadOnlyList<LeafCertificate> Of(MachineConfig config) => config.Role switch
     {
-        MachineRole.Server => For(config.CertificateNames()),
+        MachineRole.Server => For(config.CertificateNames(), config.HoldsStore),
         MachineRole.Witness => MemberOf(config.CertificateNames()),
         _ => [],
     };
@@ -107,6 +108,9 @@ public sealed record MachineNames(string Name, IReadOnlyList<IPAddress> Addresse
 
     /// <summary>Addresses of the highly available endpoint, such as the virtual IP.</summary>
     public IReadOnlyList<IPAddress> EndpointAddresses { get; init; } = [];
+
+    /// <summary>See <see cref="MachineConfig.FormerAddress"/>.</summary>
+    public IPAddress? FormerAddress { get; init; }
 
     /// <summary>Cluster IP of the service <c>default/kubernetes</c>.</summary>
     public IPAddress ApiServiceAddress { get; init; } = ClusterDefaults.ApiAddressIn(IPNetwork.Parse(ClusterDefaults.ServiceRange));

@@ -65,7 +65,8 @@ public sealed record LeaderStatus(string Component, string Holder, DateTimeOffse
 /// <param name="Ready">Whether it is ready.</param>
 /// <param name="Address">Internal address.</param>
 /// <param name="Version">Version of its node agent.</param>
-public sealed record NodeStatus(string Name, string Zone, bool Server, bool Ready, string Address, string Version);
+/// <param name="StandsBy">Whether it is a server that waits for a place in the store.</param>
+public sealed record NodeStatus(string Name, string Zone, bool Server, bool Ready, string Address, string Version, bool StandsBy);
 
 /// <param name="Name">The zone; empty for machines without one.</param>
 /// <param name="Nodes">Machines in it.</param>

@@ -42,19 +42,22 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var nodes = (await nodesTask ?? []).Select(Read).OrderBy(n => n.Name, StringComparer.Ordinal).ToList();
         var members = await membersTask;
         var config = Config(warnings);
-        var servers = await ApiServersAsync(await sliceTask, config?.VirtualIP, warnings, cancellationToken);
+        var servers = await ApiServersAsync(await sliceTask, nodes, config?.VirtualIP, warnings, cancellationToken);
         var leases = (await leasesTask ?? []).Where(l => s_elected.Contains(l.Metadata.Name)).Select(Read).ToList();
         var quorum = members is null ? default(Quorum?) : Quorum.Of(members);
         var zones = Zones(nodes, members, quorum);
-        AddWarnings(warnings, quorum, servers, leases, nodes, zones);
-        warnings.AddRange(EngineWarnings(members ?? [], await nodesTask ?? []));
+
+        // What is to be done about an external etcd is not done with Trireme.
+        var tended = config?.ExternalEtcd.IsUsed != true;
+        AddWarnings(warnings, tended ? quorum : null, servers, leases, nodes, zones);
+        warnings.AddRange(EngineWarnings(tended ? members ?? [] : [], await nodesTask ?? []));
         warnings.AddRange(CertificateFacts.Warnings(await nodesTask ?? [], time.GetUtcNow()));
         warnings.AddRange(await authoritiesTask is { } plan ? AuthorityConductor.Warnings(plan, await nodesTask ?? []) : []);
-        warnings.AddRange(Room(members ?? [], config));
+        warnings.AddRange(Room(tended ? members ?? [] : [], config));
         warnings.AddRange(Faults(await supervisorTask));
         var snapshot = (await snapshotTask)?.FirstOrDefault();
         var oldest = await snapshotTask is null ? null : (await nodesTask)?.Min(n => n.Metadata.CreationTimestamp);
-        if (SnapshotWarning(snapshot?.Taken, oldest, config?.SnapshotRetention.Interval ?? TimeSpan.Zero, time.GetUtcNow()) is { } late)
+        if (tended && SnapshotWarning(snapshot?.Taken, oldest, config?.SnapshotRetention.Interval ?? TimeSpan.Zero, time.GetUtcNow()) is { } late)
         {
             warnings.Add(late);
         }
@@ -86,6 +89,12 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
 
     private async Task<IReadOnlyList<EtcdMember>?> MembersAsync(CancellationToken cancellationToken)
     {
+        if (Config([]) is { IsServer: true, ExternalEtcd: { IsUsed: true } etcd })
+        {
+            using var external = EtcdMembers.Connect(etcd, time);
+            return await external.ListAsKnownAsync(cancellationToken);
+        }
+
         if (directory is null || !File.Exists(Path.Combine(directory.Pki, ServerCertificates.EtcdHealthcheckClient + ".crt")))
         {
             return null;
@@ -109,12 +118,16 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         }
     }
 
-    private async Task<IReadOnlyList<ApiServerStatus>> ApiServersAsync(EndpointSlice? slice, IPAddress? virtualIP, List<string> warnings, CancellationToken cancellationToken)
+    private async Task<IReadOnlyList<ApiServerStatus>> ApiServersAsync(
+        EndpointSlice? slice, List<NodeStatus> nodes, IPAddress? virtualIP, List<string> warnings, CancellationToken cancellationToken)
     {
         var listed = (slice?.Endpoints ?? []).SelectMany(e => e.Addresses ?? [])
             .Select(a => IPAddress.TryParse(a, out var address) ? new IPEndPoint(address, slice?.Ports?.FirstOrDefault()?.Port ?? Ports.ApiServer) : null)
             .OfType<IPEndPoint>();
-        var known = directory is null ? [] : KnownEndpoints.Load(directory).ApiServerAddresses();
+
+        // Machines remember a server for a day, also one that has left or moved.
+        var known = directory is null ? [] : KnownEndpoints.Load(directory).ApiServerAddresses()
+            .Where(a => !nodes.Exists(n => n.Server) || nodes.Exists(n => n.Server && n.Address == a.Address.ToString()));
         var all = listed.Concat(known).Where(a => !a.Address.Equals(virtualIP)).Distinct().OrderBy(a => a.ToString(), StringComparer.Ordinal).ToList();
         if (directory is null || !File.Exists(Path.Combine(directory.Pki, "ca.crt")))
         {
@@ -219,7 +232,8 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true,
         node.Status?.Conditions?.Any(c => c is { Type: "Ready", Status: "True" }) == true,
         node.Status?.Addresses?.FirstOrDefault(a => a.Type == "InternalIP")?.Address ?? "",
-        node.Status?.NodeInfo?.KubeletVersion ?? "");
+        node.Status?.NodeInfo?.KubeletVersion ?? "",
+        MemberlessServer.WordOf(node) == MemberlessServer.StandsBy);
 
     private LeaderStatus Read(Lease lease)
     {

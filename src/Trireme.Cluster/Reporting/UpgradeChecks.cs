@@ -98,6 +98,11 @@ internal static class UpgradeChecks
             return new("store", CheckResult.Refused, "the store is full and takes no writes: 'trireme phase etcd-defragment' makes room");
         }
 
+        if (seen.Members.Count == 0)
+        {
+            return new("store", CheckResult.Noted, "your own etcd stays as it is: take a snapshot of it first");
+        }
+
         var quorum = Quorum.Of(seen.Members);
         return quorum.Margin > 0
             ? new("store", CheckResult.Passed, $"all {quorum.Voters} members answer, and one may be restarted")
@@ -106,7 +111,7 @@ internal static class UpgradeChecks
 
     private static UpgradeCheck Snapshot(UpgradeCircumstances seen) => IsSaved(seen.Snapshot, seen.Now)
         ? new("snapshot", CheckResult.Passed, $"{seen.Snapshot!.Name} is young, and was proved by a restore")
-        : new("snapshot", CheckResult.Noted, "one is taken first, and proved by a restore");
+        : new("snapshot", CheckResult.Noted, seen.Members.Count == 0 ? "none is taken of your own etcd" : "one is taken first, and proved by a restore");
 
     private static UpgradeCheck Room(UpgradeCircumstances seen)
     {

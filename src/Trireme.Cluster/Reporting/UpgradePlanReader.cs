@@ -56,8 +56,7 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
     {
         var nodes = await client.ListAsync<Node>(null, null, cancellationToken);
         var backends = (await new SupervisorClient(directory).SendAsync(new SupervisorRequest("list"), cancellationToken)).Backends;
-        using var members = EtcdMembers.Connect(directory, config.AdvertiseAddress, time);
-        var list = await members.ListAsKnownAsync(cancellationToken);
+        var list = await EtcdMembers.ListOwnAsync(directory, config, time, cancellationToken);
         return (UpgradeSurvey.Of(nodes.Items, list, address => backends.GetValueOrDefault(new IPEndPoint(address, Ports.ApiServer).ToString())), list);
     }
 }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Client;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Phases;
@@ -30,6 +31,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
     private static readonly string[][] s_network =
     [
         ["nft", "delete", "table", "ip", "trireme-proxy"], ["nft", "delete", "table", "arp", NeighbourRules.Table], ["nft", "delete", "table", "ip", StorePortRules.Table],
+        ["nft", "delete", "table", "ip", PeerDetours.Table], ["nft", "delete", "table", "ip", "trireme-dns"], ["ip", "route", "del", "local", $"{ClusterDefaults.NodeLocalDns}", "dev", "lo"],
         ["ip", "link", "delete", "cni0"], ["ip", "route", "flush", "proto", "84"],
     ];
 
@@ -61,6 +63,10 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
             {
                 await LeaveAsync(config, cancellationToken);
             }
+        }
+        else if (config is { IsServer: true } && MemberlessServer.Word(config) is not null && !keepMembership)
+        {
+            await DeleteNodeAsync(config, cancellationToken);
         }
         else if (config is { Role: MachineRole.Worker } && !keepMembership)
         {
@@ -151,7 +157,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
     /// <exception cref="PhaseException">The cluster cannot let it go; it is a part of it as before.</exception>
     private async Task LeaveAsync(IEtcdMembers members, MachineConfig config, CancellationToken cancellationToken)
     {
-        var machine = new MachineRecord(MachineIdentity.ReadId(directory), EtcdAddresses.PeerUrl(config.AdvertiseAddress));
+        var machine = MachineRecord.Of(directory, config);
         var left = await new MemberRemoval(members, time, _logger).RunAsync(machine, say, cancellationToken);
         if (left.Any(machine.Owns))
         {

@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Storage.Etcd;
 using Trireme.Storage.Etcd.Membership;
 
 namespace Trireme.Cluster.Snapshots;
@@ -30,12 +31,16 @@ internal sealed class LoopbackStore : IAsyncDisposable
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(5);
 
     private readonly Process _guard;
+    private readonly EtcdOptions _options;
 
-    private LoopbackStore(Process guard, EtcdClusterClient client, Uri endpoint) => (_guard, Client, Endpoint) = (guard, client, endpoint);
+    private LoopbackStore(Process guard, EtcdOptions options, TimeProvider time) => (_guard, _options, Client) = (guard, options, new EtcdClusterClient(options, time));
 
     public EtcdClusterClient Client { get; }
 
-    public Uri Endpoint { get; }
+    public Uri Endpoint => _options.Endpoints[0];
+
+    /// <summary>What it holds; the caller disposes it.</summary>
+    public EtcdStore OpenStore(TimeProvider time) => new(_options, time);
 
     /// <summary>Starts it on data that is there, and waits until it serves.</summary>
     /// <param name="engines">Where etcd is.</param>
@@ -66,7 +71,7 @@ internal sealed class LoopbackStore : IAsyncDisposable
             .. alone ? ["--force-new-cluster"] : Array.Empty<string>(),
         ];
         var process = Process.Start(new ProcessStartInfo("/bin/sh", arguments) { RedirectStandardInput = true, UseShellExecute = false })!;
-        var store = new LoopbackStore(process, EtcdMembers.CreateClient(own, [client], time), client);
+        var store = new LoopbackStore(process, EtcdMembers.Options(own, [client]), time);
         try
         {
             var start = time.GetTimestamp();

@@ -131,7 +131,7 @@ internal sealed class AuthorityFollower(
     // A worker's request may have been signed by a server that has not come so far yet: it asks again.
     private bool IsIssued(AuthorityPlan plan)
     {
-        if (config().HoldsStore)
+        if (config().SignsItself)
         {
             return true;
         }
@@ -160,7 +160,7 @@ internal sealed class AuthorityFollower(
         }
 
         using var members = EtcdMembers.Connect(directory, current.AdvertiseAddress, time);
-        var machine = new MachineRecord(MachineIdentity.ReadId(directory), EtcdAddresses.PeerUrl(current.AdvertiseAddress));
+        var machine = MachineRecord.Of(directory, current);
         if (runs && await MemberRestart.RunAsync(members, machine, restartStore, time, cancellationToken) is { } obstacle)
         {
             logger.LogWarning("This machine's store member is not restarted for the new authority yet: {Reason}", obstacle);

@@ -20,7 +20,7 @@ public sealed class CertificateRenewal(MachineDirectory directory, MachineConfig
     /// <summary>Names of the certificates that the machine renews (<see cref="ServerCertificates"/>).</summary>
     public IReadOnlyList<string> Names => [.. Leaves.Select(l => l.Name)];
 
-    private IReadOnlyList<LeafCertificate> Leaves => config.HoldsStore ? ServerCertificates.Of(config) : ServerCertificates.KubeletOf(config.CertificateNames());
+    private IReadOnlyList<LeafCertificate> Leaves => config.SignsItself ? ServerCertificates.Of(config) : ServerCertificates.KubeletOf(config.CertificateNames());
 
     /// <summary>Renews what needs it: what is missing, has less than a third of its life left, or is of an authority that signs no longer.</summary>
     /// <returns>Names of the new certificates.</returns>
@@ -37,10 +37,10 @@ public sealed class CertificateRenewal(MachineDirectory directory, MachineConfig
 
     private async Task<IReadOnlyList<string>> RenewAsync(IReadOnlyList<LeafCertificate> leaves, bool anew, BootstrapToken? token, CancellationToken cancellationToken)
     {
-        if (config.HoldsStore)
+        if (config.SignsItself)
         {
             var made = _pki.EnsureLeaves(leaves, anew);
-            if (made.Count > 0 && config.IsServer)
+            if (config.IsServer)
             {
                 ComponentKubeconfigs.Write(directory, config);
             }

@@ -21,7 +21,7 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
         var retry = s_firstRetry;
         while (true)
         {
-            var interval = config().HoldsStore ? s_serverInterval : s_interval;
+            var interval = config().SignsItself ? s_serverInterval : s_interval;
             try
             {
                 await new CertificateRenewal(directory, config(), time, logger).RunAsync(cancellationToken);

@@ -17,7 +17,8 @@ internal static class ComponentKubeconfigs
         if (config.IsServer && PemKeyPair.TryLoad(Path.Combine(directory.Pki, ServerCertificates.Admin)) is { } admin)
         {
             var authority = File.ReadAllText(Path.Combine(directory.Pki, "ca.crt"));
-            KubeconfigWriter.Write(directory.AdminKubeconfig, "kubernetes-admin", config.PublicServer, authority, admin);
+            var servers = KnownEndpoints.Load(directory).ApiServerAddresses().Select(a => new Uri($"https://{a}")).OrderBy(u => u.Authority, StringComparer.Ordinal);
+            KubeconfigWriter.Write(directory.AdminKubeconfig, "kubernetes-admin", config.PublicServer, authority, admin, servers);
         }
     }
 

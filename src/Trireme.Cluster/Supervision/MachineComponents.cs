@@ -19,6 +19,9 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     public const string Proxy = "proxy";
     public const string Keepalived = "keepalived";
 
+    /// <summary>Stands for the proxy's <c>--node-local-dns</c>: during an upgrade or a rollback it may be of a version that would refuse the flag.</summary>
+    public const string NodeLocalDnsVariable = "TRIREME_NODE_LOCAL_DNS";
+
     // The starts of many pods at once can take all processors of a machine. The others must not take it for dead meanwhile.
     private const int Urgent = -10;
     private const int Important = -5;
@@ -31,7 +34,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     {
         Etcd => config.HoldsStore,
         ApiServer or ControllerManager or Scheduler => config.IsServer,
-        Keepalived => config is { IsServer: true, VirtualIP: not null },
+        Keepalived => config.SpeaksVrrp,
         _ => config.IsNode,
     })];
 
@@ -84,13 +87,14 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             StopTimeout = TimeSpan.FromSeconds(15),
 
             // Settings come by flags; watching for settings files that never change costs a descriptor per directory.
-            Environment = new Dictionary<string, string> { ["DOTNET_HOSTBUILDER__RELOADCONFIGONCHANGE"] = "false" },
+            Environment = new Dictionary<string, string> { ["DOTNET_HOSTBUILDER__RELOADCONFIGONCHANGE"] = "false", [NodeLocalDnsVariable] = config.NodeLocalDns ? config.ClusterDomain : "" },
         };
     }
 
     private ComponentSpec EtcdSpec()
     {
         var address = config.AdvertiseAddress.ToString();
+        var timing = known.StoreTiming ?? StoreTiming.Least;
         var host = address.Contains(':', StringComparison.Ordinal) ? $"[{address}]" : address;
         List<string> arguments =
         [
@@ -107,9 +111,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             "--trusted-ca-file", Pki("etcd/ca.crt"), "--client-cert-auth",
             "--peer-cert-file", Pki("etcd/peer.crt"), "--peer-key-file", Pki("etcd/peer.key"),
             "--peer-trusted-ca-file", Pki("etcd/ca.crt"), "--peer-client-cert-auth",
-
-            // A leader that died is replaced after one to two election timeouts; ten heartbeats in between forgive a busy disk.
-            "--heartbeat-interval", "100", "--election-timeout", "1000", "--pre-vote",
+            "--heartbeat-interval", $"{timing.HeartbeatMilliseconds}", "--election-timeout", $"{timing.ElectionMilliseconds}", "--pre-vote",
 
             // The API server compacts, so that it knows what history is left.
             "--auto-compaction-retention", "0",
@@ -126,8 +128,13 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         return new ComponentSpec(Etcd, programs.Etcd, arguments) { OomScoreAdjust = -999, Nice = Urgent, Obstacle = () => MemberData.WhyNotStart(directory) };
     }
 
-    private IReadOnlyList<string> ApiServerArguments()
+    private IReadOnlyList<string> StoreArguments()
     {
+        if (config.ExternalEtcd is { Servers: { } servers, Options.Tls: var tls })
+        {
+            return ["--etcd-servers", servers, .. tls is null ? [] : (string[])["--etcd-cafile", tls.CaFile, "--etcd-certfile", tls.CertFile, "--etcd-keyfile", tls.KeyFile]];
+        }
+
         // The own member first: it is the nearest, and while it lives nothing crosses the network.
         var own = $"https://127.0.0.1:{Ports.EtcdClient}";
         var others = known.EtcdServers.Where(e => new Uri(e).Host != config.AdvertiseAddress.ToString());
@@ -137,37 +144,45 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             "--etcd-cafile", Pki("etcd/ca.crt"),
             "--etcd-certfile", Pki("apiserver-etcd-client.crt"),
             "--etcd-keyfile", Pki("apiserver-etcd-client.key"),
-            "--encryption-key-file", Pki(PkiDirectory.EncryptionKey),
-            "--encryption-provider-config", directory.EncryptionConfig,
-            "--advertise-address", config.AdvertiseAddress.ToString(),
-            "--bind-address", config.AdvertiseAddress.ToString(),
-            "--bind-address", "127.0.0.1",
-            "--secure-port", Ports.ApiServer.ToString(System.Globalization.CultureInfo.InvariantCulture),
-            "--tls-cert-file", Pki("apiserver.crt"),
-            "--tls-private-key-file", Pki("apiserver.key"),
-            "--client-ca-file", Pki("ca.crt"),
-            "--kubelet-client-certificate", Pki("apiserver-kubelet-client.crt"),
-            "--kubelet-client-key", Pki("apiserver-kubelet-client.key"),
-            "--kubelet-certificate-authority", Pki("ca.crt"),
-            "--service-account-key-file", Pki("sa.pub"),
-            "--service-account-signing-key-file", Pki("sa.key"),
-            "--service-account-issuer", $"https://kubernetes.default.svc.{config.ClusterDomain}",
-            "--service-cluster-ip-range", config.ServiceCidr,
-            "--namespace-max-bytes", (config.EtcdQuotaBytes / 8).ToString(System.Globalization.CultureInfo.InvariantCulture),
-            "--proxy-client-cert-file", Pki(ServerCertificates.FrontProxyClient + ".crt"),
-            "--proxy-client-key-file", Pki(ServerCertificates.FrontProxyClient + ".key"),
-            "--requestheader-client-ca-file", Pki("front-proxy-ca.crt"),
-            "--requestheader-allowed-names", ServerCertificates.FrontProxyClient,
-            "--requestheader-username-headers", "X-Remote-User",
-            "--requestheader-group-headers", "X-Remote-Group",
-            "--requestheader-extra-headers-prefix", "X-Remote-Extra-",
-
-            "--audit-log-path", Path.Combine(directory.Logs, "audit.log"), "--audit-log-maxsize", "32", "--audit-log-maxbackup", "4",
-
-            // Twice the balancers' probe interval: they have seen that this server goes before it does.
-            "--shutdown-delay-duration", "1s",
         ];
     }
+
+    private IReadOnlyList<string> ApiServerArguments() =>
+    [
+        .. StoreArguments(),
+        "--encryption-key-file", Pki(PkiDirectory.EncryptionKey),
+        "--encryption-provider-config", directory.EncryptionConfig,
+        "--advertise-address", config.AdvertiseAddress.ToString(),
+        "--bind-address", config.AdvertiseAddress.ToString(),
+        "--bind-address", "127.0.0.1",
+        "--secure-port", Ports.ApiServer.ToString(System.Globalization.CultureInfo.InvariantCulture),
+        "--tls-cert-file", Pki("apiserver.crt"),
+        "--tls-private-key-file", Pki("apiserver.key"),
+        "--client-ca-file", Pki("ca.crt"),
+        "--kubelet-client-certificate", Pki("apiserver-kubelet-client.crt"),
+        "--kubelet-client-key", Pki("apiserver-kubelet-client.key"),
+        "--kubelet-certificate-authority", Pki("ca.crt"),
+        "--service-account-key-file", Pki("sa.pub"),
+        "--service-account-signing-key-file", Pki("sa.key"),
+        "--service-account-issuer", $"https://kubernetes.default.svc.{config.ClusterDomain}",
+        "--service-cluster-ip-range", config.ServiceCidr,
+        "--namespace-max-bytes", (config.EtcdQuotaBytes / 8).ToString(System.Globalization.CultureInfo.InvariantCulture),
+        "--proxy-client-cert-file", Pki(ServerCertificates.FrontProxyClient + ".crt"),
+        "--proxy-client-key-file", Pki(ServerCertificates.FrontProxyClient + ".key"),
+        "--requestheader-client-ca-file", Pki("front-proxy-ca.crt"),
+        "--requestheader-allowed-names", ServerCertificates.FrontProxyClient,
+        "--requestheader-username-headers", "X-Remote-User",
+        "--requestheader-group-headers", "X-Remote-Group",
+        "--requestheader-extra-headers-prefix", "X-Remote-Extra-",
+
+        "--audit-log-path", Path.Combine(directory.Logs, "audit.log"), "--audit-log-maxsize", "32", "--audit-log-maxbackup", "4",
+
+        // A busy client connects anew after a thousand requests or so, and so finds a server that has come back.
+        "--goaway-chance", "0.001",
+
+        // Twice the balancers' probe interval: they have seen that this server goes before it does.
+        "--shutdown-delay-duration", "1s",
+    ];
 
     private IReadOnlyList<string> ControllerManagerArguments() =>
     [
@@ -194,7 +209,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             "--log-dir", directory.PodLogs,
             "--container-log-dir", directory.ContainerLogs,
             "--pod-manifest-path", directory.Manifests,
-            "--cluster-dns", config.ClusterDns.ToString(),
+            "--cluster-dns", config.NodeLocalDns ? $"{ClusterDefaults.NodeLocalDns},{config.ClusterDns}" : config.ClusterDns.ToString(),
             "--cluster-domain", config.ClusterDomain,
             "--seccomp-default",
 

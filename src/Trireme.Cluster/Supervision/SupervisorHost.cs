@@ -1,15 +1,9 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
-using Trireme.Client;
-using Trireme.Client.Events;
-using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Images;
-using Trireme.Cluster.Joining;
-using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
-using Trireme.Cluster.Pki;
 using Trireme.Cluster.Upgrades;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Primitives;
@@ -28,9 +22,10 @@ public sealed record SupervisorOptions(MachineDirectory Directory);
 /// On SIGTERM it stops every component in reverse order of <see cref="MachineComponents.Order"/>. The control socket (<see cref="SupervisorRequest"/>)
 /// is open from its first moment.
 /// </remarks>
-public sealed class SupervisorHost : IUpgradedSupervisor
+public sealed partial class SupervisorHost : IUpgradedSupervisor
 {
     private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_searchInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_catchUpRetry = TimeSpan.FromSeconds(10);
 
     private readonly MachineDirectory _directory;
@@ -109,13 +104,14 @@ public sealed class SupervisorHost : IUpgradedSupervisor
         var leave = _leave.Token;
         var rotation = new CertificateRotation(_directory, () => _config, _time, _logger);
         var images = new ContainerdImages(_engines.Find("ctr") ?? "ctr", _directory.ContainerdSocket);
-        var members = new EtcdMemberWatch(_directory, _endpoints, _config, _time, _logger);
+        var members = new EtcdMemberWatch(_directory, _endpoints, () => _config, _time, _logger);
         List<Task> loops =
         [
             _loops.KeepAsync("control socket", new ControlServer(_directory.SupervisorSocket, HandleAsync, _logger).RunAsync, leave),
             _loops.KeepAsync("certificate rotation", rotation.RunAsync, leave),
             _loops.KeepAsync("log rotation", RotateLogsAsync, leave),
             _loops.KeepAsync("address", FollowAddressAsync, leave),
+            _loops.KeepAsync("search for servers", token => KeepInTouchAsync(members, token), leave),
         ];
         if (_config.IsNode)
         {
@@ -133,16 +129,31 @@ public sealed class SupervisorHost : IUpgradedSupervisor
             loops.Add(_loops.KeepAsync("store member watch", members.RunAsync, leave));
         }
 
-        if (_config.IsServer)
+        if (_config.Role != MachineRole.Worker)
+        {
+            loops.Add(_loops.KeepAsync("answer to searches", ServerSearch.AnswerAsync, leave));
+        }
+
+        if (_config is { IsServer: true, HoldsStore: true })
         {
             loops.Add(_loops.KeepAsync("store upkeep", TendStoreAsync, leave));
             loops.Add(_loops.KeepAsync("snapshots", KeepSnapshotsAsync, leave));
             loops.Add(_loops.KeepAsync("store comparison", CompareStoreAsync, leave));
+        }
+
+        if (_config.IsServer)
+        {
+            loops.Add(_loops.KeepAsync("place in the store", token => KeepPlaceAsync(members, token), leave));
             loops.Add(_loops.KeepAsync("turns in upgrades", token => WithEventsAsync((events, stop) => Upgrades(events, balancer.Pool).ConductAsync(_loops, stop), token), leave));
             loops.Add(_loops.KeepAsync("additions of this version", CatchUpAsync, leave));
         }
 
-        if (_config is { IsServer: true, VirtualIP: { } virtualIP })
+        if (_config is { IsServer: true, VirtualIPIsRouted: true, VirtualIP: { } routed })
+        {
+            loops.Add(_loops.KeepAsync("virtual address", new RoutedAddress(routed, balancer.Pool, _time, _logger).RunAsync, leave));
+        }
+
+        if (_config is { SpeaksVrrp: true, VirtualIP: { } virtualIP })
         {
             var beat = new VirtualIpBeat(
                 new KeepalivedConfig(_directory, _config).BeatPath, balancer.Pool, new SilentAddress(virtualIP, _config.AdvertiseAddress, _logger), () => _successor is not null, _time);
@@ -154,6 +165,7 @@ public sealed class SupervisorHost : IUpgradedSupervisor
         }
 
         members.Changed += UpdateSpecs;
+        members.Changed += TellApiServer;
         members.Superseded += () => _units.GetValueOrDefault(MachineComponents.Etcd).Unit?.Send(Signal.Terminate);
         await LookForSuccessorAsync(members, leave);
         lock (_reload)
@@ -203,107 +215,6 @@ public sealed class SupervisorHost : IUpgradedSupervisor
         }
     }
 
-    // Who runs already has been seen by the one who started it. After a power cut nobody answers, which costs a second.
-    private async Task LookForSuccessorAsync(EtcdMemberWatch members, CancellationToken cancellationToken)
-    {
-        if (_config.Components.Contains(MachineComponents.Etcd) && ProcessLauncher.Recall(_directory.PidFileOf(MachineComponents.Etcd)) is null)
-        {
-            try
-            {
-                await members.LookForSuccessorAsync(cancellationToken);
-            }
-            catch (Exception e) when (ExpectedFailure.Is(e) || e is System.Security.Cryptography.CryptographicException)
-            {
-                _logger.LogDebug("Whether another store has taken this one's place is not known: {Reason}", e.Message);
-            }
-        }
-    }
-
-    // Everything that the machine runs listens at its address, and so does much of this process.
-    private async Task FollowAddressAsync(CancellationToken cancellationToken)
-    {
-        var others = _endpoints.Known.ApiServerAddresses().Where(a => !a.Address.Equals(_config.AdvertiseAddress)).ToList();
-        var watch = new AddressWatch(_config, MachineAddresses.All, () => MachineAddresses.Towards(others.FirstOrDefault()), _time, _logger);
-        var address = await watch.ChangedAsync(cancellationToken);
-        _logger.LogWarning("The address of this machine is now {Address}, and was {Former}: its components start anew", address, _config.AdvertiseAddress);
-        await StopUnitsAsync();
-        ((MachineConfig.TryLoad(_directory) ?? _config) with { AdvertiseAddress = address }).Save(_directory);
-        ((IUpgradedSupervisor)this).Become(_chosen.PathOfMain() ?? Programs.This()[0]);
-    }
-
-    private async Task AnnounceAsync(System.Net.IPAddress virtualIP, BackendPool pool, CancellationToken cancellationToken)
-    {
-        using var client = CreateClient(ServerCertificates.Supervisor);
-        await new AddressAnnouncer(virtualIP, _config, pool, client, _time, _logger).RunAsync(cancellationToken);
-    }
-
-    /// <summary>Brings a cluster that an earlier version has set up to what this one makes of new clusters.</summary>
-    private async Task CatchUpAsync(CancellationToken cancellationToken)
-    {
-        using var client = CreateClient(ServerCertificates.Admin);
-        while (true)
-        {
-            var pause = Timeout.InfiniteTimeSpan;
-            try
-            {
-                if (await AuthorityUpload.WithdrawEndlessAsync(client, cancellationToken))
-                {
-                    _logger.LogWarning("The authorities that an earlier version left in the cluster were removed: 'trireme phase upload-certs' lays them in for two hours");
-                }
-
-                await DefaultStorage.EnsureAsync(client, JoinMaterial.Settings, cancellationToken);
-            }
-            catch (Exception e) when (e is ApiException or ApiUnavailableException)
-            {
-                pause = s_catchUpRetry; // the cluster is still coming up
-            }
-
-            await Task.Delay(pause, _time, cancellationToken);
-        }
-    }
-
-    private Task TendStoreAsync(CancellationToken cancellationToken) => WithEventsAsync(
-        (events, stop) => new StoreUpkeep(_directory, _endpoints, () => _config, new StoreRoom(_config.EtcdQuotaBytes, _time, _logger), events, _time, _logger).RunAsync(stop), cancellationToken);
-
-    private async Task WatchCertificatesAsync(CancellationToken cancellationToken)
-    {
-        using var client = CreateClient(ServerCertificates.KubeletClient);
-        var facts = new NodeFacts(client, _config.Name);
-        await WithEventsAsync((events, stop) => new CertificateWatch(_directory, () => _config, facts, events, _time, _logger).RunAsync(stop), cancellationToken);
-    }
-
-    private async Task FollowAuthoritiesAsync(CancellationToken cancellationToken)
-    {
-        if (_config.Role == MachineRole.Witness)
-        {
-            await using var store = EtcdMembers.OpenStore(_directory, _config.AdvertiseAddress, _time);
-            using var post = new WitnessChannel(_config.Name, store);
-            await new AuthorityFollower(_directory, () => _config, post, null, RestartStoreAsync, _time, _logger).RunAsync(cancellationToken);
-            return;
-        }
-
-        var pki = new PkiDirectory(_directory.Pki, _time, _logger);
-        using var node = CreateClient(ServerCertificates.KubeletClient);
-        using var admin = _config.IsServer ? CreateClient(ServerCertificates.Admin) : null;
-        var witnesses = admin is null ? null : new Witnesses(_directory, _config, pki, _time);
-        var channel = new ApiAuthorityChannel(_config.Name, pki, node, admin, witnesses);
-        var conductor = admin is null ? null : new AuthorityConductor(admin, pki, witnesses, _logger);
-        await new AuthorityFollower(_directory, () => _config, channel, conductor, RestartStoreAsync, _time, _logger).RunAsync(cancellationToken);
-    }
-
-    private Task RestartStoreAsync(CancellationToken cancellationToken) => _units.GetValueOrDefault(MachineComponents.Etcd).Unit?.RestartAsync(cancellationToken) ?? Task.CompletedTask;
-
-    private async Task KeepSnapshotsAsync(CancellationToken cancellationToken)
-    {
-        using var client = CreateClient(ServerCertificates.Admin);
-        await WithEventsAsync((events, stop) => new SnapshotKeeper(_directory, () => _config, () => _programs.Trireme, client, events, _time, _logger).RunAsync(stop), cancellationToken);
-    }
-
-    private Task CompareStoreAsync(CancellationToken cancellationToken) => WithEventsAsync(
-        (events, stop) => new MemberHealing(_directory, _endpoints, () => _config, () => _programs.Trireme, events, _time, _logger).RunAsync(stop), cancellationToken);
-
-    private UpgradeKeeper Upgrades(IEventRecorder events, BackendPool pool) => new(_directory, () => _config, _chosen, _endpoints, pool, CreateClient, this, events, _time, _logger);
-
     IReadOnlyList<ComponentUnit> IUpgradedSupervisor.Own => [.. Units().Where(u => u.Spec.FollowsUpgrade)];
 
     void IUpgradedSupervisor.TakePrograms()
@@ -322,27 +233,6 @@ public sealed class SupervisorHost : IUpgradedSupervisor
         _ = _leave.CancelAsync(); // who calls this is one of those that it ends
     }
 
-    private async Task WithEventsAsync(Func<IEventRecorder, CancellationToken, Task> run, CancellationToken cancellationToken)
-    {
-        // Nodes may write events. The supervisor's own certificate needs no right for it.
-        using var client = CreateClient(ServerCertificates.KubeletClient);
-        var events = new EventRecorder(client, "trireme-supervisor", _config.Name, _logger, _time);
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var writing = events.RunAsync(end.Token);
-        try
-        {
-            await run(events, cancellationToken);
-        }
-        finally
-        {
-            await end.CancelAsync();
-            await writing;
-        }
-    }
-
-    private ApiClient CreateClient(string certificate) =>
-        CertificateClient.Create(new PkiDirectory(_directory.Pki, _time, _logger), certificate, [ApiBalancer.LocalUrl], "cluster", _loggerFactory, _time);
-
     private async Task<SupervisorResponse> HandleAsync(SupervisorRequest request, CancellationToken cancellationToken)
     {
         switch (request.Verb)
@@ -351,6 +241,7 @@ public sealed class SupervisorHost : IUpgradedSupervisor
                 return List();
             case "reload":
                 Reload();
+                cancellationToken.ThrowIfCancellationRequested(); // the answer is the successor's
                 return List();
             case "shutdown":
                 _shutdown.TrySetResult();
@@ -377,6 +268,7 @@ public sealed class SupervisorHost : IUpgradedSupervisor
     private SupervisorResponse List() => new()
     {
         Pid = Environment.ProcessId,
+        Role = _config.RoleName,
         Components = [.. Units().Select(u => u.Status())],
         Faults = _loops.Faults,
         Backends = _balancer?.Pool.Backends.ToDictionary(b => b.Address.ToString(), b => b.Health == BackendHealth.Ready) ?? [],
@@ -386,8 +278,15 @@ public sealed class SupervisorHost : IUpgradedSupervisor
     {
         lock (_reload)
         {
-            // Role and addresses of a machine do not change under its supervisor; what grows while it joins is the list of components.
-            _config = MachineConfig.TryLoad(_directory) ?? _config;
+            // What the supervisor itself does follows from the role; what changes under it is the list of components.
+            var config = MachineConfig.TryLoad(_directory) ?? _config;
+            if (config.Role != _config.Role)
+            {
+                StartAnew();
+                return;
+            }
+
+            _config = config;
             _endpoints.Reload();
             _balancer?.UpdatePool();
             if (!new EngineChoice(_config.Engines, EngineFolder.Of(_config)).IsSameAs(_engines))
@@ -399,6 +298,10 @@ public sealed class SupervisorHost : IUpgradedSupervisor
             StartUnits();
         }
     }
+
+    private void Note(Func<MachineConfig, MachineConfig> change) => change(MachineConfig.TryLoad(_directory) ?? _config).Save(_directory);
+
+    private void StartAnew() => ((IUpgradedSupervisor)this).Become(_chosen.PathOfMain() ?? Programs.This()[0]);
 
     /// <summary>Writes what a machine that was set up by another version has in another form.</summary>
     private void ConfigureKeepalived()
@@ -467,7 +370,7 @@ public sealed class SupervisorHost : IUpgradedSupervisor
     }
 
     private IEnumerable<ComponentUnit> Units() =>
-        MachineComponents.Order.Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
+        MachineComponents.Order.Where(_config.Components.Contains).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
 
     private async Task RotateLogsAsync(CancellationToken cancellationToken)
     {

@@ -28,6 +28,9 @@ public sealed record SupervisorResponse
 
     /// <summary>Process id of the supervisor.</summary>
     public int Pid { get; init; }
+
+    /// <summary>The role in which it runs the machine; null from one that is too old to take another.</summary>
+    public string? Role { get; init; }
 }
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]

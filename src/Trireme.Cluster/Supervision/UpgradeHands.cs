@@ -85,7 +85,7 @@ internal sealed class UpgradeHands(
             try
             {
                 trouble = Components() ?? await NodeAsync(cancellationToken);
-                if (trouble is null && config().HoldsStore)
+                if (trouble is null && config().Components.Contains(MachineComponents.Etcd))
                 {
                     (trouble, index) = await MemberAsync(index, cancellationToken);
                 }

@@ -31,11 +31,7 @@ internal sealed class UpgradeKeeper(
             .RunAsync(stop => loops.KeepAsync("programs for other machines", server.RunAsync, stop), cancellationToken);
     }
 
-    private async Task<IReadOnlyList<EtcdMember>> MembersAsync(CancellationToken cancellationToken)
-    {
-        using var members = EtcdMembers.Connect(directory, config().AdvertiseAddress, time);
-        return await members.ListAsKnownAsync(cancellationToken);
-    }
+    private Task<IReadOnlyList<EtcdMember>> MembersAsync(CancellationToken cancellationToken) => EtcdMembers.ListOwnAsync(directory, config(), time, cancellationToken);
 
     private bool IsReady(IPAddress address) => pool.Backends.Any(b => b.Health == BackendHealth.Ready && b.Address.Address.Equals(address));
 }

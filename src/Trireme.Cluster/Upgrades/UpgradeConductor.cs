@@ -98,7 +98,9 @@ internal sealed class UpgradeConductor(
         }
 
         var store = await members(cancellationToken);
-        if (!store.Any(m => m.Describe() == machine && m.Status?.IsLeader == true))
+
+        // With an external store nobody leads, and all servers conduct.
+        if (store.Count > 0 && !store.Any(m => m.Describe() == machine && m.Status?.IsLeader == true))
         {
             return true;
         }

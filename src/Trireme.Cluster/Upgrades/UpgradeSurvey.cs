@@ -21,7 +21,7 @@ internal static class UpgradeSurvey
             LeadsStore = member?.Status?.IsLeader == true,
             Trouble = node.Status?.Conditions?.Any(c => c is { Type: "Ready", Status: "True" }) != true ? "its node is not ready"
                 : !isServer ? null
-                : member is not { IsHealthy: true } ? "its store member does not answer"
+                : member is not { IsHealthy: true } && MemberlessServer.WordOf(node) is null ? "its store member does not answer"
                 : !IPAddress.TryParse(address, out var server) || !isReady(server) ? "its API server is not ready"
                 : null,
         };

@@ -16,7 +16,7 @@ internal sealed partial class UdpServer : IDisposable
     private int _pending;
 
     /// <exception cref="SocketException">The address cannot be bound.</exception>
-    public UdpServer(IPEndPoint address, QueryHandler handler, ILogger logger)
+    public UdpServer(IPEndPoint address, QueryHandler handler, ILogger logger, bool sharesPort = false)
     {
         (_handler, _logger) = (handler, logger);
         _socket = new Socket(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
@@ -26,6 +26,9 @@ internal sealed partial class UdpServer : IDisposable
             {
                 _socket.DualMode = true;
             }
+
+            // A machine may have a DNS server of its own that listens at all addresses.
+            _socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, sharesPort);
 
             // Bursts wait here while one answer is made; the default holds some hundred queries only.
             _socket.ReceiveBufferSize = 1 << 20;

@@ -73,7 +73,7 @@ internal static class CertsCommand
                 Console.WriteLine($"New: {string.Join(", ", made)}. Everything that uses them takes them up within seconds.");
                 return ExitCode.Done;
             }
-            catch (Exception e) when (!config.HoldsStore && parsed.GetValue(token) is null && e is ApiException { Code: System.Net.HttpStatusCode.Unauthorized })
+            catch (Exception e) when (!config.SignsItself && parsed.GetValue(token) is null && e is ApiException { Code: System.Net.HttpStatusCode.Unauthorized })
             {
                 return CommandFailure.Report(
                     "the cluster does not know this machine any more, for its certificate has ended: 'trireme certs renew --token T' with what 'trireme token create' prints on a server");

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using Trireme.Api;
 using Trireme.Cluster;
-using Trireme.Cluster.Engines;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Snapshots;
@@ -13,58 +12,38 @@ namespace Trireme.Commands;
 /// <summary><c>trireme init</c>: makes this machine the first server of a new cluster.</summary>
 internal static class InitCommand
 {
-    public static Command Create()
+    public static Command Create() => Create(
+        new Command("init", "Make this machine the first server of a new cluster"), (_, config, run) => run(config.ExternalEtcd.IsUsed ? Workflows.InitExternal : Workflows.Init));
+
+    /// <summary>Makes a command one that sets up a first server.</summary>
+    /// <param name="command">Gets all flags of init.</param>
+    /// <param name="choose">Is given the command line and the machine, and lets its phases be run.</param>
+    public static Command Create(Command command, Func<ParseResult, MachineConfig, Func<IReadOnlyList<IReadOnlyList<Phase>>, Task>, Task> choose)
     {
-        var dataDirectory = MachineOptions.DataDirectory();
-        var name = MachineOptions.NodeName();
-        var address = ComponentFlags.Address("--advertise-address", "Address under which the other machines reach this one");
-        var zone = MachineOptions.Zone();
+        var flags = new SetUpFlags();
         var endpoint = new Option<string?>("--control-plane-endpoint") { Description = "Load balancer or DNS name before the servers", HelpName = "HOST:PORT" };
         var virtualIP = ComponentFlags.Address("--virtual-ip", "Address that always belongs to a healthy server, held by keepalived");
-        var podCidr = new Option<string>("--pod-cidr") { Description = "Range of pod addresses", DefaultValueFactory = _ => ClusterDefaults.PodRange };
-        var serviceCidr = new Option<string>("--service-cidr") { Description = "Range of service addresses", DefaultValueFactory = _ => ClusterDefaults.ServiceRange };
+        var podCidr = new Option<string?>("--pod-cidr") { Description = $"Range of pod addresses [default: {ClusterDefaults.PodRange}]" };
+        var serviceCidr = new Option<string?>("--service-cidr") { Description = $"Range of service addresses [default: {ClusterDefaults.ServiceRange}]" };
         var token = MachineOptions.Token("Token by which machines join; made when not given");
         var key = MachineOptions.CertificateKey("Key that encrypts the certificate authorities for joining servers; made when not given");
-        var schedulable = new Option<bool>("--schedulable") { Description = "Whether pods may run on this server", DefaultValueFactory = _ => true };
-        var images = MachineOptions.ImageArchive();
-        var engines = MachineOptions.Engines();
-        var noInstall = MachineOptions.NoInstall();
-        var noService = MachineOptions.NoService();
-        var dryRun = MachineOptions.DryRun();
-        var verbosity = ComponentFlags.Verbosity();
-        return new Command("init", "Make this machine the first server of a new cluster")
+        Array.ForEach<Option>([endpoint, virtualIP, podCidr, serviceCidr, token, key], command.Add);
+        return flags.AddTo(command).Runs(async (parsed, cancellationToken) =>
         {
-            dataDirectory, name, address, zone, endpoint, virtualIP, podCidr, serviceCidr, token, key, schedulable, images, engines, noInstall, noService, dryRun, verbosity,
-        }.Runs(async (parsed, cancellationToken) =>
-        {
-            var directory = MachineOptions.Directory(parsed, dataDirectory);
-            var wanted = new MachineConfig
+            var given = flags.Wanted(parsed, MachineRole.Server);
+            var wanted = !given.IsServer ? throw new UsageException($"The first machine is a server, and --config says {given.RoleName}") : given with
             {
-                Name = parsed.GetRequiredValue(name),
-                AdvertiseAddress = parsed.GetValue(address) ?? MachineOptions.DefaultAddress(),
-                Zone = parsed.GetValue(zone),
-                ControlPlaneEndpoint = Endpoint(parsed.GetValue(endpoint)),
-                VirtualIP = parsed.GetValue(virtualIP),
-                PodCidr = Range(parsed.GetRequiredValue(podCidr), "--pod-cidr"),
-                ServiceCidr = Range(parsed.GetRequiredValue(serviceCidr), "--service-cidr"),
-                Schedulable = parsed.GetValue(schedulable),
-                Engines = parsed.GetValue(engines),
-                EngineFolder = EngineFolder.Given(),
+                ControlPlaneEndpoint = Endpoint(parsed.GetValue(endpoint) ?? given.ControlPlaneEndpoint),
+                VirtualIP = parsed.GetValue(virtualIP) ?? given.VirtualIP,
+                PodCidr = Range(parsed.GetValue(podCidr) ?? given.PodCidr, "--pod-cidr"),
+                ServiceCidr = Range(parsed.GetValue(serviceCidr) ?? given.ServiceCidr, "--service-cidr"),
                 CreatedCluster = true,
             };
-            var time = TimeProvider.System;
-            using var loggers = MachineOptions.Loggers(parsed, verbosity, time);
-            using var context = new PhaseContext(directory, MachineSetup.ForInit(directory, wanted), loggers, time)
-            {
-                Say = Console.WriteLine,
-                Token = parsed.GetValue(token),
-                CertificateKey = parsed.GetValue(key),
-                ImageArchive = parsed.GetValue(images),
-                MayInstall = !parsed.GetValue(noInstall),
-                MayInstallService = !parsed.GetValue(noService),
-            };
-            await PhaseRunner.RunAsync(Workflows.Init, context, parsed.GetValue(dryRun), cancellationToken);
-            if (!parsed.GetValue(dryRun))
+            using var loggers = flags.Loggers(parsed);
+            using var context = flags.Context(parsed, MachineSetup.ForInit(flags.Directory(parsed), wanted), loggers);
+            (context.Token, context.CertificateKey) = (parsed.GetValue(token), parsed.GetValue(key));
+            await choose(parsed, context.Config, stages => PhaseRunner.RunAsync(stages, context, flags.IsDryRun(parsed), cancellationToken));
+            if (!flags.IsDryRun(parsed))
             {
                 Explain(context);
             }
@@ -86,6 +65,8 @@ internal static class InitCommand
               {join.Worker}
             The first command is good for 2 hours, then 'trireme phase upload-certs' prints new secrets for it; the second for 24 hours, then
             'trireme token create --print-join-command' prints another.
+            """);
+        Console.WriteLine(context.Config.ExternalEtcd.IsUsed ? $"Snapshots of your etcd are yours to take. Keep a copy of {context.Directory.Pki} too: no Secret opens without it." : $"""
             Snapshots are taken by themselves. Should all servers be lost, this key opens them; keep it elsewhere ('trireme snapshot key' shows it again):
               {RecoveryKey.Of(context.Pki)}
             """);

@@ -1,7 +1,9 @@
 using System.CommandLine;
 using System.Net;
 using Trireme.Api;
+using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
+using Trireme.Dns;
 using Trireme.Proxy;
 
 namespace Trireme.Commands;
@@ -19,13 +21,19 @@ internal static class ProxyCommand
         var cniConfig = new Option<string?>("--cni-conf-dir") { Description = "Folder of the runtime's network configuration; without it the pod network is left to others" };
         var cniState = new Option<string>("--cni-state-dir") { Description = "Folder of the pod network's address leases", DefaultValueFactory = _ => "/var/lib/cni/networks" };
         var state = new Option<string?>("--state-dir") { Description = "Folder for the last known rules, applied at a start without an API server" };
+        var localDns = new Option<string?>("--node-local-dns")
+        {
+            Description = $"Answer this node's pods for this cluster domain, at {ClusterDefaults.NodeLocalDns}",
+            HelpName = "DOMAIN",
+            DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.NodeLocalDnsVariable),
+        };
         var mtu = new Option<int>("--mtu") { Description = "Largest packet of the pod network; 0 leaves it to the kernel" };
         var healthAddress = ComponentFlags.Address("--healthz-bind-address", "Address of the health endpoints", IPAddress.Loopback);
         var healthPort = new Option<int>("--healthz-port") { Description = "Port of the health endpoints", DefaultValueFactory = _ => 10256 };
         var verbosity = ComponentFlags.Verbosity();
         return new Command("proxy", "Run the network proxy of a node")
         {
-            kubeconfig, node, clusterCidr, serviceCidr, virtualIP, cniConfig, cniState, state, mtu, healthAddress, healthPort, verbosity,
+            kubeconfig, node, clusterCidr, serviceCidr, virtualIP, cniConfig, cniState, state, localDns, mtu, healthAddress, healthPort, verbosity,
         }.RunsComponent(kubeconfig, verbosity, (parsed, process, stop) =>
         {
             var options = new ProxyOptions
@@ -37,11 +45,19 @@ internal static class ProxyCommand
                 CniConfigFolder = parsed.GetValue(cniConfig),
                 CniStateFolder = parsed.GetRequiredValue(cniState),
                 StateFolder = parsed.GetValue(state),
+                NodeLocalDns = parsed.GetValue(localDns) is { Length: > 0 },
                 Mtu = parsed.GetValue(mtu),
                 HealthAddress = parsed.GetRequiredValue(healthAddress),
                 HealthPort = parsed.GetValue(healthPort),
             };
-            return ProxyHost.RunAsync(options, process.Client, process.Loggers, process.Time, stop);
+            var dns = new DnsOptions { ClusterDomain = parsed.GetValue(localDns) ?? "", ClusterCidr = options.ClusterCidr, ServiceCidr = options.ServiceCidr, CacheDirectory = options.StateFolder };
+            return ProxyHost.RunAsync(
+                options,
+                process.Client,
+                (informers, metrics, token) => options.NodeLocalDns ? DnsHost.RunOnNodeAsync(dns, informers, metrics, process.Loggers, process.Time, token) : Task.CompletedTask,
+                process.Loggers,
+                process.Time,
+                stop);
         });
     }
 }

@@ -66,6 +66,9 @@ internal static class ServerCommand
         return command.Runs(RunAsync);
     }
 
+    /// <summary>Where in a data directory the embedded store is.</summary>
+    public static string StoreIn(string directory) => Path.Combine(directory, "store");
+
     private static async Task<ExitCode> RunAsync(ParseResult result, CancellationToken cancellationToken)
     {
         if (result.GetValue(s_store) is not ("embedded" or "sqlite"))
@@ -80,7 +83,7 @@ internal static class ServerCommand
         CreatePrivate(directory);
 
         // The store is opened first: its lock keeps a second server from touching the certificates of this one.
-        await using var sqlite = SqliteStore.Open(new SqliteStoreOptions { Directory = Path.Combine(directory, "store") }, time);
+        await using var sqlite = SqliteStore.Open(new SqliteStoreOptions { Directory = StoreIn(directory) }, time);
         var pki = EnsurePki(directory, addresses, result.GetValue(s_serviceRange)!, time, loggers);
         await using var store = await EncryptAsync(sqlite, pki, result, loggers, time, cancellationToken);
         var host = ApiServerProcess.CreateHost(Options(result, pki, addresses), store, loggers, time);

@@ -119,7 +119,7 @@ internal static class StatusCommand
         var nodes = Tables.Create("NODE", "ZONE", "ROLE", "STATE", "ADDRESS", "VERSION");
         foreach (var n in status.Nodes)
         {
-            nodes.AddRow(n.Name, n.Zone, n.Server ? "server" : "worker", n.Ready ? "[green]ready[/]" : "[red]not ready[/]", n.Address, n.Version);
+            nodes.AddRow(n.Name, n.Zone, n.StandsBy ? "server, stands by" : n.Server ? "server" : "worker", n.Ready ? "[green]ready[/]" : "[red]not ready[/]", n.Address, n.Version);
         }
 
         WriteRows(nodes);

@@ -116,7 +116,7 @@ internal static class UpgradeCommand
         }
 
         var reader = new UpgradePlanReader(context.Admin(), context.Directory, context.Config, context.Time);
-        if (!isUnderWay && !await reader.IsSavedAsync(cancellationToken))
+        if (!isUnderWay && context.Config.HoldsStore && !await reader.IsSavedAsync(cancellationToken))
         {
             await SaveAsync(context.Directory, program, cancellationToken);
         }

@@ -17,13 +17,7 @@ public sealed class MovingAddressTests : IDisposable
 
     public MovingAddressTests()
     {
-        _machine.Ip($"link add eth0 type veth peer name eth0 netns {_client.Name}");
-        foreach (var (side, address) in new[] { (_client, "10.9.0.1/24"), (_machine, "10.9.0.2/24") })
-        {
-            side.Ip($"addr add {address} dev eth0");
-            side.Ip("link set eth0 up");
-        }
-
+        _machine.Connect("10.9.0.2/24", _client, "10.9.0.1/24");
         _machine.Ip($"addr add {s_virtual.Address}/32 dev eth0");
     }
 

@@ -136,6 +136,47 @@ public sealed class MembershipPlannerTests
         });
     }
 
+    [Fact]
+    public void A_leader_that_leaves_first_lets_a_living_voter_lead()
+    {
+        var leader = Member(1) with { Status = new EtcdMemberStatus(true, "3.5.30", 0, 0) };
+        var step = MembershipPlanner.Plan([leader, Dead(2), Member(3), Member(4)], [Machine(1) with { Keep = false }]);
+        Assert.Equal(3UL, Assert.IsType<MembershipStep.MoveLeader>(step).Heir.Id);
+    }
+
+    [Fact]
+    public void Servers_that_stand_by_exchange_places_until_no_zone_is_fatal_that_need_not_be_and_then_rest()
+    {
+        Gen.Int[0, 3].Array[6, 9].Sample(drawn =>
+        {
+            var zones = drawn.Index().ToDictionary(z => $"server-{z.Index}", z => (string?)$"zone-{z.Item}");
+            var all = Enumerable.Range(0, drawn.Length).Select(Member).ToList();
+            var voters = all[..Quorum.EnoughVoters];
+            EtcdMember? PlaceFor(EtcdMember standby) => VoterZones.Crowded(voters, zones, zones[standby.Describe()]);
+            for (var exchanges = 0; all.Except(voters).FirstOrDefault(m => PlaceFor(m) is not null) is { } comes; exchanges++)
+            {
+                Assert.True(exchanges < 10, "The exchanges go round in a circle");
+                voters[voters.IndexOf(PlaceFor(comes)!)] = comes;
+            }
+
+            Assert.Equal(drawn.CountBy(z => z).Sum(z => Math.Min(z.Value, 2)) < Quorum.EnoughVoters, VoterZones.Warnings(voters, zones).Any());
+            Assert.Null(VoterZones.Crowded([.. voters[1..], Dead(20)], zones, "another"));
+        });
+    }
+
+    [Fact]
+    public void Time_without_a_quorum_does_not_count_against_a_member()
+    {
+        var time = new Microsoft.Extensions.Time.Testing.FakeTimeProvider();
+        var silent = new SilentMembers(time);
+        silent.Note([Member(1), Dead(2), Dead(3)]);
+        time.Advance(TimeSpan.FromHours(1));
+        silent.Note([Member(1), Dead(2), Dead(3)]);
+        Assert.Empty(silent.Note([Member(1), Member(2), Dead(3)]));
+        time.Advance(silent.VoterPatience);
+        Assert.True(Assert.Single(silent.Note([Member(1), Member(2), Dead(3)])).Owns(Dead(3)));
+    }
+
     private static Gen<(IReadOnlyList<EtcdMember> Members, IReadOnlyList<MachineRecord> Machines)> Situations { get; } =
         from count in Gen.Int[1, 6]
         from health in Gen.Bool.Array[count]

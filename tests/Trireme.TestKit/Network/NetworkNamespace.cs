@@ -16,6 +16,9 @@ public sealed partial class NetworkNamespace : IDisposable
         Run("ip", ["-n", Name, "link", "set", "lo", "up"]).Succeeded();
     }
 
+    /// <summary>The network of a process, which keeps it.</summary>
+    public NetworkNamespace(string process) => Run("ip", ["netns", "attach", Name, process]).Succeeded();
+
     public string Name { get; } = $"trireme-test-{Environment.ProcessId}-{Guid.NewGuid().ToString("n")[..6]}";
 
     /// <summary>Runs a program inside.</summary>
@@ -63,6 +66,17 @@ public sealed partial class NetworkNamespace : IDisposable
 
     /// <summary>Changes addresses, links and routes inside; must succeed.</summary>
     public void Ip(string arguments) => Run("ip", ["-n", Name, .. arguments.Split(' ')]).Succeeded();
+
+    /// <summary>Lays a cable to another one; it is <c>eth0</c> on both sides.</summary>
+    public void Connect(string address, NetworkNamespace other, string otherAddress)
+    {
+        Ip($"link add eth0 type veth peer name eth0 netns {other.Name}");
+        foreach (var (side, own) in new[] { (this, address), (other, otherAddress) })
+        {
+            side.Ip($"addr add {own} dev eth0");
+            side.Ip("link set eth0 up");
+        }
+    }
 
     public void Dispose() => Run("ip", ["netns", "del", Name]);
 

@@ -22,7 +22,7 @@ internal sealed partial class RecordController : IDisposable
 
     private readonly RecordStore _store;
     private readonly ServiceRecords _records;
-    private readonly IEventRecorder _events;
+    private readonly IEventRecorder? _events;
     private readonly DnsName _zone;
     private readonly uint _ttl;
     private readonly string? _file;
@@ -31,7 +31,7 @@ internal sealed partial class RecordController : IDisposable
     private readonly WorkQueue<string> _queue;
     private readonly ISharedInformer<Service> _services;
     private readonly ISharedInformer<EndpointSlice> _slices;
-    private readonly ISharedInformer<Namespace> _namespaces;
+    private readonly ISharedInformer<Namespace>? _namespaces;
 
     // What was left out of a service's records, by its key, so that it is told once. Belongs to the loop that follows the API.
     private readonly Dictionary<string, string> _leftOut = new(StringComparer.Ordinal);
@@ -40,16 +40,18 @@ internal sealed partial class RecordController : IDisposable
 
     /// <param name="store">What is kept.</param>
     /// <param name="informers">Where the truth comes from.</param>
+    /// <param name="namespaces">Null for who may not read them: then a namespace has a name only while it has a service.</param>
     /// <param name="records">Makes the records of a service.</param>
-    /// <param name="events">Receives what services ask for and do not get.</param>
+    /// <param name="events">Receives what services ask for and do not get; null when another server says that.</param>
     /// <param name="cacheDirectory">Where to save the records; null saves nothing.</param>
     /// <param name="time">Clock.</param>
     /// <param name="logger">Log.</param>
     public RecordController(
         RecordStore store,
         IInformerFactory informers,
+        ISharedInformer<Namespace>? namespaces,
         ServiceRecords records,
-        IEventRecorder events,
+        IEventRecorder? events,
         string? cacheDirectory,
         TimeProvider time,
         ILogger logger)
@@ -60,11 +62,11 @@ internal sealed partial class RecordController : IDisposable
         _queue = new WorkQueue<string>(time);
         _services = informers.For<Service>();
         _slices = informers.For<EndpointSlice>();
-        _namespaces = informers.For<Namespace>();
+        _namespaces = namespaces;
         _slices.Indexer.AddIndex(ByService, slice => ServiceOf(slice) is { } key ? [key] : []);
         _services.AddEventHandler(new(s => Enqueue(s), (_, s) => Enqueue(s), s => Enqueue(s)));
         _slices.AddEventHandler(new(s => _queue.Add(ServiceOf(s) ?? ""), OnSliceChanged, s => _queue.Add(ServiceOf(s) ?? "")));
-        _namespaces.AddEventHandler(new(n => _queue.Add(OwnerOf(n)), null, n => _queue.Add(OwnerOf(n))));
+        _namespaces?.AddEventHandler(new(n => _queue.Add(OwnerOf(n)), null, n => _queue.Add(OwnerOf(n))));
     }
 
     /// <summary>Whether there is something true to answer from: of now, or, after a restart without the API, of before.</summary>
@@ -121,12 +123,12 @@ internal sealed partial class RecordController : IDisposable
             await Task.WhenAll(
                 _services.WaitForSyncAsync(cancellationToken),
                 _slices.WaitForSyncAsync(cancellationToken),
-                _namespaces.WaitForSyncAsync(cancellationToken));
+                _namespaces?.WaitForSyncAsync(cancellationToken) ?? Task.CompletedTask);
 
             // All at once, not through the queue: readiness means that everything is in.
             var owners = new HashSet<string>(StringComparer.Ordinal) { ZoneOwner };
             foreach (var key in _services.Indexer.List().Select(s => $"{s.Metadata.Namespace}/{s.Metadata.Name}")
-                .Concat(_namespaces.Indexer.List().Select(OwnerOf)))
+                .Concat(_namespaces?.Indexer.List().Select(OwnerOf) ?? []))
             {
                 owners.Add(key);
                 Sync(key);
@@ -153,7 +155,7 @@ internal sealed partial class RecordController : IDisposable
         if (key.StartsWith("namespace:", StringComparison.Ordinal))
         {
             var ns = key["namespace:".Length..];
-            var exists = _namespaces.Indexer.Get(null, ns) is not null;
+            var exists = _namespaces?.Indexer.Get(null, ns) is not null;
             _store.Replace(key, [], exists && DnsName.TryParse($"{ns}.svc.{_zone}", out var name) ? [name] : []);
             return;
         }
@@ -190,7 +192,7 @@ internal sealed partial class RecordController : IDisposable
         else if (_leftOut.GetValueOrDefault(key) != leftOut)
         {
             _leftOut[key] = leftOut;
-            _events.Event(service, "Warning", "ServiceTooLarge", leftOut);
+            _events?.Event(service, "Warning", "ServiceTooLarge", leftOut);
         }
     }
 

@@ -1,0 +1,114 @@
+using System.Globalization;
+using System.Net;
+using Trireme.Api;
+using Trireme.Cluster.Snapshots;
+using Trireme.Primitives;
+
+namespace Trireme.Cluster;
+
+/// <content>The settings of <c>config.yaml</c>: their names, meanings and valid values.</content>
+public sealed partial record MachineConfig
+{
+    // In the order of the file.
+    private static readonly Setting[] s_settings =
+    [
+        new("name", Scope.Machine, "Name of the node; the host's name by default", c => c.Name, (c, v) => c with { Name = v }) { IsRequired = true },
+        new("role", Scope.Machine, "server, worker or witness", c => c.RoleName, (c, v) => c with { Role = RoleOf(v) }) { IsRequired = true },
+        new("zone", Scope.Machine, "Failure zone, the label topology.kubernetes.io/zone", c => c.Zone, (c, v) => c with { Zone = v }),
+        new("advertiseAddress", Scope.Machine, "Address under which the other machines reach this one; that of the default route by default",
+            c => c.AdvertiseAddress.ToString(), (c, v) => c with { AdvertiseAddress = IPAddress.Parse(v) }) { IsRequired = true },
+        new("schedulable", Scope.Machine, "Whether pods may run on this server", c => TextOf(c.Schedulable), (c, v) => c with { Schedulable = IsTrue(v) }),
+        new("engines", Scope.Machine, "Directory of your own etcd, containerd and runc, or 'system' for those of the PATH", c => c.Engines, (c, v) => c with { Engines = v }),
+        new("engineFolder", Scope.Machine, "Where Trireme keeps its own engines", c => c.EngineFolder, (c, v) => c with { EngineFolder = v }),
+
+        new("virtualIP", Scope.Cluster, "Address that always leads to a healthy server", c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = IPAddress.Parse(v) }),
+        new("virtualIPMode", Scope.Cluster, "vrrp: one server of a shared link has it. routed: every healthy server has it on lo, for your routing daemon to announce",
+            c => c.VirtualIPIsRouted ? "routed" : "vrrp", (c, v) => c with { VirtualIPIsRouted = IsFirst(v, "routed", "vrrp") }),
+        new("controlPlaneEndpoint", Scope.Cluster, "HOST:PORT of a load balancer or DNS name before the servers",
+            c => c.ControlPlaneEndpoint, (c, v) => c with { ControlPlaneEndpoint = Checked(v, "HOST:PORT", IsEndpoint) }),
+        new("podCIDR", Scope.Cluster, "Range of pod addresses", c => c.PodCidr, (c, v) => c with { PodCidr = Checked(v, "address range", IsRange) }),
+        new("serviceCIDR", Scope.Cluster, "Range of service addresses", c => c.ServiceCidr, (c, v) => c with { ServiceCidr = Checked(v, "address range", IsRange) }),
+        new("clusterDomain", Scope.Cluster, "Zone of cluster DNS",
+            c => c.ClusterDomain, (c, v) => c with { ClusterDomain = Checked(v, "domain", t => Uri.CheckHostName(t) == UriHostNameType.Dns) }),
+        new("nodeLocalDNS", Scope.Cluster, "Whether pods ask their own node first; false if you put a DNS server of your own behind kube-dns",
+            c => TextOf(c.NodeLocalDns), (c, v) => c with { NodeLocalDns = IsTrue(v) }),
+        new("etcdQuota", Scope.Cluster, "Size at which the store refuses writes",
+            c => c.Role == MachineRole.Worker ? null : c.EtcdQuota, (c, v) => c with { EtcdQuota = Checked(v, "size of at least 16Mi", IsQuota) }),
+        new("replaceAfter", Scope.Cluster, "How long a store member may be away before a server that joins or stands by takes its place",
+            c => c.HoldsStore ? c.ReplaceAfter : null, (c, v) => c with { ReplaceAfter = Checked(v, "duration of at least 10s", t => DurationOf(t).TotalSeconds >= 10) }),
+        new("etcdServers", Scope.Cluster, "Client URLs of an etcd that you run yourself, separated by commas",
+            c => c.ExternalEtcd.Servers, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { Servers = Checked(v, "list of https://HOST:PORT", ExternalEtcd.AreUrls) } }),
+        new("etcdCAFile", Scope.Cluster, "Its authority; this and the next two lie under the same path on every server",
+            c => c.ExternalEtcd.CaFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CaFile = Absolute(v) } }),
+        new("etcdCertFile", Scope.Cluster, "Client certificate for it", c => c.ExternalEtcd.CertFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CertFile = Absolute(v) } }),
+        new("etcdKeyFile", Scope.Cluster, "Key of that certificate", c => c.ExternalEtcd.KeyFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { KeyFile = Absolute(v) } }),
+        new("snapshotInterval", Scope.Cluster, "Time from one snapshot to the next; 0 for none",
+            c => c.IsServer ? c.SnapshotInterval : null, (c, v) => c with { SnapshotInterval = Checked(v, "duration such as 6h", IsDuration) }),
+        new("snapshotKeep", Scope.Cluster, "How many snapshots are kept",
+            c => c.IsServer ? c.SnapshotKeep : null, (c, v) => c with { SnapshotKeep = Checked(v, "number from 1 on", IsCount) }),
+        new("snapshotKeepFor", Scope.Cluster, "How long they are kept; 0 for as long as they are not too many",
+            c => c.IsServer ? c.SnapshotKeepFor : null, (c, v) => c with { SnapshotKeepFor = Checked(v, "duration such as 720h", IsDuration) }),
+        new("snapshotTarget", Scope.Cluster, "Where they are kept: a directory or s3://BUCKET/PREFIX; DATA-DIR/snapshots by default",
+            c => c.SnapshotTarget, (c, v) => c with { SnapshotTarget = Checked(v, "absolute path or s3://BUCKET", IsTarget) }),
+
+        new("formerAddress", Scope.State, "", c => c.FormerAddress?.ToString(), (c, v) => c with { FormerAddress = IPAddress.Parse(v) }),
+        new("etcdMember", Scope.State, "", c => c.EtcdMember, (c, v) => c with { EtcdMember = v }),
+        new("etcdInitialCluster", Scope.State, "", c => c.EtcdInitialCluster, (c, v) => c with { EtcdInitialCluster = v }),
+        new("etcdJoinsExisting", Scope.State, "", c => TextOf(c.EtcdJoinsExisting), (c, v) => c with { EtcdJoinsExisting = IsTrue(v) }),
+        new("standsBy", Scope.State, "", c => c.StandsBy ? "true" : null, (c, v) => c with { StandsBy = IsTrue(v) }),
+        new("createdCluster", Scope.State, "", c => TextOf(c.CreatedCluster), (c, v) => c with { CreatedCluster = IsTrue(v) }),
+    ];
+
+    /// <summary>Whose word a setting is.</summary>
+    private enum Scope
+    {
+        /// <summary>The user's, for one machine.</summary>
+        Machine,
+
+        /// <summary>The user's, for all machines: a joining one takes it from the cluster.</summary>
+        Cluster,
+
+        /// <summary>What the machine has noted of itself; never taken to another.</summary>
+        State,
+    }
+
+    private static string TextOf(bool value) => value ? "true" : "false";
+
+    private static bool IsTrue(string text) => IsFirst(text, "true", "false");
+
+    private static bool IsFirst(string text, string first, string second) => text == first || text == second ? text == first : throw new FormatException($"it is neither {first} nor {second}");
+
+    private static MachineRole RoleOf(string text) => text switch
+    {
+        "server" => MachineRole.Server,
+        "worker" => MachineRole.Worker,
+        "witness" => MachineRole.Witness,
+        _ => throw new FormatException("it is neither server, worker nor witness"),
+    };
+
+    // Settings go into command lines, rules and certificates, and must be what they say.
+    private static string Checked(string text, string kind, Func<string, bool> isRight) => isRight(text) ? text : throw new FormatException($"it is no {kind}");
+
+    private static string Absolute(string text) => Checked(text, "absolute path", Path.IsPathRooted);
+
+    // etcd takes no less than what its own tables and one large request need.
+    private static bool IsQuota(string text) => Quantity.TryParse(text, out var bytes) && bytes >= 16 << 20;
+
+    private static bool IsDuration(string text) => GoDuration.TryParse(text, out var duration) && duration >= TimeSpan.Zero;
+
+    private static bool IsCount(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0;
+
+    private static bool IsTarget(string text) => text.StartsWith('/') || SnapshotTargets.IsRemote(text);
+
+    /// <summary>A value of the file.</summary>
+    /// <param name="Key">Its name there.</param>
+    /// <param name="Scope">Whose word it is.</param>
+    /// <param name="Meaning">For people who write the file.</param>
+    /// <param name="Get">Its text; null or empty leaves it out.</param>
+    /// <param name="Set">The configuration with the value of a file; refuses a wrong one with a <see cref="FormatException"/>.</param>
+    private sealed record Setting(string Key, Scope Scope, string Meaning, Func<MachineConfig, string?> Get, Func<MachineConfig, string, MachineConfig> Set)
+    {
+        /// <summary>Whether there is no machine without it.</summary>
+        public bool IsRequired { get; init; }
+    }
+}

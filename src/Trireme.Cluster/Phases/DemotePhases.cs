@@ -1,0 +1,94 @@
+using System.Text;
+using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
+using Trireme.Cluster.Manifests;
+using Trireme.Cluster.Membership;
+using Trireme.Cluster.Pki;
+using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.Supervision;
+
+namespace Trireme.Cluster.Phases;
+
+/// <summary>A server becomes a worker: it stays the same node, and its pods go on.</summary>
+internal static class DemotePhases
+{
+    private static readonly string[] s_workerFiles = ["ca.crt", .. new[] { ServerCertificates.Kubelet, ServerCertificates.KubeletClient }.SelectMany(c => new[] { c + ".crt", c + ".key" })];
+
+    public static Phase Leave() => new(
+        "leave-control-plane",
+        "the cluster no longer counts on this server",
+        _ => ["make sure that the others go on without this server", "take a snapshot, remove its store member, and take label and taint of the control plane from its Node"],
+        async (context, cancellationToken) =>
+        {
+            var config = context.Config;
+            var own = MachineConfig.ApiServerUrl(config.AdvertiseAddress).Authority;
+            if (!(await ComponentPhases.BeforeRoleChangeAsync(context, cancellationToken)).Backends.Any(b => b.Value && b.Key != own))
+            {
+                throw new PhaseException("No other API server is ready, and the cluster would end with this one: join or start another server first");
+            }
+
+            if (config.HoldsStore)
+            {
+                await SnapshotBefore.TakeAsync(context, $"{config.Name} becomes a worker", cancellationToken);
+                using var members = EtcdMembers.Connect(context.Directory, config.AdvertiseAddress, context.Time);
+                var machine = MachineRecord.Of(context.Directory, config);
+                if ((await new MemberRemoval(members, context.Time, context.Logger).RunAsync(machine, context.Say, cancellationToken)).Any(machine.Owns))
+                {
+                    throw new PhaseException("This is the last store member, and the cluster would end with it: join another server first");
+                }
+
+                // Or the supervisor would find it a new place.
+                context.Update(c => c with { EtcdMember = "", StandsBy = false });
+                await ComponentPhases.EndAsync(context, [MachineComponents.Etcd], cancellationToken);
+            }
+
+            await ApiRetry.RunAsync(stop => UnmarkAsync(context, stop), context.Time, cancellationToken);
+        });
+
+    public static Phase Stop() => new(
+        "stop-control-plane",
+        "the machine runs what a worker runs",
+        context => [$"end {string.Join(", ", OfServers(context.Config))}"],
+        async (context, cancellationToken) =>
+        {
+            await ComponentPhases.EndAsync(context, OfServers(context.Config), cancellationToken);
+            context.Update(c => c with { Role = MachineRole.Worker, EtcdInitialCluster = "", EtcdJoinsExisting = false, CreatedCluster = false, FormerAddress = null });
+        });
+
+    public static Phase Forget() => new(
+        "forget-keys",
+        "the machine has no keys but those of its node",
+        context => [$"remove the store's data, admin.conf and the authorities' keys from {context.Directory.Root}; snapshots stay"],
+        async (context, cancellationToken) =>
+        {
+            var directory = context.Directory;
+            await ComponentPhases.EnsureSupervisorAsync(context, cancellationToken); // that of a server would write it all again
+            ComponentKubeconfigs.Write(directory, context.Config);
+            await ComponentPhases.TellAsync(context, "restart", [MachineComponents.Proxy], cancellationToken);
+            MemberData.Forget(directory);
+            string[] files =
+            [
+                .. Directory.GetFiles(directory.Pki, "*", SearchOption.AllDirectories).Except(s_workerFiles.Select(context.Pki.PathOf)),
+                directory.EncryptionConfig, Path.Combine(directory.Root, S3Target.CredentialsFile),
+                directory.AdminKubeconfig, directory.SuperAdminKubeconfig, directory.ControllerManagerKubeconfig, directory.SchedulerKubeconfig,
+            ];
+            Array.ForEach(files, File.Delete);
+            if (Directory.Exists(directory.Former))
+            {
+                Directory.Delete(directory.Former, recursive: true);
+            }
+        });
+
+    private static List<string> OfServers(MachineConfig config) => [.. config.Components.Except(MachineComponents.Of(config with { Role = MachineRole.Worker }))];
+
+    private static async Task UnmarkAsync(PhaseContext context, CancellationToken cancellationToken)
+    {
+        var unlabel = Patch.Merge(Encoding.UTF8.GetBytes($$$"""{"metadata":{"labels":{"{{{WellKnownLabels.ControlPlane}}}":null} } }"""));
+        var node = await context.Admin().PatchAsync<Node>(null, context.Config.Name, unlabel, null, cancellationToken);
+        if (node.Spec?.Taints?.RemoveAll(t => t.Key == WellKnownLabels.ControlPlane) > 0)
+        {
+            await context.Admin().UpdateAsync(node, cancellationToken);
+        }
+    }
+}

@@ -1,0 +1,36 @@
+using Trireme.Cluster.Membership;
+using Trireme.Primitives;
+
+namespace Trireme.Cluster.Phases;
+
+/// <summary>Tells who has just added or taken away a server what the store now survives.</summary>
+internal static class PlacementPhase
+{
+    public static Phase Create() => new(
+        "placement",
+        "what the store's members tolerate is looked at",
+        _ => ["say whether the number of store members is even, or one zone holds too many of them"],
+        async (context, cancellationToken) =>
+        {
+            if (!context.Config.HoldsStore)
+            {
+                return;
+            }
+
+            try
+            {
+                using var members = EtcdMembers.Connect(context.Directory, context.Config.AdvertiseAddress, context.Time);
+                var list = await members.ListAsync(cancellationToken);
+                var zones = await VoterZones.ReadAsync(context.Admin(), list, cancellationToken);
+                zones[context.Config.Name] = context.Config.Zone; // its Node may not be there yet
+                foreach (var warning in VoterZones.Warnings(list, zones))
+                {
+                    context.Say($"[placement] {warning}");
+                }
+            }
+            catch (Exception e) when (ExpectedFailure.Is(e))
+            {
+                context.Say($"[placement] not known now ({e.Message}): 'trireme status' says it");
+            }
+        });
+}

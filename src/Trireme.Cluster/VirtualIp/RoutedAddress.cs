@@ -1,0 +1,31 @@
+using System.Net;
+using Microsoft.Extensions.Logging;
+using Trireme.Cluster.Balancing;
+
+namespace Trireme.Cluster.VirtualIp;
+
+/// <summary>The virtual address where servers share no link: each has it on its loopback interface while it reaches a ready API server, and a routing daemon announces what is there.</summary>
+/// <remarks>It is given for a few seconds at a time, so that the kernel takes it from a supervisor that hangs or has died, and not from one that only starts anew.</remarks>
+internal sealed class RoutedAddress(IPAddress address, BackendPool pool, TimeProvider time, ILogger logger)
+{
+    private const string LifetimeSeconds = "4";
+
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        string[] renew = ["addr", "replace", address.ToString(), "dev", "lo", "valid_lft", LifetimeSeconds, "preferred_lft", LifetimeSeconds];
+        string? said = null;
+        while (true)
+        {
+            var complaint = pool.HasReady ? await NetworkTool.RunAsync("ip", renew, null, cancellationToken) : "no API server is ready";
+            if (complaint is not null && complaint != said)
+            {
+                logger.LogWarning("This machine does not offer {Address}: {Reason}", address, complaint);
+            }
+
+            said = complaint;
+            await Task.Delay(s_interval, time, cancellationToken);
+        }
+    }
+}

@@ -1,0 +1,42 @@
+using System.Net;
+using Trireme.Api;
+
+namespace Trireme.Proxy.Services;
+
+/// <summary>How pods reach the DNS server of their own node, and the replicas of cluster DNS whenever that is not there. Pure.</summary>
+/// <remarks>
+/// Its address is one more of the Service <c>kube-dns</c>. A packet for which the kernel finds the server's socket is kept from connection tracking, and so from translation.
+/// That is decided packet by packet: nobody has to notice that the server has ended, or was killed.
+/// </remarks>
+public static class NodeLocalDns
+{
+    // A table of its own: a kernel that cannot look for sockets refuses only this one.
+    private const string Table = "trireme-dns";
+
+    /// <summary>For <c>ip -batch</c>: makes the address this machine's, without giving it to an interface, where others would take it for the machine's own.</summary>
+    public static string Route { get; } = $"route replace local {ClusterDefaults.NodeLocalDns} dev lo";
+
+    /// <summary>The rules of services, with the way to the replicas.</summary>
+    public static IReadOnlyList<ServicePortRule> WithFallBack(IEnumerable<ServicePortRule> rules, IPNetwork services)
+    {
+        var dns = ClusterDefaults.DnsAddressIn(services);
+        return [.. rules.Select(r => r.Port == 53 && r.ClusterAddress.Equals(dns) ? r with { ExternalAddresses = [.. r.ExternalAddresses, ClusterDefaults.NodeLocalDns] } : r)];
+    }
+
+    /// <summary>For <c>nft -f</c>: the way to the node's own server.</summary>
+    public static string Script(IPNetwork pods) => $$"""
+        table ip {{Table}}
+        delete table ip {{Table}}
+        table ip {{Table}} {
+        chain prerouting {
+        type filter hook prerouting priority -300
+        ip daddr {{ClusterDefaults.NodeLocalDns}} ip saddr {{pods}} udp dport 53 socket wildcard 0 notrack
+        }
+        chain output {
+        type filter hook output priority -300
+        ip saddr {{ClusterDefaults.NodeLocalDns}} udp sport 53 notrack
+        }
+        }
+
+        """;
+}

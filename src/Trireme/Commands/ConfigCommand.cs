@@ -1,0 +1,40 @@
+using System.CommandLine;
+using Trireme.Cluster;
+using Trireme.Output;
+
+namespace Trireme.Commands;
+
+/// <summary><c>trireme config</c>: the file that <c>init --config</c> and <c>join --config</c> take, and that each machine keeps.</summary>
+internal static class ConfigCommand
+{
+    public static Command Create() => new("config", "Print, check and renew configuration files")
+    {
+        Print(),
+        OfFile("validate", "Name all that is wrong in a file", (path, _) => $"{path} is valid\n"),
+        OfFile("migrate", "Print the settings of a file of any version in the form of this one, with those that have come since", (_, config) => config.ToExplainedYaml()),
+    };
+
+    private static Command Print()
+    {
+        var dataDirectory = MachineOptions.DataDirectory();
+        var defaults = new Option<bool>("--defaults") { Description = "Those of a new machine, also where one is set up" };
+        return new Command("print", "Print this machine's settings, each explained; the defaults where none is set up") { dataDirectory, defaults }.Runs((parsed, _) =>
+        {
+            var present = parsed.GetValue(defaults) ? null : MachineConfig.TryLoad(MachineOptions.Directory(parsed, dataDirectory));
+            Console.Write((present ?? SetUpFlags.ReadFile(null, MachineRole.Server)).ToExplainedYaml());
+            return Task.FromResult(ExitCode.Done);
+        });
+    }
+
+    private static Command OfFile(string name, string description, Func<string, MachineConfig, string> output)
+    {
+        var file = new Argument<string?>("FILE") { Description = "DATA-DIR/config.yaml when not given", Arity = ArgumentArity.ZeroOrOne };
+        var dataDirectory = MachineOptions.DataDirectory();
+        return new Command(name, description) { file, dataDirectory }.Runs((parsed, _) =>
+        {
+            var path = parsed.GetValue(file) ?? MachineOptions.Directory(parsed, dataDirectory).Config;
+            Console.Write(output(path, SetUpFlags.ReadFile(path, MachineRole.Server)));
+            return Task.FromResult(ExitCode.Done);
+        });
+    }
+}

@@ -1,0 +1,69 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using Trireme.EndToEnd.Traffic;
+
+namespace Trireme.EndToEnd;
+
+/// <summary>A control plane grows and shrinks in place, on machines that run pods all the while.</summary>
+public class ScaleTests(ITestOutputHelper output)
+{
+    [Fact]
+    public async Task One_server_becomes_three_then_five_with_one_that_stands_by_and_three_again_while_clients_write()
+    {
+        await using var lab = await OwnLab.UpAsync("e2e-scale", "--servers", "1", "--workers", "5");
+        await lab.KubectlAsync("run", "stays", "--image=localhost/trireme:dev", """--overrides={"spec":{"nodeName":"worker-1"}}""", "--", "demo");
+        await lab.KubectlAsync("wait", "pod/stays", "--for=condition=Ready", "--timeout=120s");
+        string[] container = ["get", "pod", "stays", "-o", "jsonpath={.status.containerStatuses[0].containerID}"];
+        var before = await lab.KubectlAsync(container);
+        var config = lab.PathOn("server-1", "config.yaml");
+        await File.WriteAllTextAsync(config, (await File.ReadAllTextAsync(config)).Replace("replaceAfter: 5m", "replaceAfter: 20s", StringComparison.Ordinal));
+        await lab.RunAsync("server-1", "phase", "upload-config");
+        var ways = Regex.Matches(await lab.RunAsync("server-1", "token", "create", "--print-join-command"), @"--(server|ca-cert-hash) \S+").SelectMany(m => m.Value.Split(' '));
+        var secrets = (await lab.RunAsync("server-1", "phase", "upload-certs")).Trim().Split('\n')[^1].Split(' ');
+        string[] join = ["join", "--control-plane", "--no-service", "--no-install", .. ways, .. secrets];
+        await using var writer = new Writer(lab.Kubeconfig);
+
+        await lab.RefusedAsync("the cluster would end", "server-1", "demote");
+        await lab.RefusedAsync("certificate key is not", "worker-1", [.. join[..^1], new string('0', 64)]);
+        Assert.Contains("role: worker", await lab.RunAsync("worker-1", "config", "print"));
+
+        // Zone a has server-1, worker-1 and worker-4; zone b worker-2 and worker-5; zone c worker-3.
+        Assert.Contains("the loss of zone zone-a would stop writes", await OnAsync(join, "worker-1", "worker-2"));
+        await ReachAsync("1 to 3", voters: 3, servers: 3);
+        await OnAsync(join, "worker-4", "worker-5");
+        await ReachAsync("3 to 5", voters: 5, servers: 5);
+
+        // The sixth is the first of its zone, and gets a vote of zone a.
+        Assert.Contains("takes its place", await OnAsync(join, "worker-3"));
+        Assert.Equal("zone-a", Standby(await ReachAsync("a vote changes its zone", voters: 5, servers: 6, standingBy: 1)).GetProperty("zone").GetString());
+        await lab.RunAsync("worker-2", "phase", "rotate-encryption-key");
+
+        await lab.LabAsync("poweroff", "worker-5");
+        await ReachAsync("a voter dies", voters: 5, servers: 5);
+        await lab.LabAsync("poweron", "worker-5");
+        await ReachAsync("it returns", voters: 5, servers: 6, standingBy: 1);
+
+        foreach (var machine in (string[])["worker-5", "worker-4", "worker-1"])
+        {
+            await lab.RunAsync(machine, "demote");
+        }
+
+        Assert.Equal(3, (await ReachAsync("6 to 3", voters: 3, servers: 3)).GetProperty("nodes").EnumerateArray().Count(n => n.GetProperty("server").GetBoolean()));
+        Assert.Equal(["kubelet-client.key", "kubelet.key"], Directory.GetFiles(lab.PathOn("worker-1", "pki"), "*.key", SearchOption.AllDirectories).Select(Path.GetFileName).Order());
+        Assert.Equal(before, await lab.KubectlAsync(container));
+        await lab.KubectlAsync("exec", "stays", "--", "/usr/local/bin/trireme", "--version");
+
+        async Task<string> OnAsync(string[] command, params string[] machines) => string.Concat(await Task.WhenAll(machines.Select(m => lab.RunAsync(m, command))));
+
+        async Task<JsonElement> ReachAsync(string what, int voters, int servers, int standingBy = 0)
+        {
+            var status = await lab.AwaitAsync(voters, servers, standingBy);
+            await writer.AwaitWritesAsync(20);
+            await writer.VerifyAsync();
+            output.WriteLine($"{what}: longest gap {writer.TakeLongestGap().TotalSeconds:0.0} s; so far {writer.Failures.Count} of {writer.Writes} failed");
+            return status;
+        }
+    }
+
+    private static JsonElement Standby(JsonElement status) => status.GetProperty("nodes").EnumerateArray().Single(n => n.GetProperty("standsBy").GetBoolean());
+}
