@@ -76,7 +76,8 @@ public sealed partial record MachineConfig
     /// <summary>What the user may say, as YAML in which each setting is explained, and those without a value are comments.</summary>
     public string ToExplainedYaml()
     {
-        var text = new StringBuilder(YamlDocuments.ToYaml(ToObject(Kind, [])));
+        var text = new StringBuilder("# For --config of init and join. A machine's own config.yaml holds more: change that, and do not replace it by this.\n");
+        text.Append(YamlDocuments.ToYaml(ToObject(Kind, [])));
         foreach (var group in s_settings.Where(s => s.Scope != Scope.State).GroupBy(s => s.Scope))
         {
             text.Append(group.Key == Scope.Machine ? "\n## This machine\n" : "\n## The cluster: said at init, and taken from there by machines that join\n");
@@ -124,6 +125,14 @@ public sealed partial record MachineConfig
 
         problems.AddRange(config.Contradictions());
         return problems.Count == 0 ? config : throw new ConfigurationException($"{source} is invalid: {string.Join("; ", problems)}");
+    }
+
+    /// <summary>A file in the form of this version. That of a machine which is set up keeps what the machine has noted there, so that it can be put back.</summary>
+    /// <exception cref="ConfigurationException">As <see cref="ParseWishes"/>.</exception>
+    public static string Migrate(string yaml, string source)
+    {
+        var wishes = ParseWishes(yaml, source);
+        return YamlDocuments.ParseSettings(yaml)[ComponentsKey] is null ? wishes.ToExplainedYaml() : Parse(yaml, source).ToYaml();
     }
 
     /// <summary>What is wrong with the settings, taken together.</summary>

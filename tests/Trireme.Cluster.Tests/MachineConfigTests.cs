@@ -210,4 +210,12 @@ public sealed class MachineConfigTests
         Assert.Contains(first, said);
         Assert.Contains(second, said);
     }
+
+    [Fact]
+    public void The_migrated_file_of_a_machine_has_the_new_settings_and_can_take_the_place_of_the_old()
+    {
+        var old = Config.ToYaml().Replace("replaceAfter: 5m\n", "", StringComparison.Ordinal);
+        Assert.NotEqual(Config.ToYaml(), old);
+        Assert.Equal(Config.ToYaml(), MachineConfig.Migrate(old, "config.yaml"));
+    }
 }

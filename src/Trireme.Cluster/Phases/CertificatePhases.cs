@@ -14,6 +14,8 @@ internal static class CertificatePhases
         context => [$"make what is missing, expiring or different in {context.Directory.Pki}: {string.Join(", ", ServerCertificates.Of(context.Config).Select(c => c.Name))}"],
         (context, _) =>
         {
+            // First, or an init that is killed here would find a directory that is not empty and not ours.
+            MachineIdentity.EnsureId(context.Directory);
             if (context.Config.IsServer)
             {
                 context.Pki.EnsureAuthorities();

@@ -32,9 +32,18 @@ internal static class ControllerProjections
               containerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
               initContainerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
             }
-            """).Then<Pod>(NodeMatters.Drop),
+            """).Then<Pod>(DropOfPod),
         [typeof(CustomResourceDefinition)] = Projection.Parse($"metadata{{{Metadata} annotations{{}}}} spec{{conversion{{strategy}} versions}}").Then<CustomResourceDefinition>(DropSchemas),
     };
+
+    private static void DropOfPod(Pod pod)
+    {
+        NodeMatters.Drop(pod);
+        if (pod.Status is { PodIPs: [var only] } && only.Ip == pod.Status.PodIP)
+        {
+            pod.Status.PodIPs = null; // podIP says it all
+        }
+    }
 
     /// <summary>Leaves the versions that have CEL rules, and of these the names: a schema can be a megabyte.</summary>
     private static void DropSchemas(CustomResourceDefinition definition) => definition.Spec?.Versions =

@@ -10,8 +10,12 @@ internal static class ConfigCommand
     public static Command Create() => new("config", "Print, check and renew configuration files")
     {
         Print(),
-        OfFile("validate", "Name all that is wrong in a file", (path, _) => $"{path} is valid\n"),
-        OfFile("migrate", "Print the settings of a file of any version in the form of this one, with those that have come since", (_, config) => config.ToExplainedYaml()),
+        OfFile("validate", "Name all that is wrong in a file", (yaml, path) =>
+        {
+            _ = MachineConfig.ParseWishes(yaml, path);
+            return $"{path} is valid\n";
+        }),
+        OfFile("migrate", "Print the settings of a file of any version in the form of this one, with those that have come since", MachineConfig.Migrate),
     };
 
     private static Command Print()
@@ -26,14 +30,14 @@ internal static class ConfigCommand
         });
     }
 
-    private static Command OfFile(string name, string description, Func<string, MachineConfig, string> output)
+    private static Command OfFile(string name, string description, Func<string, string, string> output)
     {
         var file = new Argument<string?>("FILE") { Description = "DATA-DIR/config.yaml when not given", Arity = ArgumentArity.ZeroOrOne };
         var dataDirectory = MachineOptions.DataDirectory();
         return new Command(name, description) { file, dataDirectory }.Runs((parsed, _) =>
         {
             var path = parsed.GetValue(file) ?? MachineOptions.Directory(parsed, dataDirectory).Config;
-            Console.Write(output(path, SetUpFlags.ReadFile(path, MachineRole.Server)));
+            Console.Write(output(File.ReadAllText(path), path));
             return Task.FromResult(ExitCode.Done);
         });
     }

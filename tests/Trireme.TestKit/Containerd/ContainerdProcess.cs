@@ -64,7 +64,8 @@ public sealed class ContainerdProcess : IAsyncDisposable
             """
             #!/bin/sh
             case $CNI_COMMAND in
-              ADD) echo "{\"cniVersion\":\"0.4.0\",\"interfaces\":[{\"name\":\"eth0\",\"sandbox\":\"$CNI_NETNS\"}],\"ips\":[{\"version\":\"4\",\"interface\":0,\"address\":\"10.77.0.2/24\"}]}" ;;
+              ADD) echo "$CNI_NETNS" >> "$0.namespaces"
+                echo "{\"cniVersion\":\"0.4.0\",\"interfaces\":[{\"name\":\"eth0\",\"sandbox\":\"$CNI_NETNS\"}],\"ips\":[{\"version\":\"4\",\"interface\":0,\"address\":\"10.77.0.2/24\"}]}" ;;
               VERSION) echo '{"cniVersion":"0.4.0","supportedVersions":["0.4.0"]}' ;;
             esac
             """);
@@ -114,12 +115,24 @@ public sealed class ContainerdProcess : IAsyncDisposable
         EndShims();
         Unmount();
         RemoveCgroups();
+        RemoveNamespaces();
         if (System.IO.Directory.Exists(Machine.ContainerdState))
         {
             System.IO.Directory.Delete(Machine.ContainerdState, recursive: true);
         }
 
         _directory.Dispose();
+    }
+
+    // Those of pods that a test left running lie outside of the directory.
+    private void RemoveNamespaces()
+    {
+        var noted = Path.Combine(Directory, "cni", "nowhere.namespaces");
+        foreach (var file in File.Exists(noted) ? File.ReadLines(noted).Where(File.Exists) : [])
+        {
+            using var ip = Process.Start("ip", ["netns", "delete", Path.GetFileName(file)]);
+            ip.WaitForExit();
+        }
     }
 
     private string Program(string name) => _engines.Find(name)!;
