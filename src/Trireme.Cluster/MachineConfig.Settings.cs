@@ -20,6 +20,10 @@ public sealed partial record MachineConfig
         new("schedulable", Scope.Machine, "Whether pods may run on this server", c => TextOf(c.Schedulable), (c, v) => c with { Schedulable = IsTrue(v) }),
         new("engines", Scope.Machine, "Directory of your own etcd, containerd and runc, or 'system' for those of the PATH", c => c.Engines, (c, v) => c with { Engines = v }),
         new("engineFolder", Scope.Machine, "Where Trireme keeps its own engines", c => c.EngineFolder, (c, v) => c with { EngineFolder = v }),
+        new("fenceProgram", Scope.Machine, "Of a server: a program that switches off the machine of the node in its argument, and ends with 0 only when it is off",
+            c => c.FenceProgram, (c, v) => c with { FenceProgram = Absolute(v) }),
+        new("fenceAfter", Scope.Machine, "How long a node may count as silent before that is run; 1m by default",
+            c => c.FenceProgram is null ? null : c.FenceAfter, (c, v) => c with { FenceAfter = Checked(v, "duration such as 1m", IsDuration) }),
 
         new("virtualIP", Scope.Cluster, "Address that always leads to a healthy server", c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = IPAddress.Parse(v) }),
         new("virtualIPMode", Scope.Cluster, "vrrp: one server of a shared link has it. routed: every healthy server has it on lo, for your routing daemon to announce",

@@ -89,6 +89,15 @@ public sealed partial record MachineConfig
     /// <summary><see cref="ReplaceAfter"/> as a time.</summary>
     public TimeSpan VoterPatience => DurationOf(ReplaceAfter);
 
+    /// <summary>Path of a program that switches off the machine whose node it is given; null for none. Not a setting of the cluster: who can write a ConfigMap runs nothing as root.</summary>
+    public string? FenceProgram { get; init; }
+
+    /// <summary>How long a node may count as silent before <see cref="FenceProgram"/> is run for it, such as <c>1m</c>.</summary>
+    public string FenceAfter { get; init; } = "1m";
+
+    /// <summary><see cref="FenceAfter"/> as a time.</summary>
+    public TimeSpan FencePatience => DurationOf(FenceAfter);
+
     /// <summary>An etcd that somebody else runs; without servers, Trireme runs one.</summary>
     public ExternalEtcd ExternalEtcd { get; init; } = new();
 

@@ -5,7 +5,7 @@ using Trireme.EndToEnd.Traffic;
 namespace Trireme.EndToEnd;
 
 /// <summary>Machines whose address changes, as with DHCP.</summary>
-public class AddressTests(LabFixture lab, ITestOutputHelper output)
+public class AddressTests(LabFixture lab)
 {
     [Fact]
     public async Task A_server_that_gets_another_address_stays_the_same_node_and_the_same_member_of_the_store()
@@ -17,11 +17,13 @@ public class AddressTests(LabFixture lab, ITestOutputHelper output)
         var node = await NodeAsync("{.metadata.uid}");
         var member = await MemberAsync(machine.Address);
 
+        await using var writer = new Writer(lab.Kubeconfig);
         await MoveAsync(machine.Address, other);
         try
         {
             Assert.Equal(node, await NodeAsync("{.metadata.uid}"));
             Assert.Equal(member, await MemberAsync(other));
+            await writer.ConcludeAsync("a server gets another address");
         }
         finally
         {
@@ -52,8 +54,7 @@ public class AddressTests(LabFixture lab, ITestOutputHelper output)
                 && !(await own.ExecAsync("server-1", "nft", "list", "tables")).Output.Contains("detours", StringComparison.Ordinal), status.ToString());
         });
         await writer.AwaitWritesAsync(20);
-        await writer.VerifyAsync();
-        output.WriteLine($"longest gap {writer.TakeLongestGap().TotalSeconds:0.0} s");
+        await writer.ConcludeAsync("all machines get other addresses at once");
 
         // Keys go to servers by their addresses, and to no witness.
         await own.RunAsync("server-2", "phase", "rotate-encryption-key");

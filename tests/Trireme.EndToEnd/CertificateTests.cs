@@ -22,7 +22,7 @@ public class CertificateTests(LabFixture lab)
                 var said = await RotateAsync(server);
                 Assert.Contains("still trusted", said, StringComparison.Ordinal);
                 await writer.AwaitWritesAsync(20);
-                await writer.VerifyAsync();
+                await writer.ConcludeAsync("all certificate authorities are replaced");
             }
 
             Assert.Equal(lab.Kubeconfig, (await LabFixture.TriremeAsync("kubeconfig", "--name", LabFixture.Name)).Trim());
@@ -31,7 +31,7 @@ public class CertificateTests(LabFixture lab)
                 await writer.AwaitWritesAsync(20);
                 await RotateAsync(server, "--drop-former");
                 await writer.AwaitWritesAsync(20);
-                await writer.VerifyAsync();
+                await writer.ConcludeAsync("all certificate authorities are replaced");
             }
 
             var refused = await Shell.TryAsync("kubectl", ["get", "nodes", "--kubeconfig", former]);

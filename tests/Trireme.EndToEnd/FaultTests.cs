@@ -14,7 +14,6 @@ public class FaultTests(LabFixture lab, ITestOutputHelper output)
         await using var writer = new Writer(lab.Kubeconfig);
         await using var probe = new ServiceProbe(lab.WebUrl);
         await writer.AwaitWritesAsync(100);
-        writer.TakeLongestGap();
         probe.TakeLongestGap();
 
         await BreakAsync("kill -9 of an API server", writer, probe, async () => await LabFixture.LabAsync("kill", await LabFaults.VirtualAddressHolderAsync(), "apiserver"));
@@ -24,7 +23,7 @@ public class FaultTests(LabFixture lab, ITestOutputHelper output)
         await BreakAsync("kill -9 of the leading scheduler", writer, probe, async () => await LabFixture.LabAsync("kill", await lab.HolderAsync("kube-scheduler"), "scheduler"));
 
         var victim = await LabFaults.EtcdLeaderAsync();
-        await BreakAsync($"power cut of {victim}", writer, probe, async () => await LabFixture.LabAsync("poweroff", victim));
+        await BreakAsync("power cut of the leading machine", writer, probe, async () => await LabFixture.LabAsync("poweroff", victim));
 
         await LabFixture.LabAsync("poweron", victim);
         await LabFaults.WholeAsync();
@@ -34,6 +33,7 @@ public class FaultTests(LabFixture lab, ITestOutputHelper output)
 
     private async Task BreakAsync(string fault, Writer writer, ServiceProbe probe, Func<Task> inject)
     {
+        writer.Begin();
         await inject();
         await writer.AwaitWritesAsync(50);
 
@@ -44,8 +44,7 @@ public class FaultTests(LabFixture lab, ITestOutputHelper output)
         await lab.RolloutAsync(name, TimeSpan.FromSeconds(150));
         rolledOut.Stop();
         await lab.KubectlAsync("delete", "deployment", name, "--wait=false");
-        await writer.VerifyAsync();
-        var writeGap = writer.TakeLongestGap();
+        var writeGap = await writer.ConcludeAsync(fault);
         var serviceGap = probe.TakeLongestGap();
         output.WriteLine($"{fault}: longest gap {writeGap.TotalSeconds:0.00} s for a writing client, {serviceGap.TotalSeconds:0.00} s for a user of the service; a new deployment was ready after {rolledOut.Elapsed.TotalSeconds:0.0} s");
         Assert.True(writeGap < LabFaults.GapBound, $"{fault}: writes stood still for {writeGap}");

@@ -3,7 +3,7 @@ using Trireme.EndToEnd.Traffic;
 namespace Trireme.EndToEnd;
 
 /// <summary>Components that hang, and components whose keeper dies.</summary>
-public class HaltTests(LabFixture lab, ITestOutputHelper output)
+public class HaltTests(LabFixture lab)
 {
     [Theory]
     [InlineData("apiserver")]
@@ -15,7 +15,7 @@ public class HaltTests(LabFixture lab, ITestOutputHelper output)
         await writer.AwaitWritesAsync(20);
         var machine = component == "etcd" ? await LabFaults.EtcdLeaderAsync() : await LabFaults.VirtualAddressHolderAsync();
         var process = (await LabFaults.ProcessesAsync(machine))[component];
-        writer.TakeLongestGap();
+        writer.Begin();
         try
         {
             await LabFixture.LabAsync("stop", machine, component);
@@ -31,9 +31,7 @@ public class HaltTests(LabFixture lab, ITestOutputHelper output)
         }
 
         await LabFaults.WholeAsync();
-        await writer.VerifyAsync();
-        var gap = writer.TakeLongestGap();
-        output.WriteLine($"hung {component}: longest gap {gap.TotalSeconds:0.00} s for a writing client");
+        var gap = await writer.ConcludeAsync($"hung {component}");
         Assert.True(gap < LabFaults.GapBound, $"hung {component}: writes stood still for {gap}");
     }
 

@@ -4,7 +4,7 @@ using Trireme.EndToEnd.Traffic;
 namespace Trireme.EndToEnd;
 
 /// <summary>Clusters whose objects come from, or stay in, another store than a new one of Trireme's.</summary>
-public class OtherStoreTests(ITestOutputHelper output)
+public class OtherStoreTests
 {
     [Fact]
     public async Task An_embedded_server_becomes_three_with_all_its_objects_users_and_tokens()
@@ -87,8 +87,7 @@ public class OtherStoreTests(ITestOutputHelper output)
         await writer.AwaitWritesAsync(20);
         await lab.LabAsync("poweroff", "worker-1");
         await writer.AwaitWritesAsync(20);
-        await writer.VerifyAsync();
+        await writer.ConcludeAsync("one of two servers over an external etcd loses power");
         Assert.Equal("still sailing", await lab.KubectlAsync("get", "secret", "kept", "-o", "go-template={{.data.word | base64decode}}"));
-        output.WriteLine($"longest gap {writer.TakeLongestGap().TotalSeconds:0.0} s");
     }
 }

@@ -76,5 +76,6 @@ internal sealed class OwnLab(string name, string kubeconfig, Dictionary<string, 
         await LabFixture.TriremeAsync("down", "--name", name);
     }
 
-    private Task<ShellResult> TryAsync(string machine, params string[] arguments) => ExecAsync(machine, [Repository.Program, .. arguments, "--data-dir", machines[machine].Data]);
+    /// <summary>Runs the program on a machine, however it ends.</summary>
+    public Task<ShellResult> TryAsync(string machine, params string[] arguments) => ExecAsync(machine, [Repository.Program, .. arguments, "--data-dir", machines[machine].Data]);
 }

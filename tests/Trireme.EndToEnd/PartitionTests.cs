@@ -109,7 +109,7 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
 
     private async Task MeasureAsync(string fault, Writer writer, IReadOnlyList<string[]> cuts)
     {
-        writer.TakeLongestGap();
+        writer.Begin();
         try
         {
             foreach (var cut in cuts)
@@ -125,8 +125,7 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         }
 
         await LabFaults.WholeAsync();
-        await writer.VerifyAsync();
-        var gap = writer.TakeLongestGap();
+        var gap = await writer.ConcludeAsync("a machine is cut off, in five ways");
         output.WriteLine($"{fault}: longest gap {gap.TotalSeconds:0.00} s for a writing client");
         Assert.True(gap < LabFaults.GapBound, $"{fault}: writes stood still for {gap}");
     }

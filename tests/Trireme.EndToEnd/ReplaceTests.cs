@@ -33,7 +33,7 @@ public partial class ReplaceTests(LabFixture lab)
         // Built anew, it is another machine of the same name.
         await LabFixture.TriremeAsync("up", "--name", LabFixture.Name, "--no-egress");
         await LabFaults.WholeAsync();
-        await writer.VerifyAsync();
+        await writer.ConcludeAsync("a server is lost for good, and replaced");
     }
 
     private static Task<ShellResult> ReplaceAsync(LabMachineFiles on, string name) => LabFaults.TryOnAsync(on.Name, Repository.Program, "replace", name);

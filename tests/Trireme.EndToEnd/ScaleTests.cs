@@ -5,7 +5,7 @@ using Trireme.EndToEnd.Traffic;
 namespace Trireme.EndToEnd;
 
 /// <summary>A control plane grows and shrinks in place, on machines that run pods all the while.</summary>
-public class ScaleTests(ITestOutputHelper output)
+public class ScaleTests
 {
     [Fact]
     public async Task One_server_becomes_three_then_five_with_one_that_stands_by_and_three_again_while_clients_write()
@@ -59,8 +59,7 @@ public class ScaleTests(ITestOutputHelper output)
         {
             var status = await lab.AwaitAsync(voters, servers, standingBy);
             await writer.AwaitWritesAsync(20);
-            await writer.VerifyAsync();
-            output.WriteLine($"{what}: longest gap {writer.TakeLongestGap().TotalSeconds:0.0} s; so far {writer.Failures.Count} of {writer.Writes} failed");
+            await writer.ConcludeAsync($"servers: {what}");
             return status;
         }
     }

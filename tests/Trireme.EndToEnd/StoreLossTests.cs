@@ -28,6 +28,6 @@ public class StoreLossTests(LabFixture lab)
         await LabFaults.RunOnAsync(machine.Name, "phase", "etcd-join");
 
         await LabFaults.WholeAsync();
-        await writer.VerifyAsync();
+        await writer.ConcludeAsync("a member loses its data, and joins anew");
     }
 }

@@ -33,7 +33,7 @@ public sealed class UpgradeTests(LabFixture lab, ITestOutputHelper output) : IDi
         output.WriteLine(await LabFaults.RunOnAsync("server-2", "upgrade", "rollback"));
         await AssertRunsAsync(Hash(Repository.Executable));
         await writer.AwaitWritesAsync(20);
-        await writer.VerifyAsync();
+        await writer.ConcludeAsync("all machines are upgraded, and back");
         await LabFaults.WholeAsync();
 
         // A machine without a processor for seconds gives the virtual address up, and with it the connections of all who use it. That is no matter of upgrades, and they do not move it themselves.
@@ -84,7 +84,7 @@ public sealed class UpgradeTests(LabFixture lab, ITestOutputHelper output) : IDi
         return moves;
     }
 
-    private static string Hash(string file)
+    internal static string Hash(string file)
     {
         using var stream = File.OpenRead(file);
         return Convert.ToHexStringLower(SHA256.HashData(stream));

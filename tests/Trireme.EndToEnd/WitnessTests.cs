@@ -6,53 +6,92 @@ namespace Trireme.EndToEnd;
 /// <summary>Two servers and a machine that only has a vote: either server may be lost, and the third holds nothing that is worth stealing.</summary>
 public class WitnessTests
 {
-    private const string Name = "e2e-witness";
-
     [Fact]
-    public async Task With_a_witness_two_servers_tolerate_the_loss_of_one()
+    public async Task With_a_witness_two_servers_tolerate_the_loss_of_one_are_upgraded_and_fence_each_other()
     {
-        await LabFixture.TriremeAsync("down", "--name", Name);
-        try
-        {
-            await LabFixture.TriremeAsync("up", "--name", Name, "--servers", "2", "--witness", "--no-egress", "--no-install");
-            var kubeconfig = (await LabFixture.TriremeAsync("kubeconfig", "--name", Name)).Trim();
-            using (var status = JsonDocument.Parse(await LabFixture.TriremeAsync("status", "--name", Name, "-o", "json")))
-            {
-                Assert.Equal(1, status.RootElement.GetProperty("quorum").GetProperty("margin").GetInt32());
-                Assert.Equal(2, status.RootElement.GetProperty("nodes").GetArrayLength());
-            }
+        await using var lab = await OwnLab.UpAsync("e2e-witness", "--servers", "2", "--witness");
+        var status = await lab.AwaitAsync(voters: 3, servers: 2);
+        Assert.Equal((1, 2), (status.GetProperty("quorum").GetProperty("margin").GetInt32(), status.GetProperty("nodes").GetArrayLength()));
 
-            // Of the cluster's secrets it has the authority of the store's certificates, and nothing that opens what is encrypted.
-            using (var lab = JsonDocument.Parse(await LabFixture.TriremeAsync("lab", "ls", "--name", Name, "-o", "json")))
-            {
-                var witness = lab.RootElement.GetProperty("machines").EnumerateArray().Single(m => m.GetProperty("role").GetString() == "witness");
-                Assert.Equal(["etcd"], witness.GetProperty("components").EnumerateArray().Select(c => c.GetProperty("name").GetString()).Where(c => c != "supervisor"));
-                var pki = Path.Combine(witness.GetProperty("dataDir").GetString()!, "pki");
-                Assert.Equal(
-                    ["ca.crt", "etcd/ca.crt", "etcd/ca.key", "etcd/healthcheck-client.crt", "etcd/healthcheck-client.key", "etcd/peer.crt", "etcd/peer.key", "etcd/server.crt", "etcd/server.key"],
-                    Directory.GetFiles(pki, "*", SearchOption.AllDirectories).Select(f => Path.GetRelativePath(pki, f)).Order(StringComparer.Ordinal));
-            }
+        // Of the cluster's secrets it has the authority of the store's certificates, and nothing that opens what is encrypted.
+        Assert.Equal(["etcd", "supervisor"], (await ProcessesOfWitnessAsync(lab)).Keys.Order());
+        var pki = lab.PathOn("witness-1", "pki");
+        Assert.Equal(
+            ["ca.crt", "etcd/ca.crt", "etcd/ca.key", "etcd/healthcheck-client.crt", "etcd/healthcheck-client.key", "etcd/peer.crt", "etcd/peer.key", "etcd/server.crt", "etcd/server.key"],
+            Directory.GetFiles(pki, "*", SearchOption.AllDirectories).Select(f => Path.GetRelativePath(pki, f)).Order(StringComparer.Ordinal));
 
-            await using var writer = new Writer(kubeconfig);
-            foreach (var server in (string[])["server-1", "server-2"])
-            {
-                await writer.AwaitWritesAsync(20);
-                await LabFixture.TriremeAsync("lab", "poweroff", server, "--name", Name);
-                await writer.AwaitWritesAsync(20);
-                await LabFixture.TriremeAsync("lab", "poweron", server, "--name", Name);
-                await LabFixture.EventuallyAsync($"{server} is back", TimeSpan.FromMinutes(2), async () =>
-                {
-                    var status = await Shell.TryAsync(Repository.Program, ["status", "--name", Name, "-o", "json"]);
-                    return (status.ExitCode == 0 && status.Output.Contains("\"healthy\": 3", StringComparison.Ordinal) && !status.Output.Contains("\"ready\": false", StringComparison.Ordinal),
-                        status.Output + status.Errors);
-                });
-            }
+        // The switch of the other machine is in this test's hand: the program asks for it, and waits.
+        var fence = lab.PathOn("server-1", "fence");
+        await File.WriteAllTextAsync(fence, "#!/bin/sh\ntouch \"$0.$1\"\nuntil [ -e \"$0.off\" ]; do sleep 0.2; done\n");
+        File.SetUnixFileMode(fence, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        await File.AppendAllTextAsync(lab.PathOn("server-1", "config.yaml"), $"fenceProgram: {fence}\nfenceAfter: 1s\n");
 
-            await writer.VerifyAsync();
-        }
-        finally
-        {
-            await LabFixture.TriremeAsync("down", "--name", Name);
-        }
+        await using var writer = new Writer(lab.Kubeconfig);
+        await UpgradeAsync(lab);
+        await writer.ConcludeAsync("two servers and a witness are upgraded");
+
+        await lab.LabAsync("poweroff", "server-1");
+        await writer.AwaitWritesAsync(20);
+        await lab.LabAsync("poweron", "server-1");
+        await lab.AwaitAsync(voters: 3, servers: 2);
+        await writer.ConcludeAsync("one of two servers with a witness loses power");
+        await FenceAsync(lab, fence, writer);
     }
+
+    private static async Task UpgradeAsync(OwnLab lab)
+    {
+        var other = lab.PathOn("server-1", "other");
+        File.Copy(Repository.Executable, other);
+        await File.AppendAllTextAsync(other, "another");
+        await LabFixture.EventuallyAsync("the witness says what it runs", TimeSpan.FromMinutes(1), async () =>
+        {
+            var plan = await lab.TryAsync("server-1", "upgrade", "plan");
+            return (plan.ExitCode == 0 && !plan.Output.Contains("by hand", StringComparison.Ordinal), plan.ToString());
+        });
+        await lab.RunAsync("server-1", "upgrade", "apply", "--program", other);
+
+        Assert.Equal(UpgradeTests.Hash(other), UpgradeTests.Hash($"/proc/{(await ProcessesOfWitnessAsync(lab))["supervisor"]}/exe"));
+        await lab.KubectlAsync("wait", "-n", "kube-system", "deployment/coredns", "--for=jsonpath={.spec.template.metadata.annotations.trireme\\.dev/program}");
+        await LabFixture.EventuallyAsync("cluster DNS is replaced on both nodes", TimeSpan.FromMinutes(2), async () =>
+        {
+            var marks = await lab.KubectlAsync("get", "pods", "-n", "kube-system", "--field-selector=status.phase=Running", "-o", "jsonpath={.items[*].metadata.annotations.trireme\\.dev/program}");
+            return (marks.Split(' ').Length == 2, marks);
+        });
+    }
+
+    private static async Task FenceAsync(OwnLab lab, string fence, Writer writer)
+    {
+        await lab.KubectlAsync("cordon", "server-1");
+        await Shell.RunAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "apply", "-f", "-"], input: """
+            {"apiVersion":"apps/v1","kind":"StatefulSet","metadata":{"name":"once"},"spec":{"selector":{"matchLabels":{"app":"once"}},
+             "template":{"metadata":{"labels":{"app":"once"}},"spec":{"containers":[{"name":"c","image":"localhost/trireme:dev","args":["demo"]}]}}}}
+            """);
+        await RunsOnAsync("server-2");
+        await lab.KubectlAsync("uncordon", "server-1");
+
+        writer.Begin();
+        await lab.LabAsync("cut", "server-2");
+        await LabFixture.EventuallyAsync("server-1 wants the other off", TimeSpan.FromMinutes(2), () => Task.FromResult((File.Exists(fence + ".server-2"), "")));
+        await RunsOnAsync("server-2");
+        await lab.LabAsync("poweroff", "server-2");
+        await File.WriteAllTextAsync(fence + ".off", "");
+        await RunsOnAsync("server-1");
+        await writer.ConcludeAsync("a machine is cut off and fenced, and its StatefulSet's pod runs elsewhere");
+
+        await lab.LabAsync("heal", "server-2");
+        await lab.LabAsync("poweron", "server-2");
+        await SeeAsync("server-2", "node/server-2", "{.metadata.name}{.spec.taints}");
+
+        Task RunsOnAsync(string machine) => SeeAsync($"{machine} Running", "pod/once-0", "{.spec.nodeName} {.status.phase}");
+
+        Task SeeAsync(string expected, string what, string path) => LabFixture.EventuallyAsync($"{what}: {expected}", TimeSpan.FromMinutes(2), async () =>
+        {
+            var seen = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "get", what, "-o", "jsonpath=" + path]);
+            return (seen.Output == expected, seen.ToString());
+        });
+    }
+
+    private static async Task<Dictionary<string, int>> ProcessesOfWitnessAsync(OwnLab lab) =>
+        JsonElement.Parse(await lab.LabAsync("ls", "-o", "json")).GetProperty("machines").EnumerateArray().Single(m => m.GetProperty("role").GetString() == "witness")
+            .GetProperty("components").EnumerateArray().ToDictionary(c => c.GetProperty("name").GetString()!, c => c.GetProperty("pid").GetInt32());
 }

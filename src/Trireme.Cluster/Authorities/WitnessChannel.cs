@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
+using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Primitives;
 using Trireme.Storage;
@@ -24,19 +25,19 @@ internal sealed class WitnessChannel(string name, IRevisionedStore store) : IAut
     public async Task<AuthorityPlan?> ReadAsync(CancellationToken cancellationToken)
     {
         // What it has said before it was started again named another key.
-        if (await GetAsync(store, Notes + name, cancellationToken) is var said && said?.EndsWith(PublicKey, StringComparison.Ordinal) != true)
+        if (await store.ReadNoteAsync(Notes + name, cancellationToken) is var said && said?.EndsWith(PublicKey, StringComparison.Ordinal) != true)
         {
-            await PutAsync(store, Notes + name, $"{said?.Split(' ')[0] ?? "0"} {PublicKey}", cancellationToken);
+            await store.WriteNoteAsync(Notes + name, $"{said?.Split(' ')[0] ?? "0"} {PublicKey}", cancellationToken);
         }
 
-        return await GetAsync(store, PlanKey, cancellationToken) is { } json ? JsonSerializer.Deserialize(json, AuthorityPlanJson.Default.AuthorityPlan) : null;
+        return await store.ReadNoteAsync(PlanKey, cancellationToken) is { } json ? JsonSerializer.Deserialize(json, AuthorityPlanJson.Default.AuthorityPlan) : null;
     }
 
     public async Task<string> GetKeyAsync(string id, CancellationToken cancellationToken)
     {
         try
         {
-            return await GetAsync(store, Keys + name, cancellationToken) is { } text && text.Split(' ') is [var authority, _, var sealedKey] && authority == id
+            return await store.ReadNoteAsync(Keys + name, cancellationToken) is { } text && text.Split(' ') is [var authority, _, var sealedKey] && authority == id
                 ? Encoding.UTF8.GetString(SealedKey.Open(Convert.FromBase64String(sealedKey), _own))
                 : throw new ConfigurationException($"No server has laid in the key of authority {id} yet");
         }
@@ -49,7 +50,7 @@ internal sealed class WitnessChannel(string name, IRevisionedStore store) : IAut
     // Servers wait for it.
     public Task<bool> IsTurnAsync(AuthorityPlan plan, CancellationToken cancellationToken) => Task.FromResult(true);
 
-    public Task SayAsync(int revision, CancellationToken cancellationToken) => PutAsync(store, Notes + name, $"{AuthorityConductor.Say(revision)} {PublicKey}", cancellationToken);
+    public Task SayAsync(int revision, CancellationToken cancellationToken) => store.WriteNoteAsync(Notes + name, $"{AuthorityConductor.Say(revision)} {PublicKey}", cancellationToken);
 
     public void Dispose() => _own.Dispose();
 
@@ -65,7 +66,7 @@ internal sealed class WitnessChannel(string name, IRevisionedStore store) : IAut
         var awaited = new List<string>();
         foreach (var witness in witnesses)
         {
-            var note = (await GetAsync(store, Notes + witness, cancellationToken))?.Split(' ') ?? [];
+            var note = (await store.ReadNoteAsync(Notes + witness, cancellationToken))?.Split(' ') ?? [];
             if (note.FirstOrDefault() == AuthorityConductor.Say(plan.Revision))
             {
                 await store.CommitAsync(new Transaction([], [Operation.Delete(Keys + witness)]), cancellationToken);
@@ -73,13 +74,13 @@ internal sealed class WitnessChannel(string name, IRevisionedStore store) : IAut
             }
 
             awaited.Add(witness);
-            await PutAsync(store, PlanKey, JsonSerializer.Serialize(plan, AuthorityPlanJson.Default.AuthorityPlan), cancellationToken);
+            await store.WriteNoteAsync(PlanKey, JsonSerializer.Serialize(plan, AuthorityPlanJson.Default.AuthorityPlan), cancellationToken);
             using var authority = pki.LoadAuthority(PkiDirectory.EtcdCa);
             var id = CertificateInspection.PublicKeyHash(authority.Certificate);
-            if (note is [_, var recipient] && (await GetAsync(store, Keys + witness, cancellationToken))?.StartsWith($"{id} {recipient} ", StringComparison.Ordinal) != true)
+            if (note is [_, var recipient] && (await store.ReadNoteAsync(Keys + witness, cancellationToken))?.StartsWith($"{id} {recipient} ", StringComparison.Ordinal) != true)
             {
                 var sealedKey = SealedKey.Seal(Encoding.UTF8.GetBytes(authority.Pem.PrivateKeyPem), Convert.FromBase64String(recipient));
-                await PutAsync(store, Keys + witness, $"{id} {recipient} {Convert.ToBase64String(sealedKey)}", cancellationToken);
+                await store.WriteNoteAsync(Keys + witness, $"{id} {recipient} {Convert.ToBase64String(sealedKey)}", cancellationToken);
             }
         }
 
@@ -87,15 +88,4 @@ internal sealed class WitnessChannel(string name, IRevisionedStore store) : IAut
     }
 
     private string PublicKey => Convert.ToBase64String(_own.ExportSubjectPublicKeyInfo());
-
-    private static async Task<string?> GetAsync(IRevisionedStore store, string key, CancellationToken cancellationToken) =>
-        (await store.GetAsync(key, null, cancellationToken)).Entry is { } entry ? Encoding.UTF8.GetString(entry.Value.Span) : null;
-
-    private static async Task PutAsync(IRevisionedStore store, string key, string value, CancellationToken cancellationToken)
-    {
-        if (await GetAsync(store, key, cancellationToken) != value)
-        {
-            await store.CommitAsync(new Transaction([], [Operation.Put(key, Encoding.UTF8.GetBytes(value))]), cancellationToken);
-        }
-    }
 }

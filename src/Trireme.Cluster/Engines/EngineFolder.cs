@@ -9,6 +9,7 @@ namespace Trireme.Cluster.Engines;
 /// <remarks>
 /// <code>
 /// current -> sets/ID      what is in use; replaced in one step
+/// former -> sets/ID       what was in use before
 /// sets/ID/bin             programs
 /// sets/ID/cni             CNI plugins
 /// sets/ID/engines.json    what they are, with checksums (<see cref="EngineSet"/>)
@@ -34,14 +35,32 @@ public sealed partial record EngineFolder(string Root)
 
     public string CniPlugins => Path.Combine(Current, "cni");
 
+    private string Former => Path.Combine(Root, "former");
+
     internal string Work => Path.Combine(Root, ".work");
 
     /// <summary>What is installed; null when nothing is.</summary>
-    public EngineSet? Installed()
+    public EngineSet? Installed() => Read(Current);
+
+    /// <summary>Makes the set that was in use before the one in use again, and the present one the former.</summary>
+    /// <exception cref="PhaseException">There is none, or its etcd could not read what the present one has written.</exception>
+    public EngineSet GoBack()
+    {
+        var former = Read(Former) ?? throw new PhaseException($"No former engines are kept in {Root}");
+        if (former.VersionOf(Engine.Etcd) is { } old && Installed()?.VersionOf(Engine.Etcd) is { } now && old < new Version(now.Major, now.Minor))
+        {
+            throw new PhaseException($"etcd {old} does not read what {now} has written: the way back is a snapshot from before");
+        }
+
+        Use(new FileInfo(Former).LinkTarget!);
+        return former;
+    }
+
+    private static EngineSet? Read(string set)
     {
         try
         {
-            return JsonSerializer.Deserialize(File.ReadAllBytes(Path.Combine(Current, EngineSet.FileName)), EngineJson.Default.EngineSet);
+            return JsonSerializer.Deserialize(File.ReadAllBytes(Path.Combine(set, EngineSet.FileName)), EngineJson.Default.EngineSet);
         }
         catch (Exception e) when (e is IOException or JsonException)
         {
@@ -72,24 +91,39 @@ public sealed partial record EngineFolder(string Root)
         }
     }
 
-    /// <summary>Makes a finished set the one in use, and removes those that no process runs from.</summary>
+    /// <summary>Makes a finished set the one in use, and removes all but the former that no process runs from.</summary>
     internal void Adopt(string finished)
     {
         var sets = Path.Combine(Root, "sets");
         Directory.CreateDirectory(sets);
         var id = RandomNumberGenerator.GetHexString(8, lowercase: true);
         Directory.Move(finished, Path.Combine(sets, id));
-        var link = Path.Combine(Work, "current");
-        File.CreateSymbolicLink(link, Path.Combine("sets", id));
-        if (Rename(link, Current) != 0)
-        {
-            throw new IOException($"{Current} cannot be replaced: {Marshal.GetLastPInvokeErrorMessage()}");
-        }
-
-        var used = Running().ToList();
+        Use(Path.Combine("sets", id));
+        var used = Running().Append(Path.Combine(Root, new FileInfo(Former).LinkTarget ?? "") + "/").ToList();
         foreach (var old in Directory.EnumerateDirectories(sets).Where(s => Path.GetFileName(s) != id && !used.Any(p => p.StartsWith(s + "/", StringComparison.Ordinal))))
         {
             Directory.Delete(old, recursive: true);
+        }
+    }
+
+    // A set that is damaged is no way back.
+    private void Use(string set)
+    {
+        var before = Installed() is { } present && Damaged(present).Count == 0 ? new FileInfo(Current).LinkTarget : null;
+        Link(Current, set);
+        if (before is not null)
+        {
+            Link(Former, before);
+        }
+    }
+
+    private static void Link(string path, string set)
+    {
+        File.Delete(path + ".new");
+        File.CreateSymbolicLink(path + ".new", set);
+        if (Rename(path + ".new", path) != 0)
+        {
+            throw new IOException($"{path} cannot be replaced: {Marshal.GetLastPInvokeErrorMessage()}");
         }
     }
 

@@ -12,7 +12,7 @@ namespace Trireme.Cluster.Manifests;
 internal static class ClusterDns
 {
     /// <summary>How many pods answer, each on a machine of its own.</summary>
-    public const int Replicas = 3;
+    private const int Replicas = 3;
 
     private const string Rbac = "rbac.authorization.k8s.io";
 

@@ -57,7 +57,7 @@ internal static class UpgradeChecks
         }
 
         // On the way down it would be newer than the servers when it comes back.
-        return seen.Machines.FirstOrDefault(m => m is { IsServer: false, Trouble: not null, Report: { } report } && report.Node.Version > target) is { } off
+        return seen.Machines.FirstOrDefault(m => m is { IsServer: false, IsWitness: false, Trouble: not null, Report: { } report } && report.Node.Version > target) is { } off
             ? new("versions", CheckResult.Refused, $"{off.Name} is off, and its kubelet is newer than {target}: start the machine, or 'kubectl delete node {off.Name}' if it is gone for good")
             : new("versions", CheckResult.Passed, "all are at most one minor version apart");
     }
@@ -79,7 +79,7 @@ internal static class UpgradeChecks
 
     private static UpgradeCheck Workers(UpgradeCircumstances seen)
     {
-        var left = seen.Machines.Where(m => !m.IsServer && (m.Trouble is not null || m.Report is null)).Select(m => m.Name).ToList();
+        var left = seen.Machines.Where(m => m is { IsServer: false, IsWitness: false } && (m.Trouble is not null || m.Report is null)).Select(m => m.Name).ToList();
         return left.Count == 0
             ? new("workers", CheckResult.Passed, "all are ready")
             : new("workers", CheckResult.Noted, $"{string.Join(", ", left)}: off, or silent about what they run, and left out. When they are back, run 'trireme upgrade apply' again");
@@ -122,6 +122,6 @@ internal static class UpgradeChecks
             : new("room", CheckResult.Refused, string.Create(CultureInfo.InvariantCulture, $"the disk of this machine has {seen.Room.Free >> 20} MiB free, and {needed >> 20} are needed: make room"));
     }
 
-    private static IEnumerable<UpgradeCheck> Witnesses(UpgradeCircumstances seen) => UpgradeSurvey.Witnesses(seen.Machines, seen.Members)
-        .Select(name => new UpgradeCheck("witness", CheckResult.Noted, $"{name} holds a store member and is no node: put the new program in place there by hand, and restart its service"));
+    private static IEnumerable<UpgradeCheck> Witnesses(UpgradeCircumstances seen) => seen.Machines.Where(m => m is { IsWitness: true, Report: null }).Select(m => new UpgradeCheck(
+        "witness", CheckResult.Noted, $"{m.Name} has another kind of processor, or a version that follows no orders: put the new program in place there by hand, and restart its service"));
 }

@@ -3,7 +3,6 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
-using Trireme.Cluster.Supervision;
 using Trireme.Cluster.Upgrades;
 
 namespace Trireme.Cluster.Reporting;
@@ -32,8 +31,8 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
             Machines =
             [
                 .. machines.Select(m => new PlannedMachine(
-                    m.Name, m.IsServer ? "server" : "worker", m.Report?.ControlPlane, m.Report?.Node, [.. turns.Index().Where(t => t.Item.Machine == m.Name).Select(t => t.Index + 1)])),
-                .. UpgradeSurvey.Witnesses(machines, members).Select(name => new PlannedMachine(name, "witness", null, null, [])),
+                    m.Name, m.IsServer ? "server" : m.IsWitness ? "witness" : "worker", m.Report?.ControlPlane, m.Report?.Node,
+                    [.. turns.Index().Where(t => t.Item.Machine == m.Name).Select(t => t.Index + 1)])),
             ],
             Checks = UpgradeChecks.Of(new UpgradeCircumstances
             {
@@ -55,8 +54,10 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
     public async Task<(IReadOnlyList<UpgradeMachine> Machines, IReadOnlyList<EtcdMember> Members)> SurveyAsync(CancellationToken cancellationToken)
     {
         var nodes = await client.ListAsync<Node>(null, null, cancellationToken);
-        var backends = (await new SupervisorClient(directory).SendAsync(new SupervisorRequest("list"), cancellationToken)).Backends;
+        var servers = (await new ClusterStatusReader(client, directory, time).ReadAsync(cancellationToken)).ApiServers;
         var list = await EtcdMembers.ListOwnAsync(directory, config, time, cancellationToken);
-        return (UpgradeSurvey.Of(nodes.Items, list, address => backends.GetValueOrDefault(new IPEndPoint(address, Ports.ApiServer).ToString())), list);
+        var machines = UpgradeSurvey.Of(nodes.Items, list, address => servers.Any(s => s.Ready && s.Address == new IPEndPoint(address, Ports.ApiServer).ToString()));
+        await using var store = config.HoldsStore ? EtcdMembers.OpenStore(directory, config.AdvertiseAddress, time) : null;
+        return (await machines.WithWitnessesAsync(list, store, cancellationToken), list);
     }
 }

@@ -85,6 +85,13 @@ public sealed partial class SupervisorHost
         await WithEventsAsync((events, stop) => new StandbyKeeper(_directory, () => _config, () => _programs.Trireme, watch, client, events, _time, _logger).RunAsync(stop), cancellationToken);
     }
 
+    private async Task FenceAsync(CancellationToken cancellationToken)
+    {
+        using var client = CreateClient(ServerCertificates.Admin);
+        await WithEventsAsync(
+            (events, stop) => new NodeFencing(_config, client, token => EtcdMembers.ListOwnAsync(_directory, _config, _time, token), events, _time, _logger).RunAsync(stop), cancellationToken);
+    }
+
     private async Task AnnounceAsync(System.Net.IPAddress virtualIP, BackendPool pool, CancellationToken cancellationToken)
     {
         using var client = CreateClient(ServerCertificates.Supervisor);
@@ -156,7 +163,7 @@ public sealed partial class SupervisorHost
     private Task CompareStoreAsync(CancellationToken cancellationToken) => WithEventsAsync(
         (events, stop) => new MemberHealing(_directory, _endpoints, () => _config, () => _programs.Trireme, events, _time, _logger).RunAsync(stop), cancellationToken);
 
-    private UpgradeKeeper Upgrades(IEventRecorder events, BackendPool pool) => new(_directory, () => _config, _chosen, _endpoints, pool, CreateClient, this, events, _time, _logger);
+    private UpgradeKeeper Upgrades(BackendPool pool) => new(_directory, () => _config, _chosen, _endpoints, pool, CreateClient, this, _time, _logger);
 
     private async Task WithEventsAsync(Func<IEventRecorder, CancellationToken, Task> run, CancellationToken cancellationToken)
     {

@@ -117,10 +117,14 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         {
             _balancer = balancer;
             balancing = _loops.KeepAsync("balancer", balancer.RunAsync, served.Token);
-            loops.Add(_loops.KeepAsync("upgrades", token => WithEventsAsync((events, stop) => Upgrades(events, balancer.Pool).FollowAsync(stop), token), leave));
+            loops.Add(_loops.KeepAsync("upgrades", token => WithEventsAsync(Upgrades(balancer.Pool).FollowAsync, token), leave));
             loops.Add(_loops.KeepAsync("ports of the store", new StorePortGuard(_endpoints, () => _config, _time, _logger).RunAsync, leave));
             loops.Add(_loops.KeepAsync("images", token => images.WatchAsync(Path.Combine(_directory.Root, "images", "trireme.tar"), _time, token), leave));
             loops.Add(_loops.KeepAsync("certificate watch", WatchCertificatesAsync, leave));
+        }
+        else
+        {
+            loops.Add(_loops.KeepAsync("upgrades", Upgrades(balancer.Pool).FollowAsWitnessAsync, leave));
         }
 
         loops.Add(_loops.KeepAsync("certificate authorities", FollowAuthoritiesAsync, leave));
@@ -144,8 +148,13 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         if (_config.IsServer)
         {
             loops.Add(_loops.KeepAsync("place in the store", token => KeepPlaceAsync(members, token), leave));
-            loops.Add(_loops.KeepAsync("turns in upgrades", token => WithEventsAsync((events, stop) => Upgrades(events, balancer.Pool).ConductAsync(_loops, stop), token), leave));
+            loops.Add(_loops.KeepAsync("turns in upgrades", token => WithEventsAsync((events, stop) => Upgrades(balancer.Pool).ConductAsync(_loops, events, stop), token), leave));
             loops.Add(_loops.KeepAsync("additions of this version", CatchUpAsync, leave));
+        }
+
+        if (_config is { IsServer: true, FenceProgram: not null })
+        {
+            loops.Add(_loops.KeepAsync("fencing", FenceAsync, leave));
         }
 
         if (_config is { IsServer: true, VirtualIPIsRouted: true, VirtualIP: { } routed })

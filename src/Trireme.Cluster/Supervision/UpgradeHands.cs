@@ -13,10 +13,10 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
-/// <summary>What a supervisor does for the upgrade of its machine, and how it tells whether the machine is well.</summary>
+/// <summary>What a supervisor does for the upgrade of its machine, and how it tells whether the machine is well. A witness has no client.</summary>
 internal sealed class UpgradeHands(
     MachineDirectory directory, Func<MachineConfig> config, MachinePrograms programs, EndpointBook endpoints, BackendPool pool,
-    IApiClient client, IUpgradedSupervisor supervisor, TimeProvider time, ILogger logger) : IUpgradeHands
+    IApiClient? client, IUpgradedSupervisor supervisor, TimeProvider time, ILogger logger) : IUpgradeHands
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(250);
 
@@ -25,11 +25,14 @@ internal sealed class UpgradeHands(
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan s_phasePatience = TimeSpan.FromMinutes(3);
 
+    private bool _hasOtherEngines;
+
     public Task<string?> FetchAsync(ProgramHash program, CancellationToken cancellationToken)
     {
         var current = config();
-        var servers = endpoints.Known.ApiServerAddresses().Select(a => a.Address).Where(a => !a.Equals(current.VirtualIP) && !a.Equals(current.AdvertiseAddress));
-        return new ProgramFetch(programs.Shelf, new PkiDirectory(directory.Pki, time, logger), ServerCertificates.KubeletClient, time)
+        var known = current.IsNode ? endpoints.Known.ApiServerAddresses().Select(a => a.Address) : endpoints.Known.EtcdServers.Select(e => IPAddress.Parse(new Uri(e).Host));
+        var servers = known.Where(a => !a.Equals(current.VirtualIP) && !a.Equals(current.AdvertiseAddress));
+        return new ProgramFetch(programs.Shelf, new PkiDirectory(directory.Pki, time, logger), current.IsNode ? ServerCertificates.KubeletClient : ServerCertificates.EtcdHealthcheckClient, time)
             .RunAsync(program, servers.Select(a => new IPEndPoint(a, Ports.Programs)), cancellationToken);
     }
 
@@ -44,8 +47,37 @@ internal sealed class UpgradeHands(
         }
     }
 
-    public async Task<string?> RenewEnginesAsync(CancellationToken cancellationToken) =>
-        await RunPhaseAsync("engines", cancellationToken) is { } reason ? $"its engines cannot be had: {reason}" : null;
+    public async Task<string?> RenewEnginesAsync(CancellationToken cancellationToken)
+    {
+        var folder = EngineFolder.Of(config());
+        var before = folder.Installed()?.InstalledAt;
+        var reason = await RunPhaseAsync("engines", cancellationToken);
+        _hasOtherEngines = before != folder.Installed()?.InstalledAt;
+        return reason is null ? null : $"its engines cannot be had: {reason}";
+    }
+
+    public void KeepEngines() => _hasOtherEngines = false;
+
+    public async Task RevertEnginesAsync(CancellationToken cancellationToken)
+    {
+        if (!_hasOtherEngines)
+        {
+            return;
+        }
+
+        try
+        {
+            EngineFolder.Of(config()).GoBack();
+            foreach (var engine in config().Components.Intersect([MachineComponents.Containerd, MachineComponents.Etcd]))
+            {
+                await new SupervisorClient(directory).SendAsync(new SupervisorRequest("restart", engine), cancellationToken);
+            }
+        }
+        catch (Exception e) when (ExpectedFailure.Is(e))
+        {
+            logger.LogWarning("The engines do not go back: {Reason}", e.Message);
+        }
+    }
 
     public async Task RenewImagesAsync(CancellationToken cancellationToken)
     {
@@ -84,7 +116,7 @@ internal sealed class UpgradeHands(
             string? trouble;
             try
             {
-                trouble = Components() ?? await NodeAsync(cancellationToken);
+                trouble = Components() ?? (client is null ? null : await NodeAsync(client, cancellationToken));
                 if (trouble is null && config().Components.Contains(MachineComponents.Etcd))
                 {
                     (trouble, index) = await MemberAsync(index, cancellationToken);
@@ -114,7 +146,7 @@ internal sealed class UpgradeHands(
 
     private string? Components()
     {
-        if (supervisor.Own.Count == 0)
+        if (config().IsNode && supervisor.Own.Count == 0)
         {
             return "its components have not started";
         }
@@ -130,9 +162,9 @@ internal sealed class UpgradeHands(
             : null;
     }
 
-    private async Task<string?> NodeAsync(CancellationToken cancellationToken)
+    private async Task<string?> NodeAsync(IApiClient api, CancellationToken cancellationToken)
     {
-        var node = await client.FindAsync<Node>(null, config().Name, cancellationToken);
+        var node = await api.FindAsync<Node>(null, config().Name, cancellationToken);
         return node?.Status?.Conditions?.Any(c => c is { Type: "Ready", Status: "True" }) == true ? null : $"the node is not ready (see {directory.LogOf(MachineComponents.Kubelet)})";
     }
 

@@ -12,24 +12,44 @@ namespace Trireme.Cluster.Supervision;
 /// <summary>Gives the two sides of an upgrade what they need: each machine follows orders, and servers carry them on.</summary>
 internal sealed class UpgradeKeeper(
     MachineDirectory directory, Func<MachineConfig> config, MachinePrograms programs, EndpointBook endpoints, BackendPool pool, Func<string, ApiClient> createClient, IUpgradedSupervisor supervisor,
-    IEventRecorder events, TimeProvider time, ILogger logger)
+    TimeProvider time, ILogger logger)
 {
     /// <summary>Does what orders want of this machine, until cancelled.</summary>
-    public async Task FollowAsync(CancellationToken cancellationToken)
+    public async Task FollowAsync(IEventRecorder events, CancellationToken cancellationToken)
     {
         using var client = createClient(ServerCertificates.KubeletClient);
-        var hands = new UpgradeHands(directory, config, programs, endpoints, pool, client, supervisor, time, logger);
-        await new UpgradeFollower(config().Name, config().IsServer, programs, client, hands, events, time, logger).RunAsync(cancellationToken);
+        await FollowAsync(new NodeUpgradeChannel(config().Name, client, events, time), client, cancellationToken);
+    }
+
+    /// <summary>Does what orders want of this witness, until cancelled.</summary>
+    public async Task FollowAsWitnessAsync(CancellationToken cancellationToken)
+    {
+        // While it joins, its member has no name yet.
+        while (!config().Components.Contains(MachineComponents.Etcd))
+        {
+            await Task.Delay(TimeSpan.FromSeconds(1), time, cancellationToken);
+        }
+
+        await using var store = OpenStore();
+        await FollowAsync(new WitnessUpgradeChannel(config().EtcdMember, store), null, cancellationToken);
     }
 
     /// <summary>Gives machines their turns while this one's member leads the store, until cancelled.</summary>
-    public async Task ConductAsync(LoopKeeper loops, CancellationToken cancellationToken)
+    public async Task ConductAsync(LoopKeeper loops, IEventRecorder events, CancellationToken cancellationToken)
     {
         using var client = createClient(ServerCertificates.Admin);
         var server = new ProgramServer(programs.Shelf, new PkiDirectory(directory.Pki, time, logger), new IPEndPoint(config().AdvertiseAddress, Ports.Programs), time, logger);
-        await new UpgradeConductor(config().Name, client, MembersAsync, IsReady, events, time, logger)
+        await new UpgradeConductor(config().Name, client, MembersAsync, IsReady, events, time, logger) { OpenStore = config().HoldsStore ? OpenStore : null }
             .RunAsync(stop => loops.KeepAsync("programs for other machines", server.RunAsync, stop), cancellationToken);
     }
+
+    private Task FollowAsync(IUpgradeChannel channel, IApiClient? client, CancellationToken cancellationToken)
+    {
+        var hands = new UpgradeHands(directory, config, programs, endpoints, pool, client, supervisor, time, logger);
+        return new UpgradeFollower(config().Name, config().IsServer, programs, channel, hands, time, logger).RunAsync(cancellationToken);
+    }
+
+    private Storage.Etcd.EtcdStore OpenStore() => EtcdMembers.OpenStore(directory, config().AdvertiseAddress, time);
 
     private Task<IReadOnlyList<EtcdMember>> MembersAsync(CancellationToken cancellationToken) => EtcdMembers.ListOwnAsync(directory, config(), time, cancellationToken);
 

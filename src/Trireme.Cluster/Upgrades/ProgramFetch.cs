@@ -72,7 +72,7 @@ internal sealed class ProgramFetch(ProgramShelf shelf, PkiDirectory pki, string 
                 {
                     TargetHost = server.Address.ToString(),
                     ClientCertificateContext = SslStreamCertificateContext.Create(own.ToCertificate(), null, offline: true),
-                    CertificateChainPolicy = ProgramServer.Authority(pki),
+                    CertificateChainPolicy = ProgramServer.Trusting(pki, "ca.crt"),
                 },
                 cancellationToken);
             return stream;

@@ -11,7 +11,7 @@ namespace Trireme.Cluster.Upgrades;
 
 /// <summary>Gives the programs of a server's shelf to the cluster's other machines.</summary>
 /// <remarks>
-/// TLS with certificates of the cluster's authority on both sides. Then the client sends the 64 digits of one program, and gets its length in eight bytes, the highest first, and the program; or
+/// TLS with certificates of the cluster's authority on both sides; a witness has one of the store's. Then the client sends the 64 digits of one program, and gets its length in eight bytes, the highest first, and the program; or
 /// the length 0 if it is not here.
 /// </remarks>
 internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndPoint address, TimeProvider time, ILogger logger)
@@ -72,7 +72,7 @@ internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndP
                 {
                     ServerCertificateContext = SslStreamCertificateContext.Create(certificate, null, offline: true),
                     ClientCertificateRequired = true,
-                    CertificateChainPolicy = Authority(pki),
+                    CertificateChainPolicy = Trusting(pki, "ca.crt", "etcd/ca.crt"),
                 },
                 either.Token);
             var asked = new byte[64];
@@ -95,7 +95,7 @@ internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndP
         }
     }
 
-    /// <summary>Trusts the cluster's authority and nobody else.</summary>
-    internal static System.Security.Cryptography.X509Certificates.X509ChainPolicy Authority(PkiDirectory pki) =>
-        OfflineChain.Trusting(PemCertificates.Read("The file of the cluster's authority", File.ReadAllText(pki.PathOf("ca.crt"))));
+    /// <summary>Trusts those of these authorities that the machine has, and nobody else.</summary>
+    internal static System.Security.Cryptography.X509Certificates.X509ChainPolicy Trusting(PkiDirectory pki, params string[] files) =>
+        OfflineChain.Trusting(PemCertificates.Read("The file of the cluster's authority", string.Join('\n', files.Select(pki.PathOf).Where(File.Exists).Select(File.ReadAllText))));
 }

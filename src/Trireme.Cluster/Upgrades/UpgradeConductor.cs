@@ -5,6 +5,7 @@ using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
+using Trireme.Storage;
 
 namespace Trireme.Cluster.Upgrades;
 
@@ -29,6 +30,9 @@ internal sealed class UpgradeConductor(
 
     /// <summary>How long nothing may move. Longer than a machine takes that tries a program in vain and goes back.</summary>
     internal TimeSpan Patience { get; init; } = TimeSpan.FromMinutes(5);
+
+    /// <summary>Opens the store, where witnesses speak; null when it is external.</summary>
+    public Func<IRevisionedStore>? OpenStore { get; init; }
 
     /// <summary>Runs until cancelled.</summary>
     /// <param name="serve">Gives programs to other machines; it runs for as long as an upgrade is under way.</param>
@@ -79,7 +83,7 @@ internal sealed class UpgradeConductor(
         {
             _rolling = await LookAsync(cancellationToken);
         }
-        catch (Exception e) when (e is ApiException or ApiUnavailableException or MembershipException or IOException)
+        catch (Exception e) when (e is ApiException or ApiUnavailableException or MembershipException or StoreUnavailableException or IOException)
         {
             logger.LogDebug("The state of an upgrade is not known now: {Reason}", e.Message);
         }
@@ -107,9 +111,16 @@ internal sealed class UpgradeConductor(
 
         // The Nodes are read after the order: whoever changes itself has said so before it looked at the order for the last time.
         var nodes = await client.Confirmed().ListAsync<Node>(null, null, cancellationToken);
-        var next = Apply(order, UpgradePlanner.Next(order, UpgradeSurvey.Of(nodes.Items, store, isReady)));
-        // With fewer machines than replicas each pod would wait for the place of the one that it is to replace.
-        if (next.State == UpgradeState.Done && nodes.Items.Count >= ClusterDns.Replicas)
+        await using var notes = OpenStore?.Invoke();
+        var machines = await UpgradeSurvey.Of(nodes.Items, store, isReady).WithWitnessesAsync(store, notes, cancellationToken);
+        var next = Apply(order, UpgradePlanner.Next(order, machines));
+        if (notes is not null && machines.Any(m => m.IsWitness))
+        {
+            // A turn counts only once the ConfigMap has it. The end is told before, for nobody looks after it.
+            await WitnessUpgradeChannel.TellAsync(notes, next.State == UpgradeState.Rolling ? order : next, cancellationToken);
+        }
+
+        if (next.State == UpgradeState.Done)
         {
             await ClusterDns.RenewAsync(client, next.Program.Hash.Short, cancellationToken);
         }

@@ -1,7 +1,6 @@
-using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Client;
-using Trireme.Client.Events;
+using Trireme.Storage;
 
 namespace Trireme.Cluster.Upgrades;
 
@@ -22,6 +21,12 @@ internal interface IUpgradeHands
     /// <returns>Why that cannot be; null when they run.</returns>
     Task<string?> RenewEnginesAsync(CancellationToken cancellationToken);
 
+    /// <summary>Goes back to the engines that ran before <see cref="RenewEnginesAsync"/>, if that brought others and they can.</summary>
+    Task RevertEnginesAsync(CancellationToken cancellationToken);
+
+    /// <summary>The machine is well with its engines: no later trouble is theirs.</summary>
+    void KeepEngines();
+
     /// <summary>Makes the image of Trireme one of the supervisor's program, for pods that start from now on. What runs runs on, and a failure costs nothing but that.</summary>
     Task RenewImagesAsync(CancellationToken cancellationToken);
 
@@ -33,16 +38,11 @@ internal interface IUpgradeHands
 /// <summary>
 /// Follows orders on one machine: fetches the program, and when the machine has its turn, runs it. If the machine is not well then, it goes back by itself, whether anybody can be asked or not.
 /// </summary>
-internal sealed class UpgradeFollower(string machine, bool isServer, MachinePrograms programs, IApiClient client, IUpgradeHands hands, IEventRecorder events, TimeProvider time, ILogger logger)
+internal sealed class UpgradeFollower(string machine, bool isServer, MachinePrograms programs, IUpgradeChannel channel, IUpgradeHands hands, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan s_idle = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
 
-    // A Node may be deleted and come back without what was written at it. What it bears already costs no write.
-    private static readonly TimeSpan s_reportInterval = TimeSpan.FromMinutes(1);
-
-    private readonly UpgradeOrders _orders = new(client);
-    private (NodeFacts Facts, long Since)? _said;
     private ProgramHash? _holds;
 
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -55,7 +55,7 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
             {
                 rolling = await LookAsync(cancellationToken);
             }
-            catch (Exception e) when (e is ApiException or ApiUnavailableException)
+            catch (Exception e) when (e is ApiException or ApiUnavailableException or StoreUnavailableException)
             {
                 logger.LogDebug("Whether there is another program to run is not known now: {Reason}", e.Message);
             }
@@ -87,17 +87,8 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
         return order is not null;
     }
 
-    private async Task<UpgradeOrder?> OrderAsync(CancellationToken cancellationToken)
-    {
-        try
-        {
-            return (await _orders.ReadAsync(cancellationToken)).Order is { State: UpgradeState.Rolling } order && programs.Choice.Failure?.Order != order.Id ? order : null;
-        }
-        catch (ApiException e) when (e.Code == System.Net.HttpStatusCode.Forbidden)
-        {
-            return null; // a cluster in which no order was ever given has no role for it
-        }
-    }
+    private async Task<UpgradeOrder?> OrderAsync(CancellationToken cancellationToken) =>
+        await channel.ReadAsync(cancellationToken) is { State: UpgradeState.Rolling } order && programs.Choice.Failure?.Order != order.Id ? order : null;
 
     private async Task FollowAsync(UpgradeOrder order, CancellationToken cancellationToken)
     {
@@ -176,19 +167,21 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
         if (trouble is { } reason)
         {
             logger.LogError("This machine is not well with {Program} and goes back: {Reason}", programs.Choice.Chosen.Main.Describe(), reason);
-            events.OfNode(machine, "Warning", "UpgradeReverted", $"The machine was not well with another program and goes back to the former one: {reason}");
+            channel.Event("Warning", "UpgradeReverted", $"The machine was not well with another program and goes back to the former one: {reason}");
             programs.Save(programs.Choice.GoBack(reason));
+            await hands.RevertEnginesAsync(cancellationToken);
             await SettleAsync(cancellationToken);
             return;
         }
 
         programs.Save(programs.Choice.Confirm());
+        hands.KeepEngines();
         if (programs.Choice.Chosen.Node.Hash == programs.This.Hash)
         {
             await hands.RenewImagesAsync(cancellationToken);
         }
 
-        events.OfNode(machine, "Normal", "Upgraded", $"The machine is well with {programs.Choice.Chosen.Main.Describe()}; kubelet and proxy run {programs.Choice.Chosen.Node.Describe()}");
+        channel.Event("Normal", "Upgraded", $"The machine is well with {programs.Choice.Chosen.Main.Describe()}; kubelet and proxy run {programs.Choice.Chosen.Node.Describe()}");
     }
 
     // Another supervisor goes on from here as soon as it starts; this one goes on if it stays what it is.
@@ -220,11 +213,6 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
             Changing = changing || choice.Trial is not null,
             Failure = choice.Failure,
         };
-        if (_said is not { } last || time.GetElapsedTime(last.Since) > s_reportInterval)
-        {
-            _said = last = (new NodeFacts(client, machine), time.GetTimestamp());
-        }
-
-        await last.Facts.SayAsync(new Dictionary<string, string?> { [ProgramReport.Annotation] = JsonSerializer.Serialize(report, UpgradeJson.Default.ProgramReport) }, cancellationToken);
+        await channel.ReportAsync(report, cancellationToken);
     }
 }

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
@@ -23,7 +24,7 @@ public sealed class UpgradeOrders(IApiClient client)
     public async Task<KeptOrder> ReadAsync(CancellationToken cancellationToken)
     {
         var map = await client.FindAsync<ConfigMap>(JoinMaterial.System, JoinMaterial.UpgradeName, cancellationToken);
-        return new KeptOrder(Parse(map?.Data?.GetValueOrDefault(Key)), map?.Metadata.ResourceVersion);
+        return new KeptOrder(Parse(map?.Data?.GetValueOrDefault(Key), UpgradeJson.Default.UpgradeOrder), map?.Metadata.ResourceVersion);
     }
 
     /// <summary>Lets nodes read it; an older cluster has no such role.</summary>
@@ -93,27 +94,18 @@ public sealed class UpgradeOrders(IApiClient client)
     }
 
     /// <summary>What a Node's machine says of itself; null when it says nothing that makes sense.</summary>
-    public static ProgramReport? ReportOf(Node node)
-    {
-        try
-        {
-            return node.Metadata.Annotations?.GetValueOrDefault(ProgramReport.Annotation) is { } text ? JsonSerializer.Deserialize(text, UpgradeJson.Default.ProgramReport) : null;
-        }
-        catch (JsonException)
-        {
-            return null;
-        }
-    }
+    public static ProgramReport? ReportOf(Node node) => Parse(node.Metadata.Annotations?.GetValueOrDefault(ProgramReport.Annotation), UpgradeJson.Default.ProgramReport);
 
-    private static UpgradeOrder? Parse(string? text)
+    internal static T? Parse<T>(string? text, JsonTypeInfo<T> type)
+        where T : class
     {
         try
         {
-            return text is null ? null : JsonSerializer.Deserialize(text, UpgradeJson.Default.UpgradeOrder);
+            return text is null ? null : JsonSerializer.Deserialize(text, type);
         }
         catch (JsonException)
         {
-            return null; // somebody's work: nobody follows it, and the next order replaces it
+            return null; // somebody's work: nobody follows it, and the next one replaces it
         }
     }
 }

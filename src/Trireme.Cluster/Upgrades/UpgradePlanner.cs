@@ -11,6 +11,9 @@ public sealed record UpgradeMachine(string Name, bool IsServer, ProgramReport? R
 
     /// <summary>Whether its member leads the store.</summary>
     public bool LeadsStore { get; init; }
+
+    /// <summary>Whether it holds a store member and is no node. It has one turn, as a worker has.</summary>
+    public bool IsWitness { get; init; }
 }
 
 /// <summary>What is to be done next for an order.</summary>
@@ -53,7 +56,7 @@ internal static class UpgradePlanner
 
         if (order.Turn is { } turn && machines.FirstOrDefault(m => m.Name == turn.Machine) is { } holder && !(IsAt(holder, turn.Part, order.Program) && holder.Report is { Changing: false }))
         {
-            return new UpgradeStep.Wait($"{turn.Machine} changes its {Describe(turn.Part)}");
+            return new UpgradeStep.Wait($"{turn.Machine} changes its {(holder.IsWitness ? "supervisor" : Describe(turn.Part))}");
         }
 
         // Of an earlier order, which was replaced in the midst of a turn.
@@ -62,7 +65,7 @@ internal static class UpgradePlanner
             return new UpgradeStep.Wait($"{changing.Name} has not finished its last change");
         }
 
-        if (machines.FirstOrDefault(m => m.IsServer && (m.Trouble is not null || m.Report is null)) is { } unwell)
+        if (machines.FirstOrDefault(m => m.IsServer ? m.Trouble is not null || m.Report is null : m is { IsWitness: true, Trouble: not null }) is { } unwell)
         {
             return new UpgradeStep.Wait($"{unwell.Name}: {unwell.Trouble ?? "it does not say what it runs"}");
         }
@@ -100,7 +103,7 @@ internal static class UpgradePlanner
     private static bool IsAt(UpgradeMachine machine, MachinePart part, ProgramId program) => machine.Report?.Of(part)?.Hash == program.Hash;
 
     private static string? Obstacle(UpgradeTurn turn, ProgramId program, IReadOnlyList<UpgradeMachine> machines) => turn.Part == MachinePart.ControlPlane
-        ? machines.FirstOrDefault(m => m.Report is { } report && report.Node.Version > program.Version) is { } newer
+        ? machines.FirstOrDefault(m => m is { IsWitness: false, Report: { } report } && report.Node.Version > program.Version) is { } newer
             ? $"the kubelet of {newer.Name} is newer than {program.Version}, and must not be newer than the servers: start that machine, or 'kubectl delete node {newer.Name}' if it is gone for good"
             : null
         : machines.FirstOrDefault(m => m.IsServer && m.Report is { ControlPlane: { } server } && server.Version < program.Version) is { } older

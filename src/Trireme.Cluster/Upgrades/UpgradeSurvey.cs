@@ -2,6 +2,7 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster.Membership;
+using Trireme.Storage;
 
 namespace Trireme.Cluster.Upgrades;
 
@@ -27,7 +28,21 @@ internal static class UpgradeSurvey
         };
     }).OrderBy(m => m.Name, StringComparer.Ordinal)];
 
-    /// <summary>Machines that hold a member of the store and are no Nodes: nobody upgrades them from afar.</summary>
-    public static IEnumerable<string> Witnesses(IReadOnlyList<UpgradeMachine> machines, IReadOnlyList<EtcdMember> members) =>
-        members.Select(m => m.Describe()).Where(name => machines.All(m => m.Name != name));
+    /// <summary>Adds the machines that hold a member of the store and are no Nodes.</summary>
+    /// <param name="machines">Those that are.</param>
+    /// <param name="members">All members of the store.</param>
+    /// <param name="store">Where witnesses speak; null when the store is external.</param>
+    /// <param name="cancellationToken">Ends the attempt.</param>
+    public static async Task<IReadOnlyList<UpgradeMachine>> WithWitnessesAsync(
+        this IReadOnlyList<UpgradeMachine> machines, IReadOnlyList<EtcdMember> members, IRevisionedStore? store, CancellationToken cancellationToken)
+    {
+        var all = machines.ToList();
+        foreach (var member in members.Where(member => machines.All(m => m.Name != member.Describe())))
+        {
+            var report = store is null ? null : await WitnessUpgradeChannel.HearAsync(store, member, cancellationToken);
+            all.Add(new UpgradeMachine(member.Describe(), false, report) { IsWitness = true, Trouble = member.IsHealthy ? null : "its store member does not answer" });
+        }
+
+        return all;
+    }
 }

@@ -9,7 +9,8 @@ namespace Trireme.Controllers.ClusterDns;
 
 /// <summary>
 /// Gives cluster DNS more replicas as the cluster grows: one for each 16 nodes and for each 256 processors, as Kubernetes' cluster-proportional-autoscaler is usually told to. It
-/// never takes one away: a few replicas too many cost little, and how many there are at least is for people to say.
+/// never takes one away: a few replicas too many cost little, and how many there are at least is for people to say. With fewer nodes than replicas some wait for ever,
+/// and would keep every rollout from beginning: it lets so many more be unavailable.
 /// </summary>
 internal sealed class ClusterDnsController : Controller
 {
@@ -28,17 +29,28 @@ internal sealed class ClusterDnsController : Controller
         _deployments = context.Informers.For<Deployment>();
 
         // A node's heart-beats change nothing.
-        _nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => Queue.Add(s_deployment), static (_, _) => { }, static _ => { }));
+        _nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => Queue.Add(s_deployment), static (_, _) => { }, _ => Queue.Add(s_deployment)));
+        _deployments.AddEventHandler(new ResourceEventHandler<Deployment>(_ => Queue.Add(s_deployment), static (_, _) => { }, static _ => { }));
     }
 
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
     {
         var nodes = _nodes.Indexer.List();
         var wanted = Replicas(nodes.Count, nodes.Sum(n => n.Status?.Capacity?.TryGetValue("cpu", out var processors) == true ? processors.LongValue : 0));
-        if (_deployments.Indexer.Get(key.Namespace, key.Name) is { } deployment && deployment.Spec?.Replicas < wanted)
+        if (_deployments.Indexer.Get(key.Namespace, key.Name) is not { Spec: { Replicas: { } replicas } spec } deployment)
         {
-            var changed = deployment.Clone();
-            changed.Spec!.Replicas = wanted;
+            return ReconcileResult.Done;
+        }
+
+        var changed = deployment.Clone();
+        changed.Spec!.Replicas = Math.Max(replicas, wanted);
+        if (changed.Spec.Strategy?.RollingUpdate is { MaxSurge: { IsString: false, IntValue: 0 }, MaxUnavailable.IsString: false } rolling)
+        {
+            rolling.MaxUnavailable = 1 + Math.Max(changed.Spec.Replicas.Value - Math.Max(nodes.Count, 1), 0);
+        }
+
+        if (replicas < wanted || changed.Spec.Strategy?.RollingUpdate?.MaxUnavailable != spec.Strategy?.RollingUpdate?.MaxUnavailable)
+        {
             await Client.UpdateAsync(changed, cancellationToken);
         }
 

@@ -11,7 +11,8 @@ namespace Trireme.Commands;
 /// <summary><c>trireme engines</c>: etcd, containerd, runc and CNI plugins, which Trireme brings itself.</summary>
 internal static class EnginesCommand
 {
-    public static Command Create() => new("engines", "Install, list and verify etcd, containerd, runc and the CNI plugins, which Trireme brings itself") { Install(), Download(), List(), Verify() };
+    public static Command Create() =>
+        new("engines", "Install, list and verify etcd, containerd, runc and the CNI plugins, which Trireme brings itself") { Install(), Rollback(), Download(), List(), Verify() };
 
     private static Command Install()
     {
@@ -36,6 +37,12 @@ internal static class EnginesCommand
             return ExitCode.Done;
         });
     }
+
+    private static Command Rollback() => new Command("rollback", "Use the engines again that were there before the last installation").Runs((_, _) =>
+    {
+        Console.WriteLine($"{string.Join(", ", EngineFolder.Default().GoBack().Packages.Select(p => $"{p.Name} {p.Version}"))}: 'trireme phase engines' takes them into use on this machine.");
+        return Task.FromResult(ExitCode.Done);
+    });
 
     private static Command Download()
     {

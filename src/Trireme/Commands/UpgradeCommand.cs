@@ -129,7 +129,7 @@ internal static class UpgradeCommand
         // The machine tidies up while it follows an order, and knew nothing of this one until now.
         await shelf.AddAsync("/proc/self/exe", cancellationToken);
         Console.WriteLine($"Upgrade to {program.Describe()}: {turns} turns. The machines go on if this command ends");
-        await WatchAsync(orders, order, context.Time, cancellationToken);
+        await WatchAsync(orders, order, machines, context.Time, cancellationToken);
     }
 
     // What a restore has proved is worth more than what was only written.
@@ -146,7 +146,7 @@ internal static class UpgradeCommand
         }
     }
 
-    private static async Task WatchAsync(UpgradeOrders orders, UpgradeOrder order, TimeProvider time, CancellationToken cancellationToken)
+    private static async Task WatchAsync(UpgradeOrders orders, UpgradeOrder order, IReadOnlyList<UpgradeMachine> machines, TimeProvider time, CancellationToken cancellationToken)
     {
         UpgradeTurn? turn = null;
         var since = time.GetTimestamp();
@@ -164,7 +164,7 @@ internal static class UpgradeCommand
                 {
                     if (turn is not null && now.State != UpgradeState.Failed)
                     {
-                        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"[{turn.Machine}] {Describe(turn.Part)} ({time.GetElapsedTime(since).TotalSeconds:0.0} s)"));
+                        Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"[{turn.Machine}] {Describe(turn, machines)} ({time.GetElapsedTime(since).TotalSeconds:0.0} s)"));
                     }
 
                     (turn, since) = (now.Turn, time.GetTimestamp());
@@ -235,5 +235,6 @@ internal static class UpgradeCommand
         AnsiConsole.Write(checks);
     }
 
-    private static string Describe(MachinePart part) => part == MachinePart.ControlPlane ? "control plane" : "kubelet and proxy";
+    private static string Describe(UpgradeTurn turn, IReadOnlyList<UpgradeMachine> machines) =>
+        turn.Part == MachinePart.ControlPlane ? "control plane" : machines.Any(m => m.IsWitness && m.Name == turn.Machine) ? "supervisor" : "kubelet and proxy";
 }

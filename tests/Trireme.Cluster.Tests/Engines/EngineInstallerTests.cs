@@ -40,7 +40,7 @@ public sealed class EngineInstallerTests : IDisposable
         await Installer().InstallFromAsync(Packages("3.5.27"), CancellationToken.None);
 
         Assert.Equal(new Version(3, 5, 27), Folder.Installed()!.VersionOf(Engine.Etcd));
-        Assert.Single(Directory.GetDirectories(Path.Combine(Folder.Root, "sets")));
+        Assert.Equal(new Version(3, 5, 26), Folder.GoBack().VersionOf(Engine.Etcd));
         Assert.False(Directory.Exists(Folder.Work));
     }
 

@@ -1,9 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
-using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
-using Trireme.Client.Events;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Upgrades;
 using Trireme.TestKit;
@@ -123,7 +121,7 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
 
         foreach (var name in _cluster.Keys.Where(n => n.StartsWith("server", StringComparison.Ordinal)))
         {
-            await new UpgradeConductor(name, _api, _ => Task.FromResult(Members), _ => true, new NoEvents(), TimeProvider.System, NullLogger.Instance).LookAsync(Token);
+            await new UpgradeConductor(name, _api, _ => Task.FromResult(Members), _ => true, new NotedEvents(), TimeProvider.System, NullLogger.Instance).LookAsync(Token);
         }
     }
 
@@ -161,7 +159,8 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
         {
             try
             {
-                var follower = new UpgradeFollower(_name, _isServer, Programs, _tests._api, this, new NoEvents(), TimeProvider.System, NullLogger.Instance);
+                var channel = new NodeUpgradeChannel(_name, _tests._api, new NotedEvents(), TimeProvider.System);
+                var follower = new UpgradeFollower(_name, _isServer, Programs, channel, this, TimeProvider.System, NullLogger.Instance);
                 await follower.BeginAsync(_process.Token);
                 await follower.LookAsync(_process.Token);
             }
@@ -190,15 +189,14 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
 
         public Task<string?> RenewEnginesAsync(CancellationToken cancellationToken) => Task.FromResult<string?>(null);
 
+        public Task RevertEnginesAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+        public void KeepEngines()
+        {
+        }
+
         public Task RenewImagesAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
         public Task<string?> ProveAsync(CancellationToken cancellationToken) => Task.FromResult(Trouble);
-    }
-
-    private sealed class NoEvents : IEventRecorder
-    {
-        public void Event(IKubernetesObject regarding, string type, string reason, string message, string? fieldPath = null)
-        {
-        }
     }
 }

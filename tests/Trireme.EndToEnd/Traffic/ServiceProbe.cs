@@ -15,8 +15,7 @@ internal sealed class ServiceProbe : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly Func<Task> _ask;
     private readonly Task _loop;
-    private long _lastAnswer = TimeProvider.System.GetTimestamp();
-    private TimeSpan _longestGap;
+    private readonly Gaps _gaps = new();
 
     /// <summary>Asks the web service of Manifests/web.yaml.</summary>
     public ServiceProbe(Uri url)
@@ -33,16 +32,7 @@ internal sealed class ServiceProbe : IAsyncDisposable
     }
 
     /// <summary>Longest time between two answers since the last call; starts the next measurement.</summary>
-    public TimeSpan TakeLongestGap()
-    {
-        lock (_stop)
-        {
-            var open = TimeProvider.System.GetElapsedTime(_lastAnswer);
-            var gap = open > _longestGap ? open : _longestGap;
-            _longestGap = TimeSpan.Zero;
-            return gap;
-        }
-    }
+    public TimeSpan TakeLongestGap() => _gaps.Take();
 
     public async ValueTask DisposeAsync()
     {
@@ -59,12 +49,7 @@ internal sealed class ServiceProbe : IAsyncDisposable
             try
             {
                 await _ask();
-                lock (_stop)
-                {
-                    var gap = TimeProvider.System.GetElapsedTime(_lastAnswer);
-                    _longestGap = gap > _longestGap ? gap : _longestGap;
-                    _lastAnswer = TimeProvider.System.GetTimestamp();
-                }
+                _gaps.Succeeded();
             }
             catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException)
             {

@@ -12,8 +12,10 @@ internal sealed class Writer : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly ConcurrentDictionary<string, string> _acknowledged = new();
     private readonly Task _loop;
-    private long _lastSuccess = TimeProvider.System.GetTimestamp();
-    private TimeSpan _longestGap;
+    private readonly Kubernetes _reader;
+    private readonly Gaps _writeGaps = new();
+    private readonly Gaps _readGaps = new();
+    private (long Time, int Failures) _begun = (TimeProvider.System.GetTimestamp(), 0);
     private int _writes;
     private readonly ConcurrentQueue<string> _failures = [];
 
@@ -23,7 +25,8 @@ internal sealed class Writer : IAsyncDisposable
     {
         var configuration = KubernetesClientConfiguration.BuildConfigFromConfigFile(kubeconfig);
         _client = new Kubernetes(configuration) { HttpClient = { Timeout = patience ?? TimeSpan.FromSeconds(3) } };
-        _loop = Task.Run(RunAsync);
+        _reader = new Kubernetes(configuration) { HttpClient = { Timeout = _client.HttpClient.Timeout } };
+        _loop = Task.WhenAll(Task.Run(RunAsync), Task.Run(ReadAsync));
     }
 
     /// <summary>Writes that were acknowledged so far.</summary>
@@ -39,16 +42,24 @@ internal sealed class Writer : IAsyncDisposable
         return LabFixture.EventuallyAsync($"{more} more acknowledged writes", TimeSpan.FromMinutes(2), () => Task.FromResult((Writes >= target, $"{Writes} of {target}")));
     }
 
-    /// <summary>Longest time between two acknowledged writes since the last call; starts the next measurement.</summary>
-    public TimeSpan TakeLongestGap()
+    /// <summary>A scenario begins: what was before does not count.</summary>
+    public void Begin()
     {
-        lock (_stop)
-        {
-            var open = TimeProvider.System.GetElapsedTime(_lastSuccess);
-            var gap = open > _longestGap ? open : _longestGap;
-            _longestGap = TimeSpan.Zero;
-            return gap;
-        }
+        _writeGaps.Take();
+        _readGaps.Take();
+        _begun = (TimeProvider.System.GetTimestamp(), _failures.Count);
+    }
+
+    /// <summary>A scenario is over: writes go on, none is lost, and its figures go into <see cref="GuaranteesPage"/>. The next one begins.</summary>
+    /// <returns>The longest time between two acknowledged writes.</returns>
+    public async Task<TimeSpan> ConcludeAsync(string scenario)
+    {
+        await AwaitWritesAsync(5);
+        var gap = _writeGaps.Take();
+        GuaranteesPage.Note(scenario, gap.TotalSeconds, _readGaps.Take().TotalSeconds, _failures.Count - _begun.Failures, Math.Ceiling(TimeProvider.System.GetElapsedTime(_begun.Time).TotalSeconds));
+        await VerifyAsync();
+        Begin();
+        return gap;
     }
 
     /// <summary>Reads every object that was acknowledged; all must be there with the acknowledged content.</summary>
@@ -69,6 +80,7 @@ internal sealed class Writer : IAsyncDisposable
         await _stop.CancelAsync();
         await _loop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _client.Dispose();
+        _reader.Dispose();
         _stop.Dispose();
     }
 
@@ -83,20 +95,35 @@ internal sealed class Writer : IAsyncDisposable
                 await WriteAsync(name, n.ToString(CultureInfo.InvariantCulture));
                 _acknowledged[name] = n.ToString(CultureInfo.InvariantCulture);
                 Interlocked.Increment(ref _writes);
-                lock (_stop)
-                {
-                    var gap = TimeProvider.System.GetElapsedTime(_lastSuccess);
-                    _longestGap = gap > _longestGap ? gap : _longestGap;
-                    _lastSuccess = TimeProvider.System.GetTimestamp();
-                }
+                _writeGaps.Succeeded();
             }
-            catch (Exception e) when (e is HttpRequestException or k8s.Autorest.HttpOperationException or OperationCanceledException or IOException)
+            catch (Exception e) when (IsFailure(e))
             {
                 _failures.Enqueue($"{TimeProvider.System.GetUtcNow():HH:mm:ss.fff} {e.Message} {e.InnerException?.Message}");
                 await Task.Delay(20);
             }
         }
     }
+
+    // On a connection of its own, so that it does not wait behind a write.
+    private async Task ReadAsync()
+    {
+        while (!_stop.IsCancellationRequested)
+        {
+            try
+            {
+                await Task.Delay(50);
+                await _reader.CoreV1.ReadNamespaceAsync("default", cancellationToken: _stop.Token);
+                _readGaps.Succeeded();
+            }
+            catch (Exception e) when (IsFailure(e))
+            {
+                // The gap grows.
+            }
+        }
+    }
+
+    private static bool IsFailure(Exception e) => e is HttpRequestException or k8s.Autorest.HttpOperationException or OperationCanceledException or IOException;
 
     private async Task WriteAsync(string name, string value)
     {
