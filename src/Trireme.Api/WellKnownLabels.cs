@@ -18,4 +18,7 @@ public static class WellKnownLabels
 
     /// <summary>On an EndpointSlice: the Service that it belongs to.</summary>
     public const string ServiceName = "kubernetes.io/service-name";
+
+    /// <summary>Of each Namespace: its name, so that selectors can ask for it.</summary>
+    public const string NamespaceName = "kubernetes.io/metadata.name";
 }

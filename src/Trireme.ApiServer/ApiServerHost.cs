@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -70,6 +71,9 @@ public sealed class ApiServerHost
     {
         (_options, _store, _registry, _metrics, _loggers, _time, _random) = (options, store, registry, metrics, loggers, time, random ?? new Random());
     }
+
+    /// <summary>Makes what answers below <c>/ui</c>, behind authorization. It is given a way to GET resources, version and the store's health with the server's own rights.</summary>
+    public Func<Func<string, CancellationToken, Task<(int Code, byte[] Body)>>, RequestDelegate>? Page { get; init; }
 
     /// <summary>The port, once the server listens; fails with the cause when it cannot.</summary>
     public Task<int> Listening => _listening.Task;
@@ -176,7 +180,8 @@ public sealed class ApiServerHost
             health,
             _metrics,
             OpenIdDocuments.Configuration(issuer, address, keys),
-            keys.ToJsonWebKeySet());
+            keys.ToJsonWebKeySet(),
+            Page?.Invoke((path, stop) => GetAsync(loopback, health, path, stop)));
 
         // The pipeline, from its end.
         var aggregation = new AggregationStage(extensions, frontProxy, forwarder, new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync);
@@ -220,6 +225,18 @@ public sealed class ApiServerHost
         await loops.CancelAsync();
         await Task.WhenAll([.. background, registry]);
         Log<ApiServerHost>().LogInformation("Stopped");
+    }
+
+    private static async Task<(int Code, byte[] Body)> GetAsync(Loopback loopback, ServerHealth health, string path, CancellationToken cancellationToken)
+    {
+        var (code, body) = path switch
+        {
+            "/version" => new(StatusCodes.Status200OK, ServerVersion.Document),
+            "/readyz/etcd" => new(health.IsReady ? StatusCodes.Status200OK : StatusCodes.Status500InternalServerError, []),
+            _ when path.StartsWith("/api", StringComparison.Ordinal) => await loopback.SendAsync("GET", path, default, null, cancellationToken),
+            _ => new LoopbackAnswer(StatusCodes.Status404NotFound, []),
+        };
+        return (code, body);
     }
 
     private WebApplication Build(CertificateFiles certificate, HaltedConnections halted)

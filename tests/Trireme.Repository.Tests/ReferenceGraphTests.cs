@@ -21,7 +21,9 @@ public class ReferenceGraphTests
         ["Kubelet"] = ["Client", "Component", "Api", "Primitives"],
         ["Proxy"] = ["Client", "Component", "Api", "Primitives"],
         ["Dns"] = ["Client", "Component", "Api", "Primitives"],
-        ["Cluster"] = ["Client", "Component", "Api", "Primitives", "Storage.Etcd"],
+        ["Audit"] = ["Client", "Component", "Api", "Primitives"],
+        ["Chaos"] = ["Lab", "Cluster", "Client", "Api", "Primitives"],
+        ["Cluster"] = ["Audit", "Client", "Component", "Api", "Primitives", "Storage.Etcd"],
         ["Lab"] = ["Cluster", "Client", "Api", "Primitives"],
     };
 

@@ -14,7 +14,7 @@ internal static class CoreDefaults
         {
             if (value.Find("metadata", "name")?.AsString() is { Length: > 0 } name)
             {
-                value.GetOrAddObject("metadata").GetOrAddObject("labels").Set("kubernetes.io/metadata.name", name);
+                value.GetOrAddObject("metadata").GetOrAddObject("labels").Set(WellKnownLabels.NamespaceName, name);
             }
 
             value.GetOrAddObject("status").Default("phase", "Active");

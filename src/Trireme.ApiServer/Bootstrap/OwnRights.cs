@@ -16,16 +16,19 @@ internal static class OwnRights
 {
     private const string Group = "rbac.authorization.k8s.io";
     private const string Balancer = "trireme:api-balancer";
+    private const string PageFiles = "trireme:ui-files";
     private const string ApiServers = "trireme:api-servers";
     private const string VirtualAddress = "trireme:virtual-ip";
 
     /// <summary>
     /// A balancer probes API servers; the path is public otherwise, and a cluster may be closed to the public. Whoever may look at a namespace may see what its
-    /// pods use, as where metrics-server is installed.
+    /// pods use, as where metrics-server is installed. The files of the page are for anybody, since a browser has no token before it has them; what it shows is not.
     /// </summary>
     public static List<ClusterRole> ClusterRoles() =>
     [
         new() { Metadata = new ObjectMeta { Name = Balancer }, Rules = [new PolicyRule { NonResourceURLs = ["/readyz"], Verbs = ["get"] }] },
+        new() { Metadata = new ObjectMeta { Name = PageFiles }, Rules = [new PolicyRule { NonResourceURLs = ["/ui", "/ui/", "/ui/page.css", "/ui/page.js"], Verbs = ["get"] }] },
+        new() { Metadata = new ObjectMeta { Name = "trireme:ui-viewer" }, Rules = [new PolicyRule { NonResourceURLs = ["/ui/picture"], Verbs = ["get"] }] },
         new()
         {
             Metadata = new ObjectMeta
@@ -46,6 +49,7 @@ internal static class OwnRights
     [
         Bind("trireme:cluster-admins", "cluster-admin", GroupOf(ClusterIdentities.Administrators)),
         Bind("trireme:kubelet-client", "system:kubelet-api-admin", new RbacSubject { ApiGroup = Group, Kind = "User", Name = ClusterIdentities.KubeletClient }),
+        Bind(PageFiles, PageFiles, GroupOf("system:authenticated"), GroupOf("system:unauthenticated")),
         Bind(Balancer, Balancer, GroupOf(ClusterIdentities.Supervisors), GroupOf(UserInfo.NodesGroup)),
     ];
 

@@ -26,7 +26,8 @@ internal sealed class DispatchStage(
     ServerHealth health,
     MetricsRegistry metrics,
     byte[] openIdConfiguration,
-    byte[] openIdKeys)
+    byte[] openIdKeys,
+    RequestDelegate? page = null)
 {
     /// <summary>What clients of core kinds on their way out are told with every answer, in Kubernetes' words.</summary>
     private static readonly Dictionary<string, string> s_deprecations = new(StringComparer.Ordinal)
@@ -114,6 +115,8 @@ internal sealed class DispatchStage(
         {
             case "/healthz" or "/livez" or "/readyz":
                 return health.HandleAsync(http, info);
+            case "/ui" when page is not null:
+                return page(http);
             case "/" or "/api" or "/apis" or "/openapi":
                 return discovery.HandleAsync(http, path);
             default:

@@ -70,10 +70,8 @@ public sealed class Kubeconfig
     /// <exception cref="ConfigurationException">The context, its cluster or its user is not there, or names no server.</exception>
     public ApiClientOptions ToOptions(string? context = null)
     {
-        context ??= CurrentContext ?? (_contexts.Count == 1 ? _contexts.Keys.Single() : throw Wrong("current-context is missing"));
-        var chosen = Find(_contexts, context, "context");
+        var (chosen, user) = Choose(context);
         var cluster = Find(_clusters, chosen.GetString("cluster"), "cluster");
-        var user = NullIfEmpty(chosen.GetString("user")) is { } name ? Find(_users, name, "user") : new ApiObject();
         return new ApiClientOptions
         {
             Servers = Servers(cluster),
@@ -86,6 +84,20 @@ public sealed class Kubeconfig
             TokenFile = FilePath(user.GetString("tokenFile")),
             Namespace = NullIfEmpty(chosen.GetString("namespace")) ?? "default",
         };
+    }
+
+    /// <summary>As <see cref="ToOptions"/>, and runs the program that the user has under <c>exec</c>. For a person's own kubeconfig, never for one that came over the network.</summary>
+    /// <exception cref="ConfigurationException">The program gives no credentials.</exception>
+    public Task<ApiClientOptions> SignInAsync(string? context, CancellationToken cancellationToken) =>
+        Choose(context).User.GetObject("exec") is { } exec ? CredentialPlugin.RunAsync(exec, _directory, ToOptions(context), cancellationToken) : Task.FromResult(ToOptions(context));
+
+    /// <summary>Whether it has a context of that name.</summary>
+    public bool Has(string context) => _contexts.ContainsKey(context);
+
+    private (ApiObject Context, ApiObject User) Choose(string? context)
+    {
+        var chosen = Find(_contexts, context ?? CurrentContext ?? (_contexts.Count == 1 ? _contexts.Keys.Single() : throw Wrong("current-context is missing")), "context");
+        return (chosen, NullIfEmpty(chosen.GetString("user")) is { } name ? Find(_users, name, "user") : new ApiObject());
     }
 
     private List<Uri> Servers(ApiObject cluster)

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Trireme.Audit.Machines;
 
 namespace Trireme.Cluster.Engines;
 

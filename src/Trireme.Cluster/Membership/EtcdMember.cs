@@ -21,6 +21,9 @@ public sealed record EtcdMember(ulong Id, string Name, IReadOnlyList<Uri> PeerUr
     /// <summary>What people call it: its machine's name, or, before its first start, its address.</summary>
     public string Describe() => IsStarted ? MemberName.MachineNameOf(Name) : PeerUrls.FirstOrDefault()?.Host ?? Number;
 
+    /// <summary>What an audit needs to know of it.</summary>
+    public Audit.Machines.StoreMember ToFacts() => new(Describe(), IsHealthy, Status?.IsLeader == true, IsLearner, Status?.Version);
+
     /// <summary><see cref="Id"/> as etcd's own tools show it.</summary>
     public string Number => Id.ToString("x", System.Globalization.CultureInfo.InvariantCulture);
 }

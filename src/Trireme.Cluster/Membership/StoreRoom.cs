@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Audit.Machines;
 using Trireme.Cluster.Engines;
 using Trireme.Storage;
 using Trireme.Storage.Etcd.Membership;
@@ -169,7 +170,7 @@ internal sealed class StoreRoom(long quotaBytes, TimeProvider time, ILogger logg
     /// <summary>Why members of these versions must not be defragmented; null when they may.</summary>
     internal static string? WhyNot(IReadOnlyCollection<(string Name, string? Version)> members)
     {
-        var unsound = members.Where(m => PackageVersion.Upstream(m.Version ?? "") is { } version && Engine.Defragmentation.Affects(version)).ToList();
+        var unsound = members.Where(m => PackageVersion.Upstream(m.Version ?? "") is { } version && EtcdDefects.Defragmentation.Affects(version)).ToList();
 
         // A lone member is sent no snapshots.
         return members.Count > 1 && unsound.Count > 0

@@ -37,11 +37,11 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var snapshotTask = TryAsync<List<SnapshotRecord>>(async stop => await SnapshotRecord.ReadAsync(client, stop) is { } taken ? [taken] : [], "Snapshots", warnings, cancellationToken);
         var authoritiesTask = TryAsync(async stop => (await new AuthorityRecord(client).ReadAsync(stop))?.Plan, "Certificate authorities", warnings, cancellationToken);
         var upgradeTask = TryAsync(async stop => (await new UpgradeOrders(client).ReadAsync(stop)).Order, "Upgrades", warnings, cancellationToken);
-        var membersTask = TryAsync(MembersAsync, "Store members", warnings, cancellationToken);
+        var membersTask = TryAsync(stop => MembersAsync(directory, time, stop), "Store members", warnings, cancellationToken);
         var supervisorTask = TryAsync(SupervisorAsync, "This machine's supervisor", warnings, cancellationToken);
         var nodes = (await nodesTask ?? []).Select(Read).OrderBy(n => n.Name, StringComparer.Ordinal).ToList();
         var members = await membersTask;
-        var config = Config(warnings);
+        var config = Config(directory, warnings);
         var servers = await ApiServersAsync(await sliceTask, nodes, config?.VirtualIP, warnings, cancellationToken);
         var leases = (await leasesTask ?? []).Where(l => s_elected.Contains(l.Metadata.Name)).Select(Read).ToList();
         var quorum = members is null ? default(Quorum?) : Quorum.Of(members);
@@ -87,9 +87,10 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         _ => $"can lose {quorum.Margin.ToString(CultureInfo.InvariantCulture)} more",
     };
 
-    private async Task<IReadOnlyList<EtcdMember>?> MembersAsync(CancellationToken cancellationToken)
+    /// <summary>Asks the store's members themselves, with a server's certificates; null without those.</summary>
+    public static async Task<IReadOnlyList<EtcdMember>?> MembersAsync(MachineDirectory? directory, TimeProvider time, CancellationToken cancellationToken)
     {
-        if (Config([]) is { IsServer: true, ExternalEtcd: { IsUsed: true } etcd })
+        if (Config(directory, []) is { IsServer: true, ExternalEtcd: { IsUsed: true } etcd })
         {
             using var external = EtcdMembers.Connect(etcd, time);
             return await external.ListAsKnownAsync(cancellationToken);
@@ -162,7 +163,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         }));
     }
 
-    private MachineConfig? Config(List<string> warnings)
+    private static MachineConfig? Config(MachineDirectory? directory, List<string> warnings)
     {
         try
         {

@@ -85,6 +85,12 @@ public sealed partial class SupervisorHost
         await WithEventsAsync((events, stop) => new StandbyKeeper(_directory, () => _config, () => _programs.Trireme, watch, client, events, _time, _logger).RunAsync(stop), cancellationToken);
     }
 
+    private async Task ReportAsync(EtcdMemberWatch watch, CancellationToken cancellationToken)
+    {
+        using var client = CreateClient(ServerCertificates.KubeletClient);
+        await new MachineReporter(_directory, () => _config, watch, client, _time, _logger).RunAsync(cancellationToken);
+    }
+
     private async Task FenceAsync(CancellationToken cancellationToken)
     {
         using var client = CreateClient(ServerCertificates.Admin);

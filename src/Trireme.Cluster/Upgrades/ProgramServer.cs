@@ -11,7 +11,8 @@ namespace Trireme.Cluster.Upgrades;
 
 /// <summary>Gives the programs of a server's shelf to the cluster's other machines.</summary>
 /// <remarks>
-/// TLS with certificates of the cluster's authority on both sides; a witness has one of the store's. Then the client sends the 64 digits of one program, and gets its length in eight bytes, the highest first, and the program; or
+/// TLS with certificates of the cluster's authority on both sides; a witness has one of the store's.
+/// Then the client sends the 64 digits of one program, and gets its length in eight bytes, the highest first, and the program; or
 /// the length 0 if it is not here.
 /// </remarks>
 internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndPoint address, TimeProvider time, ILogger logger)

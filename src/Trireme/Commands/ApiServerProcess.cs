@@ -2,6 +2,8 @@ using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Trireme.ApiServer;
 using Trireme.ApiServer.Registry;
+using Trireme.Audit.Page;
+using Trireme.Audit.Reading;
 using Trireme.Component.Metrics;
 using Trireme.Output;
 using Trireme.Primitives;
@@ -27,7 +29,10 @@ internal static class ApiServerProcess
         };
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);
-        return new ApiServerHost(options, store, CreateRegistry(registryOptions, store, loggers, time), metrics, loggers, time);
+        return new ApiServerHost(options, store, CreateRegistry(registryOptions, store, loggers, time), metrics, loggers, time)
+        {
+            Page = get => new PageHandler(new LivePicture(new ClusterReader(get, time) { WithEvents = true }.ReadAsync, time)).HandleAsync,
+        };
     }
 
     private static ResourceRegistry CreateRegistry(ResourceRegistryOptions options, IRevisionedStore store, ILoggerFactory loggers, TimeProvider time)

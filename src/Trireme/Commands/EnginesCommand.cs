@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
 using Spectre.Console;
-using Trireme.Api.Documents;
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
 using Trireme.Output;
@@ -59,7 +58,7 @@ internal static class EnginesCommand
     private static Command List()
     {
         var dataDirectory = MachineOptions.DataDirectory();
-        var output = Output();
+        var output = ScriptOutput.Flag();
         return new Command("list", "List the engines that this machine uses, and what is known to be wrong with them") { dataDirectory, output }.Runs((parsed, _) =>
         {
             Write(EngineReport.Of(Choice(parsed, dataDirectory), verify: false), parsed.GetRequiredValue(output));
@@ -70,7 +69,7 @@ internal static class EnginesCommand
     private static Command Verify()
     {
         var dataDirectory = MachineOptions.DataDirectory();
-        var output = Output();
+        var output = ScriptOutput.Flag();
         return new Command("verify", "Compare the installed engines with the checksums of their installation") { dataDirectory, output }.Runs((parsed, _) =>
         {
             var report = EngineReport.Of(Choice(parsed, dataDirectory), verify: true);
@@ -92,19 +91,11 @@ internal static class EnginesCommand
         return new(config?.Engines, EngineFolder.Of(config));
     }
 
-    private static Option<string> Output()
-    {
-        var option = new Option<string>("--output", "-o") { Description = "table (for people), json or yaml (stable, for scripts: docs/json.md)", DefaultValueFactory = _ => "table" };
-        option.AcceptOnlyFromAmong("table", "json", "yaml");
-        return option;
-    }
-
     private static void Write(EngineReport report, string format)
     {
         if (format != "table")
         {
-            var json = JsonSerializer.Serialize(report, EngineReportJson.Default.EngineReport);
-            Console.WriteLine(format == "json" ? json : YamlDocuments.ToYaml(ApiNode.Parse(json)).TrimEnd());
+            ScriptOutput.Write(JsonSerializer.Serialize(report, EngineReportJson.Default.EngineReport), format);
             return;
         }
 

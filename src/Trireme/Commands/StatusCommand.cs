@@ -4,10 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Spectre.Console;
 using Trireme.Api;
 using Trireme.Client;
-using Trireme.Client.Configuration;
-using Trireme.Cluster;
 using Trireme.Cluster.Reporting;
-using Trireme.Lab;
 using Trireme.Output;
 
 namespace Trireme.Commands;
@@ -17,16 +14,21 @@ internal static class StatusCommand
 {
     public static Command Create()
     {
-        var dataDirectory = new Option<string?>("--data-dir") { Description = "Directory of a server on this machine", HelpName = "DIR" };
-        var kubeconfig = new Option<string?>("--kubeconfig") { Description = "Kubeconfig of an administrator", HelpName = "FILE" };
-        var name = LabOptions.Name();
+        var flags = new TargetFlags();
         var output = LabOptions.Output();
-        return new Command("status", "Show quorum, leaders, zones, and what can still be lost") { name, output, dataDirectory, kubeconfig }.Runs(async (parsed, cancellationToken) =>
+        var watch = new Option<bool>("--watch", "-w") { Description = "Follow machines, workloads, findings and events until interrupted, as 'trireme ui' does" };
+        return flags.AddTo(new Command("status", "Show quorum, leaders, zones, and what can still be lost") { output, watch }).Runs(async (parsed, cancellationToken) =>
         {
-            var (directory, config) = Locate(parsed.GetValue(dataDirectory), parsed.GetValue(kubeconfig), parsed.GetRequiredValue(name), LabOptions.IsNamed(parsed, name));
+            var target = flags.Locate(parsed);
+            if (parsed.GetValue(watch))
+            {
+                return parsed.GetValue(output) == "json" ? throw new UsageException("--watch is for people: leave out -o json") : await UiCommand.WatchAsync(target, cancellationToken);
+            }
+
+            var options = await target.SignInAsync(cancellationToken);
             using var client = ApiClient.Create(
-                Kubeconfig.Load(config).ToOptions() with { RequestTimeout = TimeSpan.FromSeconds(3) }, NullLoggerFactory.Instance, TimeProvider.System, ProductVersion.UserAgent("status"));
-            var status = await new ClusterStatusReader(client, directory, TimeProvider.System).ReadAsync(cancellationToken);
+                options with { RequestTimeout = TimeSpan.FromSeconds(3) }, NullLoggerFactory.Instance, TimeProvider.System, ProductVersion.UserAgent("status"));
+            var status = await new ClusterStatusReader(client, target.Directory, TimeProvider.System).ReadAsync(cancellationToken);
             if (parsed.GetValue(output) == "json")
             {
                 Console.WriteLine(JsonSerializer.Serialize(status, ClusterStatusJson.Default.ClusterStatus));
@@ -44,44 +46,6 @@ internal static class StatusCommand
             };
         });
     }
-
-    // What was given wins; then the machine that this is; then the lab on this host.
-    private static (MachineDirectory? Directory, string Kubeconfig) Locate(string? dataDirectory, string? kubeconfig, string lab, bool named)
-    {
-        if (dataDirectory is not null)
-        {
-            var given = new MachineDirectory(Path.GetFullPath(dataDirectory));
-            return (given, kubeconfig ?? Existing(given.AdminKubeconfig));
-        }
-
-        if (kubeconfig is not null)
-        {
-            return (null, Existing(kubeconfig));
-        }
-
-        var here = new MachineDirectory(MachineDirectory.DefaultRoot);
-        if (!named && File.Exists(here.AdminKubeconfig))
-        {
-            return (here, here.AdminKubeconfig);
-        }
-
-        var store = LabStore.Default();
-        if (store.Find(lab) is { } spec)
-        {
-            var host = new LabHost(store, spec, Environment.ProcessPath!);
-            var server = spec.Machines.Where(m => m.Server).Select(m => new MachineDirectory(host.Machine(m.Name).DataDirectory)).FirstOrDefault(d => File.Exists(d.AdminKubeconfig));
-            return (server, Existing(LabKubeconfig.Refresh(host)));
-        }
-
-        if (named)
-        {
-            store.Get(lab);
-        }
-
-        throw new PhaseException("No cluster is known here: give --kubeconfig or --data-dir, or run 'trireme up'");
-    }
-
-    private static string Existing(string path) => File.Exists(path) ? path : throw new PhaseException($"{path} does not exist: give --kubeconfig");
 
     private static void Write(ClusterStatus status)
     {

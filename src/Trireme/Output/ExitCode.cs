@@ -18,6 +18,9 @@ internal enum ExitCode
     /// <summary>The store cannot be used: its data directory is damaged, used by another server or cannot be written, or etcd is out of reach.</summary>
     StoreUnusable = 4,
 
+    /// <summary>A check has run, and found what it was to fail on.</summary>
+    Findings = 5,
+
     /// <summary>The user stopped it.</summary>
     Interrupted = 130,
 }

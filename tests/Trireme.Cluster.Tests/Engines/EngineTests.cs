@@ -1,3 +1,4 @@
+using Trireme.Audit.Machines;
 using Trireme.Cluster.Engines;
 
 namespace Trireme.Cluster.Tests.Engines;

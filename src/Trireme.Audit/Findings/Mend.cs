@@ -1,0 +1,63 @@
+using Trireme.Api;
+using Trireme.Api.Documents;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Apps.V1;
+using Trireme.Audit.Model;
+
+namespace Trireme.Audit.Findings;
+
+/// <summary>What helps. Nothing runs it but a person.</summary>
+/// <param name="Text">In words.</param>
+/// <param name="Arguments">The command that does it or is its first step, word by word; null where there is none.</param>
+public sealed record Mend(string Text, IReadOnlyList<string>? Arguments = null)
+{
+    /// <summary>The same for a shell, in which no name of an object can be more than a word.</summary>
+    public string? Command => Arguments is null ? null : string.Join(' ', Arguments.Select(Quoted));
+
+    /// <summary>A command of fixed words.</summary>
+    internal static Mend Run(string text, string command) => new(text, command.Split(' '));
+
+    /// <summary>A verb of kubectl on an object.</summary>
+    internal static Mend Kubectl(string text, string verb, IKubernetesObject obj, params string[] more) =>
+        new(text, ["kubectl", verb, $"{obj.Kind?.ToLowerInvariant()}/{obj.Name}", .. obj.Namespace is { } name ? ["-n", name] : Array.Empty<string>(), .. more]);
+
+    /// <summary>A strategic merge patch that sets the field at a path of dotted names. An operator would undo it.</summary>
+    internal static Mend Set(string text, IKubernetesObject obj, string path, ApiNode value) => obj.Metadata.OwnerReferences?.Find(o => o.Controller == true) is { } owner
+        ? new($"{text}, by way of {owner.Kind} {owner.Name}, which it belongs to")
+        : Kubectl(text, "patch", obj, "-p", path.Split('.').AsEnumerable().Reverse().Aggregate(value, (inner, name) => new ApiObject { { name, inner } }).ToString());
+
+    /// <summary>A second replica.</summary>
+    internal static Mend Double(Workload workload) => workload switch
+    {
+        { Autoscaler: { } scaler } => Set("Keep two replicas", scaler, "spec", new ApiObject { ["minReplicas"] = 2, ["maxReplicas"] = Math.Max(scaler.Spec?.MaxReplicas ?? 2, 2) }),
+
+        // Two databases that know nothing of each other are worse than one.
+        _ when workload.Kind == "StatefulSet" || workload.Spec.Volumes?.Exists(v => v.PersistentVolumeClaim is not null) == true =>
+            new("It keeps state: turn on the program's own replication, by its chart or operator. More replicas alone would not share their data"),
+        { IsScaled: true } => Set("Run two replicas, if the program bears that", workload.Object, "spec.replicas", 2),
+        _ => new($"Have {workload} run on two machines"),
+    };
+
+    /// <summary>Replicas on different machines, or in different zones.</summary>
+    internal static Mend Spread(Workload workload, bool overZones)
+    {
+        if (((workload.Object as Deployment)?.Spec?.Selector ?? (workload.Object as StatefulSet)?.Spec?.Selector) is not { } selector)
+        {
+            return new($"Have {workload} spread its pods");
+        }
+
+        var constraint = new ApiObject
+        {
+            ["topologyKey"] = overZones ? WellKnownLabels.Zone : WellKnownLabels.Hostname,
+            ["maxSkew"] = 1,
+            ["whenUnsatisfiable"] = "DoNotSchedule",
+            ["nodeTaintsPolicy"] = "Honor",
+            ["labelSelector"] = ApiNode.Parse(ModelJson.ToUtf8(selector)),
+            ["matchLabelKeys"] = workload.Object is Deployment ? ApiArray.OfStrings(["pod-template-hash"]) : null,
+        };
+        return Set("Spread the replicas", workload.Object, "spec.template.spec.topologySpreadConstraints", new ApiArray { constraint });
+    }
+
+    private static string Quoted(string word) =>
+        word.Length > 0 && word.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '.' or '/' or '=' or ',' or '_') ? word : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
+}

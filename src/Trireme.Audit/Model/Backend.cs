@@ -1,0 +1,59 @@
+using Trireme.Api;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Admissionregistration.V1;
+using Trireme.Api.Models.Apiextensions.V1;
+using Trireme.Api.Models.Apiregistration.V1;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Selectors;
+
+namespace Trireme.Audit.Model;
+
+/// <summary>A Service of the cluster that its API servers call: of a webhook, a conversion or an aggregated API.</summary>
+/// <param name="Owner">The object that says so.</param>
+/// <param name="Namespace">Of the Service.</param>
+/// <param name="Name">Of the Service.</param>
+/// <param name="Duty">What fails without it, for people.</param>
+internal sealed record Backend(IKubernetesObject Owner, string? Namespace, string? Name, string Duty)
+{
+    /// <summary>Null when it is not there.</summary>
+    public Service? Service { get; private init; }
+
+    public IReadOnlyList<Workload> Workloads { get; private init; } = [];
+
+    /// <summary>Of a mutating one what it has in common with the others; null when it is no webhook.</summary>
+    public ValidatingWebhook? Webhook { get; private init; }
+
+    /// <summary>False for a webhook that is passed over when it fails, or never asked.</summary>
+    public bool IsNeeded => Webhook is null or { FailurePolicy: not FailurePolicyType.Ignore, Rules.Count: > 0 };
+
+    public static IEnumerable<Backend> All(ClusterModel cluster) =>
+        from backend in (IEnumerable<Backend>)
+        [
+            .. Webhooks(cluster).Select(w => new Backend(w.Owner, w.Hook.ClientConfig?.Service?.Namespace, w.Hook.ClientConfig?.Service?.Name, DutyOf(w.Hook)) { Webhook = w.Hook }),
+            .. cluster.All<APIService>().Select(a => new Backend(a, a.Spec?.Service?.Namespace, a.Spec?.Service?.Name, $"the API {a.Name}, and the deletion of namespaces")),
+            .. from definition in cluster.All<CustomResourceDefinition>()
+               where definition.Spec?.Versions?.Count > 1
+               let service = definition.Spec?.Conversion?.Webhook?.ClientConfig?.Service
+               select new Backend(definition, service?.Namespace, service?.Name, $"reading and writing {definition.Name} in other versions than the stored one"),
+        ]
+        where backend.Name is not null
+        let service = cluster.Find<Service>(backend.Namespace, backend.Name)
+        select backend with { Service = service, Workloads = cluster.Behind(service) };
+
+    public static IEnumerable<(IKubernetesObject Owner, ValidatingWebhook Hook)> Webhooks(ClusterModel cluster) =>
+    [
+        .. cluster.All<ValidatingWebhookConfiguration>().SelectMany(c => c.Webhooks ?? [], (c, hook) => ((IKubernetesObject)c, hook)),
+        .. cluster.All<MutatingWebhookConfiguration>().SelectMany(c => c.Webhooks ?? [], (c, hook) => ((IKubernetesObject)c, ModelJson.Read<ValidatingWebhook>(ModelJson.ToUtf8(hook)))),
+    ];
+
+    /// <summary>Whether no pod of a workload can be made without it. With conditions in CEL that is not known, and counts as no.</summary>
+    public bool Guards(Workload workload, ClusterModel cluster) => IsNeeded && Webhook is { MatchConditions: null or [] } hook
+        && hook.Rules!.Exists(r => Has(r.Operations, "CREATE") && Has(r.ApiGroups, "") && Has(r.ApiVersions, "v1") && Has(r.Resources, "pods") && r.Scope != ScopeType.Cluster)
+        && LabelRequirements.Of(hook.ObjectSelector ?? new()).Matches(workload.Labels)
+        && LabelRequirements.Of(hook.NamespaceSelector ?? new()).Matches(
+            new Dictionary<string, string>(cluster.Find<Namespace>(null, workload.Namespace)?.Metadata.Labels ?? []) { [WellKnownLabels.NamespaceName] = workload.Namespace ?? "" });
+
+    private static string DutyOf(ValidatingWebhook hook) => $"writes of {(hook.Rules ?? []).SelectMany(r => r.Resources ?? []).Listed()} that webhook {hook.Name} is asked about";
+
+    private static bool Has(List<string>? list, string wanted) => list?.Exists(item => item == wanted || item is "*" or "*/*") == true;
+}

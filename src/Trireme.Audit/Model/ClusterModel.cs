@@ -1,0 +1,193 @@
+using Trireme.Api;
+using Trireme.Api.Disruption;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Apps.V1;
+using Trireme.Api.Models.Autoscaling.V2;
+using Trireme.Api.Models.Coordination.V1;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Networking.V1;
+using Trireme.Api.Models.Policy.V1;
+using Trireme.Api.Pods;
+using Trireme.Api.Selectors;
+using Trireme.Api.Volumes;
+using Trireme.Audit.Machines;
+using Trireme.Audit.Reading;
+
+namespace Trireme.Audit.Model;
+
+/// <summary>An <see cref="Inventory"/> and what hangs on what in it. Each part is worked out when it is first asked for; for one thread.</summary>
+internal sealed class ClusterModel(Inventory inventory)
+{
+    public const string System = "kube-system";
+
+    private readonly ILookup<Type, IKubernetesObject> _byType = inventory.Objects.ToLookup(o => o.GetType());
+    private readonly ILookup<(Type, string?), IKubernetesObject> _byNamespace = inventory.Objects.ToLookup(o => (o.GetType(), o.Namespace));
+    private readonly ILookup<(Type, string?, string?), IKubernetesObject> _byName = inventory.Objects.ToLookup(o => (o.GetType(), o.Namespace, o.Metadata.Name));
+    private readonly Dictionary<Service, IReadOnlyList<Workload>> _behind = [];
+    private readonly Dictionary<string, IReadOnlyList<Workload>> _at = [];
+
+    public Inventory Inventory { get; } = inventory;
+
+    public IReadOnlyList<Node> Nodes => field ??= [.. All<Node>().DistinctBy(n => n.Name)];
+
+    /// <summary>Of the nodes that have said something. What was given goes before what stands at the Node.</summary>
+    public IReadOnlyList<(Node Node, MachineFacts Facts)> Machines => field ??=
+    [
+        .. from node in Nodes
+           let facts = Inventory.Machines.FirstOrDefault(m => m.Name == node.Name) ?? MachineFacts.Parse(node.Annotation(MachineFacts.Annotation))
+           where facts is not null
+           select (node, facts),
+    ];
+
+    public ControlPlane ControlPlane => field ??= new(this);
+
+    public IReadOnlyList<Workload> Workloads => field ??= [.. FindWorkloads()];
+
+    public ILookup<string?, Workload> WorkloadsIn => field ??= Workloads.ToLookup(w => w.Namespace);
+
+    public IReadOnlyList<Backend> Backends => field ??= [.. Backend.All(this)];
+
+    /// <summary>What answers behind the Service of cluster DNS.</summary>
+    public IReadOnlyList<Workload> Dns => field ??= [.. In<Service>(System).Where(s => s.Name is "kube-dns" or "coredns" || s.Label("k8s-app") == "kube-dns").SelectMany(Behind).Distinct()];
+
+    /// <summary>Workloads without which others, or the API, do not work.</summary>
+    public IReadOnlySet<Workload> Vital => field ??= Dns.Concat(Backends.Where(b => b.IsNeeded).SelectMany(b => b.Workloads)).ToHashSet();
+
+    public IReadOnlyList<Domain> Domains => field ??= [.. Domain.All(this)];
+
+    public Placement Placement => field ??= new(this);
+
+    /// <summary>What the loss of each domain would do.</summary>
+    public IReadOnlyList<Loss> Losses => field ??= [.. Domains.Select(domain => new Loss(this, domain))];
+
+    public ILookup<string?, (Workload Workload, Pod Pod)> ServingOn => field ??= Workloads.SelectMany(w => w.Serving, (w, p) => (w, p)).ToLookup(s => s.p.Spec?.NodeName);
+
+    private IReadOnlySet<string?> LeaseHolders => field ??= All<Lease>().Select(l => l.Spec?.HolderIdentity?.Split('_')[0]).ToHashSet();
+
+    private ILookup<Workload, Service> Services => field ??= All<Service>().SelectMany(Behind, (s, w) => (s, w)).ToLookup(p => p.w, p => p.s);
+
+    public IEnumerable<T> All<T>() => _byType[typeof(T)].Cast<T>();
+
+    public IEnumerable<T> In<T>(string? @namespace) => _byNamespace[(typeof(T), @namespace)].Cast<T>();
+
+    public T? Find<T>(string? @namespace, string? name) => _byName[(typeof(T), @namespace, name)].Cast<T>().LastOrDefault();
+
+    /// <summary>Whether what is not there of a kind does not exist.</summary>
+    public bool Knows<T>() => Inventory.Complete.Contains(typeof(T));
+
+    /// <summary>By their templates, or by labels that pods got later.</summary>
+    public IReadOnlyList<Workload> Behind(Service? service) => service is null ? []
+        : _behind.GetValueOrDefault(service) ?? (_behind[service] = [.. Selected(service.Namespace, LabelRequirements.OfSet(service.Spec?.Selector))]);
+
+    /// <summary>Static pods and those of Jobs too.</summary>
+    public IEnumerable<Pod> ReadyBehind(Service service)
+    {
+        var selector = LabelRequirements.OfSet(service.Spec?.Selector);
+        return In<Pod>(service.Namespace).Where(p => selector.Matches(p.Metadata.Labels) && p.IsActive() && p.IsReady());
+    }
+
+    /// <summary>Whether it has had its time to start.</summary>
+    public bool IsSettled(IKubernetesObject obj) => !(Inventory.Now - obj.Metadata.CreationTimestamp < TimeSpan.FromMinutes(1));
+
+    public IEnumerable<Workload> Under(PodDisruptionBudget budget) => budget.Spec?.Selector is { } selector ? Selected(budget.Namespace, LabelRequirements.Of(selector)) : [];
+
+    public IEnumerable<Service> ServicesOf(Workload workload) => Services[workload];
+
+    public IEnumerable<PodDisruptionBudget> BudgetsOf(Workload workload) => In<PodDisruptionBudget>(workload.Namespace).Where(b => DisruptionBudgets.Selects(b, workload.Labels));
+
+    /// <summary>Whether other workloads answer for each of its Services too, as beside a canary.</summary>
+    public bool HasStandIn(Workload workload) => ServicesOf(workload).Any() && ServicesOf(workload).All(s => Behind(s).Any(other => other != workload && other.Least > 0));
+
+    /// <summary>The workloads that a host's name or address leads to, if it is one of this cluster's.</summary>
+    public IReadOnlyList<Workload> At(string host) => _at.GetValueOrDefault(host) ?? (_at[host] = [.. All<Service>()
+        .Where(s => s.Spec?.ClusterIP == host || host.StartsWith($"{s.Name}.{s.Namespace}.svc", StringComparison.Ordinal) || s.Status?.LoadBalancer?.Ingress?.Exists(i => i.Ip == host) == true)
+        .Concat(from ingress in All<Ingress>()
+                from rule in ingress.Spec?.Rules ?? []
+                where rule.Host == host
+                from path in rule.Http?.Paths ?? []
+                select Find<Service>(ingress.Namespace, path.Backend?.Service?.Name))
+        .SelectMany(Behind).Distinct()]);
+
+    public IEnumerable<PersistentVolume> VolumesOf(Pod pod) =>
+        VolumeClaims.NamesOf(pod).Select(claim => Find<PersistentVolume>(null, Find<PersistentVolumeClaim>(pod.Namespace, claim)?.Spec?.VolumeName)).OfType<PersistentVolume>();
+
+    /// <summary>What an add-on does for the whole cluster; null for another workload.</summary>
+    public string? DutyOf(Workload workload) => workload.Spec.Words.Select(w => w.TrimStart('-').ToLowerInvariant()).ToList() switch
+    {
+        var words when words.Exists(w => w.Split('=')[0] is "controller-class" or "providers.kubernetesingress" or "publish-service") => "all traffic through Ingresses",
+        _ when workload.Spec.Runs("csi-attacher") || workload.Spec.Runs("csi-provisioner") => "making and attaching volumes, also for the pods that the same loss moves",
+        var words when words.Exists(w => w.Split('=') is ["leader-elect" or "leader-election" or "enable-leader-election", .. var value] && value is [] or ["true"])
+            || workload.Pods.Any(p => LeaseHolders.Contains(p.Name)) => "the work of an elected controller",
+        _ => null,
+    };
+
+    /// <summary>The smallest domain that holds all these pods; null when they outlive any. A domain that holds the whole cluster is no fault of theirs.</summary>
+    public Domain? Holding(IEnumerable<Pod> pods) => Holding(pods.Select(p => p.Spec?.NodeName ?? ""));
+
+    /// <summary>The same of machines.</summary>
+    public Domain? Holding(IEnumerable<string> machines) => machines.ToHashSet() is { Count: > 0 } nodes
+        ? Domains.FirstOrDefault(d => d.Machines.Count < Nodes.Count && d.Machines.IsSupersetOf(nodes))
+        : null;
+
+    /// <summary>From the loss of a pod's machine until it is made anew elsewhere; null when that takes a person. Kubernetes gives a node 50 s, Trireme 20.</summary>
+    public TimeSpan? RecoveryOf(Workload workload) => workload.Kind is "Pod" or "DaemonSet" || (workload.Kind == "StatefulSet" && !ControlPlane.IsFenced)
+        ? null
+        : workload.Patience + TimeSpan.FromSeconds(ControlPlane.IsTrireme ? 20 : 50);
+
+    /// <summary><see cref="RecoveryOf"/> for people.</summary>
+    public string Outage(Workload workload) => workload.Serving.Any(p => !Placement.Eligible(workload, p).Skip(1).Any()) && Nodes.Count > 0
+        ? "until that machine is back: it can run on no other"
+        : RecoveryOf(workload) is { } time ? $"about {Math.Ceiling(time.TotalMinutes)} min until it is started elsewhere"
+        : workload.Kind == "StatefulSet" ? $"until the machine is back, is removed, or gets the taint {WellKnownTaints.OutOfService}"
+        : "until the machine is back, or somebody acts";
+
+    private IEnumerable<Workload> Selected(string? @namespace, LabelRequirements selector) =>
+        WorkloadsIn[@namespace].Where(w => selector.Matches(w.Labels) || w.Pods.Any(p => selector.Matches(p.Metadata.Labels)));
+
+    private IEnumerable<Workload> FindWorkloads()
+    {
+        var pods = All<Pod>().Where(p => p.IsActive()).GroupBy(OwnerOf).ToDictionary(g => g.Key, g => g.ToList());
+        var autoscalers = All<HorizontalPodAutoscaler>().ToLookup(a => (a.Spec?.ScaleTargetRef?.Kind, a.Namespace, a.Spec?.ScaleTargetRef?.Name));
+        List<Workload> known =
+        [
+            .. All<Deployment>().Select(d => Make(d, ("Deployment", d.Namespace, d.Name), d.Spec?.Template, d.Spec?.Replicas ?? 1)),
+            .. All<StatefulSet>().Select(s => Make(s, ("StatefulSet", s.Namespace, s.Name), s.Spec?.Template, s.Spec?.Replicas ?? 1)),
+            .. All<DaemonSet>().Select(d => Make(d, ("DaemonSet", d.Namespace, d.Name), d.Spec?.Template, null)),
+        ];
+
+        // Static pods belong to their machines, and what is not restarted is meant to end.
+        return known.Concat(pods.ToList().Where(g => g.Key.Kind != "Node" && g.Value[0].Spec?.RestartPolicy is null or RestartPolicy.Always && g.Value[0].Annotation("helm.sh/hook") is null)
+            .Select(g => Make(g.Value[0], g.Key, TemplateOf(g.Value[0]), null)));
+
+        Workload Make(IKubernetesObject obj, (string Kind, string? Namespace, string Name) key, PodTemplateSpec? template, int? replicas)
+        {
+            var own = pods.Remove(key, out var found) ? found : [];
+            return new Workload(obj, template)
+            {
+                Kind = key.Kind,
+                Name = key.Name,
+                Replicas = replicas ?? own.Count,
+                Autoscaler = autoscalers[key].FirstOrDefault(),
+                Pods = own,
+                Serving = [.. own.Where(p => p.IsReady() && Find<Node>(null, p.Spec?.NodeName)?.IsUp != false)],
+            };
+        }
+    }
+
+    private static PodTemplateSpec TemplateOf(Pod pod)
+    {
+        var spec = pod.Spec?.Clone() ?? new();
+        spec.NodeName = null;
+        return new PodTemplateSpec { Metadata = pod.Metadata, Spec = spec };
+    }
+
+    // A Deployment's ReplicaSets are named after it.
+    private static (string Kind, string? Namespace, string Name) OwnerOf(Pod pod) =>
+        (pod.Metadata.OwnerReferences?.Find(o => o.Controller == true) ?? pod.Metadata.OwnerReferences?.FirstOrDefault()) switch
+        {
+            { Kind: "ReplicaSet", Name: { } name } when pod.Label("pod-template-hash") is { } hash && name.EndsWith("-" + hash, StringComparison.Ordinal) =>
+                ("Deployment", pod.Namespace, name[..^(hash.Length + 1)]),
+            { Kind: { } kind, Name: { } name } => (kind, pod.Namespace, name),
+            _ => (pod.Annotation("kubernetes.io/config.mirror") is null ? "Pod" : "Node", pod.Namespace, pod.Name),
+        };
+}

@@ -1,0 +1,51 @@
+using Trireme.Api;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Autoscaling.V2;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
+
+namespace Trireme.Audit.Model;
+
+/// <summary>Pods that stand in for each other and are meant to run for ever: of a Deployment, a StatefulSet, a DaemonSet or any other controller, or one alone.</summary>
+/// <param name="obj">Their controller, or the first of them where that is of a kind that is not read.</param>
+/// <param name="template">What a new one would be.</param>
+internal sealed class Workload(IKubernetesObject obj, PodTemplateSpec? template)
+{
+    private static readonly Taint s_unreachable = new() { Key = WellKnownTaints.Unreachable, Effect = TaintEffect.NoExecute };
+
+    public IKubernetesObject Object { get; } = obj;
+
+    public string Kind { get; init; } = obj.Kind ?? "";
+
+    public string Name { get; init; } = obj.Name;
+
+    public string? Namespace => Object.Namespace;
+
+    public PodSpec Spec { get; } = template?.Spec ?? new();
+
+    public Dictionary<string, string>? Labels { get; } = template?.Metadata?.Labels;
+
+    /// <summary>How many are wanted now.</summary>
+    public int Replicas { get; init; }
+
+    public HorizontalPodAutoscaler? Autoscaler { get; init; }
+
+    /// <summary>Those that have not ended and are not being deleted.</summary>
+    public IReadOnlyList<Pod> Pods { get; init; } = [];
+
+    /// <summary>Those that are ready, on nodes that are.</summary>
+    public IReadOnlyList<Pod> Serving { get; init; } = [];
+
+    /// <summary>Whether people choose its replicas and its template, so that a patch can mend it.</summary>
+    public bool IsScaled => Object is not Pod && Kind != "DaemonSet";
+
+    /// <summary>How many there are at least. A DaemonSet of a manifest will have several.</summary>
+    public int Least => Kind == "DaemonSet" && Pods.Count == 0 ? 2 : Replicas == 0 ? 0 : Autoscaler?.Spec?.MinReplicas ?? Replicas;
+
+    /// <summary>How long a pod is left on a node that is silent; null for ever. Admission gives five minutes to who says nothing.</summary>
+    public TimeSpan? Patience => new Tolerations((Pods.Count > 0 ? Pods[0].Spec : Spec)?.Tolerations) is var tolerations && tolerations.Tolerate(s_unreachable)
+        ? tolerations.Grace(s_unreachable)
+        : TimeSpan.FromMinutes(5);
+
+    public override string ToString() => $"{Kind} {Namespace}/{Name}";
+}

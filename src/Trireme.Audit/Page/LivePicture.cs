@@ -1,0 +1,48 @@
+using Trireme.Audit.Reading;
+using Trireme.Primitives;
+
+namespace Trireme.Audit.Page;
+
+/// <summary>One <see cref="Picture"/> for all who look, made only while somebody does: each second of a small cluster, more rarely of a large one. Thread-safe.</summary>
+/// <param name="read">Reads the cluster, events included; never called twice at once.</param>
+/// <param name="time">Clock.</param>
+public sealed class LivePicture(Func<CancellationToken, Task<Inventory>> read, TimeProvider time)
+{
+    private const double ObjectsPerSecond = 1000;
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
+
+    private readonly Lock _lock = new();
+    private Task<(PageState State, long Made, TimeSpan Lasts)>? _last;
+
+    /// <summary>The newest. When the cluster does not answer, the one before and why.</summary>
+    public async Task<PageState> GetAsync(CancellationToken cancellationToken)
+    {
+        Task<(PageState State, long, TimeSpan)> current;
+        lock (_lock)
+        {
+            current = _last = _last switch
+            {
+                { IsCompleted: false } => _last,
+                { IsCompletedSuccessfully: true, Result: var last } => time.GetElapsedTime(last.Made) < last.Lasts ? _last : MakeAsync(last.State.Picture),
+                _ => MakeAsync(null),
+            };
+        }
+
+        return (await current.WaitAsync(cancellationToken)).State;
+    }
+
+    private async Task<(PageState, long, TimeSpan)> MakeAsync(Picture? before)
+    {
+        await Task.Yield(); // out of the lock
+        using var timeout = new CancellationTokenSource(s_patience, time);
+        try
+        {
+            var inventory = await read(timeout.Token);
+            return (new(Picture.Of(inventory), null), time.GetTimestamp(), TimeSpan.FromSeconds(0.5 + (inventory.Objects.Count / ObjectsPerSecond)));
+        }
+        catch (Exception e) when (e is OperationCanceledException || ExpectedFailure.Is(e))
+        {
+            return (new(before, e is OperationCanceledException ? "no answer in time" : e.Message), time.GetTimestamp(), TimeSpan.Zero);
+        }
+    }
+}

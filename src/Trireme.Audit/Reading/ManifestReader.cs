@@ -1,0 +1,57 @@
+using System.Text.Json;
+using Trireme.Api.Conversion;
+using Trireme.Api.Defaulting;
+using Trireme.Api.Documents;
+using Trireme.Api.Models;
+using Trireme.Api.Schema;
+using Trireme.Primitives;
+
+namespace Trireme.Audit.Reading;
+
+/// <summary>Reads objects that are in no cluster yet, with the defaults that one would give them.</summary>
+public static class ManifestReader
+{
+    /// <summary>The objects of YAML or JSON that rules look at; lists are opened.</summary>
+    /// <param name="source">Name of the file, for errors.</param>
+    /// <param name="text">Any number of documents.</param>
+    /// <param name="namespace">Of objects that name none.</param>
+    /// <exception cref="ConfigurationException">It is no YAML, or an object is not as its kind demands.</exception>
+    public static IReadOnlyList<IKubernetesObject> Read(string source, string text, string @namespace)
+    {
+        try
+        {
+            var documents = YamlDocuments.ParseAll(text).SelectMany(d => d["items"]?.AsArray()?.Objects.Select(o => new ApiDocument(o)) ?? [d]);
+            return [.. documents.Select(d => Read(d, @namespace)).OfType<IKubernetesObject>()];
+        }
+        catch (Exception e) when (e is FormatException or JsonException)
+        {
+            throw new ConfigurationException($"{source}: {e.Message}", e);
+        }
+    }
+
+    internal static IKubernetesObject? Read(ApiDocument document, string @namespace)
+    {
+        if (AuditedKind.All.FirstOrDefault(k => k.Resource.Kind == document.Kind) is not { Resource: var wanted } kind
+            || BuiltInResources.Find(wanted.Group, document.ApiVersion.Split('/')[^1], wanted.Plural) is not { } given
+            || document.ApiVersion.Split('/') is var parts && (parts.Length == 1 ? "" : parts[0]) != wanted.Group)
+        {
+            return null;
+        }
+
+        if (ObjectDecoder.Decode(document, given).Error is { } error)
+        {
+            throw new FormatException($"{document.Kind} \"{document.Metadata.Name}\": {error}");
+        }
+
+        ObjectDefaults.Apply(document, given);
+        if (document.ApiVersion != wanted.ApiVersion)
+        {
+            ObjectConverter.Convert(document, new GroupVersionKind(wanted.Group, wanted.Version, wanted.Kind));
+        }
+
+        var read = kind.Read(document.ToUtf8());
+        read.Metadata.Name ??= read.Metadata.GenerateName ?? "";
+        read.Metadata.Namespace = !wanted.Namespaced ? null : read.Metadata.Namespace is { Length: > 0 } named ? named : @namespace;
+        return read;
+    }
+}

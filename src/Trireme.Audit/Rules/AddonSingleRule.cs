@@ -1,0 +1,16 @@
+using Trireme.Audit.Findings;
+using Trireme.Audit.Model;
+
+namespace Trireme.Audit.Rules;
+
+internal sealed class AddonSingleRule() : Rule(
+    "addon-single",
+    "Ingress controllers, storage drivers and elected controllers are made to run twice, and are installed once.")
+{
+    internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
+        from workload in cluster.Workloads
+        where workload is { IsScaled: true, Least: 1 } && !cluster.Vital.Contains(workload)
+        let duty = cluster.DutyOf(workload)
+        where duty is not null
+        select new Finding(Level.Warning, Subject.Of(workload), "it has one replica", duty, cluster.Outage(workload), Mend.Double(workload));
+}

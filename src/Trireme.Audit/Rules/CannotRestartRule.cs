@@ -1,0 +1,20 @@
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Scheduling.V1;
+using Trireme.Audit.Findings;
+using Trireme.Audit.Model;
+
+namespace Trireme.Audit.Rules;
+
+internal sealed class CannotRestartRule() : Rule(
+    "cannot-restart",
+    "Pods run on when their service account or priority class is deleted. Their replacements are refused.")
+{
+    internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
+        from workload in cluster.Workloads
+        from missing in new[] { Missing<ServiceAccount>(cluster, workload.Namespace, workload.Spec.ServiceAccountName), Missing<PriorityClass>(cluster, null, workload.Spec.PriorityClassName) }
+        where missing is not null && workload.Replicas > 0
+        select new Finding(Level.Warning, Subject.Of(workload), $"its {missing} does not exist", "each pod that is lost", UntilSomebodyActs, new($"Create {missing}, or name another"));
+
+    private static string? Missing<T>(ClusterModel cluster, string? @namespace, string? name) =>
+        name is { Length: > 0 } && cluster.Knows<T>() && cluster.Find<T>(@namespace, name) is null ? $"{typeof(T).Name} {name}" : null;
+}

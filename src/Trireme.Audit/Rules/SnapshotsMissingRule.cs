@@ -1,0 +1,32 @@
+using Trireme.Api.Models.Batch.V1;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Audit.Findings;
+using Trireme.Audit.Model;
+
+namespace Trireme.Audit.Rules;
+
+internal sealed class SnapshotsMissingRule() : Rule(
+    "snapshots-missing",
+    "Replicas copy a mistake faithfully. Only a snapshot brings back what was deleted, or a store whose servers are all lost.")
+{
+    internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
+        from found in new[] { Judge(cluster, cluster.ControlPlane, cluster.ControlPlane.Snapshots.Max(s => (double?)s.Habit.IntervalHours)) }
+        where found.Evidence is not null
+        select new Finding(
+            found.Level, Subject.Of("snapshots"), found.Evidence, "every object of the cluster", "for ever",
+            Mend.Run("Take one now, and on a schedule", cluster.ControlPlane.IsTrireme ? "trireme snapshot save" : "etcdctl snapshot save FILE"));
+
+    private static (Level Level, string? Evidence) Judge(ClusterModel cluster, ControlPlane plane, double? hours) => hours switch
+    {
+        > 0 when plane.IsTrireme && cluster.Knows<ConfigMap>()
+            && (cluster.Inventory.Now - (plane.LastSnapshot("taken") ?? cluster.Nodes.Min(n => n.Metadata.CreationTimestamp)))?.TotalHours is { } age && age > 2 * hours =>
+            (Level.Critical, $"none was taken for {age:0} h"),
+        _ when hours > 0 || !cluster.Knows<CronJob>() || cluster.All<CronJob>().Any(Saves) || cluster.Workloads.Any(w => w.Spec.Runs("velero") || w.Spec.Runs("kasten")) => default,
+        0 => (Level.Critical, "they are turned off"),
+        _ when plane.Members.Count > 0 => (Level.Info, "nothing in the cluster takes any; what its machines do by themselves is not to be seen"),
+        _ => default,
+    };
+
+    private static bool Saves(CronJob job) => job.Spec?.Suspend != true && job.Spec?.JobTemplate?.Spec?.Template?.Spec is var spec
+        && spec.Words.Concat(spec.Images).Append(job.Name).Any(word => word.Contains("etcd", StringComparison.Ordinal));
+}

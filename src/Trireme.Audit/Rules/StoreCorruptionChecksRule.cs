@@ -1,0 +1,20 @@
+using Trireme.Audit.Findings;
+using Trireme.Audit.Model;
+
+namespace Trireme.Audit.Rules;
+
+internal sealed class StoreCorruptionChecksRule() : Rule(
+    "store-corruption-checks",
+    "Members whose data differ answer differently, and nothing says so unless etcd is told to compare them.")
+{
+    internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
+        from pod in cluster.ControlPlane.PodsOf("etcd")
+        where !pod.Spec.Words.SelectMany(word => word.Replace("-", "", StringComparison.Ordinal).ToLowerInvariant().Split(',')).Any(IsCheck)
+            && pod.Spec.Words.Flag("--config-file") is null
+        select new Finding(
+            Level.Warning, Subject.Of(pod), "no flag turns a check of its data on", "that all servers give the same answers", "until somebody notices",
+            new("In its manifest add --feature-gates=InitialCorruptCheck=true,CompactHashCheck=true; before etcd 3.6, --experimental-initial-corrupt-check"));
+
+    private static bool IsCheck(string word) =>
+        (word.Contains("corruptcheck", StringComparison.Ordinal) || word.Contains("hashcheck", StringComparison.Ordinal)) && !word.EndsWith("=false", StringComparison.Ordinal);
+}

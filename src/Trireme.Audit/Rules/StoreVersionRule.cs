@@ -1,0 +1,19 @@
+using Trireme.Audit.Findings;
+using Trireme.Audit.Machines;
+using Trireme.Audit.Model;
+
+namespace Trireme.Audit.Rules;
+
+internal sealed class StoreVersionRule() : Rule(
+    "store-version",
+    "Some versions of etcd are known to lose events or damage data, on all members alike.")
+{
+    internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
+        from members in cluster.ControlPlane.Members.GroupBy(m => ObjectTraits.VersionIn(m.Version), m => m.Machine)
+        let defects = EtcdDefects.All.Where(d => members.Key is not null && d.Affects(members.Key)).ToList()
+        where defects.Count > 0
+        select new Finding(
+            Level.Warning, Subject.Of($"etcd {members.Key}"), $"on {members.Listed()}: {defects.Select(d => $"{d.What} ({d.Source})").Listed()}",
+            "that the store holds, and tells, what was written", "at worst until a snapshot is restored",
+            Mend.Run("Upgrade it, one server after the other", cluster.ControlPlane.IsTrireme ? "trireme phase engines" : "kubeadm upgrade plan"));
+}

@@ -1,0 +1,17 @@
+using Trireme.Audit.Findings;
+using Trireme.Audit.Model;
+
+namespace Trireme.Audit.Rules;
+
+internal sealed class VersionSkewRule() : Rule(
+    "version-skew",
+    "A kubelet may be three minor versions older than the API server, and never newer.")
+{
+    internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
+        from node in cluster.Nodes
+        let version = node.Status?.NodeInfo?.KubeletVersion
+        where ObjectTraits.VersionIn(cluster.Inventory.Version)?.Minor - ObjectTraits.VersionIn(version)?.Minor is < 0 or > 3
+        select new Finding(
+            Level.Warning, Subject.Of(node), $"its kubelet is {version}, the API server {cluster.Inventory.Version}", "its pods, in ways that nobody has tried", UntilSomebodyActs,
+            new("Upgrade the older one"));
+}

@@ -1,0 +1,130 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json;
+using Spectre.Console;
+using Trireme.Audit.Advising;
+using Trireme.Chaos;
+using Trireme.Output;
+using Trireme.Primitives;
+
+namespace Trireme.Commands;
+
+/// <summary><c>trireme advise</c>: whether high availability is worth its price.</summary>
+internal static class AdviseCommand
+{
+    private static readonly Question s_machines = new("--machines", "How many machines will run pods?", "3", "a whole number from 1 on", Count);
+    private static readonly Question s_zones = new("--zones", "In how many places with their own power and network could they stand?", "1", "a whole number from 1 on", Count);
+    private static readonly Question s_controlPlane = new("--control-plane-outage", "How long may it be that nothing can be changed, while pods run on?", "24h", "a duration such as 30m", Hours);
+    private static readonly Question s_workloads = new("--workload-outage", "How long may your workloads be away?", "4h", "a duration such as 30m", Hours);
+    private static readonly Question s_hourCost = new("--hour-cost", "What does an hour without them cost, in euros or dollars?", "100", "a number", Number);
+    private static readonly Question s_onCall = new(
+        "--on-call", "When is somebody there to repair: always, office-hours or rarely?", "office-hours", "always, office-hours or rarely",
+        text => text switch { "always" => 0.5, "office-hours" => Assumption.ResponseHours.Default, "rarely" => 72, _ => null });
+
+    private static readonly Question[] s_questions = [s_machines, s_zones, s_controlPlane, s_workloads, s_hourCost, s_onCall];
+    private static readonly Option<string[]> s_set = new("--set") { Description = "Your figure for one of the assumptions that are printed; may be repeated", HelpName = "NAME=NUMBER" };
+    private static readonly Option<string?> s_measured = new("--measured") { Description = "What 'trireme chaos run -o json' has printed: its longest gap counts", HelpName = "FILE" };
+    private static readonly Option<string> s_output = ScriptOutput.Flag();
+
+    public static Command Create()
+    {
+        var command = new Command("advise", "Say whether you need high availability, and what it costs; asks six questions where no flag answers one");
+        Array.ForEach<Option>([.. s_questions.Select(q => q.Flag), s_set, s_measured, s_output], command.Options.Add);
+        return command.Runs(RunAsync);
+    }
+
+    private static async Task<ExitCode> RunAsync(ParseResult parsed, CancellationToken cancellationToken)
+    {
+        var given = Given(parsed);
+        var isDialogue = !Console.IsInputRedirected && s_questions.All(q => parsed.GetResult(q.Flag) is null or { Implicit: true });
+        var answers = new Dictionary<Question, string>();
+        foreach (var question in s_questions)
+        {
+            answers[question] = isDialogue ? await AskAsync(question, cancellationToken) : parsed.GetRequiredValue(question.Flag);
+        }
+
+        given.TryAdd(Assumption.ResponseHours, (Value(s_onCall), answers[s_onCall]));
+        var advice = Advice.For(
+            new Situation((int)Value(s_machines), (int)Value(s_zones), TimeSpan.FromHours(Value(s_controlPlane)), TimeSpan.FromHours(Value(s_workloads)), Value(s_hourCost)) { Given = given });
+        if (parsed.GetRequiredValue(s_output) is not "table" and var format)
+        {
+            ScriptOutput.Write(advice.ToJson(), format);
+        }
+        else
+        {
+            Write(advice, string.Join(' ', answers.Select(a => $"{a.Key.Name} {a.Value}")));
+        }
+
+        return ExitCode.Done;
+
+        double Value(Question question) => question.Read(answers[question]) ?? throw new UsageException($"{question.Name} must be {question.Form}");
+    }
+
+    private static Dictionary<Assumption, (double, string)> Given(ParseResult parsed)
+    {
+        var given = new Dictionary<Assumption, (double, string)>();
+        if (parsed.GetValue(s_measured) is { } file)
+        {
+            var gap = ConfigurationException.Reading(file, () => JsonSerializer.Deserialize(File.ReadAllText(file), DrillJson.Default.DrillReport))?.Faults?.Max(f => f?.WriteGapSeconds);
+            given[Assumption.FailoverSeconds] = (gap ?? throw new ConfigurationException($"{file} is not what 'trireme chaos run -o json' prints"), "measured");
+        }
+
+        foreach (var setting in (parsed.GetValue(s_set) ?? []).Select(s => s.Split('=', 2)))
+        {
+            var assumption = Assumption.All.FirstOrDefault(a => a.Name == setting[0]) ?? throw new UsageException($"--set knows {string.Join(", ", Assumption.All.Select(a => a.Name))}");
+            given[assumption] = (Number(setting[^1]) ?? throw new UsageException($"--set {assumption.Name} must be a number from 0 on"), "yours");
+        }
+
+        return given;
+    }
+
+    private static async Task<string> AskAsync(Question question, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            Console.Error.Write($"{question.Text} [{question.Default}] ");
+            var answer = (await Task.Run(Console.ReadLine, cancellationToken).WaitAsync(cancellationToken))?.Trim() is { Length: > 0 } typed ? typed : question.Default;
+            if (question.Read(answer) is not null)
+            {
+                return answer;
+            }
+
+            Console.Error.WriteLine($"Say {question.Form}.");
+        }
+    }
+
+    // The answer comes last, where the eye is.
+    private static void Write(Advice advice, string flags)
+    {
+        var assumptions = Tables.Create("ASSUMED (--set)", "VALUE", "FROM", "MEANING");
+        assumptions.Columns[^1].NoWrap = false;
+        advice.Assumptions.ToList().ForEach(a => assumptions.AddRow(a.Name, $"{a.Value:0.###}", a.Source, a.Meaning));
+        AnsiConsole.Write(assumptions);
+        var choices = Tables.Create("IN A YEAR", "CONTROL PLANE AWAY", "WORKLOADS AWAY", "TOO LONG", "EXTRA COST", "OUTAGES COST");
+        choices.Columns.ToList().ForEach(c => c.NoWrap = false);
+        foreach (var c in advice.Choices)
+        {
+            choices.AddRow(
+                c.Shape == advice.Recommended ? $"[bold green]→ {c.Shape.Name}[/]" : c.Shape.Name, Away(c.ControlPlane), Away(c.Workloads),
+                $"[{(c.MeetsNeeds ? "green" : "red")}]{Advice.HowOften(Math.Max(c.ControlPlane.LongOutages, c.Workloads.LongOutages))}[/]", $"{c.ExtraCost:N0}", $"{c.OutageCost:N0}");
+        }
+
+        AnsiConsole.MarkupLine($"[dim]For {Tables.Plain(flags)}[/]");
+        AnsiConsole.Write(choices);
+        AnsiConsole.MarkupLine($"[bold]{advice.Verdict[0]}[/]\n{string.Join('\n', advice.Verdict.Skip(1))}");
+
+        static string Away(Downtime time) => $"{(time.Hours < 1 ? $"{time.Hours * 60:0} min" : $"{time.Hours:0.0} h")} [dim]({Math.Floor(time.Availability * 1e5) / 1e3:0.000}%)[/]";
+    }
+
+    private static double? Number(string text) => double.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var number) && number is >= 0 and <= 1e12 ? number : null;
+
+    private static double? Count(string text) => int.TryParse(text, CultureInfo.InvariantCulture, out var count) && count > 0 ? count : null;
+
+    private static double? Hours(string text) => GoDuration.TryParse(text, out var time) && time.TotalHours is >= 0 and < 1e6 ? time.TotalHours : null;
+
+    /// <summary>Asked, or answered by its flag. <c>Read</c> gives null for an answer that has not its <c>Form</c>.</summary>
+    private sealed record Question(string Name, string Text, string Default, string Form, Func<string, double?> Read)
+    {
+        public Option<string> Flag { get; } = new(Name) { Description = Text, DefaultValueFactory = _ => Default };
+    }
+}

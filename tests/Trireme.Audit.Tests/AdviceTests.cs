@@ -1,0 +1,87 @@
+using Trireme.Audit.Advising;
+
+namespace Trireme.Audit.Tests;
+
+public sealed class AdviceTests
+{
+    private const double Year = AvailabilityModel.HoursOfYear;
+
+    [Theory]
+    [InlineData(3, 1, 24, 4, 100, "One server with snapshots is enough.")]
+    [InlineData(1, 1, 24, 24, 10, "One server with snapshots is enough.")]
+    [InlineData(1, 1, 24, 24, 5000, "Take two servers and a witness.")]
+    [InlineData(6, 3, 0.1, 0.1, 100, "Take three servers, 3 zones.")]
+    [InlineData(6, 2, 0.1, 0.1, 100, "No shape meets your limits: a quorum outlives a zone only where there are three.")]
+    [InlineData(6, 3, 1, 0.001, 100, "No shape meets your limits: a fail-over takes longer than you allow.")]
+    public void It_says_plainly_what_is_enough(int machines, int zones, double planeHours, double workloadHours, double hourCost, string sentence) =>
+        Assert.Contains(sentence, Advice.For(new(machines, zones, TimeSpan.FromHours(planeHours), TimeSpan.FromHours(workloadHours), hourCost)).Verdict);
+
+    /// <summary>The machines of a case are written by their zones: V has a vote, R a replica, B both. With breakdowns so frequent that they meet, and with the usual ones.</summary>
+    [Theory]
+    [InlineData(1, 1, "B", 0.15)]
+    [InlineData(1, 3, "VRR", 0.15)]
+    [InlineData(1, 2, "B R", 0.15)]
+    [InlineData(3, 3, "BBV", 0.15)]
+    [InlineData(3, 5, "VVR VR", 0.15)]
+    [InlineData(2, 2, "B B V", 12)]
+    [InlineData(3, 9, "V VR VR", 12)]
+    [InlineData(5, 5, "BV BV V", 20)]
+    public void The_figures_are_those_of_a_simulation(int servers, int machines, string layout, double breakdowns)
+    {
+        var given = new Dictionary<Assumption, (double, string)> { [Assumption.Breakdowns] = (breakdowns, ""), [Assumption.Reboots] = (0, ""), [Assumption.Mistakes] = (0, "") };
+        var situation = new Situation(machines, layout.Split(' ').Length, TimeSpan.FromHours(1), TimeSpan.FromHours(1), 0) { Given = given };
+        var model = new AvailabilityModel(new Shape(servers, servers == 2, situation.Zones), situation);
+
+        foreach (var (computed, simulated) in new[] { model.ControlPlane(), model.Workload() }.Zip(Simulate(layout, situation, years: 30_000)))
+        {
+            Assert.InRange(computed.Hours / simulated.Hours, 0.95, 1.05);
+            Assert.InRange(computed.LongOutages / simulated.LongOutages, 0.95, 1.05);
+        }
+    }
+
+    // Faults are drawn one by one, and a clock runs while something is away.
+    private static IEnumerable<Downtime> Simulate(string layout, Situation s, int years)
+    {
+        var machines = layout.Split(' ').SelectMany((zone, index) => zone.Select(role => (Zone: index, Role: role))).Index().ToList();
+        var (voters, replicas) = (machines.Where(m => m.Item.Role != 'R').Select(m => m.Index).ToArray(), machines.Where(m => m.Item.Role != 'V').Select(m => m.Index).ToArray());
+        List<(int[] Hits, double Rate, double Hours)> faults =
+        [
+            .. machines.Select(m => (new[] { m.Index }, s[Assumption.Crashes], s[Assumption.RebootMinutes] / 60)),
+            .. machines.Select(m => (new[] { m.Index }, s[Assumption.Breakdowns], s[Assumption.ResponseHours] + s[Assumption.RepairHours])),
+            .. machines.GroupBy(m => m.Item.Zone, m => m.Index).Select(zone => (zone.ToArray(), s[Assumption.ZoneOutages], s[Assumption.ZoneHours])),
+        ];
+        var (random, troubles) = (new Random(1), new int[machines.Count]);
+        Clock[] clocks = [new(s[Assumption.FailoverSeconds]), new(s[Assumption.EndpointSeconds])];
+        var events = new PriorityQueue<(int Fault, int Change), double>(faults.Select((f, i) => ((i, 1), Wait(f.Rate))));
+        while (events.TryDequeue(out var next, out var now) && now < years * Year)
+        {
+            var fault = faults[next.Fault];
+            Array.ForEach(fault.Hits, m => troubles[m] += next.Change);
+            events.Enqueue((next.Fault, -next.Change), now + (next.Change > 0 ? fault.Hours : Wait(fault.Rate)));
+            var (voting, serving) = (voters.Count(m => troubles[m] == 0), replicas.Count(m => troubles[m] == 0));
+            clocks[0].See(now, voting, voting > voters.Length / 2);
+            clocks[1].See(now, serving, serving == replicas.Length || (serving > 0 && voting > voters.Length / 2));
+        }
+
+        return clocks.Select(c => new Downtime(c.Hours / years, (double)c.Long / years));
+
+        double Wait(double rate) => -Math.Log(1 - random.NextDouble()) * Year / rate;
+    }
+
+    private sealed class Clock(double gapSeconds)
+    {
+        private double? _since;
+        private int _up;
+
+        public double Hours { get; private set; }
+
+        public int Long { get; private set; }
+
+        public void See(double now, int up, bool works)
+        {
+            Hours += !works ? 0 : now - _since ?? (up < _up ? gapSeconds / 3600 : 0);
+            Long += works && now - _since > 1 ? 1 : 0;
+            (_since, _up) = (works ? null : _since ?? now, up);
+        }
+    }
+}

@@ -1,0 +1,6 @@
+bad:
+- Deployment/web: {runsOn: [s1], spec: {replicas: 1, template: {spec: {containers: [{name: c, args: [--leader-elect]}]}}}}
+- Deployment/web: {runsOn: [s1], spec: {replicas: 1}}
+  Lease/operator: {spec: {holderIdentity: web-0_1234}}
+good:
+- Deployment/web: {runsOn: [s1], spec: {replicas: 1, template: {spec: {containers: [{name: c, args: [--leader-elect=false]}]}}}}

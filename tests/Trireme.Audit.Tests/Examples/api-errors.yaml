@@ -1,0 +1,4 @@
+bad:
+- Inventory: {errorShare: 0.04}
+good:
+- Inventory: {errorShare: 0.001}

@@ -1,0 +1,4 @@
+bad:
+- Pod/alone: {spec: {containers: [{name: c}]}}
+good:
+- Pod/once: {spec: {restartPolicy: Never, containers: [{name: c}]}}

@@ -1,0 +1,4 @@
+bad:
+- PodDisruptionBudget/web: {spec: {unhealthyPodEvictionPolicy: null}}
+good:
+- PodDisruptionBudget/web: {spec: {unhealthyPodEvictionPolicy: IfHealthyBudget}}

@@ -1,0 +1,4 @@
+bad:
+- Pod/kube-scheduler: {runsOn: [s1]}
+good:
+- Pod/kube-scheduler: {runsOn: [s1, s2]}

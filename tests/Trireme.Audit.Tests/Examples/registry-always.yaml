@@ -1,0 +1,4 @@
+bad:
+- Deployment/web: {spec: {template: {spec: {containers: [{name: c, image: "web:latest"}]}}}}
+good:
+- Deployment/web: {spec: {template: {spec: {containers: [{name: c, image: "web:2"}]}}}}

@@ -1,0 +1,4 @@
+bad:
+- Pod/etcd: {spec: {containers: [{name: c, args: [--experimental-initial-corrupt-check=false]}]}}
+good:
+- Pod/etcd: {spec: {containers: [{name: c, args: [--experimental-initial-corrupt-check=true]}]}}

@@ -1,0 +1,4 @@
+bad:
+- Node/s1: {facts: {member: {freePercent: 70}}}
+good:
+- Node/s1: {facts: {member: {freePercent: 30}}}

@@ -1,0 +1,4 @@
+bad:
+- Node/s3: {facts: {member: {isLearner: true}}}
+good:
+- Node/s3: {facts: {member: {isLearner: false}}}

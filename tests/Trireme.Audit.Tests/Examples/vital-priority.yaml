@@ -1,0 +1,4 @@
+bad:
+- Deployment/hook: {spec: {template: {spec: {priorityClassName: null}}}}
+good:
+- Deployment/web: {spec: {template: {spec: {priorityClassName: null}}}}
