@@ -9,7 +9,8 @@ public class ReferenceGraphTests
     {
         ["Primitives"] = [],
         ["Api.Generator"] = [],
-        ["Api"] = ["Api.Generator", "Primitives"],
+        ["Cel"] = [],
+        ["Api"] = ["Cel", "Api.Generator", "Primitives"],
         ["Component"] = ["Primitives"],
         ["Storage"] = ["Primitives", "Api"],
         ["Storage.Etcd"] = ["Storage", "Primitives"],

@@ -1,0 +1,52 @@
+using Trireme.Cel.Compiling;
+using Trireme.Cel.Evaluation;
+using Trireme.Cel.Functions;
+using Trireme.Cel.Syntax;
+using Trireme.Cel.Values;
+
+namespace Trireme.Cel;
+
+/// <summary>What expressions of the Common Expression Language can name.</summary>
+/// <param name="Library">Functions and types.</param>
+/// <param name="Variables">In the order in which an evaluation is given their values.</param>
+public sealed record CelEnvironment(Library Library, params IReadOnlyList<(string Name, CelType Type)> Variables)
+{
+    /// <summary>The type of an object that may be made (<c>Name{field: 1}</c>), or null for a name that is none.</summary>
+    public Func<string, CelType?>? Objects { get; init; }
+
+    /// <summary>The dotted name in which names are looked for first.</summary>
+    public string Container { get; init; } = "";
+
+    /// <summary>False leaves wrong names and types to the evaluation.</summary>
+    public bool IsChecked { get; init; } = true;
+
+    /// <summary>Whether a word belongs to the language, and cannot be a name.</summary>
+    public static bool IsReserved(string word) => Parser.Reserved.Contains(word);
+
+    /// <summary>Compiles an expression; a wrong one gives a program with an <see cref="CelProgram.Error"/>.</summary>
+    public CelProgram Compile(string source)
+    {
+        var (compiler, outer) = (new Compiler(this), Work.Begin());
+        try
+        {
+            var compiled = compiler.Compile(Parser.Parse(source));
+            return new CelProgram(compiled with { Type = compiler.Types.Resolve(compiled.Type, isFinal: true) }, compiler.Slots, compiler.Used, null);
+        }
+        catch (Exception e) when (e is CelException or CostException)
+        {
+            var error = e is CelException wrong ? Locate(source, wrong) : "ERROR: <input>:1:1: expression is too complex";
+            return new CelProgram(new(new Constant(Value.Error("compilation failed: " + error)), CelType.Dyn, 0), compiler.Slots, [], error);
+        }
+        finally
+        {
+            Work.End(outer);
+        }
+    }
+
+    private static string Locate(string source, CelException error)
+    {
+        var lines = source[..error.Offset].Split('\n');
+        var column = lines[^1].EnumerateRunes().Count();
+        return $"ERROR: <input>:{lines.Length}:{column + 1}: {error.Message}\n | {source.Split('\n')[lines.Length - 1].Replace('\t', ' ')}\n | {new string('.', column)}^";
+    }
+}
