@@ -44,11 +44,11 @@ public sealed class AdviceTests
     {
         var machines = layout.Split(' ').SelectMany((zone, index) => zone.Select(role => (Zone: index, Role: role))).Index().ToList();
         var (voters, replicas) = (machines.Where(m => m.Item.Role != 'R').Select(m => m.Index).ToArray(), machines.Where(m => m.Item.Role != 'V').Select(m => m.Index).ToArray());
-        List<(int[] Hits, double Rate, double Hours)> faults =
+        List<(int[] Hits, double Rate, double Hours, double Response)> faults =
         [
-            .. machines.Select(m => (new[] { m.Index }, s[Assumption.Crashes], s[Assumption.RebootMinutes] / 60)),
-            .. machines.Select(m => (new[] { m.Index }, s[Assumption.Breakdowns], s[Assumption.ResponseHours] + s[Assumption.RepairHours])),
-            .. machines.GroupBy(m => m.Item.Zone, m => m.Index).Select(zone => (zone.ToArray(), s[Assumption.ZoneOutages], s[Assumption.ZoneHours])),
+            .. machines.Select(m => (new[] { m.Index }, s[Assumption.Crashes], s[Assumption.RebootMinutes] / 60, 0.0)),
+            .. machines.Select(m => (new[] { m.Index }, s[Assumption.Breakdowns], s[Assumption.RepairHours], s[Assumption.ResponseHours])),
+            .. machines.GroupBy(m => m.Item.Zone, m => m.Index).Select(zone => (zone.ToArray(), s[Assumption.ZoneOutages], s[Assumption.ZoneHours], 0.0)),
         ];
         var (random, troubles) = (new Random(1), new int[machines.Count]);
         Clock[] clocks = [new(s[Assumption.FailoverSeconds]), new(s[Assumption.EndpointSeconds])];
@@ -57,7 +57,7 @@ public sealed class AdviceTests
         {
             var fault = faults[next.Fault];
             Array.ForEach(fault.Hits, m => troubles[m] += next.Change);
-            events.Enqueue((next.Fault, -next.Change), now + (next.Change > 0 ? fault.Hours : Wait(fault.Rate)));
+            events.Enqueue((next.Fault, -next.Change), now + (next.Change > 0 ? fault.Hours + (fault.Response * (random.NextDouble() switch { < 0.3 => 0.1, < 0.75 => 0.6, _ => 2.8 })) : Wait(fault.Rate)));
             var (voting, serving) = (voters.Count(m => troubles[m] == 0), replicas.Count(m => troubles[m] == 0));
             clocks[0].See(now, voting, voting > voters.Length / 2);
             clocks[1].See(now, serving, serving == replicas.Length || (serving > 0 && voting > voters.Length / 2));

@@ -74,4 +74,12 @@ public sealed class ReportTests
             return node;
         }
     }
+
+    [Fact]
+    public void Manifests_are_read_as_charts_and_dumps_have_them()
+    {
+        const string text = "- op: add\n---\napiVersion: v1\nkind: ConfigMapList\nitems:\n- data:\n    a: |\n      \n      # b\n";
+
+        Assert.Equal("\n# b\n", Assert.IsType<Api.Models.Core.V1.ConfigMap>(Assert.Single(ManifestReader.Read("-", text, "default"))).Data!["a"]);
+    }
 }

@@ -67,7 +67,13 @@ public sealed class RuleTests
             var reader = new ClusterReader(
                 (path, stop) => path.Contains($"/{kind.Resource.Plural}?", StringComparison.Ordinal) ? Task.FromResult((403, Array.Empty<byte>())) : ClusterConnection.GetAsync(cluster.Api, path, stop),
                 TimeProvider.System);
-            var report = CheckReport.Of(await reader.ReadAsync(CancellationToken.None) with { IsReadOnly = false }, new());
+            if (kind.Resource.Plural == "pods")
+            {
+                await Assert.ThrowsAsync<Client.ApiException>(() => reader.ReadAsync(CancellationToken.None));
+                continue;
+            }
+
+            var report = CheckReport.Of(await reader.ReadAsync(CancellationToken.None) with { IsReadOnly = false, Now = (await cluster.ReadAsync()).Now }, new());
 
             Assert.Contains(report.Unseen, what => what.StartsWith(kind.Resource.Plural, StringComparison.Ordinal));
             Assert.Empty(report.Findings.Select(f => $"{kind.Resource.Plural}: {f.Id}"));

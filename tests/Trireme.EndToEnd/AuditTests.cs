@@ -38,7 +38,7 @@ public class AuditTests
         await lab.KubectlAsync("create", "deployment", "shop", "--image=localhost/trireme:dev", "--", "/usr/local/bin/trireme", "demo");
         await lab.KubectlAsync("expose", "deployment", "shop", "--port=8080");
         var found = await FindsAsync(["-n", "default"], "single-replica");
-        await Shell.RunAsync("sh", ["-c", found[0].GetProperty("mend").GetProperty("command").GetString()!], new Dictionary<string, string> { ["KUBECONFIG"] = lab.Kubeconfig });
+        await Shell.RunAsync("sh", ["-c", found[0].GetProperty("mend").GetProperty("command").GetString()!]);
         await lab.KubectlAsync("rollout", "status", "deployment/shop", "--timeout=120s");
         await FindsAsync(["-n", "default"]);
 

@@ -48,9 +48,16 @@ public static partial class YamlDocuments
     private static ApiObject Single(List<ApiObject> roots) =>
         roots.Count == 1 ? roots[0] : throw new ApiDocumentException($"error converting YAML to JSON: expected one document, found {roots.Count}");
 
-    private static List<ApiObject> ParseRoots(string yaml, ICollection<string>? duplicates, bool asWritten)
+    /// <summary>Every document, also those that are no objects.</summary>
+    /// <exception cref="ApiDocumentException">It is no YAML.</exception>
+    public static IReadOnlyList<ApiNode> ParseValues(string yaml) => ParseValues(yaml, duplicates: null, asWritten: false, repairs: 100);
+
+    private static List<ApiObject> ParseRoots(string yaml, ICollection<string>? duplicates, bool asWritten) =>
+        ParseValues(yaml, duplicates, asWritten, repairs: 3).ConvertAll(node => node as ApiObject ?? throw new ApiDocumentException("error converting YAML to JSON: document is not an object"));
+
+    private static List<ApiNode> ParseValues(string yaml, ICollection<string>? duplicates, bool asWritten, int repairs)
     {
-        var roots = new List<ApiObject>();
+        var roots = new List<ApiNode>();
         try
         {
             var parser = new Parser(new StringReader(yaml));
@@ -59,14 +66,26 @@ public static partial class YamlDocuments
             {
                 parser.Consume<DocumentStart>();
                 var anchors = new Dictionary<string, ApiNode>(StringComparer.Ordinal);
-                var budget = 1_000_000;
+                var budget = Math.Max(1_000_000, yaml.Length / 4);
                 var node = Read(parser, anchors, duplicates, asWritten, 0, ref budget);
                 parser.Consume<DocumentEnd>();
                 if (node.Kind != System.Text.Json.JsonValueKind.Null)
                 {
-                    roots.Add(node as ApiObject ?? throw new ApiDocumentException("error converting YAML to JSON: document is not an object"));
+                    roots.Add(node);
                 }
             }
+        }
+        catch (YamlException e) when (repairs > 0 && e.Message.Contains("extra spaces in first line", StringComparison.Ordinal))
+        {
+            // YamlDotNet refuses a block that begins with a line of blanks and then a '#', as helm's nindent makes them. The blanks mean nothing there.
+            var lines = yaml.Split('\n');
+            for (var line = (int)Math.Min(e.Start.Line, lines.Length) - 2; line >= 0 && string.IsNullOrWhiteSpace(lines[line]); line--)
+            {
+                lines[line] = "";
+            }
+
+            duplicates?.Clear();
+            return ParseValues(string.Join('\n', lines), duplicates, asWritten, repairs - 1);
         }
         catch (YamlException e)
         {

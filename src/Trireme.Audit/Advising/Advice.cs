@@ -72,6 +72,11 @@ public sealed record Advice(Shape Recommended, IReadOnlyList<string> Verdict, IR
             var next = choices.Where(c => c.Shape.Servers > 1).MinBy(c => c.TotalCost)!;
             yield return best.MeetsNeeds ? "One server with snapshots is enough." : "More servers would not help: take one, with snapshots.";
             yield return $"Pods run on without it. The next best ({next.Shape.Name}) costs {next.ExtraCost:N0} a year, and saves {best.OutageCost - next.OutageCost:N0}.";
+            if (situation.Machines > 1)
+            {
+                yield return $"That holds for workloads with two replicas {(best.Shape.Zones > 1 ? "in different zones" : "on different machines")}, which do not need the API to serve.";
+            }
+
             yield return "Keep the snapshots on another machine: what was changed since the last one is lost with the server's disk.";
         }
         else

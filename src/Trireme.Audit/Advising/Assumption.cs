@@ -16,7 +16,7 @@ public sealed record Assumption(string Name, double Default, string Meaning)
 
     public static Assumption RepairHours { get; } = new("repair-hours", 2, "hours of that person's work, a restore from a snapshot included");
 
-    public static Assumption ResponseHours { get; } = new("response-hours", 12, "hours until the person begins");
+    public static Assumption ResponseHours { get; } = new("response-hours", 12, "hours until the person begins, on average");
 
     public static Assumption ZoneOutages { get; } = new("zone-outages", 0.5, "times a year that a zone loses power or network");
 
@@ -37,6 +37,9 @@ public sealed record Assumption(string Name, double Default, string Meaning)
     public static Assumption ServerCost { get; } = new("server-cost", 250, "a year, for the memory, disk and care of each further server or witness");
 
     public static Assumption ControlPlaneShare { get; } = new("control-plane-share", 0.05, "what an hour without the control plane costs, as a share of one without workloads");
+
+    /// <summary>Beyond it the model, which takes faults for rare, says nothing.</summary>
+    public double Most => Default * (Name.EndsWith("-cost", StringComparison.Ordinal) ? 1e6 : 100);
 
     /// <summary>In the order in which they are shown.</summary>
     public static IReadOnlyList<Assumption> All { get; } =

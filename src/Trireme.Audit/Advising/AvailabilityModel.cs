@@ -23,10 +23,13 @@ public sealed record Downtime(double Hours, double LongOutages)
     public double Availability => Math.Max(1 - (Hours / AvailabilityModel.HoursOfYear), 0);
 }
 
-/// <summary>Faults come independently and last a fixed time each. Every combination of them is weighed by its probability (docs/advise.md).</summary>
+/// <summary>Faults come independently of each other. Every combination of them is weighed by its probability (docs/advise.md).</summary>
 internal sealed class AvailabilityModel
 {
     public const double HoursOfYear = 8766;
+
+    /// <summary>How long a person takes to come, in averages, and how often: by day, over night, over a weekend.</summary>
+    private static readonly (double Chance, double Factor)[] s_responses = [(0.3, 0.1), (0.45, 0.6), (0.25, 2.8)];
 
     private const double Negligible = 1e-13;
 
@@ -49,11 +52,12 @@ internal sealed class AvailabilityModel
         for (var machine = 0; machine < shape.Voters + workers; machine++)
         {
             zones[(machine < shape.Voters ? machine : machine - shape.Voters + 1) % shape.Zones] |= 1u << machine;
-            _faults.Add(new(1u << machine, situation[Assumption.Crashes], situation[Assumption.RebootMinutes] / 60));
-            _faults.Add(new(1u << machine, situation[Assumption.Breakdowns], situation[Assumption.ResponseHours] + situation[Assumption.RepairHours]));
+            _faults.Add(new(1u << machine, situation[Assumption.Crashes], [(1, situation[Assumption.RebootMinutes] / 60)]));
+            _faults.Add(new(
+                1u << machine, situation[Assumption.Breakdowns], [.. s_responses.Select(r => (r.Chance, (r.Factor * situation[Assumption.ResponseHours]) + situation[Assumption.RepairHours]))]));
         }
 
-        _faults.AddRange(zones.Select(machines => new Fault(machines, situation[Assumption.ZoneOutages], situation[Assumption.ZoneHours])));
+        _faults.AddRange(zones.Select(machines => new Fault(machines, situation[Assumption.ZoneOutages], [(1, situation[Assumption.ZoneHours])])));
     }
 
     public Downtime ControlPlane()
@@ -108,11 +112,11 @@ internal sealed class AvailabilityModel
                 {
                     Interrupt((fault.Machines & machines & ~down) == 0 ? 0 : probability * fault.Rate, gapSeconds / 3600);
                 }
-                else if (fault.Hours > limit.TotalHours)
+                else
                 {
                     // It is too long if each earlier fault whose end would end it is still there by then; their age is any.
                     longOutages += present.Where(f => works(Taken(present.Except([f])) | fault.Machines))
-                        .Aggregate(probability * fault.Rate, (rate, f) => rate * Math.Max(1 - (limit.TotalHours / f.Hours), 0));
+                        .Aggregate(probability * fault.Rate * fault.Lengths.Where(l => l.Hours > limit.TotalHours).Sum(l => l.Chance), (rate, f) => rate * f.Beyond(limit.TotalHours) / f.Beyond(0));
                 }
             }
         }
@@ -122,9 +126,12 @@ internal sealed class AvailabilityModel
 
     /// <param name="Machines">Which it takes.</param>
     /// <param name="Rate">Times in a year without it.</param>
-    /// <param name="Hours">For how long.</param>
-    private sealed record Fault(uint Machines, double Rate, double Hours)
+    /// <param name="Lengths">For how long.</param>
+    private sealed record Fault(uint Machines, double Rate, (double Chance, double Hours)[] Lengths)
     {
-        public double Share => Rate * Hours / (HoursOfYear + (Rate * Hours));
+        public double Share => Rate * Beyond(0) / (HoursOfYear + (Rate * Beyond(0)));
+
+        /// <summary>The hours that it lasts longer than so many, on average.</summary>
+        public double Beyond(double hours) => Lengths.Sum(l => l.Chance * Math.Max(l.Hours - hours, 0));
     }
 }

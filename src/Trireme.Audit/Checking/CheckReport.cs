@@ -17,11 +17,14 @@ public sealed record CheckOptions
     /// <summary>Only those in this namespace; null for all.</summary>
     public string? Namespace { get; init; }
 
-    /// <summary>Only those of objects that were made or changed since; null for all.</summary>
+    /// <summary>Only those of objects that were made or changed since, and all critical ones; null for all.</summary>
     public DateTimeOffset? Since { get; init; }
 
     /// <summary>Levels by <see cref="Finding.Id"/> of an earlier report: only what is new or worse is wanted.</summary>
     public IReadOnlyDictionary<string, Level> Known { get; init; } = new Dictionary<string, Level>();
+
+    /// <summary>Flags of kubectl that name this cluster, for the mends.</summary>
+    public IReadOnlyList<string> KubectlFlags { get; init; } = [];
 
     /// <summary>The file that each object came from.</summary>
     public IReadOnlyDictionary<object, string> Files { get; init; } = new Dictionary<object, string>();
@@ -29,7 +32,7 @@ public sealed record CheckOptions
 
 /// <summary>The JSON of <c>trireme check -o json</c>; fields are only ever added.</summary>
 /// <param name="Findings">The worst first.</param>
-/// <param name="Ignored">How many more were ignored, by annotation or by name.</param>
+/// <param name="Ignored">How many more were ignored, by annotation, by name, or as not new.</param>
 /// <param name="Unseen">What could not be looked at: no finding there means nothing.</param>
 public sealed record CheckReport(IReadOnlyList<Finding> Findings, int Ignored, IReadOnlyList<string> Unseen)
 {
@@ -51,14 +54,14 @@ public sealed record CheckReport(IReadOnlyList<Finding> Findings, int Ignored, I
     internal static CheckReport Of(ClusterModel cluster, CheckOptions options)
     {
         var all = RuleTable.All.SelectMany(rule => rule.Check(cluster), (rule, f) => f with { Rule = rule.Name, File = f.Subject.Object is { } obj ? options.Files.GetValueOrDefault(obj) : null })
-            .OrderByDescending(f => f.Level).DistinctBy(f => f.Id).Where(f => IsWanted(f, options))
-            .ToLookup(f => options.Ignore.Contains(f.Rule) || IsIgnored(f, cluster));
+            .OrderByDescending(f => f.Level).DistinctBy(f => f.Id).Where(f => options.Namespace is null || f.Subject.Namespace == options.Namespace)
+            .ToLookup(f => options.Ignore.Contains(f.Rule) || IsIgnored(f, cluster) || IsOld(f, options), f => f with { Mend = f.Mend.In(options.KubectlFlags) });
         return new CheckReport([.. all[false]], all[true].Count(), [.. cluster.Inventory.Unseen, .. BlindSpots(cluster)]);
     }
 
-    private static bool IsWanted(Finding finding, CheckOptions options) => (options.Namespace is null || finding.Subject.Namespace == options.Namespace)
-        && !(options.Known.TryGetValue(finding.Id, out var before) && before >= finding.Level)
-        && !(finding.Subject.Object?.Metadata is { } meta && (meta.ManagedFields ?? []).Where(m => m.Subresource != "status").Select(m => m.Time).Append(meta.CreationTimestamp).Max() < options.Since);
+    private static bool IsOld(Finding finding, CheckOptions options) => (options.Known.TryGetValue(finding.Id, out var before) && before >= finding.Level)
+        || (finding is { Level: < Level.Critical, Subject.Object.Metadata: { } meta } && (meta.ManagedFields ?? []).Select(m => m.Time).Append(meta.CreationTimestamp)
+            .Concat(finding.Subject.Pods.SelectMany(p => p.Status?.Conditions ?? []).Select(c => c.LastTransitionTime)).Max() < options.Since);
 
     private static bool IsIgnored(Finding finding, ClusterModel cluster)
     {
@@ -68,7 +71,7 @@ public sealed record CheckReport(IReadOnlyList<Finding> Findings, int Ignored, I
 
     private static IEnumerable<string> BlindSpots(ClusterModel cluster)
     {
-        if (cluster.Knows<Node>() && cluster.ControlPlane.Members.Count == 0)
+        if (cluster.Knows<Node>() && cluster.Knows<Pod>() && cluster.ControlPlane.Members.Count == 0)
         {
             yield return cluster.ControlPlane.Servers.Count == 0 ? "the control plane: no node is a server. If a provider runs it, ask whether it spans zones" : "the store: no node shows a member";
         }

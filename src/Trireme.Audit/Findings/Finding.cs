@@ -48,11 +48,14 @@ public sealed record Subject(string Kind, string? Namespace, string Name)
     /// <summary>Whose annotations and age count.</summary>
     internal IKubernetesObject? Object { get; private init; }
 
+    /// <summary>Of a workload: what happens to them counts as its change.</summary>
+    internal IReadOnlyList<Api.Models.Core.V1.Pod> Pods { get; private init; } = [];
+
     public override string ToString() => Kind == "Cluster" ? Name : Namespace is null ? $"{Kind} {Name}" : $"{Kind} {Namespace}/{Name}";
 
     internal static Subject Of(IKubernetesObject obj) => new(obj.Kind ?? "", obj.Namespace, obj.Name) { Object = obj };
 
-    internal static Subject Of(Workload workload) => new(workload.Kind, workload.Namespace, workload.Name) { Object = workload.Object };
+    internal static Subject Of(Workload workload) => new(workload.Kind, workload.Namespace, workload.Name) { Object = workload.Object, Pods = workload.Pods };
 
     internal static Subject Of(string part) => new("Cluster", null, part);
 }

@@ -2,6 +2,7 @@ using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Apps.V1;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Audit.Model;
 
 namespace Trireme.Audit.Findings;
@@ -13,6 +14,9 @@ public sealed record Mend(string Text, IReadOnlyList<string>? Arguments = null)
 {
     /// <summary>The same for a shell, in which no name of an object can be more than a word.</summary>
     public string? Command => Arguments is null ? null : string.Join(' ', Arguments.Select(Quoted));
+
+    /// <summary>With flags that lead kubectl to the cluster that was checked.</summary>
+    internal Mend In(IReadOnlyList<string> flags) => Arguments is ["kubectl", ..] ? this with { Arguments = ["kubectl", .. flags, .. Arguments.Skip(1)] } : this;
 
     /// <summary>A command of fixed words.</summary>
     internal static Mend Run(string text, string command) => new(text, command.Split(' '));
@@ -32,15 +36,21 @@ public sealed record Mend(string Text, IReadOnlyList<string>? Arguments = null)
         { Autoscaler: { } scaler } => Set("Keep two replicas", scaler, "spec", new ApiObject { ["minReplicas"] = 2, ["maxReplicas"] = Math.Max(scaler.Spec?.MaxReplicas ?? 2, 2) }),
 
         // Two databases that know nothing of each other are worse than one.
-        _ when workload.Kind == "StatefulSet" || workload.Spec.Volumes?.Exists(v => v.PersistentVolumeClaim is not null) == true =>
+        _ when workload.Kind == "StatefulSet" || workload.HostData is not null || workload.Spec.Volumes?.Exists(v => v.PersistentVolumeClaim is not null) == true =>
             new("It keeps state: turn on the program's own replication, by its chart or operator. More replicas alone would not share their data"),
         { IsScaled: true } => Set("Run two replicas, if the program bears that", workload.Object, "spec.replicas", 2),
         _ => new($"Have {workload} run on two machines"),
     };
 
     /// <summary>Replicas on different machines, or in different zones.</summary>
-    internal static Mend Spread(Workload workload, bool overZones)
+    internal static Mend Spread(ClusterModel cluster, Workload workload, bool overZones)
     {
+        var claims = (workload.Spec.Volumes ?? []).Select(v => cluster.Find<PersistentVolumeClaim>(workload.Namespace, v.PersistentVolumeClaim?.ClaimName));
+        if (workload.HostData is not null || workload.Pods.Any(p => cluster.Placement.TiesOf(p).Count > 0) || claims.Any(c => c?.Spec?.AccessModes is ["ReadWriteOnce"]))
+        {
+            return new("Its volumes hold the replicas where they are: give each its own, in another place");
+        }
+
         if (((workload.Object as Deployment)?.Spec?.Selector ?? (workload.Object as StatefulSet)?.Spec?.Selector) is not { } selector)
         {
             return new($"Have {workload} spread its pods");

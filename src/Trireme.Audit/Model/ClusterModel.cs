@@ -41,7 +41,8 @@ internal sealed class ClusterModel(Inventory inventory)
 
     public ControlPlane ControlPlane => field ??= new(this);
 
-    public IReadOnlyList<Workload> Workloads => field ??= [.. FindWorkloads()];
+    /// <summary>Not those below the default priority: they hold room for others.</summary>
+    public IReadOnlyList<Workload> Workloads => field ??= [.. FindWorkloads().Where(w => !w.Pods.Any(p => p.Spec?.Priority < 0))];
 
     public ILookup<string?, Workload> WorkloadsIn => field ??= Workloads.ToLookup(w => w.Namespace);
 
@@ -114,7 +115,8 @@ internal sealed class ClusterModel(Inventory inventory)
     /// <summary>What an add-on does for the whole cluster; null for another workload.</summary>
     public string? DutyOf(Workload workload) => workload.Spec.Words.Select(w => w.TrimStart('-').ToLowerInvariant()).ToList() switch
     {
-        var words when words.Exists(w => w.Split('=')[0] is "controller-class" or "providers.kubernetesingress" or "publish-service") => "all traffic through Ingresses",
+        var words when words.Exists(w => w.Split('=')[0] is "controller-class" or "providers.kubernetesingress" or "publish-service")
+            || workload.Spec.Runs("ingress-nginx/controller") || workload.Spec.Runs("traefik:") => "all traffic through Ingresses",
         _ when workload.Spec.Runs("csi-attacher") || workload.Spec.Runs("csi-provisioner") => "making and attaching volumes, also for the pods that the same loss moves",
         var words when words.Exists(w => w.Split('=') is ["leader-elect" or "leader-election" or "enable-leader-election", .. var value] && value is [] or ["true"])
             || workload.Pods.Any(p => LeaseHolders.Contains(p.Name)) => "the work of an elected controller",
@@ -137,7 +139,7 @@ internal sealed class ClusterModel(Inventory inventory)
     /// <summary><see cref="RecoveryOf"/> for people.</summary>
     public string Outage(Workload workload) => workload.Serving.Any(p => !Placement.Eligible(workload, p).Skip(1).Any()) && Nodes.Count > 0
         ? "until that machine is back: it can run on no other"
-        : RecoveryOf(workload) is { } time ? $"about {Math.Ceiling(time.TotalMinutes)} min until it is started elsewhere"
+        : RecoveryOf(workload) is { } time ? $"about {Math.Ceiling(time.TotalMinutes)} min until it is started elsewhere{(workload.HostData is null ? "" : ", without its files")}"
         : workload.Kind == "StatefulSet" ? $"until the machine is back, is removed, or gets the taint {WellKnownTaints.OutOfService}"
         : "until the machine is back, or somebody acts";
 

@@ -11,10 +11,17 @@ namespace Trireme.Audit.Model;
 /// <summary>Store, API servers and the ways to them, from the traces that Trireme, kubeadm, k3s and RKE2 leave in the API. The one place that knows distributions.</summary>
 internal sealed class ControlPlane(ClusterModel cluster)
 {
+    private readonly ILookup<string, Node> _byHost = cluster.Nodes.SelectMany(n => n.Addresses.Append(n.Name), (n, host) => (n, host)).ToLookup(p => p.host, p => p.n);
+
     public bool IsTrireme { get; } = cluster.Inventory.Version?.Contains("+trireme", StringComparison.Ordinal) == true;
 
     /// <summary>Whether something proves that silent machines are off: a program of the servers, an operator, or a cloud that removes their Nodes.</summary>
     public bool IsFenced { get; } = cluster.Machines.Any(m => m.Facts.Fences == true) || cluster.Nodes.Any(IsInCloud) || cluster.Workloads.Any(w => w.Spec.Runs("remediation"));
+
+    public bool IsK3s { get; } = cluster.Inventory.Version?.Contains("+k3s", StringComparison.Ordinal) == true;
+
+    /// <summary>Whether something adds nodes when pods find no room.</summary>
+    public bool Grows { get; } = cluster.Workloads.Any(w => w.Spec.Runs("cluster-autoscaler") || w.Spec.Runs("karpenter"));
 
     /// <summary>None where a provider keeps them out of sight.</summary>
     public IReadOnlyList<Node> Servers { get; } = [.. cluster.Nodes.Where(n => n.IsServer)];
@@ -37,7 +44,7 @@ internal sealed class ControlPlane(ClusterModel cluster)
     [
         .. cluster.Machines.SelectMany(m => m.Facts.VirtualAddresses ?? [], (m, address) => (m.Node.Name, address)),
         .. from pod in cluster.All<Pod>()
-           where pod.Spec.Runs("kube-vip") && pod.IsActive()
+           where pod.Spec.Runs("kube-vip") && pod.Spec!.HostNetwork && pod.IsReady() && NodeAt(pod.Spec.NodeName ?? "")?.IsUp != false
            let address = pod.Spec.Variable("address") ?? pod.Spec.Variable("vip_address")
            where address is not null
            select (pod.Spec?.NodeName ?? "", new VirtualAddress(address, FollowsHealth: true)),
@@ -48,9 +55,9 @@ internal sealed class ControlPlane(ClusterModel cluster)
     [
         .. from way in Ways()
            let url = Uri.TryCreate(way.Url, UriKind.Absolute, out var parsed) ? parsed : null
-           where url is { IsLoopback: false }
+           where url is { IsLoopback: false } && !way.Url!.EndsWith(':')
            group way.User by url.IdnHost into users
-           let addresses = cluster.Inventory.Entry is { } entry && entry.Server.IdnHost == users.Key ? entry.Addresses : []
+           let addresses = cluster.Inventory.Entry is { } entry && entry.Server.IdnHost == users.Key ? entry.Addresses : System.Net.IPAddress.TryParse(users.Key, out _) ? [users.Key] : []
            select EntranceAt(users.Key, addresses, [.. users]),
     ];
 
@@ -79,7 +86,7 @@ internal sealed class ControlPlane(ClusterModel cluster)
 
     public MachineFacts? FactsOf(string machine) => cluster.Machines.FirstOrDefault(m => m.Node.Name == machine).Facts;
 
-    public Node? NodeAt(string host) => cluster.Nodes.FirstOrDefault(n => n.Name == host || n.Addresses.Contains(host));
+    public Node? NodeAt(string host) => _byHost[host].FirstOrDefault();
 
     public static bool IsInCloud(Node node) => node.Spec?.ProviderID?.Split(':')[0] is not (null or "" or "k3s" or "rke2" or "kind");
 
@@ -94,8 +101,10 @@ internal sealed class ControlPlane(ClusterModel cluster)
     [
         ("this kubeconfig", cluster.Inventory.Entry?.Server.ToString()),
         ("kube-proxy", MachineSurvey.ServerIn(cluster.Find<ConfigMap>(ClusterModel.System, "kube-proxy")?.Data?.GetValueOrDefault("kubeconfig.conf") ?? "")),
+        ("kubeadm's kubelets", "https://" + (cluster.Find<ConfigMap>(ClusterModel.System, "kubeadm-config")?.Data?.GetValueOrDefault("ClusterConfiguration") ?? "")
+            .Split([' ', '\n', '"', '\''], StringSplitOptions.RemoveEmptyEntries).Flag("controlPlaneEndpoint:")),
         .. cluster.Machines.Where(m => !m.Node.IsServer).Select(m => ($"the kubelet of {m.Node.Name}", m.Facts.KubeletServer)),
-        .. from workload in cluster.Workloads
+        .. from workload in cluster.WorkloadsIn[ClusterModel.System]
            let host = workload.Spec.Variable("KUBERNETES_SERVICE_HOST")
            where host is not null && NodeAt(host) is not null
            select (workload.ToString(), "https://" + host),

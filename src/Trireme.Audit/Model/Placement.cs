@@ -1,28 +1,33 @@
 using System.Net;
+using System.Text;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Selectors;
 
 namespace Trireme.Audit.Model;
 
-/// <summary>Where pods could run: by selectors, taints, volumes, their own anti-affinity and host ports, requests and addresses. It preempts nobody, and knows no spread constraints.</summary>
+/// <summary>Where pods could run: by selectors, taints, volumes, their own anti-affinity and host ports, requests and addresses. It knows no spread constraints.</summary>
 internal sealed class Placement(ClusterModel cluster)
 {
     private const string Pods = "pods";
 
-    private readonly ILookup<string?, Pod> _running = cluster.All<Pod>().Where(p => p.IsActive()).ToLookup(p => p.Spec?.NodeName);
+    private readonly ILookup<string?, Pod> _running = cluster.All<Pod>().Where(p => p.IsActive() && !(p.Spec?.Priority < 0)).ToLookup(p => p.Spec?.NodeName);
     private readonly Dictionary<(Node, string), decimal> _free = [];
+
+    // Most workloads ask the same of a node, and each is asked about once for every machine that it runs on.
+    private readonly Dictionary<string, List<Node>> _suitedByWishes = [];
+    private readonly Dictionary<Workload, List<Node>> _suited = [];
+    private readonly Dictionary<(List<Node>, string), List<Node>> _withRoom = [];
 
     /// <summary>The nodes that would take a workload's pod if they had room.</summary>
     /// <param name="workload">Whose.</param>
     /// <param name="replaced">The pod whose volumes it takes over; null for none.</param>
-    public IEnumerable<Node> Eligible(Workload workload, Pod? replaced)
-    {
-        var (selection, tolerations) = (new NodeSelection(workload.Spec), new Tolerations(workload.Spec.Tolerations));
-        var ties = replaced is null ? [] : TiesOf(replaced);
-        return cluster.Nodes.Where(n => n.IsUp && n.Spec?.Unschedulable != true && (workload.Spec.NodeName is null or "" || workload.Spec.NodeName == n.Name)
-            && selection.Matches(n.Name, n.Metadata.Labels) && tolerations.FirstUntolerated([.. n.Spec?.Taints ?? []]) is null && ties.TrueForAll(t => t.Match(n.Name, n.Metadata.Labels)));
-    }
+    public IEnumerable<Node> Eligible(Workload workload, Pod? replaced) => Reaching(Suited(workload), replaced);
+
+    /// <summary>Whether its anti-affinity or its host ports leave no node for one more of its pods.</summary>
+    public bool IsEverywhere(Workload workload) => Suited(workload) is [_, ..] nodes && nodes.TrueForAll(n => IsTaken(workload, workload.Serving[0], n, new Domain("", "", [])))
+        && workload.Spec.Affinity?.PodAntiAffinity?.RequiredDuringSchedulingIgnoredDuringExecution?.Exists(t => t.MatchLabelKeys is not null) != true;
 
     /// <summary>The nodes that a pod's volumes can be reached from. Those that are made for the pod alone are made anew.</summary>
     public List<NodeTerms> TiesOf(Pod pod) =>
@@ -43,16 +48,39 @@ internal sealed class Placement(ClusterModel cluster)
         foreach (var (workload, pod) in pods.OrderByDescending(p => (p.Pod.Spec?.Priority ?? 0, PodResources.Requested(p.Pod, "memory"), PodResources.Requested(p.Pod, "cpu"))))
         {
             var needs = Needs(pod.Spec);
-            var places = Eligible(workload, pod).Where(n => !lost.Machines.Contains(n.Name) && !IsTaken(workload, pod, n, lost));
-            if (places.FirstOrDefault(n => needs.TrueForAll(need => Free(n, need.Resource) - taken.GetValueOrDefault((n, need.Resource)) >= need.Amount)) is { } node)
+            var key = (Suited(workload), string.Join(' ', needs));
+            var roomy = _withRoom.GetValueOrDefault(key) ?? (_withRoom[key] = Suited(workload).FindAll(n => needs.TrueForAll(need => Free(n, need.Resource) >= need.Amount)));
+            bool IsOpen(Node n) => !lost.Machines.Contains(n.Name) && !IsTaken(workload, pod, n, lost);
+            if (Reaching(roomy, pod).FirstOrDefault(n => needs.TrueForAll(need => Free(n, need.Resource) - taken.GetValueOrDefault((n, need.Resource)) >= need.Amount) && IsOpen(n)) is { } node)
             {
                 needs.ForEach(need => taken[(node, need.Resource)] = taken.GetValueOrDefault((node, need.Resource)) + need.Amount);
             }
             else
             {
-                yield return (workload, places.Any());
+                yield return (workload, Eligible(workload, pod).Any(IsOpen));
             }
         }
+    }
+
+    private IEnumerable<Node> Reaching(List<Node> nodes, Pod? pod) =>
+        pod is not null && TiesOf(pod) is [_, ..] ties ? nodes.Where(n => ties.TrueForAll(t => t.Match(n.Name, n.Metadata.Labels))) : nodes;
+
+    private List<Node> Suited(Workload workload) => _suited.GetValueOrDefault(workload) ?? (_suited[workload] = Suited(new PodSpec
+    {
+        NodeName = workload.Spec.NodeName,
+        NodeSelector = workload.Spec.NodeSelector,
+        Tolerations = workload.Spec.Tolerations,
+        Affinity = new() { NodeAffinity = workload.Spec.Affinity?.NodeAffinity },
+    }));
+
+    private List<Node> Suited(PodSpec wishes)
+    {
+        var (key, selection, tolerations) = (Encoding.UTF8.GetString(ModelJson.ToUtf8(wishes)), new NodeSelection(wishes), new Tolerations(wishes.Tolerations));
+        return _suitedByWishes.GetValueOrDefault(key) ?? (_suitedByWishes[key] =
+        [
+            .. cluster.Nodes.Where(n => n.IsUp && n.Spec?.Unschedulable != true && (wishes.NodeName is null or "" || wishes.NodeName == n.Name)
+                && selection.Matches(n.Name, n.Metadata.Labels) && tolerations.FirstUntolerated([.. n.Spec?.Taints ?? []]) is null),
+        ]);
     }
 
     private bool IsTaken(Workload workload, Pod pod, Node node, Domain lost) =>

@@ -11,6 +11,7 @@ namespace Trireme.Audit.Model;
 /// <param name="template">What a new one would be.</param>
 internal sealed class Workload(IKubernetesObject obj, PodTemplateSpec? template)
 {
+    private static readonly string[] s_system = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/run", "/var/log", "/var/lib/kubelet", "/var/lib/docker", "/opt/cni"];
     private static readonly Taint s_unreachable = new() { Key = WellKnownTaints.Unreachable, Effect = TaintEffect.NoExecute };
 
     public IKubernetesObject Object { get; } = obj;
@@ -38,6 +39,11 @@ internal sealed class Workload(IKubernetesObject obj, PodTemplateSpec? template)
 
     /// <summary>Whether people choose its replicas and its template, so that a patch can mend it.</summary>
     public bool IsScaled => Object is not Pod && Kind != "DaemonSet";
+
+    /// <summary>A directory of its node that it writes to, and that is not the system's; null for none.</summary>
+    public string? HostData => Kind == "DaemonSet" ? null : (Spec.Volumes ?? [])
+        .Where(v => v.HostPath?.Type is null or "" or "Directory" or "DirectoryOrCreate" && (Spec.Containers ?? []).SelectMany(c => c.VolumeMounts ?? []).Any(m => m.Name == v.Name && !m.ReadOnly))
+        .Select(v => v.HostPath?.Path).FirstOrDefault(path => path is { Length: > 1 } && !s_system.Any(prefix => path.StartsWith(prefix, StringComparison.Ordinal)));
 
     /// <summary>How many there are at least. A DaemonSet of a manifest will have several.</summary>
     public int Least => Kind == "DaemonSet" && Pods.Count == 0 ? 2 : Replicas == 0 ? 0 : Autoscaler?.Spec?.MinReplicas ?? Replicas;

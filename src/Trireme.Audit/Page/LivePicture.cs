@@ -38,7 +38,8 @@ public sealed class LivePicture(Func<CancellationToken, Task<Inventory>> read, T
         try
         {
             var inventory = await read(timeout.Token);
-            return (new(Picture.Of(inventory), null), time.GetTimestamp(), TimeSpan.FromSeconds(0.5 + (inventory.Objects.Count / ObjectsPerSecond)));
+            var (start, picture) = (time.GetTimestamp(), Picture.Of(inventory));
+            return (new(picture, null), time.GetTimestamp(), TimeSpan.FromSeconds(0.5 + (inventory.Objects.Count / ObjectsPerSecond)) + (4 * time.GetElapsedTime(start)));
         }
         catch (Exception e) when (e is OperationCanceledException || ExpectedFailure.Is(e))
         {

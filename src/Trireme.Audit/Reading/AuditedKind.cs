@@ -17,19 +17,18 @@ namespace Trireme.Audit.Reading;
 /// <summary>A kind that rules look at. Secrets are none of them.</summary>
 /// <param name="Type">Its model.</param>
 /// <param name="Resource">Where it is served.</param>
-/// <param name="Namespace">The only one that is read; null for all.</param>
 /// <param name="Read">Of one object's JSON.</param>
 /// <param name="ReadList">Of a list's.</param>
-internal sealed record AuditedKind(Type Type, ResourceInfo Resource, string? Namespace, Func<byte[], IKubernetesObject> Read, Func<byte[], IEnumerable<IKubernetesObject>> ReadList)
+internal sealed record AuditedKind(Type Type, ResourceInfo Resource, Func<byte[], IKubernetesObject> Read, Func<byte[], IEnumerable<IKubernetesObject>> ReadList)
 {
     public static IReadOnlyList<AuditedKind> All { get; } =
     [
         Of<Node>(), Of<Lease>(), Of<Namespace>(), Of<Pod>(), Of<Deployment>(), Of<StatefulSet>(), Of<DaemonSet>(), Of<CronJob>(), Of<Service>(), Of<EndpointSlice>(), Of<Ingress>(),
         Of<HorizontalPodAutoscaler>(), Of<PodDisruptionBudget>(), Of<PersistentVolume>(), Of<PersistentVolumeClaim>(), Of<ResourceQuota>(), Of<ServiceAccount>(), Of<PriorityClass>(),
-        Of<ValidatingWebhookConfiguration>(), Of<MutatingWebhookConfiguration>(), Of<APIService>(), Of<CustomResourceDefinition>(), Of<ConfigMap>("kube-system"),
+        Of<ValidatingWebhookConfiguration>(), Of<MutatingWebhookConfiguration>(), Of<APIService>(), Of<CustomResourceDefinition>(), Of<ConfigMap>(),
     ];
 
-    public static AuditedKind Of<T>(string? @namespace = null)
+    public static AuditedKind Of<T>()
         where T : class, IKubernetesObject<T> =>
-        new(typeof(T), T.Resource, @namespace, json => ModelJson.Read<T>(json), json => KubernetesList<T>.Read(json).Items);
+        new(typeof(T), T.Resource, json => ModelJson.Read<T>(json), json => KubernetesList<T>.Read(json).Items);
 }

@@ -23,15 +23,18 @@ public sealed class ClusterReader(Func<string, CancellationToken, Task<(int Code
     public string? OwnNamespace { get; init; }
 
     /// <summary>Reads everything. Kinds that are refused are named in <see cref="Inventory.Unseen"/>.</summary>
-    /// <exception cref="ApiException">No kind at all can be read.</exception>
+    /// <exception cref="ApiException">Pods cannot be read, or the server fails.</exception>
     /// <exception cref="ApiUnavailableException">No server answers.</exception>
     public async Task<Inventory> ReadAsync(CancellationToken cancellationToken)
     {
         var now = time.GetUtcNow();
-        var lists = await Task.WhenAll(AuditedKind.All.Concat(WithEvents ? [AuditedKind.Of<Event>()] : []).Select(kind => ListAsync(kind, kind.Namespace, cancellationToken)));
-        if (lists.All(l => l.Failure is not null && l.Objects.Count == 0))
+        var lists = await Task.WhenAll(AuditedKind.All.Concat(WithEvents ? [AuditedKind.Of<Event>()] : []).Select(kind => ListAsync(kind, null, cancellationToken)));
+
+        // Without the pods, or with what a busy server has withheld, no finding would look like a clean bill.
+        if (lists.FirstOrDefault(l => l.Failure is { Code: not (HttpStatusCode.Forbidden or HttpStatusCode.NotFound) } || (l.Kind.Type == typeof(Pod) && l.Objects.Count == 0 && l.Failure is not null))
+            .Failure is { } failure)
         {
-            throw lists[0].Failure!;
+            throw failure;
         }
 
         var others = await Task.WhenAll(get("/version", cancellationToken), get("/metrics", cancellationToken), get("/readyz/etcd", cancellationToken));

@@ -20,7 +20,7 @@ public static class ManifestReader
     {
         try
         {
-            var documents = YamlDocuments.ParseAll(text).SelectMany(d => d["items"]?.AsArray()?.Objects.Select(o => new ApiDocument(o)) ?? [d]);
+            var documents = YamlDocuments.ParseValues(text).OfType<ApiObject>().SelectMany(d => d.GetArray("items")?.Objects.Select(item => ItemOf(d, item)) ?? [new ApiDocument(d)]);
             return [.. documents.Select(d => Read(d, @namespace)).OfType<IKubernetesObject>()];
         }
         catch (Exception e) when (e is FormatException or JsonException)
@@ -28,6 +28,10 @@ public static class ManifestReader
             throw new ConfigurationException($"{source}: {e.Message}", e);
         }
     }
+
+    // The items of the API's own lists do not say what they are.
+    private static ApiDocument ItemOf(ApiObject list, ApiObject item) =>
+        item["kind"] is null && list.GetString("kind") is [.. var kind, 'L', 'i', 's', 't'] ? new(item) { Kind = kind, ApiVersion = list.GetString("apiVersion") ?? "" } : new(item);
 
     internal static IKubernetesObject? Read(ApiDocument document, string @namespace)
     {

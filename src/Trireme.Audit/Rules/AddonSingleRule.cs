@@ -9,8 +9,8 @@ internal sealed class AddonSingleRule() : Rule(
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from workload in cluster.Workloads
-        where workload is { IsScaled: true, Least: 1 } && !cluster.Vital.Contains(workload)
+        where workload is { Object: not Api.Models.Core.V1.Pod, Least: 1 } && !cluster.Vital.Contains(workload)
         let duty = cluster.DutyOf(workload)
-        where duty is not null
+        where duty is not null && (workload.IsScaled || cluster.Nodes.Count > 1)
         select new Finding(Level.Warning, Subject.Of(workload), "it has one replica", duty, cluster.Outage(workload), Mend.Double(workload));
 }

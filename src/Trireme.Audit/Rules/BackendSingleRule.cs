@@ -16,5 +16,5 @@ internal sealed class BackendSingleRule() : Rule(
         select new Finding(
             backends.Any(b => cluster.Workloads.Any(w => b.Guards(w, cluster))) ? Level.Critical : Level.Warning, Subject.Of(backends.Key),
             $"API servers call it, and it {(isOne ? "has one replica" : $"hangs on {domain}")}", backends.Select(b => b.Duty).Listed(), cluster.Outage(backends.Key),
-            isOne ? Mend.Double(backends.Key) : Mend.Spread(backends.Key, domain!.Kind == "zone"));
+            isOne ? Mend.Double(backends.Key) : Mend.Spread(cluster, backends.Key, domain!.Kind == "zone"));
 }

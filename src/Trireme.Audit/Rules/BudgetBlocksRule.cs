@@ -19,5 +19,6 @@ internal sealed class BudgetBlocksRule() : Rule(
             && (budget.Spec?.MaxUnavailable?.Scaled(least, roundUp: true) == 0 || budget.Spec?.MinAvailable?.Scaled(least, roundUp: true) >= least)
         select new Finding(
             Level.Warning, Subject.Of(budget), $"of {least} replicas it lets none go", "drains, and so updates of nodes", UntilSomebodyActs,
-            Mend.Set("Let one go", budget, "spec", ApiNode.Parse("""{"minAvailable":null,"maxUnavailable":1}""")));
+            least > 1 && workloads.Exists(w => w.Kind == "StatefulSet") ? new("If it needs them all, give it one more; else let one go")
+                : Mend.Set("Let one go", budget, "spec", ApiNode.Parse("""{"minAvailable":null,"maxUnavailable":1}""")));
 }

@@ -7,13 +7,21 @@ namespace Trireme.Audit.Rules;
 
 internal sealed class CannotRestartRule() : Rule(
     "cannot-restart",
-    "Pods run on when their service account or priority class is deleted. Their replacements are refused.")
+    "Pods run on when their service account, priority class or ConfigMap is deleted. Their replacements are refused.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from workload in cluster.Workloads
         from missing in new[] { Missing<ServiceAccount>(cluster, workload.Namespace, workload.Spec.ServiceAccountName), Missing<PriorityClass>(cluster, null, workload.Spec.PriorityClassName) }
+            .Concat(ConfigMapsOf(workload.Spec).Select(name => Missing<ConfigMap>(cluster, workload.Namespace, name)))
         where missing is not null && workload.Replicas > 0
         select new Finding(Level.Warning, Subject.Of(workload), $"its {missing} does not exist", "each pod that is lost", UntilSomebodyActs, new($"Create {missing}, or name another"));
+
+    private static IEnumerable<string?> ConfigMapsOf(PodSpec spec) =>
+    [
+        .. (spec.Volumes ?? []).Select(v => v.ConfigMap).Where(m => m?.Optional != true).Select(m => m?.Name),
+        .. (spec.Containers ?? []).SelectMany(c => c.EnvFrom ?? []).Select(e => e.ConfigMapRef).Where(m => m?.Optional != true).Select(m => m?.Name),
+        .. (spec.Containers ?? []).SelectMany(c => c.Env ?? []).Select(e => e.ValueFrom?.ConfigMapKeyRef).Where(m => m?.Optional != true).Select(m => m?.Name),
+    ];
 
     private static string? Missing<T>(ClusterModel cluster, string? @namespace, string? name) =>
         name is { Length: > 0 } && cluster.Knows<T>() && cluster.Find<T>(@namespace, name) is null ? $"{typeof(T).Name} {name}" : null;

@@ -10,8 +10,10 @@ internal sealed class CapacityRule() : Rule(
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from loss in cluster.Losses
         where loss.WithoutRoom.Count > 0
+        group loss by loss.Domain.Kind into losses
         select new Finding(
-            loss.Domain.IsMachine ? Level.Warning : Level.Info, Subject.Of(loss.Domain.ToString()), $"the other nodes have no room for {loss.WithoutRoom.Count} of its pods",
-            $"pods of {loss.WithoutRoom.Listed()}, or lesser ones in their place", "until it is repaired, or a node is added",
+            losses.First().Domain.IsMachine && !cluster.ControlPlane.Grows ? Level.Warning : Level.Info, Subject.Of($"room for a lost {losses.Key}"),
+            $"without any one of {losses.Select(l => l.Domain.Name).Listed()}, up to {losses.Max(l => l.WithoutRoom.Count)} pods find none",
+            $"pods of {losses.SelectMany(l => l.WithoutRoom).Listed()}, or lesser ones in their place", "until it is repaired, or a node is added",
             Mend.Run("Add a node, or lower requests to what is used", "kubectl top pods -A"));
 }

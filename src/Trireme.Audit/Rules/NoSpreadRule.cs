@@ -14,5 +14,6 @@ internal sealed class NoSpreadRule() : Rule(
         where workload is { IsScaled: true, Least: > 1, Spec: { TopologySpreadConstraints: null or [], Affinity: null or { PodAntiAffinity: null } } }
             && HostPort.Of(new Pod { Spec = workload.Spec }).Length == 0
         select new Finding(
-            Level.Info, Subject.Of(workload), "it has neither anti-affinity nor a spread constraint", "all of it, should the replicas meet", cluster.Outage(workload), Mend.Spread(workload, false));
+            Level.Info, Subject.Of(workload), "it has neither anti-affinity nor a spread constraint", "all of it, should the replicas meet", cluster.Outage(workload),
+            Mend.Spread(cluster, workload, overZones: false));
 }

@@ -14,5 +14,5 @@ internal sealed class OneZoneRule() : Rule(
         select new Finding(
             zone.Key is null && zone.Count() > 1 ? Level.Info : Level.Warning, Subject.Of("the nodes"),
             zone.Count() == 1 ? "there is one" : zone.Key is null ? "none says its zone" : $"all are in zone {zone.Key}", "every workload", UntilRepair,
-            Mend.Run("Have nodes in three places, and say which", $"kubectl label node NODE {WellKnownLabels.Zone}=ZONE"));
+            zone.Key is not null || zone.Count() == 1 ? new("Have nodes in three places") : Mend.Run("Say where each is", $"kubectl label node NODE {WellKnownLabels.Zone}=ZONE"));
 }

@@ -15,5 +15,5 @@ internal sealed class ReplicasTogetherRule() : Rule(
         select new Finding(
             Level.Warning, Subject.Of(workload), $"{workload.Serving.Count} of {workload.Replicas} replicas are ready, and hang on {domain}", "all of it", cluster.Outage(workload),
             workload.Serving.Count < workload.Replicas ? Mend.Kubectl("See what holds the others up", "describe", workload.Pods.Except(workload.Serving).FirstOrDefault() ?? workload.Object)
-                : Mend.Spread(workload, domain.Kind == "zone"));
+                : Mend.Spread(cluster, workload, domain.Kind == "zone"));
 }

@@ -14,19 +14,22 @@ internal sealed class SnapshotsMissingRule() : Rule(
         where found.Evidence is not null
         select new Finding(
             found.Level, Subject.Of("snapshots"), found.Evidence, "every object of the cluster", "for ever",
-            Mend.Run("Take one now, and on a schedule", cluster.ControlPlane.IsTrireme ? "trireme snapshot save" : "etcdctl snapshot save FILE"));
+            Mend.Run("Take one now, and on a schedule", cluster.ControlPlane.IsTrireme ? "trireme snapshot save" : cluster.ControlPlane.IsK3s ? "k3s etcd-snapshot save" : "etcdctl snapshot save FILE"));
 
     private static (Level Level, string? Evidence) Judge(ClusterModel cluster, ControlPlane plane, double? hours) => hours switch
     {
         > 0 when plane.IsTrireme && cluster.Knows<ConfigMap>()
             && (cluster.Inventory.Now - (plane.LastSnapshot("taken") ?? cluster.Nodes.Min(n => n.Metadata.CreationTimestamp)))?.TotalHours is { } age && age > 2 * hours =>
             (Level.Critical, $"none was taken for {age:0} h"),
-        _ when hours > 0 || !cluster.Knows<CronJob>() || cluster.All<CronJob>().Any(Saves) || cluster.Workloads.Any(w => w.Spec.Runs("velero") || w.Spec.Runs("kasten")) => default,
+        _ when hours > 0 || !cluster.Knows<CronJob>() || cluster.Workloads.Any(w => w.Serving.Count > 0 && (w.Spec.Runs("velero") || w.Spec.Runs("kasten"))) => default,
+        _ when cluster.All<CronJob>().Where(Saves).Max(job => job.Status?.LastSuccessfulTime ?? job.Metadata.CreationTimestamp) is { } last =>
+            (cluster.Inventory.Now - last).TotalDays > 32 ? (Level.Critical, $"the CronJob for them has not succeeded since {last:yyyy-MM-dd}") : default,
         0 => (Level.Critical, "they are turned off"),
         _ when plane.Members.Count > 0 => (Level.Info, "nothing in the cluster takes any; what its machines do by themselves is not to be seen"),
         _ => default,
     };
 
     private static bool Saves(CronJob job) => job.Spec?.Suspend != true && job.Spec?.JobTemplate?.Spec?.Template?.Spec is var spec
-        && spec.Words.Concat(spec.Images).Append(job.Name).Any(word => word.Contains("etcd", StringComparison.Ordinal));
+        && string.Join(' ', spec.Words.Concat(spec.Images).Append(job.Name)) is var text && text.Contains("etcd", StringComparison.Ordinal)
+        && (text.Contains("snapshot", StringComparison.Ordinal) || text.Contains("backup", StringComparison.Ordinal));
 }

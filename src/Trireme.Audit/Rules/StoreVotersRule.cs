@@ -13,5 +13,5 @@ internal sealed class StoreVotersRule() : Rule(
         select new Finding(
             voters.Count < 3 ? Level.Critical : Level.Info, Subject.Of("the store"),
             $"{cluster.ControlPlane.Needed} of {voters.Count} voters must agree ({voters.Select(v => v.Machine).Listed()})", EveryChange, "until the machine is repaired, or a snapshot restored",
-            Mend.Run("Have three voters or five; the third may be a witness. Or see whether one is enough for you", "trireme advise"));
+            Mend.Run("Have three voters or five. Or see whether one is enough for you", "trireme advise"));
 }

@@ -17,7 +17,7 @@ namespace Trireme.Cluster.Supervision;
 /// </summary>
 /// <remarks>
 /// Each server that has a program does it, one machine at a time; to switch off twice does no harm. It acts on confirmed reads alone, so that the smaller side of a partition never does. A
-/// machine whose store member answers is left on, and so are all when most are silent: then the way to them has failed.
+/// machine whose store member answers is left on, and so are all when most nodes, or most of several workers, are silent: then the way to them has failed.
 /// </remarks>
 internal sealed class NodeFencing(
     MachineConfig config, IApiClient client, Func<CancellationToken, Task<IReadOnlyList<EtcdMember>>> members, IEventRecorder events, TimeProvider time, ILogger logger)
@@ -67,9 +67,11 @@ internal sealed class NodeFencing(
     private async Task<string?> ChooseAsync(IReadOnlyList<Node> nodes, CancellationToken cancellationToken)
     {
         var silent = nodes.Where(n => Readiness(n) == "Unknown").ToList();
+        var workers = nodes.Where(n => n.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) != true).ToList();
+        var areFew = silent.Count * 2 <= nodes.Count && silent.Intersect(workers).Count() <= Math.Max(workers.Count / 2, 1);
 
         // Whoever has cordoned a machine is at work on it.
-        _silentSince = silent.Where(n => silent.Count * 2 <= nodes.Count && Mark(n) is null && n.Spec?.Unschedulable != true).Select(n => n.Metadata.Name!).Except([config.Name])
+        _silentSince = silent.Where(n => areFew && Mark(n) is null && n.Spec?.Unschedulable != true).Select(n => n.Metadata.Name!).Except([config.Name])
             .ToDictionary(name => name, name => _silentSince.GetValueOrDefault(name, time.GetTimestamp()));
         var due = _silentSince.Where(s => time.GetElapsedTime(s.Value) >= config.FencePatience).OrderBy(s => s.Value).Select(s => s.Key).ToList();
         var store = due.Count == 0 ? [] : await members(cancellationToken);
@@ -83,8 +85,11 @@ internal sealed class NodeFencing(
             _silentSince.Remove(name);
             logger.LogWarning("Machine {Name} was not switched off: {Reason}", name, reason);
             events.OfNode(name, "Warning", "FencingFailed", $"{config.FenceProgram} on {config.Name} did not switch the machine off, and is tried again: {reason}");
+            return;
         }
-        else if (await client.Confirmed().FindAsync<Node>(null, name, cancellationToken) is { } node && Readiness(node) == "Unknown" && Mark(node) is null)
+
+        // One that was heard of in its last moment is off all the same. It is switched off once more when its silence shows, for only that proves that nobody has switched it on since.
+        if (await client.Confirmed().FindAsync<Node>(null, name, cancellationToken) is { } node && Readiness(node) == "Unknown" && Mark(node) is null)
         {
             ((node.Spec ??= new()).Taints ??= []).Add(new Taint { Key = WellKnownTaints.OutOfService, Value = Fenced, Effect = TaintEffect.NoExecute, TimeAdded = time.GetUtcNow() });
             await client.UpdateAsync(node, cancellationToken);

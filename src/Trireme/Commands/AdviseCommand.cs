@@ -75,7 +75,7 @@ internal static class AdviseCommand
             given[assumption] = (Number(setting[^1]) ?? throw new UsageException($"--set {assumption.Name} must be a number from 0 on"), "yours");
         }
 
-        return given;
+        return given.FirstOrDefault(g => g.Value.Item1 < 0 || g.Value.Item1 > g.Key.Most).Key is { } wild ? throw new UsageException($"{wild.Name} must be between 0 and {wild.Most}") : given;
     }
 
     private static async Task<string> AskAsync(Question question, CancellationToken cancellationToken)
@@ -120,7 +120,8 @@ internal static class AdviseCommand
 
     private static double? Count(string text) => int.TryParse(text, CultureInfo.InvariantCulture, out var count) && count > 0 ? count : null;
 
-    private static double? Hours(string text) => GoDuration.TryParse(text, out var time) && time.TotalHours is >= 0 and < 1e6 ? time.TotalHours : null;
+    private static double? Hours(string text) =>
+        text is [.. { Length: < 5 } days, 'd'] ? Count(days) * 24 : GoDuration.TryParse(text, out var time) && time.TotalHours is >= 0 and < 1e6 ? time.TotalHours : null;
 
     /// <summary>Asked, or answered by its flag. <c>Read</c> gives null for an answer that has not its <c>Form</c>.</summary>
     private sealed record Question(string Name, string Text, string Default, string Form, Func<string, double?> Read)

@@ -62,9 +62,11 @@ internal static class CheckCommand
     private static async Task<ExitCode> RunAsync(ParseResult parsed, CancellationToken cancellationToken)
     {
         var options = Since(new CheckOptions { Ignore = [.. (parsed.GetValue(s_ignore) ?? []).SelectMany(names => names.Split(',')).Select(name => Find(name).Name)] }, parsed.GetValue(s_since));
-        var report = parsed.GetValue(s_files) is [_, ..] paths
-            ? OfManifests(paths, parsed.GetValue(s_namespace) ?? "default", options)
-            : CheckReport.Of(await ReadAsync(parsed, cancellationToken), options with { Namespace = parsed.GetValue(s_namespace) });
+        var machines = Paths(parsed, s_machines)
+            .Select(file => MachineFacts.Parse(File.ReadAllText(file)) ?? throw new ConfigurationException($"{file} is not what 'trireme check machine' prints")).ToList();
+        var report = Paths(parsed, s_files) is [_, ..] paths
+            ? OfManifests(paths, parsed.GetValue(s_namespace) ?? "default", machines, options)
+            : await OfClusterAsync(s_target.Locate(parsed), machines, options with { Namespace = parsed.GetValue(s_namespace) }, cancellationToken);
         var (format, level) = (parsed.GetRequiredValue(s_output), LevelOf(parsed.GetValue(s_level)));
         if (format == "table")
         {
@@ -79,11 +81,12 @@ internal static class CheckCommand
         return report.Findings.Any(f => f.Level >= LevelOf(parsed.GetValue(s_failOn))) ? ExitCode.Findings : ExitCode.Done;
     }
 
-    private static async Task<Inventory> ReadAsync(ParseResult parsed, CancellationToken cancellationToken)
+    private static string[] Paths(ParseResult parsed, Option<string[]> flag) =>
+        (parsed.GetValue(flag) ?? []) is var paths && !paths.Contains("") ? paths : throw new UsageException($"{flag.Name} names no file");
+
+    private static async Task<CheckReport> OfClusterAsync(Target target, List<MachineFacts> machines, CheckOptions options, CancellationToken cancellationToken)
     {
-        var machines = (parsed.GetValue(s_machines) ?? [])
-            .Select(file => MachineFacts.Parse(File.ReadAllText(file)) ?? throw new ConfigurationException($"{file} is not what 'trireme check machine' prints")).ToList();
-        var (target, only) = (s_target.Locate(parsed), parsed.GetValue(s_namespace));
+        var only = options.Namespace;
         using var connection = new ClusterConnection(target.SignInAsync, TimeProvider.System);
         var inventory = await target.ReadAsync(connection, withEvents: false, only, cancellationToken);
         if (machines.Find(m => !inventory.Objects.Any(o => o is Node && o.Metadata.Name == m.Name)) is { } stranger)
@@ -92,11 +95,11 @@ internal static class CheckCommand
         }
 
         return only is null || inventory.Objects.Any(o => (o is Namespace ? o.Metadata.Name : o.Metadata.Namespace) == only)
-            ? inventory with { Machines = machines }
+            ? CheckReport.Of(inventory with { Machines = machines }, options with { KubectlFlags = target.KubectlFlags })
             : throw new ConfigurationException($"namespaces \"{only}\" not found");
     }
 
-    private static CheckReport OfManifests(string[] paths, string @namespace, CheckOptions options)
+    private static CheckReport OfManifests(string[] paths, string @namespace, List<MachineFacts> machines, CheckOptions options)
     {
         var files = paths.SelectMany(path => Directory.Exists(path)
             ? Directory.EnumerateFiles(path, "*", SearchOption.AllDirectories).Where(f => Path.GetExtension(f) is ".yaml" or ".yml" or ".json").Order(StringComparer.Ordinal).ToArray()
@@ -106,7 +109,7 @@ internal static class CheckCommand
 
         // What was to write into the pipe may have failed: that is no clean bill.
         return read.Count == 0 ? throw new ConfigurationException("no objects passed to check") : CheckReport.Of(
-            new Inventory { Objects = [.. read.Select(r => r.Object)], Now = TimeProvider.System.GetUtcNow() },
+            new Inventory { Objects = [.. read.Select(r => r.Object)], Machines = machines, Now = TimeProvider.System.GetUtcNow() },
             options with { Files = read.Where(r => r.File != "-").ToDictionary(r => (object)r.Object, r => r.File) });
     }
 

@@ -15,6 +15,9 @@ namespace Trireme.Commands;
 /// <param name="Lab">If it is one.</param>
 internal sealed record Target(string? KubeconfigPath, string? Context, MachineDirectory? Directory = null, LabHost? Lab = null)
 {
+    /// <summary>What leads kubectl here, whatever its current context is by then.</summary>
+    public string[] KubectlFlags => KubeconfigPath is null ? [] : Context is null ? [$"--kubeconfig={KubeconfigPath}"] : [$"--kubeconfig={KubeconfigPath}", $"--context={Context}"];
+
     public Task<ApiClientOptions> SignInAsync(CancellationToken cancellationToken) =>
         KubeconfigPath is null ? Task.FromResult(Kubeconfig.InCluster()!) : Kubeconfig.Load(KubeconfigPath).SignInAsync(Context, cancellationToken);
 

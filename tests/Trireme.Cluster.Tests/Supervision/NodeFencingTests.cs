@@ -57,6 +57,19 @@ public sealed class NodeFencingTests : IAsyncDisposable
         Assert.Empty(_events);
     }
 
+    [Fact]
+    public async Task Workers_that_fall_silent_together_stay_on_however_many_servers_speak()
+    {
+        Silent("bc");
+        foreach (var name in "xyz")
+        {
+            _api.Seed(new Node { Metadata = new() { Name = $"{name}", Labels = new() { [WellKnownLabels.ControlPlane] = "" } } });
+        }
+
+        await WaitAsync("/bin/false");
+        Assert.Empty(_events);
+    }
+
     private async Task<NodeFencing> WaitAsync(string program)
     {
         var config = new MachineConfig { Name = "a", AdvertiseAddress = IPAddress.Loopback, FenceProgram = program, FenceAfter = "1h" };

@@ -1,0 +1,31 @@
+using Trireme.Api.Models.Admissionregistration.V1;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Audit.Findings;
+using Trireme.Audit.Model;
+
+namespace Trireme.Audit.Rules;
+
+internal sealed class NodeAddressRule() : Rule(
+    "node-address",
+    "Whoever is told the address of one node is lost with it. Looked at: the URLs of webhooks, the registries of images, and the variables and arguments of containers.")
+{
+    internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
+        (from webhook in Backend.Webhooks(cluster)
+         where webhook.Hook.FailurePolicy != FailurePolicyType.Ignore
+         from node in NodesIn(cluster, [webhook.Hook.ClientConfig?.Url])
+         select Found(Level.Critical, Subject.Of(webhook.Owner), node, $"the writes that {webhook.Hook.Name} is asked about"))
+        .Concat(
+            from workload in cluster.Workloads
+            let texts = workload.Spec.Words.Concat(workload.Spec.Images).Concat((workload.Spec.Containers ?? []).SelectMany(c => c.Env ?? []).Select(e => e.Value))
+            from node in NodesIn(cluster, texts)
+            where workload is { Object: not Pod, Least: > 0 }
+            select Found(Level.Warning, Subject.Of(workload), node, "what it needs from there"));
+
+    // Who names several has thought of it.
+    private static List<Node> NodesIn(ClusterModel cluster, IEnumerable<string?> texts) => cluster.Nodes.Count > 1
+        && texts.SelectMany(text => (text ?? "").Split('/', ':', '=', ',', '@', ' ')).Where(word => word.Contains('.', StringComparison.Ordinal))
+            .Select(cluster.ControlPlane.NodeAt).OfType<Node>().Distinct().ToList() is [_] only ? only : [];
+
+    private static Finding Found(Level level, Subject subject, Node node, string dies) =>
+        new(level, subject, $"it names the address of {node.Name}", dies, "until that machine is back", new("Name a Service, or an address that moves"));
+}
