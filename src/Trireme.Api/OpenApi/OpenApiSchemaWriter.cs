@@ -41,7 +41,8 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
         else if (_written.Add(name))
         {
             writer.WritePropertyName(name);
-            WriteNode(resource.Schema.Root, inlineType: true, description: resource.Schema.Root.Description.Length > 0 ? "" : $"{resource.Kind} is a custom resource.", kinds: _kinds[name]);
+            Require(SchemaCatalog.Find("meta.v1.ObjectMeta")!);
+            PublishedSchema.Of(resource, isVersion3, ReferencePrefix).Write(writer);
         }
 
         if (resource.Supports("list") && _written.Add(OpenApiNames.OfList(resource)))
@@ -165,10 +166,9 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
         }
 
         writer.WriteStartObject();
-        var text = description.Length > 0 ? description : node.Description;
-        if (text.Length > 0)
+        if (description.Length > 0)
         {
-            writer.WriteString("description", text);
+            writer.WriteString("description", description);
         }
 
         WriteType(node);
@@ -191,11 +191,6 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
 
         WriteChildren(node);
         WriteExtensions(node);
-        if (node.Constraints is { } constraints)
-        {
-            WriteConstraints(constraints);
-        }
-
         WriteKinds(kinds);
         writer.WriteEndObject();
     }
@@ -224,7 +219,7 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
             SchemaKind.Int32 => ("integer", "int32"),
             SchemaKind.Int64 => ("integer", "int64"),
             SchemaKind.Integer => ("integer", null),
-            SchemaKind.Number => ("number", node.Constraints is null && node.TypeName is null ? "double" : null),
+            SchemaKind.Number => ("number", node.TypeName is null ? "double" : null),
             SchemaKind.Bytes => ("string", "byte"),
             SchemaKind.Any => (null, null),
             SchemaKind.IntOrString => (isVersion3 ? null : "string", "int-or-string"),
@@ -235,15 +230,9 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
             writer.WriteString("type", type);
         }
 
-        format = node.Constraints?.Format ?? format;
         if (format is not null)
         {
             writer.WriteString("format", format);
-        }
-
-        if (node.Nullable && isVersion3)
-        {
-            writer.WriteBoolean("nullable", true);
         }
     }
 
@@ -291,9 +280,7 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
 
     private static string DescriptionOf(SchemaNode node, SchemaField field)
     {
-        // A custom resource describes itself, but for what every object has.
-        var isObject = node.TryGetField("kind", out _) && node.TryGetField("apiVersion", out _);
-        var text = node.TypeName is not null || (isObject && field.Name is "kind" or "apiVersion" or "metadata") ? TypeDescriptions.Of(node.TypeName, field.Name) : "";
+        var text = TypeDescriptions.Of(node.TypeName, field.Name);
         return (field.Deprecated, text.Length) switch
         {
             (true, 0) => "Deprecated.",
@@ -336,11 +323,6 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
             writer.WriteBoolean("x-kubernetes-preserve-unknown-fields", true);
         }
 
-        if (node.EmbeddedResource)
-        {
-            writer.WriteBoolean("x-kubernetes-embedded-resource", true);
-        }
-
         if (node.Kind == SchemaKind.IntOrString)
         {
             writer.WriteBoolean("x-kubernetes-int-or-string", true);
@@ -367,98 +349,13 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
         }
     }
 
-    private void WriteConstraints(SchemaConstraints constraints)
-    {
-        WriteNumber("minimum", constraints.Minimum);
-        WriteNumber("maximum", constraints.Maximum);
-        WriteFlag("exclusiveMinimum", constraints.ExclusiveMinimum);
-        WriteFlag("exclusiveMaximum", constraints.ExclusiveMaximum);
-        WriteNumber("multipleOf", constraints.MultipleOf);
-        WriteNumber("minLength", constraints.MinLength);
-        WriteNumber("maxLength", constraints.MaxLength);
-        WriteNumber("minItems", constraints.MinItems);
-        WriteNumber("maxItems", constraints.MaxItems);
-        WriteNumber("minProperties", constraints.MinProperties);
-        WriteNumber("maxProperties", constraints.MaxProperties);
-        WriteFlag("uniqueItems", constraints.UniqueItems);
-        if (constraints.Pattern is not null)
-        {
-            writer.WriteString("pattern", constraints.Pattern);
-        }
-
-        if (!isVersion3)
-        {
-            // Version 2 knows no combinations; clients must not reject what the server would take.
-            return;
-        }
-
-        WriteCombination("allOf", constraints.AllOf);
-        WriteCombination("anyOf", constraints.AnyOf);
-        WriteCombination("oneOf", constraints.OneOf);
-        if (constraints.Not is { } not)
-        {
-            writer.WritePropertyName("not");
-            WriteNode(not, inlineType: true);
-        }
-
-        if (constraints.Rules.Count > 0)
-        {
-            writer.WriteStartArray("x-kubernetes-validations");
-            foreach (var rule in constraints.Rules)
-            {
-                writer.WriteStartObject();
-                writer.WriteString("rule", rule.Rule);
-                if (rule.Message is not null)
-                {
-                    writer.WriteString("message", rule.Message);
-                }
-
-                writer.WriteEndObject();
-            }
-
-            writer.WriteEndArray();
-        }
-    }
-
-    private void WriteCombination(string name, IReadOnlyList<SchemaNode> nodes)
-    {
-        if (nodes.Count == 0)
-        {
-            return;
-        }
-
-        writer.WriteStartArray(name);
-        foreach (var node in nodes)
-        {
-            WriteNode(node, inlineType: true);
-        }
-
-        writer.WriteEndArray();
-    }
-
-    private void WriteNumber(string name, double? value)
-    {
-        if (value is { } number)
-        {
-            writer.WriteNumber(name, number);
-        }
-    }
-
-    private void WriteFlag(string name, bool value)
-    {
-        if (value)
-        {
-            writer.WriteBoolean(name, true);
-        }
-    }
-
     private static string? ReferenceOf(SchemaNode node) => node.Kind switch
     {
         SchemaKind.Object => node.TypeName is { } type ? OpenApiNames.OfType(type) : null,
         SchemaKind.Quantity => OpenApiNames.Quantity,
         SchemaKind.Time => OpenApiNames.Time,
         SchemaKind.MicroTime => OpenApiNames.MicroTime,
-        SchemaKind.IntOrString when node.Constraints is null && node.Description.Length == 0 && node.Enum is null => OpenApiNames.IntOrString,
+        SchemaKind.IntOrString => OpenApiNames.IntOrString,
         _ => null,
     };
 

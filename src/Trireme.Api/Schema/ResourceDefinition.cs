@@ -73,6 +73,12 @@ public sealed record ResourceDefinition
     /// <summary>Whether the definition came from a CustomResourceDefinition.</summary>
     public bool IsCustom { get; init; }
 
+    /// <summary>Of a custom resource: the <c>spec</c> of its definition, which must not be changed.</summary>
+    public Documents.ApiObject? CustomSpec { get; init; }
+
+    /// <summary>Of a custom resource: what its definition says of a version; null when it has none such.</summary>
+    public Documents.ApiObject? CustomVersion(string name) => CustomSpec?.GetArray("versions")?.Objects.FirstOrDefault(v => v.GetString("name") == name);
+
     /// <summary>Whether objects are worked out when somebody asks, and never stored (metrics).</summary>
     public bool IsComputed { get; init; }
 

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Trireme.Cel.Functions;
 
 namespace Trireme.Api.Schema;
 
@@ -56,24 +57,17 @@ public sealed class SchemaConstraints
             return true;
         }
 
-        _compiled ??= TryCompile(Pattern);
-        return _compiled?.IsMatch(value) ?? false;
-    }
-
-    /// <summary>Compiles a pattern in the RE2-like subset; null when it cannot be.</summary>
-    public static Regex? TryCompile(string pattern)
-    {
         try
         {
-            return new Regex(pattern, RegexOptions.NonBacktracking | RegexOptions.CultureInvariant);
+            return (_compiled ??= Re2.Parse(Pattern))?.Regex.IsMatch(value) ?? false;
         }
-        catch (Exception e) when (e is ArgumentException or NotSupportedException)
+        catch (RegexMatchTimeoutException)
         {
-            return null;
+            return false;
         }
     }
 
-    private Regex? _compiled;
+    private Re2? _compiled;
 }
 
 /// <summary>One CEL rule of a structural schema.</summary>

@@ -114,9 +114,6 @@ public sealed class SchemaNode
     /// <summary>The types of which one must stand here, told apart by their JSON; empty for a place that has one type or none.</summary>
     internal IReadOnlyList<SchemaNode> Alternatives { get; init; } = [];
 
-    /// <summary>Text for <c>kubectl explain</c>; may be empty.</summary>
-    public string Description { get; internal init; } = "";
-
     public bool TryGetField(string name, [NotNullWhen(true)] out SchemaField? field)
     {
         field = null;
@@ -125,6 +122,25 @@ public sealed class SchemaNode
 
     /// <summary>The type of a field; null when the schema does not name it.</summary>
     public SchemaNode? Field(string name) => TryGetField(name, out var field) ? field.Schema : null;
+
+    /// <summary>What tells an item of this list from the others: its keys, or where there are none itself.</summary>
+    internal ApiNode KeyOf(ApiNode item)
+    {
+        var keys = new ApiObject();
+        foreach (var key in ListKeys)
+        {
+            keys[key] = item[key];
+        }
+
+        return ListType == ListType.Map ? keys : item;
+    }
+
+    /// <summary>Finds for an item of this list what it was in an earlier one. Only items with keys have a past.</summary>
+    internal Func<ApiNode, ApiNode?> Correlate(ApiNode? earlier)
+    {
+        var byKey = ListType == ListType.Map ? earlier?.AsArray()?.ToLookup(KeyOf, ApiNodeComparer.Instance) : null;
+        return item => byKey?[KeyOf(item)].FirstOrDefault();
+    }
 
     /// <summary>The fields that Kubernetes writes even when they were not given: structs, and scalars that are not optional.</summary>
     internal IReadOnlyList<SchemaField> ZeroValued { get; private set; } = [];

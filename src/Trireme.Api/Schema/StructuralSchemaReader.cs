@@ -27,7 +27,6 @@ internal static class StructuralSchemaReader
         {
             PreserveUnknownFields = schema.GetBoolean("x-kubernetes-preserve-unknown-fields") == true,
             Constraints = ReadConstraints(schema),
-            Description = schema.GetString("description") ?? "",
         };
         node.SetFields(Number(fields));
         return node;
@@ -53,7 +52,6 @@ internal static class StructuralSchemaReader
             PreserveUnknownFields = kind == SchemaKind.Any || schema.GetBoolean("x-kubernetes-preserve-unknown-fields") == true
                 || (kind == SchemaKind.Object && !hasFields && schema["additionalProperties"]?.AsBoolean() == true),
             Constraints = ReadConstraints(schema),
-            Description = schema.GetString("description") ?? "",
             Items = kind switch
             {
                 SchemaKind.List => schema.GetObject("items") is { } items ? Read(items) : SchemaNode.AnyValue,

@@ -1,5 +1,6 @@
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
+using Trireme.Cel.Functions;
 
 namespace Trireme.Api.Validation;
 
@@ -57,6 +58,10 @@ internal static class CustomResourceDefinitionValidation
         ValidateVersions(spec, errors);
     }
 
+    /// <summary>Kinds are labels but for their case.</summary>
+    public static IReadOnlyList<string> KindName(string kind) =>
+        NameRules.Dns1035Label(kind.ToLowerInvariant()) is [_, ..] problems ? ["may have mixed case, but should otherwise match: " + string.Join(',', problems)] : [];
+
     public static void Update(ApiDocument updated, ApiDocument existing, List<FieldError> errors)
     {
         Checks.RequireUnchanged(updated.Find("spec", "group"), existing.Find("spec", "group"), s_specPath.Child("group"), errors);
@@ -79,6 +84,8 @@ internal static class CustomResourceDefinitionValidation
             return;
         }
 
+        // Kubernetes names what all versions have in common by the fields of its first API.
+        var areAlike = versions.All(v => ApiNode.DeepEquals(v["schema"], versions[0]["schema"]));
         var seen = new HashSet<string>(StringComparer.Ordinal);
         var storage = 0;
         var index = 0;
@@ -97,15 +104,9 @@ internal static class CustomResourceDefinitionValidation
             {
                 errors.Add(FieldError.Required(at.Child("schema", "openAPIV3Schema"), "schemas are required"));
             }
-            else
+            else if (!areAlike || index == 1)
             {
-                if (schema.GetString("type") != "object")
-                {
-                    errors.Add(FieldError.Invalid(
-                        at.Child("schema", "openAPIV3Schema").Child("type"), schema.GetString("type") ?? "", "must be object at the root"));
-                }
-
-                ValidateSchema(schema, at.Child("schema", "openAPIV3Schema"), errors);
+                ValidateRoot(schema, (areAlike ? s_specPath.Child("validation") : at.Child("schema")).Child("openAPIV3Schema"), errors);
             }
         }
 
@@ -115,9 +116,26 @@ internal static class CustomResourceDefinitionValidation
         }
     }
 
+    private static void ValidateRoot(ApiObject schema, FieldPath path, List<FieldError> errors)
+    {
+        var found = new List<FieldError>();
+        if (schema.GetString("type") != "object" && (schema["type"] is not null || schema.GetBoolean("x-kubernetes-preserve-unknown-fields") != true))
+        {
+            found.Add(FieldError.Invalid(path.Child("type"), schema.GetString("type") ?? "", "must be object at the root"));
+        }
+
+        ValidateSchema(schema, path, found);
+        if (found.Count == 0)
+        {
+            new SchemaRuleValidation(found).Validate(StructuralSchemaReader.ReadRoot(schema), path);
+        }
+
+        errors.AddRange(found);
+    }
+
     private static void ValidateSchema(ApiObject schema, FieldPath path, List<FieldError> errors)
     {
-        if (schema.GetString("pattern") is { } pattern && SchemaConstraints.TryCompile(pattern) is null)
+        if (schema.GetString("pattern") is { } pattern && Re2.Parse(pattern) is null)
         {
             errors.Add(FieldError.Invalid(path.Child("pattern"), pattern, "must be a valid regular expression, but isn't"));
         }

@@ -40,6 +40,12 @@ internal static class KindRules
         [new("networking.k8s.io", "Ingress")] = NetworkValidation.Ingress,
         [new("networking.k8s.io", "IngressClass")] = NetworkValidation.IngressClass,
         [new("networking.k8s.io", "NetworkPolicy")] = NetworkValidation.NetworkPolicy,
+        [new(WebhookValidation.Group, "ValidatingWebhookConfiguration")] = WebhookValidation.Configuration,
+        [new(WebhookValidation.Group, "MutatingWebhookConfiguration")] = WebhookValidation.Configuration,
+        [new(WebhookValidation.Group, "ValidatingAdmissionPolicy")] = AdmissionPolicyValidation.Validating,
+        [new(WebhookValidation.Group, "MutatingAdmissionPolicy")] = AdmissionPolicyValidation.Mutating,
+        [new(WebhookValidation.Group, "ValidatingAdmissionPolicyBinding")] = AdmissionPolicyValidation.Binding,
+        [new(WebhookValidation.Group, "MutatingAdmissionPolicyBinding")] = AdmissionPolicyValidation.Binding,
         [new("apiregistration.k8s.io", "APIService")] = ApiServiceValidation.Validate,
         [new("apiextensions.k8s.io", "CustomResourceDefinition")] = CustomResourceDefinitionValidation.Validate,
     };

@@ -29,6 +29,10 @@ public static class ObjectValidator
         {
             PodValidation.ValidateCreate(document, errors);
         }
+        else if (resource.IsCustom)
+        {
+            ValidateCustom(document, null, resource, errors, null);
+        }
 
         return errors;
     }
@@ -39,7 +43,8 @@ public static class ObjectValidator
     /// <param name="resource">Their resource.</param>
     /// <param name="subresource">The subresource that is written, if any: through <c>status</c> and others only what holds for every write is checked,
     /// since the rest of the object comes from the stored one; and that part of a pod's spec which a subresource changes.</param>
-    public static IReadOnlyList<FieldError> ValidateUpdate(ApiDocument updated, ApiDocument existing, ResourceDefinition resource, string? subresource = null)
+    /// <param name="warn">Is told of rules that the object broke before, and still does.</param>
+    public static IReadOnlyList<FieldError> ValidateUpdate(ApiDocument updated, ApiDocument existing, ResourceDefinition resource, string? subresource = null, Action<string>? warn = null)
     {
         var errors = new List<FieldError>();
         MetadataValidation.ValidateUpdate(updated, existing, errors);
@@ -59,12 +64,19 @@ public static class ObjectValidator
         {
             PodSubresourceValidation.Validate(updated, existing, subresource, errors);
         }
-        else if (resource.IsCustom)
+
+        if (resource.IsCustom)
         {
-            StructuralValidator.Check(updated.Root, resource.Schema.Root, FieldPath.Root, errors);
+            ValidateCustom(updated, existing, resource, errors, warn);
         }
 
         return errors;
+    }
+
+    private static void ValidateCustom(ApiDocument document, ApiDocument? existing, ResourceDefinition resource, List<FieldError> errors, Action<string>? warn)
+    {
+        StructuralValidator.Check(document.Root, resource.Schema.Root, FieldPath.Root, errors, existing?.Root);
+        SchemaRules.Of(resource.Schema.Root).Check(document.Root, existing?.Root, FieldPath.Root, errors, warn);
     }
 
     private static void Validate(ApiDocument document, ResourceDefinition resource, List<FieldError> errors)
@@ -72,7 +84,6 @@ public static class ObjectValidator
         MetadataValidation.Validate(document, resource, errors);
         if (resource.IsCustom)
         {
-            StructuralValidator.Check(document.Root, resource.Schema.Root, FieldPath.Root, errors);
             return;
         }
 

@@ -1,15 +1,12 @@
 using System.Globalization;
-using System.Net;
 using System.Text.Json;
 using Trireme.Api.Documents;
-using Trireme.Api.Models;
 using Trireme.Api.Schema;
-using Trireme.Primitives;
 
 namespace Trireme.Api.Validation;
 
 /// <summary>Checks a custom resource against its structural schema, in the words of Kubernetes: <c>spec.size in body must be of type integer: "string"</c>.</summary>
-/// <remarks>CEL rules are not evaluated here; they are in <see cref="SchemaConstraints.Rules"/>.</remarks>
+/// <remarks>What an update leaves as it was is not refused, whatever the schema has become (KEP-4008). CEL is for <see cref="SchemaRules"/>.</remarks>
 public static class StructuralValidator
 {
     /// <summary>Everything that is wrong with a value of a given type.</summary>
@@ -20,7 +17,17 @@ public static class StructuralValidator
         return errors;
     }
 
-    internal static void Check(ApiNode value, SchemaNode schema, FieldPath path, List<FieldError> errors)
+    internal static void Check(ApiNode value, SchemaNode schema, FieldPath path, List<FieldError> errors, ApiNode? old = null)
+    {
+        var before = errors.Count;
+        CheckValue(value, old, schema, path, errors);
+        if (errors.Count > before && old is not null && ApiNode.DeepEquals(value, old))
+        {
+            errors.RemoveRange(before, errors.Count - before);
+        }
+    }
+
+    private static void CheckValue(ApiNode value, ApiNode? old, SchemaNode schema, FieldPath path, List<FieldError> errors)
     {
         if (schema.TypeName is not null)
         {
@@ -48,17 +55,17 @@ public static class StructuralValidator
         switch (value)
         {
             case ApiObject o when schema.Kind is SchemaKind.Object or SchemaKind.Any:
-                CheckFields(o, schema, path, errors);
+                CheckFields(o, old, schema, path, errors);
                 break;
             case ApiObject o when schema.Items is { } items:
                 foreach (var (name, child) in o)
                 {
-                    Check(child, items, path.Child(name), errors);
+                    Check(child, items, path.Child(name), errors, old?[name]);
                 }
 
                 break;
             case ApiArray a:
-                CheckList(a, schema, path, errors);
+                CheckList(a, old, schema, path, errors);
                 break;
         }
 
@@ -68,7 +75,7 @@ public static class StructuralValidator
         }
     }
 
-    private static void CheckFields(ApiObject value, SchemaNode schema, FieldPath path, List<FieldError> errors)
+    private static void CheckFields(ApiObject value, ApiNode? old, SchemaNode schema, FieldPath path, List<FieldError> errors)
     {
         foreach (var field in schema.Fields)
         {
@@ -81,18 +88,19 @@ public static class StructuralValidator
             }
             else
             {
-                Check(child, field.Schema, path.Child(field.Name), errors);
+                Check(child, field.Schema, path.Child(field.Name), errors, old?[field.Name]);
             }
         }
     }
 
-    private static void CheckList(ApiArray list, SchemaNode schema, FieldPath path, List<FieldError> errors)
+    private static void CheckList(ApiArray list, ApiNode? old, SchemaNode schema, FieldPath path, List<FieldError> errors)
     {
+        var earlier = schema.Correlate(old);
         for (var i = 0; i < list.Count; i++)
         {
             if (schema.Items is { } items)
             {
-                Check(list[i], items, path.Index(i), errors);
+                Check(list[i], items, path.Index(i), errors, earlier(list[i]));
             }
         }
 
@@ -104,18 +112,7 @@ public static class StructuralValidator
         var seen = new HashSet<string>(StringComparer.Ordinal);
         for (var i = 0; i < list.Count; i++)
         {
-            var identity = list[i];
-            if (schema.ListType == ListType.Map)
-            {
-                var keys = new ApiObject();
-                foreach (var key in schema.ListKeys)
-                {
-                    keys[key] = list[i][key];
-                }
-
-                identity = keys;
-            }
-
+            var identity = schema.KeyOf(list[i]);
             if (!seen.Add(identity.ToString()))
             {
                 errors.Add(FieldError.Duplicate(path.Index(i), identity));
@@ -212,9 +209,9 @@ public static class StructuralValidator
             errors.Add(FieldError.Invalid(path, value, $"{path} in body should match '{limits.Pattern}'"));
         }
 
-        if (limits.Format is { } format && !HasFormat(value.Text, format))
+        if (limits.Format is { } format && !StringFormats.Has(value.Text, format))
         {
-            errors.Add(FieldError.Invalid(path, value, $"{path} in body must be of type {format}: \"{value.Text}\""));
+            errors.Add(FieldError.TypeInvalid(path, value, $"{path} in body must be of type {format}: \"{value.Text}\""));
         }
     }
 
@@ -267,14 +264,12 @@ public static class StructuralValidator
         _ => true,
     };
 
-    private static string TypeName(SchemaKind kind) => kind switch
+    internal static string TypeName(SchemaKind kind) => kind switch
     {
         SchemaKind.Object or SchemaKind.Map => "object",
         SchemaKind.List => "array",
         SchemaKind.Boolean => "boolean",
-        SchemaKind.Int32 => "int32",
-        SchemaKind.Int64 => "int64",
-        SchemaKind.Integer => "integer",
+        SchemaKind.Int32 or SchemaKind.Int64 or SchemaKind.Integer => "integer",
         SchemaKind.Number => "number",
         SchemaKind.IntOrString => "integer,string",
         _ => "string",
@@ -288,22 +283,5 @@ public static class StructuralValidator
         JsonValueKind.True or JsonValueKind.False => "boolean",
         JsonValueKind.Number => value.AsInt64() is null ? "number" : "integer",
         _ => "null",
-    };
-
-    /// <summary>The formats that Kubernetes enforces; others only inform.</summary>
-    private static bool HasFormat(string text, string format) => format switch
-    {
-        "date-time" or "datetime" => KubernetesTime.TryParse(text, out _),
-        "date" => DateOnly.TryParseExact(text, "yyyy-MM-dd", CultureInfo.InvariantCulture, DateTimeStyles.None, out _),
-        "uuid" or "uuid3" or "uuid4" or "uuid5" => Guid.TryParseExact(text, "D", out _) || Guid.TryParseExact(text, "N", out _),
-        "ipv4" => IPAddress.TryParse(text, out var v4) && v4.AddressFamily == System.Net.Sockets.AddressFamily.InterNetwork && text.Count(c => c == '.') == 3,
-        "ipv6" => IPAddress.TryParse(text, out var v6) && v6.AddressFamily == System.Net.Sockets.AddressFamily.InterNetworkV6,
-        "cidr" => IPNetwork.TryParse(text, out _),
-        "uri" => Uri.TryCreate(text, UriKind.Absolute, out _),
-        "hostname" => NameRules.Dns1123Subdomain(text.TrimEnd('.')).Count == 0,
-        "byte" => System.Buffers.Text.Base64.IsValid(text),
-        "email" => text.IndexOf('@', StringComparison.Ordinal) is > 0 and var at && at < text.Length - 1,
-        "duration" => GoDuration.TryParse(text, out _),
-        _ => true,
     };
 }

@@ -11,7 +11,15 @@ internal enum AdmissionOperation
     Create,
     Update,
     Delete,
+
+    /// <summary>exec, attach, port-forward or proxy; only webhooks and policies hear of it.</summary>
+    Connect,
 }
+
+/// <summary>What webhooks and policies are shown of a subresource that has a kind of its own, such as Scale.</summary>
+/// <param name="Show">The request as its client made it, of the change that it has become.</param>
+/// <param name="TakeBack">Carries what they have changed from the first object into the second; null where nothing can be.</param>
+internal sealed record AdmissionView(Func<AdmissionRequest, AdmissionRequest> Show, Action<ApiDocument, ApiDocument>? TakeBack = null);
 
 /// <summary>A change on its way to the store, as admission sees it.</summary>
 internal sealed record AdmissionRequest
@@ -44,6 +52,18 @@ internal sealed record AdmissionRequest
 
     /// <summary>Adds a warning to the answer.</summary>
     public required Action<string> Warn { get; init; }
+
+    /// <summary>Adds an annotation to the audit log's entry.</summary>
+    public required Action<string, string> Annotate { get; init; }
+
+    /// <summary>Makes the fields of its CreateOptions, UpdateOptions or DeleteOptions.</summary>
+    public Func<ApiObject>? Options { get; init; }
+
+    /// <summary>Null where webhooks and policies see it as it is.</summary>
+    public AdmissionView? View { get; init; }
+
+    /// <summary>Null until a webhook or a policy was asked to change it.</summary>
+    public Reinvocation? Reinvocation { get; set; }
 
     /// <summary>Changes of other objects that must happen in the same transaction, such as a quota's count.</summary>
     public List<(Condition Condition, Operation Operation)> SideEffects { get; } = [];

@@ -1,3 +1,4 @@
+using Trireme.ApiServer.Admission.Configured;
 using Trireme.ApiServer.Admission.PodSecurity;
 using Trireme.ApiServer.Requests;
 using Trireme.Primitives;
@@ -12,10 +13,12 @@ internal static class PluginTable
     /// <param name="reader">The caches.</param>
     /// <param name="quotas">What is taken of quotas.</param>
     /// <param name="names">Names for what plugins add.</param>
+    /// <param name="configured">Webhooks and policies.</param>
     /// <param name="enabled">Names given to <c>--enable-admission-plugins</c>.</param>
     /// <param name="time">Clock.</param>
     /// <exception cref="ConfigurationException">A name is not known.</exception>
-    public static AdmissionChain Create(ResourceLookup lookup, IResourceReader reader, QuotaBook quotas, NameGenerator names, IReadOnlyList<string> enabled, TimeProvider time)
+    public static AdmissionChain Create(
+        ResourceLookup lookup, IResourceReader reader, QuotaBook quotas, NameGenerator names, ConfiguredAdmission configured, IReadOnlyList<string> enabled, TimeProvider time)
     {
         List<IAdmissionPlugin> plugins =
         [
@@ -34,9 +37,10 @@ internal static class PluginTable
             new CertificateAdmission(),
             new RbacEscalation(lookup, reader),
             new DenyServiceExternalIPs(),
+            configured,
             new ResourceQuotaAdmission(lookup, reader, quotas),
         ];
-        var unknown = enabled.FirstOrDefault(wanted => !plugins.Exists(p => p.Name == wanted));
+        var unknown = enabled.Except(ConfiguredAdmission.Names).FirstOrDefault(wanted => !plugins.Exists(p => p.Name == wanted));
         return unknown is not null
             ? throw new ConfigurationException($"enable-admission-plugins plugin \"{unknown}\" is unknown")
             : new AdmissionChain([.. plugins.Where(p => p is not DenyServiceExternalIPs || enabled.Contains(p.Name))]);

@@ -69,6 +69,12 @@ internal sealed class AuditStage(AuditLog? log, TimeProvider time, RequestHandle
             json.WriteStartObject("annotations"u8);
             json.WriteString("authorization.k8s.io/decision"u8, code == StatusCodes.Status403Forbidden ? "forbid" : "allow");
             json.WriteString("authorization.k8s.io/reason"u8, context.AuthorizationReason ?? "");
+            foreach (var (key, value) in context.AuditAnnotations?.Where(a => !a.Key.StartsWith("authorization.k8s.io/", StringComparison.Ordinal)) ?? [])
+            {
+                json.WriteString(key, value);
+            }
+
+
             json.WriteEndObject();
             json.WriteEndObject();
         }

@@ -20,7 +20,14 @@ internal sealed class CacheReads(StoreReflector reflector, ConsistentReads consi
     /// </exception>
     public async Task<bool> WaitAsync(HttpContext http, WatchCache cache, VersionMatch match, Revision revision, CancellationToken cancellationToken)
     {
-        if (!cache.Filled.IsCompleted)
+        var isConfirmed = await WaitForWatchAsync(http, cache, match, revision, cancellationToken);
+        await (cache.Feed?.CatchUpAsync(cancellationToken) ?? Task.CompletedTask);
+        return cache.IsRetired ? throw new ApiStatusException(ApiStatus.TooManyRequests($"The definition of {cache.Resource.Name} has just changed, please try again", 1)) : isConfirmed;
+    }
+
+    private async Task<bool> WaitForWatchAsync(HttpContext http, WatchCache cache, VersionMatch match, Revision revision, CancellationToken cancellationToken)
+    {
+        if (!cache.Filled.IsCompleted && cache.Feed is null)
         {
             await WaitUntilFilledAsync(cache, cancellationToken);
         }
@@ -98,7 +105,8 @@ internal sealed class CacheReads(StoreReflector reflector, ConsistentReads consi
         return snapshot;
     }
 
-    private async Task WaitUntilFilledAsync(WatchCache cache, CancellationToken cancellationToken)
+    /// <exception cref="ApiStatusException">429: it takes longer than some seconds.</exception>
+    public async Task WaitUntilFilledAsync(WatchCache cache, CancellationToken cancellationToken)
     {
         try
         {

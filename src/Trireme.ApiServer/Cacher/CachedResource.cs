@@ -29,6 +29,9 @@ public sealed class CachedResource
     /// <summary>Makes the served form of a stored value, for a version that is not the stored one; null when they are the same.</summary>
     public Func<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>? Transform { get; init; }
 
+    /// <summary>In place of <see cref="Transform"/> where somebody has to be asked, who may take long or fail (<see cref="ConvertingFeed"/>).</summary>
+    public Func<IEnumerable<ReadOnlyMemory<byte>>, CancellationToken, Task<IReadOnlyList<byte[]>>>? Convert { get; init; }
+
     /// <summary>Beginning of the keys of a resource: <c>/registry/pods/</c>, <c>/registry/apps/deployments/</c>.</summary>
     public static string PrefixOf(string root, ResourceDefinition definition)
     {

@@ -36,6 +36,7 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
     private readonly Dictionary<string, WatchCache[]> _byPrefix = new(StringComparer.Ordinal);
     private long _progress;
     private bool _hasRun;
+    private CancellationToken _stopping;
     private Revision? _catchUp; // revision at which caches that were filled from the past are current
     private TaskCompletionSource? _advanced;
     private Dictionary<WatchCache, List<StoreEvent>>? _late;
@@ -59,10 +60,12 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
     public WatchCache Add(CachedResource resource)
     {
         var cache = new WatchCache(resource, () => Progress, time, logger);
+        cache.Feed = resource.Convert is null ? null : new ConvertingFeed(cache, stop => ListNewestAsync(cache, stop), time, _stopping);
         lock (_lock)
         {
             _byPrefix[resource.Prefix] = _byPrefix.TryGetValue(resource.Prefix, out var there) ? [.. there, cache] : [cache];
-            if (_hasRun)
+            cache.Feed?.Take(null, Progress);
+            if (_hasRun && cache.Feed is null)
             {
                 (_late ??= [])[cache] = [];
             }
@@ -90,9 +93,9 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
             }
 
             _late?.Remove(cache);
+            cache.Retire();
         }
 
-        cache.Replace([], Progress);
         cache.MarkFilled();
     }
 
@@ -108,8 +111,7 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
             }
         }
 
-        var revision = await store.CurrentRevisionAsync(cancellationToken);
-        var entries = await ListAsync(cache.Resource.Prefix, revision, cancellationToken);
+        var (entries, revision) = await ListNewestAsync(cache, cancellationToken);
         lock (_lock)
         {
             if (_late?.Remove(cache, out var events) == true)
@@ -146,6 +148,7 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
     public async Task<ObjectSnapshot> ReadStoreAsync(WatchCache cache, Revision revision, CancellationToken cancellationToken)
     {
         var entries = await ListAsync(cache.Resource.Prefix, revision, cancellationToken);
+        entries = cache.Feed is null ? entries : await cache.Feed.ConvertAsync(entries, cancellationToken);
         var indexer = new ObjectIndexer(cache.Resource.FieldPaths);
         var objects = new List<CacheEntry>(entries.Count);
         foreach (var entry in entries)
@@ -164,6 +167,7 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        _stopping = cancellationToken;
         var bookmarks = BookmarkAsync(stop.Token);
         var pauses = new Backoff(s_backOffMin, s_backOffMax);
         try
@@ -236,6 +240,11 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
         {
             foreach (var cache in caches)
             {
+                cache.Feed?.Take(null, Progress);
+            }
+
+            foreach (var cache in caches.Where(c => c.Feed is null))
+            {
                 cache.Replace(lists[cache.Resource.Prefix], revision);
                 _late?.Remove(cache);
             }
@@ -261,6 +270,12 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
                     lists[resourcePrefix] = entries;
                 }
             });
+    }
+
+    private async Task<(List<StoredEntry> Entries, Revision Revision)> ListNewestAsync(WatchCache cache, CancellationToken cancellationToken)
+    {
+        var revision = await store.CurrentRevisionAsync(cancellationToken);
+        return (await ListAsync(cache.Resource.Prefix, revision, cancellationToken), revision);
     }
 
     private async Task<List<StoredEntry>> ListAsync(string resourcePrefix, Revision revision, CancellationToken cancellationToken)
@@ -303,7 +318,11 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
 
                 foreach (var (cache, events) in byCache ?? [])
                 {
-                    if (_late is not null && _late.TryGetValue(cache, out var kept))
+                    if (cache.Feed is { } feed)
+                    {
+                        feed.Take(events, Progress);
+                    }
+                    else if (_late is not null && _late.TryGetValue(cache, out var kept))
                     {
                         kept.AddRange(events);
                     }
@@ -354,7 +373,7 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
             if (_catchUp <= Progress)
             {
                 _catchUp = null;
-                foreach (var cache in _byPrefix.Values.SelectMany(c => c).Where(c => _late?.ContainsKey(c) != true))
+                foreach (var cache in _byPrefix.Values.SelectMany(c => c).Where(c => _late?.ContainsKey(c) != true && c.Feed is null))
                 {
                     cache.MarkFilled();
                 }

@@ -57,6 +57,12 @@ public sealed class WatchCache
 
     public CachedResource Resource { get; }
 
+    /// <summary>What fills it, if its objects are converted by a webhook.</summary>
+    internal ConvertingFeed? Feed { get; set; }
+
+    /// <summary>Whether it is fed no more, for its definition has changed or gone.</summary>
+    internal bool IsRetired { get; private set; }
+
     internal ObjectIndexer Indexer { get; }
 
     internal WatchPace Pace { get; }
@@ -81,6 +87,7 @@ public sealed class WatchCache
     {
         // The feed's progress is published after the states that it covers, so read before the state it never claims too much.
         var progress = _progress();
+        progress = IsRetired ? default : Feed?.CompleteUpTo ?? progress;
         var state = _state;
         return (state.Snapshot, progress > state.Revision ? progress : state.Revision);
     }
@@ -380,6 +387,21 @@ public sealed class WatchCache
             {
                 _observers.ForEach(o => Tell(o, entry, deleted: false));
             }
+        }
+    }
+
+    /// <summary>Ends its watches. It keeps what it holds: a list that is under way must not say that there is nothing.</summary>
+    internal void Retire()
+    {
+        lock (_lock)
+        {
+            IsRetired = true;
+            foreach (var watcher in _watchers)
+            {
+                watcher.End(WatchEnd.Relisted);
+            }
+
+            _watchers.Clear();
         }
     }
 

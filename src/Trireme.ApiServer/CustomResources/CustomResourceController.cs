@@ -111,7 +111,7 @@ internal sealed class CustomResourceController(
 
         try
         {
-            if (CustomResourceDefinitions.Resources(definition).FirstOrDefault() is { } resource
+            if (CustomResourceDefinitions.Resources(definition).MaxBy(r => r.GroupVersionKind == r.StorageKind) is { } resource
                 && !await DeleteObjectsAsync(resource, cancellationToken))
             {
                 return false;
@@ -137,7 +137,7 @@ internal sealed class CustomResourceController(
                 "Could not let CustomResourceDefinition {Name} go, trying again: {Code} {Answer}", name, answer.Code, Encoding.UTF8.GetString(answer.Body));
             return false;
         }
-        catch (Exception e) when (e is StoreUnavailableException or ArgumentException)
+        catch (Exception e) when (e is StoreUnavailableException or ArgumentException or ApiStatusException)
         {
             return false;
         }

@@ -52,6 +52,7 @@ internal static class CustomResourceDefinitions
                 Columns = [.. version.GetArray("additionalPrinterColumns")?.Objects.Select(ReadColumn) ?? []],
                 TracksGeneration = true,
                 IsCustom = true,
+                CustomSpec = spec,
                 StorageKind = new GroupVersionKind(group, stored, kind),
                 Scale = ReadScale(version),
             };

@@ -16,7 +16,7 @@ namespace Trireme.ApiServer.Pipeline;
 
 /// <summary>The last stage: hands an authorized request to whoever answers it.</summary>
 internal sealed class DispatchStage(
-    IResourceRequestHandler resources,
+    IResourceRegistry resources,
     ConnectHandler connect,
     MetricsHandler usage,
     AccessReviews accessReviews,
@@ -66,7 +66,7 @@ internal sealed class DispatchStage(
         return info.Group == "authorization.k8s.io" ? accessReviews.HandleAsync(http, info, user) : identityReviews.HandleAsync(http, info, user);
     }
 
-    private Task ConnectAsync(HttpContext http, RequestInfo info, UserInfo user)
+    private async Task ConnectAsync(HttpContext http, RequestInfo info, UserInfo user)
     {
         var definition = DefinitionOf(info);
         ResourceScope.Demand(definition, info);
@@ -84,7 +84,12 @@ internal sealed class DispatchStage(
             AdditionalRights.Demand(RequestContext.Of(http).Authorizer, info with { Verb = "create" }, user);
         }
 
-        return connect.HandleAsync(http, info);
+        if (info.Subresource != "log")
+        {
+            await resources.AdmitConnectAsync(http, info, user);
+        }
+
+        await connect.HandleAsync(http, info);
     }
 
     private static ResourceDefinition DefinitionOf(RequestInfo info) => BuiltInResources.Find(info.Group, info.Version, info.Resource)!;

@@ -31,6 +31,14 @@ internal sealed record DeleteOptions
     /// <summary>Deletes an object because nobody can read it.</summary>
     public bool IgnoreStoreReadError { get; init; }
 
+    /// <summary>As admission is told of them.</summary>
+    public ApiObject Describe()
+    {
+        var described = new ApiObject { ["gracePeriodSeconds"] = GracePeriodSeconds is { } seconds ? ApiScalar.Number(seconds) : null };
+        described.SetOrRemove("propagationPolicy", PropagationPolicy);
+        return described;
+    }
+
     /// <exception cref="ApiStatusException">The options are malformed or contradict each other.</exception>
     public static async Task<DeleteOptions> ReadAsync(HttpContext http)
     {

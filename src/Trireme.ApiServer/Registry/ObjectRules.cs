@@ -19,8 +19,8 @@ internal static class ObjectRules
     public static List<FieldError> ValidateCreate(ApiDocument obj, ResourceDefinition resource) =>
         [.. ObjectValidator.ValidateCreate(obj, resource)];
 
-    public static List<FieldError> ValidateUpdate(ApiDocument obj, ApiDocument old, ResourceDefinition resource, string subresource) =>
-        [.. ObjectValidator.ValidateUpdate(obj, old, resource, subresource.Length == 0 ? null : subresource)];
+    public static List<FieldError> ValidateUpdate(ApiDocument obj, ApiDocument old, ResourceDefinition resource, string subresource, Action<string> warn) =>
+        [.. ObjectValidator.ValidateUpdate(obj, old, resource, subresource.Length == 0 ? null : subresource, warn)];
 
     /// <summary>Brings an object into its stored form: values of wrong types are refused, unknown fields go, and the client hears of them as it wished.</summary>
     /// <param name="request">The request.</param>

@@ -23,26 +23,23 @@ internal sealed class RegisteredResource(WatchCache cache, ResourceStrategy stra
     public TableWriter Tables { get; } = new(definition);
 
     /// <summary>The bytes to store.</summary>
-    public byte[] ToStored(ApiDocument obj)
+    public async ValueTask<byte[]> ToStoredAsync(ApiDocument obj, CancellationToken cancellationToken)
     {
         if (Converter is null)
         {
             return obj.ToStoredUtf8();
         }
 
-        var stored = obj.Clone();
-        Converter.ToStored(stored);
+        var stored = await Converter.ToStoredAsync(obj.Clone(), cancellationToken);
         obj.Metadata.ResourceVersion = null;
         return stored.ToStoredUtf8();
     }
 
-    /// <summary>The object in stored bytes, in the served version.</summary>
-    public ApiDocument FromStored(ReadOnlySpan<byte> utf8)
-    {
-        var obj = ApiDocument.Parse(utf8);
-        Converter?.FromStored(obj);
-        return obj;
-    }
+    /// <summary>A stored object in the served version.</summary>
+    public ValueTask<ApiDocument> ToServedAsync(ApiDocument stored, CancellationToken cancellationToken) => Converter?.ToServedAsync(stored, cancellationToken) ?? new(stored);
+
+    /// <summary>If not, an update that changes nothing writes it anew: that is how a custom resource's storage is migrated.</summary>
+    public bool IsInStorageVersion(ReadOnlySpan<byte> stored) => !Definition.IsCustom || ObjectScanner.TextEquals(stored, ["apiVersion"], Definition.StorageKind.ApiVersion);
 
     public override string ToString() => Definition.ToString();
 }

@@ -117,7 +117,7 @@ public sealed partial class ResourceRegistry : ICustomResourceHost
 
     private static bool IsSameCache(ResourceDefinition a, ResourceDefinition b) =>
         a.Group == b.Group && a.Plural == b.Plural && a.Kind == b.Kind && a.Namespaced == b.Namespaced
-        && a.StorageKind == b.StorageKind && a.FieldSelectors.SequenceEqual(b.FieldSelectors);
+        && a.StorageKind == b.StorageKind && a.FieldSelectors.SequenceEqual(b.FieldSelectors) && CustomConverter.AreAlike(a, b);
 
     /// <summary>For the server's own requests, which nobody asks about.</summary>
     private sealed class NoAuthorizer : IAuthorizer

@@ -14,10 +14,10 @@ public sealed partial class ResourceRegistry
     {
         get
         {
-            // A resource that is defined later is filled while the server serves: that is no reason to send everybody's clients away.
+            // A resource that is defined later is filled while the server serves: that is no reason to send everybody's clients away. Nor is a webhook, which may need this server to start.
             List<string> unsynced =
             [
-                .. _resources.Values.Where(r => !r.Cache.Filled.IsCompleted && !(_wasSynced && r.Definition.IsCustom))
+                .. _resources.Values.Where(r => !r.Cache.Filled.IsCompleted && !(_wasSynced && r.Definition.IsCustom) && r.Cache.Feed is null)
                     .Select(r => r.Stored.Name).Order(StringComparer.Ordinal),
             ];
             _wasSynced |= unsynced.Count == 0;
@@ -42,17 +42,7 @@ public sealed partial class ResourceRegistry
         Resource(group, resource).Cache.Find(@namespace, name) is { } entry ? ToObject(entry) : null;
 
     /// <inheritdoc/>
-    public IReadOnlyList<CachedObject> List(string group, string resource, string? @namespace = null)
-    {
-        var cache = Resource(group, resource).Cache;
-        var objects = new List<CachedObject>();
-        foreach (var entry in cache.Read().Snapshot.Range(cache.Resource.PrefixOf(@namespace)))
-        {
-            objects.Add(ToObject(entry));
-        }
-
-        return objects;
-    }
+    public IReadOnlyList<CachedObject> List(string group, string resource, string? @namespace = null) => List(Resource(group, resource).Cache, @namespace);
 
     /// <inheritdoc/>
     public IDisposable Subscribe(string group, string resource, IResourceObserver observer)
@@ -66,11 +56,24 @@ public sealed partial class ResourceRegistry
     public async ValueTask WaitUntilCurrentAsync(string group, string resource, CancellationToken cancellationToken)
     {
         var cache = Resource(group, resource).Cache;
-        await cache.Filled.WaitAsync(cancellationToken);
+        await (cache.Feed is null ? cache.Filled : Task.CompletedTask).WaitAsync(cancellationToken);
         if (!await _consistentReads.ConfirmAsync(cancellationToken))
         {
             throw new StoreUnavailableException("The store did not say what is newest", mayHaveApplied: false);
         }
+
+        await (cache.Feed?.CatchUpAsync(cancellationToken) ?? Task.CompletedTask);
+    }
+
+    private static List<CachedObject> List(WatchCache cache, string? @namespace)
+    {
+        var objects = new List<CachedObject>();
+        foreach (var entry in cache.Read().Snapshot.Range(cache.Resource.PrefixOf(@namespace)))
+        {
+            objects.Add(ToObject(entry));
+        }
+
+        return objects;
     }
 
     private static CachedObject ToObject(CacheEntry entry) => new(entry.Namespace ?? "", entry.Name, entry.Revision.Value, entry.Utf8);
@@ -84,7 +87,8 @@ public sealed partial class ResourceRegistry
         {
             if (key.Group == group && key.Plural == plural)
             {
-                return resource;
+                // The stored version needs no webhook.
+                return resource.Definition.IsCustom ? _resources.GetValueOrDefault((group, resource.Definition.StorageKind.Version, plural), resource) : resource;
             }
         }
 

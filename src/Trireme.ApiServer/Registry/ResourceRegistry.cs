@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Admission;
+using Trireme.ApiServer.Admission.Configured;
 using Trireme.ApiServer.Cacher;
 using Trireme.ApiServer.CustomResources;
 using Trireme.ApiServer.Registry.Strategies;
@@ -62,18 +63,16 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         var room = new NamespaceRoom(options.NamespaceBytesMax, () => _resources.Values.Select(r => r.Cache));
         var lookup = new ResourceLookup(this, store, options.StoreRoot);
         _quotas = new QuotaBook(this, lookup);
-        var admission = PluginTable.Create(lookup, this, _quotas, names, options.AdmissionPlugins, time);
+        foreach (var definition in BuiltInResources.All.Where(d => d.Supports("list") && !d.IsComputed))
+        {
+            Add(definition, StrategyTable.Of(definition, options, this, time));
+        }
+
+        var configured = new ConfiguredAdmission(this, lookup, this, new Loopback(this, new NoAuthorizer()), time);
+        var admission = PluginTable.Create(lookup, this, _quotas, names, configured, options.AdmissionPlugins, time);
         _objects = new ResourceStore(store, commits, admission, room, names, time, options.StoreRoot);
         _writes = new WriteHandlers(_objects, _reads, time);
         _subresources = SubresourceTable.Create(_objects, _reads, this, options.StoreRoot, time);
-        foreach (var definition in BuiltInResources.All)
-        {
-            if (definition.Supports("list") && !definition.IsComputed)
-            {
-                Add(definition, StrategyTable.Of(definition, options, this, time));
-            }
-        }
-
         _customStrategy = new CustomResourceStrategy(this);
         _customResources = CreateCustomResourceController();
         Subscribe(CustomResourceDefinitions.Group, CustomResourceDefinitions.Plural, _customResources);
@@ -85,6 +84,15 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         return _resources.TryGetValue((info.Group, info.Version, info.Resource), out var resource)
             ? HandleAsync(http, info, user, resource)
             : HandleVirtualAsync(http, info, user);
+    }
+
+    /// <inheritdoc/>
+    public Task AdmitConnectAsync(HttpContext http, RequestInfo info, UserInfo user)
+    {
+        // The query of a proxy is its target's, and none of our options.
+        var request = new WriteRequest { Http = http, Info = info, User = user, Resource = _resources[(info.Group, info.Version, info.Resource)] };
+        var kind = request.Resource.Definition.Subresources[info.Subresource].Kind!.Value.Kind;
+        return _objects.AdmitAsync(request, AdmissionOperation.Connect, QueryOptions.OfConnect(http.Request.Query, info, kind));
     }
 
     private Task HandleAsync(HttpContext http, RequestInfo info, UserInfo user, RegisteredResource resource)
@@ -177,7 +185,11 @@ public sealed partial class ResourceRegistry : IResourceRegistry
     private RegisteredResource Add(ResourceDefinition definition, ResourceStrategy strategy)
     {
         var converter = ConverterOf(definition);
-        var cache = _reflector.Add(new CachedResource(definition, _options.StoreRoot) { Transform = TransformOf(converter) });
+        var cache = _reflector.Add(new CachedResource(definition, _options.StoreRoot)
+        {
+            Transform = converter is null or CustomConverter { HasWebhook: true } ? null : converter.ToServed,
+            Convert = converter is CustomConverter { HasWebhook: true } custom ? custom.ToServedAsync : null,
+        });
         var resource = new RegisteredResource(cache, strategy, definition, converter);
         _resources[(definition.Group, definition.Version, definition.Plural)] = resource;
         return resource;

@@ -21,12 +21,12 @@ internal sealed partial class ResourceStore
     /// <param name="Began">When the first one began.</param>
     private readonly record struct Attempt(StoredEntry? Entry, bool IsFresh, int Number, long Began);
 
-    /// <summary>The cache nearly always has the newest version; a failure on its ground is repeated on the store's.</summary>
+    /// <summary>The cache nearly always has the newest version; a failure on its ground is repeated on the store's. Webhooks are too slow to be asked twice for that.</summary>
     private async ValueTask<Attempt> FirstAttemptAsync(WriteRequest request, string name)
     {
         var began = time.GetTimestamp();
         var key = request.Resource.Stored.Key(request.Namespace, name);
-        return Cached(request, name, key) is { } cached
+        return !admission.Configured.CallsOut(request.Resource.Definition) && Cached(request, name, key) is { } cached
             ? new Attempt(cached, IsFresh: false, 0, began)
             : new Attempt((await store.GetAsync(key, null, request.Cancelled)).Entry, IsFresh: true, 0, began);
     }

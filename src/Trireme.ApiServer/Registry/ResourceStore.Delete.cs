@@ -105,9 +105,10 @@ internal sealed partial class ResourceStore
     {
         var resource = request.Resource;
         var entry = attempt.Entry ?? throw new ApiStatusException(ApiStatus.NotFound(resource.Definition.GroupResource, name));
-        var old = Read(resource, entry);
+        var old = await ReadAsync(request, entry);
         CheckPreconditions(resource.Definition.GroupResource, name, options, old);
-        var admitted = Admit(request, AdmissionOperation.Delete, null, old);
+        var admitted = Admit(request, AdmissionOperation.Delete, null, old) with { DryRun = request.DryRun || options.DryRun, Options = options.Describe };
+        await admission.Configured.MutateAsync(admitted, request.Cancelled);
         await admission.ValidateAsync(admitted, request.Cancelled);
         var changes = new ChangeSet(root);
         var obj = old.Clone();
@@ -120,7 +121,7 @@ internal sealed partial class ResourceStore
                 return attempt.IsFresh ? (old, false) : null;
             }
 
-            changes.Update(entry.Key, resource.ToStored(obj), entry.ModRevision);
+            changes.Update(entry.Key, await resource.ToStoredAsync(obj, request.Cancelled), entry.ModRevision);
         }
         else
         {

@@ -45,7 +45,8 @@ internal sealed partial class ResourceStore(
         var generated = string.IsNullOrEmpty(metadata.Name) && !string.IsNullOrEmpty(metadata.GenerateName);
         for (var attempt = 0; ; attempt++)
         {
-            var candidate = attempt == 0 ? obj : obj.Clone();
+            // What a webhook has added must not be there twice in the next attempt.
+            var candidate = attempt == 0 && !(generated && admission.Configured.Mutates(resource.Definition)) ? obj : obj.Clone();
             if (generated)
             {
                 candidate.Metadata.Name = names.Generate(metadata.GenerateName!);
@@ -102,7 +103,7 @@ internal sealed partial class ResourceStore(
             await admission.ValidateAsync(admitted, request.Cancelled);
 
             var changes = new ChangeSet(root);
-            var bytes = resource.ToStored(candidate);
+            var bytes = await resource.ToStoredAsync(candidate, request.Cancelled);
             room.Demand(request, admitted.Name, bytes.Length);
             changes.Create(key, bytes);
             changes.Claim([], resource.Strategy.Claims(candidate));
@@ -158,7 +159,7 @@ internal sealed partial class ResourceStore(
     private async Task<(ApiDocument Object, bool Created)?> TryUpdateAsync(WriteRequest request, string name, Attempt attempt, ObjectChange change)
     {
         var resource = request.Resource;
-        var old = attempt.Entry is null ? null : Read(resource, attempt.Entry);
+        var old = attempt.Entry is null ? null : await ReadAsync(request, attempt.Entry);
         var obj = change(old);
         if (old is null)
         {
@@ -191,7 +192,7 @@ internal sealed partial class ResourceStore(
         CountGeneration(request, obj, old);
         TrackFields(request, obj, old);
         var again = resource.Strategy.Allocate(request, obj, old, attempt.Number) && attempt.Number < AllocationAttempts;
-        var errors = ObjectRules.ValidateUpdate(obj, old, resource.Definition, request.Info.Subresource);
+        var errors = ObjectRules.ValidateUpdate(obj, old, resource.Definition, request.Info.Subresource, request.Warn);
         resource.Strategy.Validate(request, obj, old, errors);
         Demand(request, obj, errors);
         await admission.ValidateAsync(admitted, request.Cancelled);
@@ -203,10 +204,10 @@ internal sealed partial class ResourceStore(
         WriteRequest request, StoredEntry entry, bool fresh, ApiDocument obj, ApiDocument old, AdmissionRequest admitted, bool again)
     {
         var strategy = request.Resource.Strategy;
-        var bytes = request.Resource.ToStored(obj);
+        var bytes = await request.Resource.ToStoredAsync(obj, request.Cancelled);
         old.Metadata.ResourceVersion = null;
         var remove = obj.Metadata.IsTerminating && !strategy.BlocksDeletion(obj) && obj.Metadata.DeletionGracePeriodSeconds is null or 0;
-        if (request.DryRun || (!remove && !entry.IsOutdated && ApiDocument.DeepEquals(obj, old)))
+        if (request.DryRun || (!remove && !entry.IsOutdated && ApiDocument.DeepEquals(obj, old) && request.Resource.IsInStorageVersion(entry.Value.Span)))
         {
             // Nothing would be compared by a commit, so only the store's own version can answer.
             return fresh ? (WithVersion(obj, entry.ModRevision), false) : null;
@@ -242,6 +243,9 @@ internal sealed partial class ResourceStore(
     }
 
     /// <summary>The object in an entry, in the served version, with its resourceVersion.</summary>
+    private static ValueTask<ApiDocument> ReadAsync(WriteRequest request, StoredEntry entry) => request.Resource.ToServedAsync(Read(request.Resource, entry), request.Cancelled);
+
+    /// <summary>The object in an entry, as it is stored, with its resourceVersion.</summary>
     /// <exception cref="ApiStatusException">Nobody can read it.</exception>
     private static ApiDocument Read(RegisteredResource resource, StoredEntry entry)
     {
@@ -250,7 +254,7 @@ internal sealed partial class ResourceStore(
         {
             if (fault is null)
             {
-                return WithVersion(resource.FromStored(entry.Value.Span), entry.ModRevision);
+                return WithVersion(ApiDocument.Parse(entry.Value.Span), entry.ModRevision);
             }
         }
         catch (ApiDocumentException)
@@ -306,7 +310,18 @@ internal sealed partial class ResourceStore(
         DryRun = request.DryRun,
         Authorizer = RequestContext.Of(request.Http).Authorizer,
         Warn = request.Warn,
+        Annotate = RequestContext.Of(request.Http).Annotate,
+        Options = () => QueryOptions.Of(request.Http.Request.Query, "fieldManager", "fieldValidation"),
+        View = request.View,
     };
+
+    /// <summary>Asks webhooks and policies about a request that stores nothing. What they would change in its object is not taken.</summary>
+    public async Task AdmitAsync(WriteRequest request, AdmissionOperation operation, ApiDocument obj)
+    {
+        var admitted = Admit(request, operation, obj, null) with { Name = request.Info.Name, DryRun = false };
+        await admission.Configured.MutateAsync(admitted with { Object = obj.Clone() }, request.Cancelled);
+        await admission.Configured.ValidateAsync(admitted, request.Cancelled);
+    }
 
     private void InitializeMetadata(WriteRequest request, ApiDocument obj)
     {

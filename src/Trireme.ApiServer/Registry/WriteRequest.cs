@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
 using Trireme.Api.Validation;
+using Trireme.ApiServer.Admission;
 using Trireme.ApiServer.Cacher;
 using Trireme.ApiServer.Requests;
 using Trireme.Component.Http;
@@ -54,6 +55,9 @@ internal sealed class WriteRequest
         IsApply = IsApply,
         Term = Term,
     };
+
+    /// <summary>Set by a subresource that has a kind of its own.</summary>
+    public AdmissionView? View { get; set; }
 
     /// <summary>Whether everything is checked and nothing is stored.</summary>
     public bool DryRun { get; private init; }

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Http;
 using Trireme.Api.Schema;
 
 namespace Trireme.ApiServer.Requests;
@@ -11,6 +12,10 @@ public interface IResourceRegistry : IResourceRequestHandler, IResourceReader
 {
     /// <summary>Fills the caches and keeps them current until cancelled; survives every outage of the store by backing off.</summary>
     Task RunAsync(CancellationToken cancellationToken);
+
+    /// <summary>Asks webhooks and policies about an exec, an attach, a port-forward or a proxy.</summary>
+    /// <exception cref="ApiStatusException">One refuses.</exception>
+    Task AdmitConnectAsync(HttpContext http, RequestInfo info, UserInfo user);
 
     /// <summary>Resources (<c>pods</c>, <c>deployments.apps</c>) whose cache was not filled yet; empty when the server can answer everything.</summary>
     IReadOnlyList<string> UnsyncedResources { get; }

@@ -28,9 +28,15 @@ public sealed class RequestContext
     /// <summary>Why the request was allowed, for the audit log.</summary>
     public string? AuthorizationReason { get; set; }
 
+    /// <summary>What admission wants in the audit log; null for nothing.</summary>
+    public Dictionary<string, string>? AuditAnnotations { get; private set; }
+
     /// <summary>Gives the request's slot in its priority level back; a watch calls it once its initial events are sent.</summary>
     /// <remarks>May be called more than once. The pipeline calls it at the end of every request.</remarks>
     public Action ReleaseSlot { get; set; } = static () => { };
+
+    /// <summary>Adds to <see cref="AuditAnnotations"/>; the first value of a key stays.</summary>
+    public void Annotate(string key, string value) => (AuditAnnotations ??= []).TryAdd(key, value);
 
     /// <summary>The context of a request that is in the pipeline.</summary>
     /// <exception cref="InvalidOperationException">The request did not come through the pipeline.</exception>

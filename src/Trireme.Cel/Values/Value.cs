@@ -34,7 +34,7 @@ public readonly struct Value : IEquatable<Value>
 {
     internal const long Billion = 1_000_000_000;
 
-    private const int Bytes32 = 32;
+    private const int BytesAtOnce = 32;
 
     private readonly int _nanoseconds;
     private readonly Shape? _shape;
@@ -113,10 +113,17 @@ public readonly struct Value : IEquatable<Value>
     /// <summary>An optional that holds a value, or none.</summary>
     public static Value Optional(Value? value) => value is { IsError: true } error ? error : new(ValueKind.Optional, 0, value);
 
+    /// <summary>A value for which so many bytes had to be read or made; they count against the evaluation that is under way.</summary>
+    public static Value Made(Value value, int bytes)
+    {
+        Work.Spend(bytes);
+        return value;
+    }
+
     /// <summary>A list or a map that stays where it is.</summary>
     public static Value Of(ValueKind kind, object holder, Shape shape) => new(kind, 0, holder, shape);
 
-    /// <summary>A list of texts; only while an expression is evaluated.</summary>
+    /// <summary>A list of texts.</summary>
     public static Value List(IEnumerable<string> items) => List(items.Select(text => (Value)text));
 
     /// <summary>An item of a list, or a key of a map.</summary>
@@ -141,7 +148,7 @@ public readonly struct Value : IEquatable<Value>
             return Kind == other.Kind && Holder == other.Holder && Whole == other.Whole;
         }
 
-        Work.Spend(4 + (_shape is null ? Size / Bytes32 : Size * 4L));
+        Work.Spend(4 + (_shape is null ? Size / BytesAtOnce : Size * 4L));
         return Kind switch
         {
             ValueKind.Bytes => Bytes.AsSpan().SequenceEqual(other.Bytes),
@@ -188,7 +195,7 @@ public readonly struct Value : IEquatable<Value>
         var list = new List<Value>();
         foreach (var item in items)
         {
-            Work.Spend(2 * Bytes32);
+            Work.Spend(64);
             list.Add(item);
         }
 
@@ -225,7 +232,7 @@ public readonly struct Value : IEquatable<Value>
     private static int Compare(string left, string right)
     {
         var same = left.AsSpan().CommonPrefixLength(right);
-        Work.Spend(same / Bytes32);
+        Work.Spend(same / BytesAtOnce);
         return same == left.Length || same == right.Length ? left.Length - right.Length : (char.IsSurrogate(left[same]), left[same]).CompareTo((char.IsSurrogate(right[same]), right[same]));
     }
 

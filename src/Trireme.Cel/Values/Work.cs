@@ -22,19 +22,20 @@ internal static class Work
     private const long Limit = 100_000_000;
     private const long StepsPerCost = 200;
 
+    // 0 while no expression is at work: who reads a result afterwards is not counted.
     [ThreadStatic]
     private static long s_done;
 
     /// <summary>Begins to count anew.</summary>
     /// <returns>What was counted before, for <see cref="End"/>: one evaluation may ask for another.</returns>
-    public static long Begin() => Interlocked.Exchange(ref s_done, 0);
+    public static long Begin() => Interlocked.Exchange(ref s_done, 1);
 
     /// <summary>What was done since <see cref="Begin"/>, as cost.</summary>
     public static long End(long before) => Math.Min(Interlocked.Exchange(ref s_done, before), Limit) / StepsPerCost;
 
     public static void Spend(long steps)
     {
-        if ((s_done += steps) > Limit || !RuntimeHelpers.TryEnsureSufficientExecutionStack())
+        if (s_done > 0 && ((s_done += steps) > Limit || !RuntimeHelpers.TryEnsureSufficientExecutionStack()))
         {
             throw new CostException();
         }

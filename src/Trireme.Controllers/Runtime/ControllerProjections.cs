@@ -1,5 +1,4 @@
 using Trireme.Api.Models;
-using Trireme.Api.Models.Apiextensions.V1;
 using Trireme.Api.Models.Core.V1;
 
 namespace Trireme.Controllers.Runtime;
@@ -33,7 +32,6 @@ internal static class ControllerProjections
               initContainerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
             }
             """).Then<Pod>(DropOfPod),
-        [typeof(CustomResourceDefinition)] = Projection.Parse($"metadata{{{Metadata} annotations{{}}}} spec{{conversion{{strategy}} versions}}").Then<CustomResourceDefinition>(DropSchemas),
     };
 
     private static void DropOfPod(Pod pod)
@@ -44,11 +42,4 @@ internal static class ControllerProjections
             pod.Status.PodIPs = null; // podIP says it all
         }
     }
-
-    /// <summary>Leaves the versions that have CEL rules, and of these the names: a schema can be a megabyte.</summary>
-    private static void DropSchemas(CustomResourceDefinition definition) => definition.Spec?.Versions =
-    [
-        .. (definition.Spec.Versions ?? []).Where(v => ModelJson.ToUtf8(v).AsSpan().IndexOf("\"x-kubernetes-validations\":"u8) >= 0)
-            .Select(v => new CustomResourceDefinitionVersion { Name = v.Name }),
-    ];
 }

@@ -1,6 +1,4 @@
 using Trireme.Api.Models;
-using Trireme.Api.Models.Admissionregistration.V1;
-using Trireme.Api.Models.Apiextensions.V1;
 using Trireme.Api.Models.Batch.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Networking.V1;
@@ -30,17 +28,7 @@ internal sealed class UnattendedController : IController
     {
         _context = context;
         _events = context.EventRecorder(Name);
-        const string NotCalled = "Trireme does not call admission webhooks yet: requests are admitted without them, whatever their failurePolicy";
-        const string NotEvaluated = "Trireme does not evaluate admission policies yet: requests are admitted without this one";
-        Say<MutatingWebhookConfiguration>("NotEnforced", _ => NotCalled);
-        Say<ValidatingWebhookConfiguration>("NotEnforced", _ => NotCalled);
-        Say<MutatingAdmissionPolicyBinding>("NotEnforced", _ => NotEvaluated);
-        Say<ValidatingAdmissionPolicyBinding>("NotEnforced", _ => NotEvaluated);
         Say<NetworkPolicy>("NotEnforced", _ => "Trireme's pod network does not enforce network policies yet: unless you have installed something that does, all traffic is allowed");
-        Say<CustomResourceDefinition>("NotConverted", d => d.Spec?.Conversion?.Strategy != "Webhook" ? null
-            : "Trireme does not call conversion webhooks yet: objects have the same fields in all versions");
-        Say<CustomResourceDefinition>("NotEnforced", d => d.Spec?.Versions is not [_, ..] withRules ? null // see ControllerProjections
-            : $"Trireme does not evaluate x-kubernetes-validations yet: objects of {string.Join(", ", withRules.Select(v => v.Name))} are checked by the rest of their schema only");
         Say<Pod>("NotAllocated", p => p.Spec?.ResourceClaims is null or [] ? null : "Trireme does not allocate resource claims yet: the pod gets none of the devices that it claims");
         Say<Service>("NoLoadBalancer", s => s.Spec?.Type != "LoadBalancer" || s.Status?.LoadBalancer?.Ingress?.Count > 0 || IsNew(s) ? null
             : "No load balancer has given this Service an address, and Trireme brings none yet: install one, or use the Service's node ports");

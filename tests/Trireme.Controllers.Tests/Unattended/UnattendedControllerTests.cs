@@ -1,5 +1,3 @@
-using Trireme.Api.Models;
-using Trireme.Api.Models.Apiextensions.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Models.Networking.V1;
@@ -33,22 +31,6 @@ public sealed class UnattendedControllerTests
             controller.Look();
             return [.. harness.Events.All.Skip(known).Select(e => e.Reason)];
         }
-    }
-
-    [Theory]
-    [InlineData(""" "description":"no \"x-kubernetes-validations\": here" """, 0)]
-    [InlineData(""" "x-kubernetes-validations":[{"rule":"self > 0"}] """, 1)]
-    public async Task Rules_of_a_custom_resource_that_are_not_evaluated_are_told(string more, int events)
-    {
-        await using var harness = new ControllerHarness();
-        var controller = new UnattendedController(harness.Context);
-        harness.Api.Seed(ModelJson.Read<CustomResourceDefinition>(System.Text.Encoding.UTF8.GetBytes($$"""
-            {"metadata":{"name":"oars.example.org"},"spec":{"group":"example.org","scope":"Cluster","names":{"plural":"oars","kind":"Oar"},
-             "versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object","properties":{"length":{"type":"integer",{{more}} } } } } }]} }
-            """)));
-        await harness.StartAsync();
-        controller.Look();
-        Assert.Equal(events, harness.Events.All.Count(e => e.Reason == "NotEnforced"));
     }
 
     private static Service Balanced(string name, LoadBalancerStatus? status)

@@ -4,6 +4,7 @@ using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Schema;
 using Trireme.Api.Validation;
+using Trireme.ApiServer.Admission;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Registry.Subresources;
@@ -36,8 +37,17 @@ internal sealed class BindingHandler(ResourceStore store, TimeProvider time) : I
             throw new ApiStatusException(ApiStatus.Invalid(new GroupKind("", "Binding"), name, errors));
         }
 
+        request.View = new(admitted => admitted with { Operation = AdmissionOperation.Create, Object = binding, OldObject = null }, Annotate);
         await store.UpdateAsync(request, name, old => Bind(request, name, node, binding, old));
         await ObjectResponse.WriteAsync(http, ApiStatus.Created());
+    }
+
+    private static void Annotate(ApiDocument binding, ApiDocument pod)
+    {
+        foreach (var (key, value) in binding.Metadata.Annotations ?? [])
+        {
+            pod.Metadata.SetAnnotation(key, value.AsString() ?? "");
+        }
     }
 
     private ApiDocument Bind(WriteRequest request, string name, string node, ApiDocument binding, ApiDocument? old)
@@ -71,11 +81,7 @@ internal sealed class BindingHandler(ResourceStore store, TimeProvider time) : I
 
         var pod = old.Clone();
         pod.Root.GetOrAddObject("spec").Set("nodeName", node);
-        foreach (var (key, value) in binding.Metadata.Annotations ?? [])
-        {
-            pod.Metadata.SetAnnotation(key, value.AsString() ?? "");
-        }
-
+        Annotate(binding, pod);
         SetScheduled(pod);
         pod.Metadata.ResourceVersion = binding.Metadata.ResourceVersion;
         return pod;

@@ -8,6 +8,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Policy.V1;
 using Trireme.Api.Schema;
 using Trireme.Api.Validation;
+using Trireme.ApiServer.Admission;
 using Trireme.ApiServer.Requests;
 using Trireme.Storage;
 
@@ -43,6 +44,7 @@ internal sealed class EvictionHandler(ResourceStore store, IResourceReader reade
         }
 
         var options = OptionsOf(eviction, http);
+        request.View = new(admitted => admitted with { Operation = AdmissionOperation.Create, Subresource = info.Subresource, Object = eviction.Clone(), OldObject = null, Options = null });
         string? budget = null;
         try
         {

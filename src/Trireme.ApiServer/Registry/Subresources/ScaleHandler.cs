@@ -27,6 +27,9 @@ internal sealed class ScaleHandler(ResourceStore store, CacheReads reads) : ISub
         }
 
         var request = WriteRequest.Create(http, info, user, resource);
+        request.View = new(
+            admitted => admitted with { Object = ScaleOf(admitted.Object!, definition), OldObject = ScaleOf(admitted.OldObject!, definition) },
+            (scale, scaled) => scaled["spec"] = Scaled(request, scaled, definition, _ => scale).Spec);
         var change = await ReadAsync(request);
         var (obj, _) = await store.UpdateAsync(request, info.Name, old => Scaled(request, old, definition, change));
         await ObjectResponse.WriteAsync(http, ScaleOf(obj, definition), StatusCodes.Status200OK);
