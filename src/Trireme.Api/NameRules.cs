@@ -94,7 +94,7 @@ public static partial class NameRules
         var name = parts[^1];
         if (parts.Length > 2)
         {
-            return [$"a qualified name {WithRegex(QualifiedMessage, QualifiedPattern, "MyName", "my.name", "123-abc")} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"];
+            return [$"a valid label key {WithRegex(QualifiedMessage, QualifiedPattern, "MyName", "my.name", "123-abc")} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"];
         }
 
         if (parts.Length == 2)
@@ -115,7 +115,7 @@ public static partial class NameRules
         }
         else if (name.Length > LabelMaxLength)
         {
-            problems.Add("name part " + MaxLength(LabelMaxLength));
+            problems.Add($"name part must be no more than {LabelMaxLength} bytes");
         }
 
         if (!QualifiedRegex().IsMatch(name))
@@ -132,7 +132,7 @@ public static partial class NameRules
         List<string> problems = [];
         if (value.Length > LabelMaxLength)
         {
-            problems.Add(MaxLength(LabelMaxLength));
+            problems.Add($"must be no more than {LabelMaxLength} bytes");
         }
 
         if (value.Length > 0 && !QualifiedRegex().IsMatch(value))

@@ -39,24 +39,15 @@ internal sealed class FieldWalker(bool isCustom)
     public FieldComparison Compare(ApiNode? old, ApiNode? updated, SchemaNode? schema)
     {
         var result = new FieldComparison(new FieldSet(), new FieldSet(), new FieldSet());
-        old = IsNull(old) ? null : old;
-        updated = IsNull(updated) ? null : updated;
         if (old is null || updated is null)
         {
-            if (updated is not null)
-            {
-                Fill(result.Added, updated, schema);
-            }
-            else if (old is not null)
-            {
-                Fill(result.Removed, old, schema);
-            }
-
+            FillAll(old is null ? result.Added : result.Removed, old ?? updated ?? ApiScalar.Null, schema);
             return result;
         }
 
-        var shape = ShapeOf(old, schema);
-        if (shape != ShapeOf(updated, schema) || shape == Shape.Leaf)
+        // A null is there, and has no parts.
+        var shape = ShapeOf(IsNull(old) ? updated : old, schema);
+        if (shape == Shape.Leaf || (!IsNull(updated) && shape != ShapeOf(updated, schema)))
         {
             if (!ApiNode.DeepEquals(old, updated))
             {
@@ -70,27 +61,17 @@ internal sealed class FieldWalker(bool isCustom)
         var after = Parts(updated, schema, shape);
         foreach (var (element, part) in after)
         {
-            var known = before.TryGetValue(element, out var previous);
-            var inner = Compare(previous.Value, part.Value, part.Schema);
-            if (!known && (shape is not Shape.Fields || IsMapKey(schema, element) || IsEmptyValue(part.Value)))
+            if (!before.TryGetValue(element, out var previous) || !ApiNode.DeepEquals(previous.Value, part.Value))
             {
-                inner.Added.MarkMember();
+                Attach(result, element, Compare(previous.Value, part.Value, part.Schema));
             }
-
-            Attach(result, element, inner);
         }
 
         foreach (var (element, part) in before)
         {
             if (!after.ContainsKey(element))
             {
-                var inner = Compare(part.Value, null, part.Schema);
-                if (shape is not Shape.Fields || IsMapKey(schema, element) || IsEmptyValue(part.Value))
-                {
-                    inner.Removed.MarkMember();
-                }
-
-                Attach(result, element, inner);
+                Attach(result, element, Compare(part.Value, null, part.Schema));
             }
         }
 
@@ -103,6 +84,11 @@ internal sealed class FieldWalker(bool isCustom)
         if (IsNull(live))
         {
             return applied.DeepClone();
+        }
+
+        if (IsNull(applied) && live is ApiObject { Count: > 0 } or ApiArray { Count: > 0 } && ShapeOf(live, schema) != Shape.Leaf)
+        {
+            return live.DeepClone();
         }
 
         var shape = ShapeOf(applied, schema);
@@ -136,11 +122,12 @@ internal sealed class FieldWalker(bool isCustom)
         var after = Parts(applied, schema, shape);
         var list = new ApiArray();
         var next = 0; // of the applied elements, what is not in the list yet
-        foreach (var (element, part) in before)
+        foreach (var item in (ApiArray)live!)
         {
+            var element = ElementOf(item, schema!, shape);
             if (!after.ContainsKey(element))
             {
-                list.Add(part.Value!.DeepClone());
+                list.Add(item.DeepClone());
                 continue;
             }
 
@@ -207,6 +194,11 @@ internal sealed class FieldWalker(bool isCustom)
 
         foreach (var (element, part) in Parts(value, schema, shape))
         {
+            if (shape == Shape.KeyedList && part.Value is ApiArray)
+            {
+                throw new FieldWalkException($"duplicate entries for key [{element[2..]}]");
+            }
+
             var child = new FieldSet();
             if (!IsNull(part.Value))
             {
@@ -238,10 +230,13 @@ internal sealed class FieldWalker(bool isCustom)
             case ApiArray a:
                 foreach (var item in a)
                 {
-                    var element = shape == Shape.ValueList ? "v:" + item : "k:" + KeyOf(item, schema!);
+                    var element = ElementOf(item, schema!, shape);
                     if (!parts.TryAdd(element, (item, schema!.Items)) && shape == Shape.KeyedList)
                     {
-                        throw new FieldWalkException($"duplicate entries for key [{element[2..]}]");
+                        // Stored lists may have a key twice (variables, ports): together they are one value without parts.
+                        var twins = parts[element].Value as ApiArray ?? [parts[element].Value!];
+                        twins.Add(item);
+                        parts[element] = (twins, null);
                     }
                 }
 
@@ -301,6 +296,23 @@ internal sealed class FieldWalker(bool isCustom)
     private static bool IsMapKey(SchemaNode? schema, string element) => schema is null || schema.Kind != SchemaKind.Object || schema.Field(element[2..]) is null;
 
     private static bool IsEmptyValue(ApiNode? value) => IsNull(value) || value is ApiObject { Count: 0 };
+
+    private static string ElementOf(ApiNode item, SchemaNode list, Shape shape) => shape == Shape.ValueList ? "v:" + item : "k:" + KeyOf(item, list);
+
+    /// <summary>Marks a value and everything in it: who adds a map or a list owns that it is there, too.</summary>
+    private FieldSet FillAll(FieldSet set, ApiNode value, SchemaNode? schema)
+    {
+        set.MarkMember();
+        if (ShapeOf(value, schema) is not Shape.Leaf and var shape)
+        {
+            foreach (var (element, part) in Parts(value, schema, shape))
+            {
+                set.Attach(element, FillAll(new FieldSet(), part.Value!, part.Schema));
+            }
+        }
+
+        return set;
+    }
 
     private static bool IsNull(ApiNode? value) => value is null or { Kind: JsonValueKind.Null };
 

@@ -17,7 +17,7 @@ internal sealed record FieldManagerEntry(string Manager, string Operation, strin
     public override string ToString()
     {
         var name = $"\"{Manager}\"" + (Subresource.Length > 0 ? $" with subresource \"{Subresource}\"" : "");
-        return Operation == Apply ? name : Time is null ? $"{name} using {ApiVersion}" : $"{name} using {ApiVersion} at {Time}";
+        return Operation == Apply ? name : $"{name} using {ApiVersion}";
     }
 }
 

@@ -79,11 +79,7 @@ public static class ServerSideApply
         try
         {
             var entries = ManagedFields.Read(obj);
-            var set = Managed(new FieldWalker(resource.Schema.IsCustom).ToSet(obj.Root, resource.Schema.Root));
-            if (resource.HasStatus)
-            {
-                set.Remove("f:status");
-            }
+            var set = Everything(obj, resource);
 
             var own = new FieldManagerEntry(manager, FieldManagerEntry.Update, resource.ApiVersion, "", ManagedFields.Format(now), set);
             ManagedFields.Write(obj, [.. entries.Where(e => e.Identity != own.Identity), own]);
@@ -127,12 +123,16 @@ public static class ServerSideApply
         try
         {
             var walker = new FieldWalker(resource.Schema.IsCustom);
-            var comparison = Compare(walker, existing, updated, resource.Schema.Root);
-            if (!comparison.IsSame)
+            var comparison = Compare(walker, existing, updated, resource.Schema.Root, withStatus: subresource is not null || !resource.HasStatus);
+            var changed = comparison.Added.Union(comparison.Modified);
+
+            // Who scales what nobody has a number for takes no ownership: a later apply of one is no conflict.
+            if (!comparison.IsSame && (subresource != "scale" || entries.Exists(e => !e.Fields.Intersection(changed).IsEmpty)))
             {
-                var changed = comparison.Added.Union(comparison.Modified);
                 var own = new FieldManagerEntry(manager, FieldManagerEntry.Update, resource.ApiVersion, subresource ?? "", ManagedFields.Format(now), new FieldSet());
-                var mine = entries.Find(e => e.Identity == own.Identity)?.Fields ?? new FieldSet();
+                var previous = entries.Find(e => e.Identity == own.Identity);
+                var mine = previous?.Fields ?? new FieldSet();
+                own = changed.IsEmpty || (subresource == "scale" && previous is null) ? own with { Time = previous?.Time } : own;
                 entries = [.. entries.Where(e => e.Identity != own.Identity).Select(e => e with { Fields = e.Fields.Difference(changed).Difference(comparison.Removed) })];
                 entries.Add(own with { Fields = mine.Difference(comparison.Removed).Union(changed) });
             }
@@ -141,7 +141,7 @@ public static class ServerSideApply
         }
         catch (FieldWalkException)
         {
-            // The object breaks its own schema (two elements of one key): validation speaks of that, ownership stays as it was.
+            // The object breaks its own schema (an element without its key): validation speaks of that, ownership stays as it was.
             updated.Metadata.ManagedFields = (ApiArray?)existing.Metadata.ManagedFields?.DeepClone();
         }
     }
@@ -166,7 +166,7 @@ public static class ServerSideApply
         {
             var before = live.Metadata.CreationTimestamp is { } time ? ManagedFields.Format(time) : null;
             entries.Add(new FieldManagerEntry(
-                BeforeFirstApply, FieldManagerEntry.Update, live.ApiVersion, "", before, Managed(walker.ToSet(live.Root, schema))));
+                BeforeFirstApply, FieldManagerEntry.Update, live.ApiVersion, "", before, Everything(live, resource)));
         }
 
         var previous = entries.Find(e => e.Identity == own.Identity);
@@ -199,9 +199,9 @@ public static class ServerSideApply
             merged.Metadata.SetAnnotation(LastApplied, ConfigurationText(applied));
         }
 
-        if (comparison.IsSame && previous is not null && previous.Fields.SetEquals(wanted))
+        if (comparison.IsSame)
         {
-            own = previous;
+            own = own with { Time = previous?.Time };
         }
 
         var result = others.Select(e => e with { Fields = e.Fields.Difference(changed).Difference(comparison.Removed) }).Append(own).ToList();
@@ -259,9 +259,14 @@ public static class ServerSideApply
         }
     }
 
-    private static FieldComparison Compare(FieldWalker walker, ApiDocument old, ApiDocument updated, SchemaNode schema)
+    private static FieldComparison Compare(FieldWalker walker, ApiDocument old, ApiDocument updated, SchemaNode schema, bool withStatus = true)
     {
         var comparison = walker.Compare(old.Root, updated.Root, schema);
+        if (!withStatus)
+        {
+            Array.ForEach([comparison.Added, comparison.Modified, comparison.Removed], set => set.Remove("f:status"));
+        }
+
         return new FieldComparison(Managed(comparison.Added), Managed(comparison.Modified), Managed(comparison.Removed));
     }
 
@@ -301,6 +306,35 @@ public static class ServerSideApply
         var lines = conflicts.GroupBy(c => c.Entry.ToString()).OrderBy(g => g.Key, StringComparer.Ordinal)
             .SelectMany(g => g.SelectMany(c => c.Fields.Paths()).Select(p => "- " + p).Prepend($"conflicts with {g.Key}:"));
         return ApiStatus.ApplyConflict($"Apply failed with {causes.Count} conflicts: {string.Join('\n', lines)}", causes);
+    }
+
+    /// <summary>All in which an object differs from an empty one of its kind.</summary>
+    private static FieldSet Everything(ApiDocument obj, ResourceDefinition resource)
+    {
+        var empty = new ApiDocument(resource.Schema.IsCustom ? [] : ObjectDecoder.Zero(resource.Schema.Root));
+        var comparison = Compare(new FieldWalker(resource.Schema.IsCustom), empty, obj, resource.Schema.Root, withStatus: !resource.HasStatus);
+        foreach (var (element, fields) in comparison.Modified.Children)
+        {
+            comparison.Added.Attach(element, fields);
+        }
+
+        return comparison.Added;
+    }
+
+    /// <summary>Takes back new times of owners if nothing else has come of a write, which then is none.</summary>
+    public static void KeepTimes(ApiDocument existing, ApiDocument updated)
+    {
+        var (owners, version) = (updated.Metadata.ManagedFields, updated.Metadata.ResourceVersion);
+        if (owners is null || existing.Metadata.ManagedFields is not { } before || before.Count != owners.Count)
+        {
+            return;
+        }
+
+        (updated.Metadata.ManagedFields, updated.Metadata.ResourceVersion) = (before, existing.Metadata.ResourceVersion);
+        var isSame = ApiDocument.DeepEquals(existing, updated) && Timeless(owners).SetEquals(Timeless(before));
+        (updated.Metadata.ManagedFields, updated.Metadata.ResourceVersion) = (isSame ? before : owners, version);
+
+        static HashSet<string> Timeless(ApiArray entries) => [.. entries.Objects.Select(entry => string.Concat(entry.Where(field => field.Key != "time")))];
     }
 
     private static ApplyResult Failed(ApiStatus status) => new(null, status);

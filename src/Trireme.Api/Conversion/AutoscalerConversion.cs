@@ -7,7 +7,7 @@ namespace Trireme.Api.Conversion;
 /// </summary>
 internal static class AutoscalerConversion
 {
-    private const string Metrics = "autoscaling.alpha.kubernetes.io/metrics";
+    public const string Metrics = "autoscaling.alpha.kubernetes.io/metrics";
     private const string CurrentMetrics = "autoscaling.alpha.kubernetes.io/current-metrics";
     private const string Conditions = "autoscaling.alpha.kubernetes.io/conditions";
     private const string Behavior = "autoscaling.alpha.kubernetes.io/behavior";

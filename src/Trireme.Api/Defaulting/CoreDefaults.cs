@@ -1,3 +1,4 @@
+using System.Text;
 using Trireme.Api.Documents;
 
 namespace Trireme.Api.Defaulting;
@@ -8,7 +9,10 @@ internal static class CoreDefaults
     public static void Register(Dictionary<string, DefaultRule> rules)
     {
         rules["core.v1.Service"] = Service;
-        rules["core.v1.Secret"] = value => value.Default("type", "Opaque");
+        rules["core.v1.Secret"] = Secret;
+        rules["core.v1.ServiceAccount"] = value => value.GetArray("secrets")?.Objects.ToList().ForEach(secret => secret.RemoveAll(field => field != "name"));
+        rules["discovery.v1.Endpoint"] = value => value.Remove("deprecatedTopology");
+        rules["core.v1.ResourceQuotaSpec"] = PodDefaults.RoundResources;
         rules["core.v1.EndpointPort"] = value => value.Default("protocol", "TCP");
         rules["core.v1.Namespace"] = value =>
         {
@@ -53,6 +57,7 @@ internal static class CoreDefaults
     /// <summary>A node's range stands in two fields, as one and as the first of a list: the one wins.</summary>
     private static void NodeSpec(ApiObject spec)
     {
+        spec.Remove("configSource");
         var first = spec.GetArray("podCIDRs") is { Count: > 0 } ranges ? ranges[0].AsString() : null;
         if (spec.GetString("podCIDR") is not { Length: > 0 } range)
         {
@@ -65,6 +70,17 @@ internal static class CoreDefaults
         {
             spec.Set("podCIDRs", new ApiArray([range]));
         }
+    }
+
+    private static void Secret(ApiObject secret)
+    {
+        secret.Default("type", "Opaque");
+        foreach (var (key, value) in secret.GetObject("stringData") ?? [])
+        {
+            secret.GetOrAddObject("data").Set(key, Convert.ToBase64String(Encoding.UTF8.GetBytes(value.AsString() ?? "")));
+        }
+
+        secret.Remove("stringData");
     }
 
     private static void Service(ApiObject service)
@@ -121,6 +137,7 @@ internal static class CoreDefaults
 
     private static void LimitRangeItem(ApiObject item)
     {
+        PodDefaults.RoundResources(item);
         if (item.GetString("type") != "Container")
         {
             return;

@@ -13,6 +13,9 @@ internal delegate void DefaultRule(ApiObject value);
 /// </summary>
 public static class ObjectDefaults
 {
+    /// <summary>The annotation in which a DaemonSet counts the changes of its template.</summary>
+    public const string TemplateGeneration = "deprecated.daemonset.template.generation";
+
     private static readonly Dictionary<string, DefaultRule> s_rules = BuildRules();
 
     /// <summary>Completes an object in place.</summary>

@@ -19,20 +19,16 @@ internal static class PodDefaults
         };
         rules["core.v1.ObjectFieldSelector"] = value => value.Default("apiVersion", "v1");
         rules["core.v1.FileKeySelector"] = value => value.Default("optional", false);
-        rules["core.v1.ResourceRequirements"] = RoundResources;
+        rules["core.v1.ResourceRequirements"] = rules["core.v1.VolumeResourceRequirements"] = RoundResources;
     }
 
     /// <summary>The image's tag as far as pulling cares: nothing given means latest.</summary>
     internal static bool IsLatest(string image)
     {
-        var name = image[(image.LastIndexOf('/') + 1)..];
-        if (name.Contains('@', StringComparison.Ordinal))
-        {
-            return false;
-        }
-
-        var colon = name.IndexOf(':', StringComparison.Ordinal);
-        return colon < 0 || name[(colon + 1)..] == "latest";
+        var name = image[(image.LastIndexOf('/') + 1)..].Split('@');
+        var parts = name[0].Split(':');
+        var isReference = parts[0].Length is > 0 and < 256 && char.IsAsciiLetterOrDigit(image[0]) && parts[0].All(c => char.IsAsciiLetterLower(c) || char.IsAsciiDigit(c) || c is '.' or '_' or '-');
+        return isReference && (parts is [_, "latest"] || (parts.Length == 1 && name.Length == 1));
     }
 
     /// <summary>What holds for pods but not for templates.</summary>
@@ -136,14 +132,7 @@ internal static class PodDefaults
 
     private static void Container(ApiObject container)
     {
-        if (container.GetString("image") is { Length: > 0 } image)
-        {
-            container.Default("imagePullPolicy", IsLatest(image) ? "Always" : "IfNotPresent");
-        }
-        else
-        {
-            container.Default("imagePullPolicy", "Always");
-        }
+        container["imagePullPolicy"] ??= IsLatest(container.GetString("image") ?? "") ? "Always" : "IfNotPresent";
 
         container.Default("terminationMessagePath", "/dev/termination-log");
         container.Default("terminationMessagePolicy", "File");
@@ -158,11 +147,11 @@ internal static class PodDefaults
     }
 
     /// <summary>Amounts finer than a thousandth are rounded up to one.</summary>
-    private static void RoundResources(ApiObject resources)
+    internal static void RoundResources(ApiObject resources)
     {
-        foreach (var list in (ReadOnlySpan<string>)["limits", "requests"])
+        foreach (var (_, list) in resources)
         {
-            if (resources.GetObject(list) is { } amounts)
+            if (list is ApiObject amounts)
             {
                 RoundToMilli(amounts);
             }

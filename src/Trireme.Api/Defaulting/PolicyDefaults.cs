@@ -44,7 +44,7 @@ internal static class PolicyDefaults
         };
         rules["apiextensions.v1.CustomResourceDefinition"] = CustomResourceDefinition;
         rules["authentication.v1.TokenRequestSpec"] = value => value.Default("expirationSeconds", 3600);
-        rules["flowcontrol.v1.FlowSchemaSpec"] = value => value.Default("matchingPrecedence", 1000);
+        rules["flowcontrol.v1.FlowSchemaSpec"] = value => Fill(value, "matchingPrecedence", 1000);
         rules["flowcontrol.v1.LimitedPriorityLevelConfiguration"] = value =>
         {
             value.Default("nominalConcurrencyShares", 30);
@@ -57,9 +57,9 @@ internal static class PolicyDefaults
         };
         rules["flowcontrol.v1.QueuingConfiguration"] = value =>
         {
-            value.Default("handSize", 8);
-            value.Default("queues", 64);
-            value.Default("queueLengthLimit", 50);
+            Fill(value, "handSize", 8);
+            Fill(value, "queues", 64);
+            Fill(value, "queueLengthLimit", 50);
         };
         rules["resource.v1.ExactDeviceRequest"] = DeviceRequest;
         rules["resource.v1.DeviceSubRequest"] = DeviceRequest;
@@ -115,11 +115,11 @@ internal static class PolicyDefaults
         }
     }
 
-    private static void Fill(ApiObject value, string name, string text)
+    private static void Fill(ApiObject value, string name, ApiNode standIn)
     {
-        if (string.IsNullOrEmpty(value.GetString(name)))
+        if (value[name] is null or ApiScalar { Text: "" } || value.GetInt64(name) == 0)
         {
-            value.Set(name, text);
+            value.Set(name, standIn);
         }
     }
 }

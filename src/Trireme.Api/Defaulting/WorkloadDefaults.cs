@@ -1,3 +1,4 @@
+using Trireme.Api.Conversion;
 using Trireme.Api.Documents;
 
 namespace Trireme.Api.Defaulting;
@@ -19,6 +20,7 @@ internal static class WorkloadDefaults
         rules["apps.v1.DeploymentSpec"] = Deployment;
         rules["apps.v1.ReplicaSetSpec"] = value => value.Default("replicas", 1);
         rules["apps.v1.DaemonSetSpec"] = DaemonSet;
+        rules["apps.v1.DaemonSet"] = value => value.GetOrAddObject("metadata").GetOrAddObject("annotations").Default(ObjectDefaults.TemplateGeneration, "0");
         rules["apps.v1.StatefulSetSpec"] = StatefulSet;
         rules["batch.v1.Job"] = Job;
         rules["batch.v1.PodFailurePolicyOnPodConditionsPattern"] = value =>
@@ -36,7 +38,14 @@ internal static class WorkloadDefaults
             value.Default("successfulJobsHistoryLimit", 3);
             value.Default("failedJobsHistoryLimit", 1);
         };
-        rules["autoscaling.v1.HorizontalPodAutoscalerSpec"] = value => value.Default("minReplicas", 1);
+        rules["autoscaling.v1.HorizontalPodAutoscaler"] = value =>
+        {
+            value.GetOrAddObject("spec").Default("minReplicas", 1);
+            if (value.Find("metadata", "annotations", AutoscalerConversion.Metrics) is null)
+            {
+                value.GetOrAddObject("spec").Default("targetCPUUtilizationPercentage", 80);
+            }
+        };
         rules["autoscaling.v2.HorizontalPodAutoscalerSpec"] = Autoscaler;
     }
 
@@ -83,7 +92,12 @@ internal static class WorkloadDefaults
         if (strategy.GetString("type") == "RollingUpdate" && strategy.GetObject("rollingUpdate") is { } rolling)
         {
             rolling.Default("partition", 0);
-            rolling.Default("maxUnavailable", 1);
+        }
+
+        foreach (var claim in spec.GetArray("volumeClaimTemplates")?.Objects ?? [])
+        {
+            claim.SetFirst("apiVersion", "v1");
+            claim.SetFirst("kind", "PersistentVolumeClaim");
         }
 
         var retention = spec.GetOrAddObject("persistentVolumeClaimRetentionPolicy");
@@ -100,7 +114,8 @@ internal static class WorkloadDefaults
 
         if (job.Find("spec", "template", "metadata", "labels") is ApiObject { Count: > 0 } labels)
         {
-            job.GetOrAddObject("metadata").Default("labels", labels.Clone());
+            // The very same: the labels that a new job's template is given are then the job's too.
+            job.GetOrAddObject("metadata").Default("labels", labels);
         }
     }
 

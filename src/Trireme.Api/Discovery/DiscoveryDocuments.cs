@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Meta.V1;
@@ -70,7 +72,8 @@ public static class DiscoveryDocuments
     /// <summary><c>/api/v1</c> or <c>/apis/GROUP/VERSION</c>; null when no resource is of that version.</summary>
     public static byte[]? ApiResourceList(GroupVersion groupVersion, IEnumerable<ResourceDefinition> resources)
     {
-        var list = new APIResourceList { Kind = "APIResourceList", ApiVersion = "v1", GroupVersion = groupVersion.ToString(), Resources = [.. Describe(groupVersion, resources)] };
+        var list = new APIResourceList { Kind = "APIResourceList", GroupVersion = groupVersion.ToString(), Resources = [.. Describe(groupVersion, resources)] };
+        list.ApiVersion = groupVersion.Group.Length == 0 ? null : "v1";
         return list.Resources.Count == 0 ? null : ModelJson.ToUtf8(list);
     }
 
@@ -82,7 +85,6 @@ public static class DiscoveryDocuments
         {
             var metadata = new ApiObject();
             metadata.SetOrRemove("name", group);
-            metadata.Set("creationTimestamp", ApiScalar.Null);
             var item = new ApiObject();
             item.Set("metadata", metadata);
             item.Set("versions", new ApiArray(versions.Select(v => AggregatedVersion(new GroupVersion(group, v), resources, extensions))));
@@ -136,8 +138,11 @@ public static class DiscoveryDocuments
                 Verbs = [.. resource.Verbs],
                 ShortNames = [.. resource.ShortNames],
                 Categories = [.. resource.Categories],
+                StorageVersionHash = resource.Supports("watch") && resource.StorageKind is var stored
+                    ? Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes($"{stored.Group}/{stored.Version}/{stored.Kind}")), 0, 8)
+                    : null,
             };
-            foreach (var subresource in resource.Subresources.Values.OrderBy(s => s.Name, StringComparer.Ordinal))
+            foreach (var subresource in resource.Subresources.Values.OrderBy(s => resource.IsCustom ? "" : s.Name, StringComparer.Ordinal))
             {
                 var kind = subresource.Kind ?? resource.GroupVersionKind;
                 var isForeign = kind.GroupVersion != version;

@@ -49,7 +49,7 @@ public static class ObjectDecoder
         try
         {
             run.DecodeObject(root, schema, schema);
-            return new DecodeFindings(run.Unknown, null);
+            return new DecodeFindings(isCustom ? [.. run.Unknown.Order(StringComparer.Ordinal)] : run.Unknown, null);
         }
         catch (DecodeException e)
         {
@@ -62,7 +62,7 @@ public static class ObjectDecoder
     private sealed class Run(bool isCustom, bool isPartial)
     {
         /// <summary>Where the decoder is; indices and keys of maps are no fields.</summary>
-        private readonly List<(string Text, bool IsField)> _path = [];
+        private readonly List<(string Text, SchemaField? Field)> _path = [];
 
         public List<string> Unknown { get; } = [];
 
@@ -108,7 +108,7 @@ public static class ObjectDecoder
                 value.TryGetValue(name, out var child);
                 if (child!.Kind == JsonValueKind.Null)
                 {
-                    if (!IsCustom(field.Schema))
+                    if (!isPartial && !field.Schema.Nullable)
                     {
                         value.Remove(name);
                     }
@@ -116,14 +116,14 @@ public static class ObjectDecoder
                     continue;
                 }
 
-                _path.Add((_path.Count == 0 ? name : "." + name, IsField: true));
+                _path.Add((_path.Count == 0 ? name : "." + name, field));
                 var decoded = DecodeValue(child, field.Schema, schema);
                 _path.RemoveAt(_path.Count - 1);
                 if (IsCustom(schema))
                 {
                     value.Set(name, decoded);
                 }
-                else if (IsLeftOut(decoded, field))
+                else if (!isPartial && (field.IsOff || IsLeftOut(decoded, field) || (field.IsNullWhenUnset && decoded is ApiArray { Count: 0 })))
                 {
                     value.Remove(name);
                 }
@@ -154,7 +154,7 @@ public static class ObjectDecoder
             foreach (var name in value.Names.ToArray())
             {
                 value.TryGetValue(name, out var child);
-                _path.Add((_path.Count == 0 ? name : "." + name, IsField: false));
+                _path.Add((_path.Count == 0 ? name : "." + name, null));
                 if (child!.Kind != JsonValueKind.Null)
                 {
                     value.Set(name, DecodeValue(child, items, owner));
@@ -162,6 +162,10 @@ public static class ObjectDecoder
                 else if (!IsCustom(items))
                 {
                     value.Set(name, DecodeValue(NothingOf(items), items, owner));
+                }
+                else if (!isPartial && !items.Nullable && items != SchemaNode.AnyValue)
+                {
+                    value[name] = items.Default?.DeepClone();
                 }
 
                 _path.RemoveAt(_path.Count - 1);
@@ -174,6 +178,8 @@ public static class ObjectDecoder
             {
                 case SchemaKind.Any:
                     return schema.Alternatives.Count == 0 || value.Kind == JsonValueKind.Null ? Untyped(value) : DecodeValue(value, Choose(value, schema, owner), owner);
+                case SchemaKind.Bytes when value is ApiArray { Count: > 0 } items && items[0].Kind != JsonValueKind.Number:
+                    return Mismatch(items[0], new(SchemaKind.Integer) { ScalarName = "uint8" }, owner);
                 case SchemaKind.Object or SchemaKind.Map:
                     if (value is ApiObject o)
                     {
@@ -190,10 +196,14 @@ public static class ObjectDecoder
 
                     for (var i = 0; i < list.Count; i++)
                     {
-                        _path.Add((string.Create(CultureInfo.InvariantCulture, $"[{i}]"), IsField: false));
+                        _path.Add((string.Create(CultureInfo.InvariantCulture, $"[{i}]"), null));
                         if (list[i].Kind != JsonValueKind.Null || !IsCustom(schema.Items!))
                         {
                             list[i] = DecodeValue(list[i].Kind == JsonValueKind.Null ? NothingOf(schema.Items!) : list[i], schema.Items!, owner);
+                        }
+                        else if (schema.Items is { Nullable: false, Default: { } standIn })
+                        {
+                            list[i] = standIn.DeepClone();
                         }
 
                         _path.RemoveAt(_path.Count - 1);
@@ -201,7 +211,9 @@ public static class ObjectDecoder
 
                     return list;
                 default:
-                    return IsCustom(schema) ? Untyped(value) : DecodeScalar((value as ApiScalar) ?? (ApiScalar)Mismatch(value, schema, owner), schema, owner);
+                    return IsCustom(schema) ? Untyped(value)
+                        : schema.Kind == SchemaKind.Quantity ? DecodeQuantity(value)
+                        : DecodeScalar((value as ApiScalar) ?? (ApiScalar)Mismatch(value, schema, owner), schema, owner);
             }
         }
 
@@ -288,8 +300,6 @@ public static class ObjectDecoder
                     return value.Kind == JsonValueKind.String ? value
                         : int.TryParse(value.Text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var either) ? Whole(value, either)
                         : Mismatch(value, schema, owner);
-                case SchemaKind.Quantity:
-                    return DecodeQuantity(value, schema, owner);
                 case SchemaKind.Time or SchemaKind.MicroTime:
                     return DecodeTime(value, schema, owner);
                 case SchemaKind.Bytes:
@@ -304,11 +314,11 @@ public static class ObjectDecoder
         private static ApiScalar Whole(ApiScalar value, long number) =>
             number == 0 || value.Text.AsSpan().ContainsAny('.', 'e', 'E') ? ApiScalar.Number(number) : value;
 
-        private ApiNode DecodeQuantity(ApiScalar value, SchemaNode schema, SchemaNode owner)
+        private static ApiScalar DecodeQuantity(ApiNode node)
         {
-            if (value.Kind is not (JsonValueKind.String or JsonValueKind.Number))
+            if (node is not ApiScalar { Kind: JsonValueKind.String or JsonValueKind.Number } value)
             {
-                return Mismatch(value, schema, owner);
+                throw new DecodeException(Quantity.FormatMessage);
             }
 
             var text = value.Text.Trim();
@@ -362,6 +372,9 @@ public static class ObjectDecoder
                 {
                     switch (field.Schema.Kind)
                     {
+                        case var _ when field.IsNullWhenUnset:
+                            value.Append(field.Name, ApiScalar.Null);
+                            break;
                         case SchemaKind.Object:
                             var added = new ApiObject();
                             AddZeroValues(added, field.Schema);
@@ -402,23 +415,20 @@ public static class ObjectDecoder
                 _ => "object",
             };
             var type = owner.TypeName?[(owner.TypeName.LastIndexOf('.') + 1)..] ?? "";
-            var field = string.Concat(_path.Where(p => p.IsField).Select(p => p.Text));
-            throw new DecodeException($"json: cannot unmarshal {found} into Go struct field {type}.{field} of type {GoType(schema)}");
+            var field = string.Concat(_path.Where(p => p.Field is not null).Skip(isCustom ? 1 : 0).Select(p => $"{p.Field!.Embedding}.{p.Field.Name}"));
+            throw new DecodeException($"json: cannot unmarshal {found} into Go struct field {type}{field} of type {GoType(schema)}");
         }
 
         private static string GoType(SchemaNode schema) => schema.Kind switch
         {
             SchemaKind.List => "[]" + GoType(schema.Items!),
-            SchemaKind.Map => "map[string]" + GoType(schema.Items!),
-            SchemaKind.Object => schema.TypeName is { } name ? name[(name.IndexOf('.', StringComparison.Ordinal) + 1)..] : "struct",
+            SchemaKind.Map => schema.Items!.Kind == SchemaKind.Quantity ? "v1.ResourceList" : "map[string]" + GoType(schema.Items!),
+            _ when (schema.TypeName ?? schema.ScalarName) is { } name => name[(name.IndexOf('.', StringComparison.Ordinal) + 1)..],
             SchemaKind.Boolean => "bool",
-            SchemaKind.Int32 => "int32",
+            SchemaKind.Int32 or SchemaKind.IntOrString => "int32",
             SchemaKind.Int64 => "int64",
             SchemaKind.Number => "float64",
             SchemaKind.Quantity => "resource.Quantity",
-            SchemaKind.IntOrString => "intstr.IntOrString",
-            SchemaKind.Time => "v1.Time",
-            SchemaKind.MicroTime => "v1.MicroTime",
             SchemaKind.Bytes => "[]uint8",
             _ => "string",
         };

@@ -69,8 +69,16 @@ internal static class SchemaCatalog
 
             var value = field.Value;
             var omit = Text(value, "omit") ?? "";
-            fields.Add(new SchemaField(field.Name, FieldType(value))
+            var type = FieldType(value);
+            if ((type.Items ?? type) is { Kind: SchemaKind.String } text)
             {
+                text.ScalarName = Text(value, "enumType");
+            }
+
+            fields.Add(new SchemaField(field.Name, type)
+            {
+                IsOff = IsOff(Text(value, "gate")),
+                Embedding = value.TryGetProperty("pbIn", out var steps) ? Embedding(facts, [.. steps.EnumerateArray()]) : "",
                 Order = fields.Count,
                 Required = Flag(value, "required"),
                 IsPointer = Flag(value, "ptr"),
@@ -130,11 +138,12 @@ internal static class SchemaCatalog
             return new SchemaNode(SchemaKind.Map) { Items = TypeOf(type[4..], enumeration), IsAtomic = Text(field, "map") == "atomic" };
         }
 
-        if (Text(field, "patchStrategy") is { } own && own.Contains("retainKeys", StringComparison.Ordinal))
+        var retains = Text(field, "patchStrategy")?.Contains("retainKeys", StringComparison.Ordinal) == true;
+        if (retains || Text(field, "struct") == "granular")
         {
-            // A struct whose members exclude each other (DeploymentStrategy): the strategy belongs to this field, not to the type.
+            // How it is merged belongs to this field, not to the type.
             var named = Resolve(type)!;
-            var copy = new SchemaNode(SchemaKind.Object) { TypeName = type, PatchStrategies = PatchStrategies.RetainKeys };
+            var copy = new SchemaNode(SchemaKind.Object) { TypeName = type, PatchStrategies = retains ? PatchStrategies.RetainKeys : PatchStrategies.None };
             copy.SetFields(named.Fields);
             return copy;
         }
@@ -181,6 +190,15 @@ internal static class SchemaCatalog
         };
         return second is null ? SchemaNode.AnyValue : new SchemaNode(SchemaKind.Any) { PreserveUnknownFields = true, Alternatives = [Resolve(SchemaProps)!, second] };
     }
+
+    // The first two are off in Kubernetes and work here. Without the third a claim loses its whole source, not only the namespace: its strategy sees to that.
+    private static bool IsOff(string? gate) => gate is not (null or "MaxUnavailableStatefulSet" or "CoordinatedLeaderElection" or "CrossNamespaceVolumeDataSource")
+        && ApiFacts.Root.GetProperty("gates").TryGetProperty(gate, out var facts) && !Flag(facts, "default");
+
+    private static string Embedding(JsonElement type, JsonElement[] steps) =>
+        steps is [var first, .. var rest] && type.TryGetProperty("pbInline", out var all) && Text(all, first.GetRawText()) is { } name && s_types.TryGetProperty(name, out var inner)
+            ? name[name.LastIndexOf('.')..] + Embedding(inner, rest)
+            : "";
 
     private static bool Flag(JsonElement element, string name) => element.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.True;
 

@@ -114,6 +114,12 @@ public sealed class SchemaNode
     /// <summary>The types of which one must stand here, told apart by their JSON; empty for a place that has one type or none.</summary>
     internal IReadOnlyList<SchemaNode> Alternatives { get; init; } = [];
 
+    /// <summary>Of a text whose type has a name of its own (<c>core.v1.Protocol</c>), which errors give.</summary>
+    internal string? ScalarName { get; set; }
+
+    /// <summary>Of an item of a custom list or map: what stands for null.</summary>
+    internal ApiNode? Default { get; init; }
+
     public bool TryGetField(string name, [NotNullWhen(true)] out SchemaField? field)
     {
         field = null;
@@ -156,7 +162,7 @@ public sealed class SchemaNode
         Defaulted = [.. fields.Where(f => f.Default is not null && !(f.OmitEmpty && !f.IsPointer && f.Default.ToString() is "\"\"" or "0" or "false"))];
     }
 
-    private static bool IsZeroValued(SchemaField field) => !field.IsPointer && !field.OmitZero && field.Schema.Kind switch
+    private static bool IsZeroValued(SchemaField field) => field.IsNullWhenUnset || !field.IsPointer && !field.OmitZero && field.Schema.Kind switch
     {
         // Only the facts of built-in types say so; OmitEmpty does not leave out a struct.
         SchemaKind.Object => field.Schema.TypeName is not null,
@@ -190,4 +196,14 @@ public sealed record SchemaField(string Name, SchemaNode Schema)
     public bool OmitZero { get; internal init; }
 
     public bool Deprecated { get; internal init; }
+
+    /// <summary>Whether it is of a feature that is off, and so dropped from what is written.</summary>
+    internal bool IsOff { get; init; }
+
+    /// <summary>The embedded types that errors name before it: <c>.VolumeSource</c>.</summary>
+    internal string Embedding { get; init; } = "";
+
+    /// <summary>Of a built-in type: whether it is written as null when it has no value.</summary>
+    internal bool IsNullWhenUnset => !OmitZero && Default is null
+        && (Schema.Kind is SchemaKind.Time or SchemaKind.MicroTime && !IsPointer || !OmitEmpty && (IsPointer || Schema.Kind is SchemaKind.List or SchemaKind.Map or SchemaKind.Bytes));
 }

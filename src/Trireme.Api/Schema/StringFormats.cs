@@ -9,7 +9,11 @@ namespace Trireme.Api.Schema;
 /// <summary>The values of <c>format</c> that Kubernetes enforces; others only inform.</summary>
 internal static partial class StringFormats
 {
-    public static bool Has(string text, string format) => format.Replace("-", "", StringComparison.Ordinal) switch
+    public static bool Has(string text, string format) => Judge(text, format) != false;
+
+    public static bool IsKnown(string format) => Judge("", format) is not null;
+
+    private static bool? Judge(string text, string format) => format.Replace("-", "", StringComparison.Ordinal) switch
     {
         "datetime" => !Times.ParseTimestamp(text.ToUpperInvariant()).IsError,
         "date" => DateOnly.TryParseExact(text, "yyyy-MM-dd", CultureInfo.InvariantCulture, DateTimeStyles.None, out _),
@@ -27,7 +31,8 @@ internal static partial class StringFormats
         "email" => text.IndexOf('@', StringComparison.Ordinal) is > 0 and var at && at < text.Length - 1,
         "bsonobjectid" => text.Length == 24 && text.All(char.IsAsciiHexDigit),
         "hexcolor" => text.TrimStart('#') is { Length: 3 or 6 } digits && digits.All(char.IsAsciiHexDigit),
-        _ => true,
+        "int32" or "int64" or "float" or "double" or "password" or "isbn" or "isbn10" or "isbn13" or "creditcard" or "ssn" or "rgbcolor" => true,
+        _ => null,
     };
 
     [GeneratedRegex("[0-9] ?(?:[nuµm]?s|[mhdw]|hr|wk|(?:nano|micro|milli|sec|min|hour|day|week)[a-z]*)(?![a-z])", RegexOptions.IgnoreCase)]

@@ -26,10 +26,23 @@ internal static class StructuralSchemaReader
         var node = new SchemaNode(SchemaKind.Object)
         {
             PreserveUnknownFields = schema.GetBoolean("x-kubernetes-preserve-unknown-fields") == true,
-            Constraints = ReadConstraints(schema),
+            Constraints = ReadConstraints(WithNameRules(schema)),
         };
         node.SetFields(Number(fields));
         return node;
+    }
+
+    /// <summary>Metadata has the built-in type, so what a schema says of names becomes one more condition on the whole.</summary>
+    private static ApiObject WithNameRules(ApiObject root)
+    {
+        if (root.Find("properties", "metadata") is not ApiObject metadata || metadata["properties"] is null)
+        {
+            return root;
+        }
+
+        var copy = root.Clone();
+        copy.GetOrAddArray("allOf").Add(new ApiObject { { "properties", new ApiObject { { "metadata", metadata } } } });
+        return copy;
     }
 
     private static SchemaNode Read(ApiObject schema)
@@ -48,6 +61,7 @@ internal static class StructuralSchemaReader
             IsAtomic = schema.GetString("x-kubernetes-map-type") == "atomic",
             Enum = schema.GetArray("enum") is { } values ? [.. values] : null,
             Nullable = schema.GetBoolean("nullable") == true,
+            Default = schema["default"],
             EmbeddedResource = schema.GetBoolean("x-kubernetes-embedded-resource") == true,
             PreserveUnknownFields = kind == SchemaKind.Any || schema.GetBoolean("x-kubernetes-preserve-unknown-fields") == true
                 || (kind == SchemaKind.Object && !hasFields && schema["additionalProperties"]?.AsBoolean() == true),
@@ -109,20 +123,16 @@ internal static class StructuralSchemaReader
                 "int64" => SchemaKind.Int64,
                 _ => SchemaKind.Integer,
             },
-            _ => schema.GetObject("properties") is not null ? SchemaKind.Object : SchemaKind.Any,
+            _ => (schema["properties"] ?? schema["required"]) is not null ? SchemaKind.Object : SchemaKind.Any,
         };
     }
 
     private static List<SchemaField> ReadFields(ApiObject schema)
     {
         var fields = new List<SchemaField>();
-        if (schema.GetObject("properties") is not { } properties)
-        {
-            return fields;
-        }
 
         var required = schema.GetArray("required")?.Strings.ToHashSet(StringComparer.Ordinal) ?? [];
-        foreach (var (name, value) in properties)
+        foreach (var (name, value) in schema.GetObject("properties") ?? [])
         {
             if (value is ApiObject property)
             {

@@ -79,14 +79,19 @@ public sealed class FieldRequirements
                 changed[i] = requirement = new FieldRequirement(name, requirement.Value, requirement.IsEqual);
             }
 
+            var hasOwn = resource.IsCustom || resource.FieldSelectors.Any(field => !field.StartsWith("metadata.", StringComparison.Ordinal));
             var known = requirement.Field == "metadata.name"
-                || (requirement.Field == "metadata.namespace" && resource.Namespaced)
+                || (requirement.Field == "metadata.namespace" && (resource.Namespaced || !hasOwn))
                 || resource.FieldSelectors.Contains(requirement.Field);
             if (!known)
             {
-                error = resource.IsCustom || resource.FieldSelectors.Count == 0
-                    ? $"\"{requirement.Field}\" is not a known field selector: only \"metadata.name\", \"metadata.namespace\""
-                    : $"field label not supported: {requirement.Field}";
+                error = resource.Group switch
+                {
+                    _ when !hasOwn => $"\"{requirement.Field}\" is not a known field selector: only \"metadata.name\", \"metadata.namespace\"",
+                    "batch" => $"field label \"{requirement.Field}\" not supported for {resource.Kind}",
+                    "resource.k8s.io" => $"field label not supported for {resource.ApiVersion}, Kind={resource.Kind}: {requirement.Field}",
+                    _ => $"field label not supported: {requirement.Field}",
+                };
                 return false;
             }
         }

@@ -23,7 +23,7 @@ internal static class CellFormulas
         }
 
         var bar = source.LastIndexOf('|');
-        var fallback = bar < 0 ? Zero(column.Type) : Typed(source[(bar + 1)..], column.Type);
+        var fallback = bar < 0 ? Zero(column.Type) : Typed(source[(bar + 1)..]);
         var expression = bar < 0 ? source : source[..bar];
         var open = expression.IndexOf('(', StringComparison.Ordinal);
         return open > 0 && expression[0] != '.'
@@ -37,7 +37,7 @@ internal static class CellFormulas
     private static CellFormula Function(string name, JsonPath[] paths, ApiNode fallback) => name switch
     {
         "age" => (item, now) => paths[0].First(item)?.AsString() is { } time ? HumanDuration.Since(time, now) : fallback.AsString() is { Length: > 0 } ? fallback : "<unknown>",
-        "join" => (item, _) => string.Join(',', paths[0].Find(item).Select(Text)) is { Length: > 0 } text ? text : fallback,
+        "join" => (item, _) => string.Join(',', paths[0].Find(item).SelectMany(found => found.AsArray() ?? [found]).Select(Text)) is { Length: > 0 } text ? text : fallback,
         "len" => (item, _) => paths.Sum(p => Count(p.First(item))),
         "labels" => (item, _) => FormatLabels(paths[0].First(item)?.AsObject()),
         "selector" => (item, _) => FormatSelector(paths[0].First(item)),
@@ -86,9 +86,5 @@ internal static class CellFormulas
         _ => ApiScalar.EmptyString,
     };
 
-    private static ApiNode Typed(string text, string type) => type switch
-    {
-        "boolean" when bool.TryParse(text, out var flag) => flag,
-        _ => text,
-    };
+    private static ApiNode Typed(string text) => bool.TryParse(text, out var flag) ? flag : int.TryParse(text, out var number) ? number : (ApiNode)text;
 }

@@ -55,7 +55,7 @@ public sealed class TableWriter
                 writer.WriteString("name"u8, column.Name);
                 writer.WriteString("type"u8, column.Type);
                 writer.WriteString("format"u8, column.Format);
-                writer.WriteString("description"u8, column.Description);
+                writer.WriteString("description"u8, column.Description.Length > 0 ? column.Description : column.Source is ['@', ..] ? "Worked out from the object." : "From " + column.Source);
                 writer.WriteNumber("priority"u8, column.Priority);
                 writer.WriteEndObject();
             }

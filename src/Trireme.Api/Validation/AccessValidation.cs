@@ -1,156 +1,100 @@
-using Trireme.Api.Documents;
+using System.Security.Cryptography;
+using System.Text;
 
 namespace Trireme.Api.Validation;
 
-/// <summary>Rules of RBAC objects and certificate signing requests.</summary>
+/// <summary>Roles, their bindings, and requests for certificates.</summary>
 internal static class AccessValidation
 {
     private const string Group = "rbac.authorization.k8s.io";
 
-    public static void Role(ApiDocument role, List<FieldError> errors) => PolicyRules(role, namespaced: true, errors);
-
-    public static void ClusterRole(ApiDocument role, List<FieldError> errors)
+    public static void Role(Place role)
     {
-        PolicyRules(role, namespaced: false, errors);
-        if (role["aggregationRule"]?.AsObject() is { } aggregation)
+        foreach (var rule in role["rules"].Items)
         {
-            var path = FieldPath.Of("aggregationRule", "clusterRoleSelectors");
-            if (aggregation.GetArray("clusterRoleSelectors") is not { Count: > 0 } selectors)
+            rule["verbs"].Require("verbs must contain at least one value");
+            if (rule["nonResourceURLs"] is { IsEmpty: false } urls)
             {
-                errors.Add(FieldError.Required(path, "at least one clusterRoleSelector required if aggregationRule is non-nil"));
+                urls.InvalidIf(role["kind"].Text == "Role", "namespaced rules cannot apply to non-resource URLs");
+                urls.InvalidIf(rule.Given("apiGroups", "resources", "resourceNames").Count > 0, "rules cannot apply to both regular resources and non-resource URLs");
             }
             else
             {
-                var index = 0;
-                foreach (var selector in selectors.Objects)
-                {
-                    Checks.ValidateLabelSelector(selector, path.Index(index++), errors);
-                }
+                rule["apiGroups"].Require("resource rules must supply at least one api group");
+                rule["resources"].Require("resource rules must supply at least one resource");
             }
+        }
+
+        if (role["aggregationRule"] is { IsSet: true } aggregation)
+        {
+            aggregation["clusterRoleSelectors"].Require("at least one clusterRoleSelector required if aggregationRule is non-nil");
+            aggregation["clusterRoleSelectors"].Items.ForEach(selector => selector.With(null).InvalidIf(!selector.LabelSelector(), "invalid label selector."));
         }
     }
 
-    public static void RoleBinding(ApiDocument binding, List<FieldError> errors) => Binding(binding, ["ClusterRole", "Role"], namespaced: true, errors);
-
-    public static void ClusterRoleBinding(ApiDocument binding, List<FieldError> errors) => Binding(binding, ["ClusterRole"], namespaced: false, errors);
-
-    public static void SigningRequest(ApiDocument request, List<FieldError> errors)
+    public static void Binding(Place binding)
     {
-        var spec = request.Spec ?? [];
-        var path = FieldPath.Of("spec");
-        Checks.RequireString(spec, "request", path, errors);
-        if (spec.GetArray("usages") is not { Count: > 0 })
+        var (role, isNamespaced) = (binding["roleRef"], binding["kind"].Text == "RoleBinding");
+        role["apiGroup"].OneOf(Group);
+        role["kind"].OneOf(isNamespaced ? ["Role", "ClusterRole"] : ["ClusterRole"]);
+        role["name"].Require(NameRules.PathSegmentName);
+        foreach (var subject in binding["subjects"].Items)
         {
-            errors.Add(FieldError.Required(path.Child("usages"), "usages must be provided"));
-        }
-
-        if (Checks.RequireString(spec, "signerName", path, errors) && !spec.GetString("signerName")!.Contains('/', StringComparison.Ordinal))
-        {
-            errors.Add(FieldError.Invalid(path.Child("signerName"), spec["signerName"], "must be a fully qualified domain and path of the form 'example.com/signer-name'"));
-        }
-
-        if (spec.GetInt64("expirationSeconds") is < 600)
-        {
-            errors.Add(FieldError.Invalid(path.Child("expirationSeconds"), spec["expirationSeconds"], "may not specify a duration less than 600 seconds (10 minutes)"));
+            var isAccount = subject["kind"].Text == "ServiceAccount";
+            _ = subject["name"].Require() && isAccount && subject["name"].Check(NameRules.Dns1123Subdomain);
+            _ = subject["kind"].OneOf("ServiceAccount", "User", "Group") && subject["apiGroup"].OneOf(isAccount ? "" : Group);
+            _ = isAccount && !isNamespaced && subject["namespace"].Require();
         }
     }
 
-    private static void PolicyRules(ApiDocument role, bool namespaced, List<FieldError> errors)
+    public static void UpdateBinding(Place binding, Place old) => binding["roleRef"].InvalidIf(binding["roleRef"].Differs(old["roleRef"]), "cannot change roleRef");
+
+    public static void Review(Place root)
     {
-        var index = 0;
-        foreach (var rule in role["rules"]?.AsArray()?.Objects ?? [])
-        {
-            var at = FieldPath.Of("rules").Index(index++);
-            if (rule.GetArray("verbs") is not { Count: > 0 })
-            {
-                errors.Add(FieldError.Required(at.Child("verbs"), "verbs must contain at least one value"));
-            }
-
-            if (rule.GetArray("nonResourceURLs") is { Count: > 0 } urls)
-            {
-                if (namespaced)
-                {
-                    errors.Add(FieldError.Invalid(at.Child("nonResourceURLs"), urls, "namespaced rules cannot apply to non-resource URLs"));
-                }
-
-                if (rule.GetArray("apiGroups") is { Count: > 0 } || rule.GetArray("resources") is { Count: > 0 } || rule.GetArray("resourceNames") is { Count: > 0 })
-                {
-                    errors.Add(FieldError.Invalid(at.Child("nonResourceURLs"), urls, "rules cannot apply to both regular resources and non-resource URLs"));
-                }
-
-                continue;
-            }
-
-            if (rule.GetArray("apiGroups") is not { Count: > 0 })
-            {
-                errors.Add(FieldError.Required(at.Child("apiGroups"), "resource rules must supply at least one api group"));
-            }
-
-            if (rule.GetArray("resources") is not { Count: > 0 })
-            {
-                errors.Add(FieldError.Required(at.Child("resources"), "resource rules must supply at least one resource"));
-            }
-        }
+        var (spec, local) = (root["spec"], root["metadata"]["namespace"]);
+        var (resource, path) = (spec["resourceAttributes"], spec["nonResourceAttributes"]);
+        path.InvalidIf(resource.IsSet && path.IsSet, "cannot be specified in combination with resourceAttributes");
+        resource.InvalidIf(!resource.IsSet && !path.IsSet, "exactly one of nonResourceAttributes or resourceAttributes must be specified");
+        spec["user"].InvalidIf(spec["user"].Schema is not null && spec.Given("user", "groups") is [], "at least one of user or group must be specified");
+        resource["namespace"].InvalidIf(local.IsSet && resource.IsSet && local.Differs(resource["namespace"]), "must match metadata.namespace");
+        path.InvalidIf(local.IsSet && path.IsSet, "disallowed on this kind of request");
     }
 
-    private static void Binding(ApiDocument binding, string[] roleKinds, bool namespaced, List<FieldError> errors)
+    public static void SigningRequest(Place root)
     {
-        var role = binding["roleRef"]?.AsObject() ?? [];
-        var path = FieldPath.Of("roleRef");
-        if (role.GetString("apiGroup") != Group)
+        var spec = root["spec"];
+        var signer = spec["signerName"];
+        spec["request"].InvalidIf(PemLabel(spec["request"]) != "CERTIFICATE REQUEST", "PEM block type must be CERTIFICATE REQUEST");
+        spec["usages"].Require();
+        spec["usages"].RequireUnique();
+        spec["usages"].Items.ForEach(usage => usage.OneOfSchema());
+        spec["expirationSeconds"].InvalidIf(spec["expirationSeconds"].Number < 600, "may not specify a duration less than 600 seconds (10 minutes)");
+        if (signer.Require() && signer.Text.Split('/') is var parts && signer.InvalidIf(parts.Length != 2, "must be a fully qualified domain and path of the form 'example.com/signer-name'"))
         {
-            errors.Add(FieldError.NotSupported(path.Child("apiGroup"), role["apiGroup"] ?? ApiScalar.EmptyString, Group));
+            signer.With(parts[0]).Check(domain => Labels(domain, NameRules.Dns1123Label));
+            signer.With(parts[0]).InvalidIf(!parts[0].Contains('.', StringComparison.Ordinal), "should be a domain with at least two segments separated by dots");
+            signer.With(parts[1]).Check(path => Labels(path, NameRules.Dns1123Subdomain));
         }
 
-        if (!roleKinds.Contains(role.GetString("kind")))
-        {
-            errors.Add(FieldError.NotSupported(path.Child("kind"), role["kind"] ?? ApiScalar.EmptyString, roleKinds));
-        }
-
-        if (Checks.RequireString(role, "name", path, errors))
-        {
-            MetadataValidation.Report(NameRules.PathSegmentName(role.GetString("name")!), path.Child("name"), role["name"]!, errors);
-        }
-
-        var index = 0;
-        foreach (var subject in binding["subjects"]?.AsArray()?.Objects ?? [])
-        {
-            Subject(subject, FieldPath.Of("subjects").Index(index++), namespaced, errors);
-        }
+        static string[] Labels(string name, TextRule rule) => [.. name.Split('.').Where(l => rule(l).Count > 0).Take(1).SelectMany(l => rule(l).Select(why => $"validating label \"{l}\": {why}"))];
     }
 
-    private static void Subject(ApiObject subject, FieldPath path, bool namespaced, List<FieldError> errors)
+    public static void SigningStatus(Place root, Place old)
     {
-        Checks.RequireString(subject, "name", path, errors);
-        switch (subject.GetString("kind"))
+        var (conditions, certificate) = (root["status"]["conditions"], root["status"]["certificate"]);
+        var types = conditions.Items.ConvertAll(condition => condition["type"].Text);
+        conditions.RequireUnique("type");
+        conditions.With("Denied").InvalidIf(types.Contains("Approved") && types.Contains("Denied"), "Approved and Denied conditions are mutually exclusive");
+        foreach (var type in old["status"]["conditions"].Items.Select(condition => condition["type"].Text).Intersect(["Approved", "Denied", "Failed"]).Except(types))
         {
-            case "ServiceAccount":
-                if (subject.GetString("name") is { Length: > 0 } name)
-                {
-                    MetadataValidation.Report(NameRules.Dns1123Subdomain(name), path.Child("name"), name, errors);
-                }
+            conditions.ForbiddenIf(true, $"updates may not remove a condition of type \"{type}\"");
+        }
 
-                if (subject.GetString("apiGroup") is { Length: > 0 })
-                {
-                    errors.Add(FieldError.NotSupported(path.Child("apiGroup"), subject["apiGroup"], ""));
-                }
-
-                if (!namespaced)
-                {
-                    Checks.RequireString(subject, "namespace", path, errors);
-                }
-
-                break;
-            case "User" or "Group":
-                if (subject.GetString("apiGroup") != Group)
-                {
-                    errors.Add(FieldError.NotSupported(path.Child("apiGroup"), subject["apiGroup"] ?? ApiScalar.EmptyString, Group));
-                }
-
-                break;
-            default:
-                errors.Add(FieldError.NotSupported(path.Child("kind"), subject["kind"] ?? ApiScalar.EmptyString, "ServiceAccount", "User", "Group"));
-                break;
+        if (certificate.Differs(old["status"]["certificate"]) && certificate.ForbiddenIf(old["status"]["certificate"].IsSet, "updates may not modify existing certificate content"))
+        {
+            certificate.With("<certificate data>").InvalidIf(PemLabel(certificate) != "CERTIFICATE", "must contain at least one CERTIFICATE PEM block");
         }
     }
+
+    private static string? PemLabel(Place bytes) => Encoding.UTF8.GetString(Convert.FromBase64String(bytes.Text)) is var text && PemEncoding.TryFind(text, out var found) ? text[found.Label] : null;
 }

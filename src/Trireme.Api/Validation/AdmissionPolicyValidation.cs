@@ -1,4 +1,3 @@
-using Trireme.Api.Documents;
 using Trireme.Api.Expressions;
 using Trireme.Cel;
 using static Trireme.Api.Validation.WebhookValidation;
@@ -10,9 +9,9 @@ internal static class AdmissionPolicyValidation
 {
     private const string NoExpression = "expression is not specified";
 
-    public static void Validating(ApiDocument document, List<FieldError> errors)
+    public static void Validating(Place root)
     {
-        var spec = Place.Of(document, errors)["spec"];
+        var spec = root["spec"];
         var environment = Policy(spec, mutates: false);
         Place[] lists = [spec["validations"], spec["auditAnnotations"]];
         Array.ForEach(lists, list => list.RequiredIf(lists.All(l => l.IsEmpty), "validations or auditAnnotations must contain at least one item"));
@@ -32,16 +31,16 @@ internal static class AdmissionPolicyValidation
         spec["auditAnnotations"].RequireUnique("key");
         foreach (var annotation in spec["auditAnnotations"].Items)
         {
-            (annotation["key"] with { Value = $"{document.Metadata.Name}/{annotation["key"].Text}" }).Check(NameRules.QualifiedName);
+            (annotation["key"] with { Value = $"{root["metadata"]["name"].Text}/{annotation["key"].Text}" }).Check(NameRules.QualifiedName);
             Expression(annotation["valueExpression"], "valueExpression is not specified", text => environment.Compile(text), "string", "null_type");
         }
     }
 
-    public static void Mutating(ApiDocument document, List<FieldError> errors)
+    public static void Mutating(Place root)
     {
-        var spec = Place.Of(document, errors)["spec"];
+        var spec = root["spec"];
         var environment = Policy(spec, mutates: true);
-        spec["reinvocationPolicy"].Require();
+        _ = spec["reinvocationPolicy"].Require() && spec["reinvocationPolicy"].OneOfSchema();
         spec["mutations"].Require("mutations must contain at least one item");
         foreach (var mutation in spec["mutations"].Items.Where(m => m["patchType"].Require() && m["patchType"].OneOf("ApplyConfiguration", "JSONPatch")))
         {
@@ -55,10 +54,10 @@ internal static class AdmissionPolicyValidation
         }
     }
 
-    public static void Binding(ApiDocument document, List<FieldError> errors)
+    public static void Binding(Place root)
     {
-        var spec = Place.Of(document, errors)["spec"];
-        var mutates = document.Kind.StartsWith("Mutating", StringComparison.Ordinal);
+        var spec = root["spec"];
+        var mutates = root["kind"].Text.StartsWith("Mutating", StringComparison.Ordinal);
         if (spec["policyName"].Require())
         {
             spec["policyName"].Check(NameRules.Dns1123Subdomain);
@@ -71,7 +70,7 @@ internal static class AdmissionPolicyValidation
             name.Check(NameRules.PathSegmentName);
             Array.ForEach([name, selector], field => field.ForbiddenIf(!name.IsEmpty && selector.IsSet, "name and selector are mutually exclusive"));
             reference.RequiredIf(name.IsEmpty && !selector.IsSet, "one of name or selector must be specified");
-            Checks.ValidateLabelSelector(selector.Value?.AsObject(), selector.Path, errors);
+            selector.LabelSelector();
             _ = reference["parameterNotFoundAction"].Require() && reference["parameterNotFoundAction"].OneOf("Deny", "Allow");
         }
 
@@ -91,7 +90,12 @@ internal static class AdmissionPolicyValidation
         spec["failurePolicy"].OneOf("Fail", "Ignore");
         if (spec["paramKind"] is { IsSet: true } kind)
         {
-            kind["apiVersion"].Require();
+            if (kind["apiVersion"] is var version && version.Require() && version.Text.Split('/', 2) is var parts)
+            {
+                _ = parts.Length == 1 || version.With(parts[0]).Check(NameRules.Dns1123Subdomain);
+                version.With(parts[^1]).Check(NameRules.Dns1035Label);
+            }
+
             if (kind["kind"].Require())
             {
                 kind["kind"].Check(CustomResourceDefinitionValidation.KindName);
@@ -130,6 +134,9 @@ internal static class AdmissionPolicyValidation
             rule["resourceNames"].Items.ForEach(name => name.Check(NameRules.PathSegmentName));
         }
 
-        match["resourceRules"].Items.SelectMany(r => r["operations"].Items).Where(o => mutates && o.Text == "DELETE").ToList().ForEach(o => o.OneOf("*", "CONNECT", "CREATE", "UPDATE"));
+        foreach (var operation in match["resourceRules"].Items.SelectMany(r => mutates ? r["operations"].Items : []))
+        {
+            operation.At(match["resourceRules"]["operations"]).OneOf("*", "CONNECT", "CREATE", "UPDATE");
+        }
     }
 }

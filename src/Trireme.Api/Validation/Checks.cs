@@ -1,167 +1,154 @@
-using Trireme.Api.Documents;
+using System.Text;
 
 namespace Trireme.Api.Validation;
 
-/// <summary>Small checks that many kinds share.</summary>
+/// <summary>Checks that fields of many kinds share.</summary>
 internal static class Checks
 {
     public const string NotNegative = "must be greater than or equal to 0";
     public const string Immutable = "field is immutable";
+    private const int AnnotationsMaxBytes = 256 * 1024;
 
-    public static void RequireNotNegative(ApiObject owner, string field, FieldPath path, List<FieldError> errors)
+    public static void RequireAll(this Place owner, params ReadOnlySpan<string> fields)
     {
-        if (owner.GetInt64(field) is { } value && value < 0)
+        foreach (var field in fields)
         {
-            errors.Add(FieldError.Invalid(path.Child(field), value, NotNegative));
+            owner[field].Require();
         }
     }
 
-    public static void RequirePositive(ApiObject owner, string field, FieldPath path, List<FieldError> errors)
+    public static void NoneNegative(this Place owner, params ReadOnlySpan<string> fields) => owner.Each(fields, static field => field.NotNegative());
+
+    /// <summary>An IP address; one <paramref name="forTraffic"/> may not lead back into the machine that sends to it.</summary>
+    public static bool Address(this Place address, bool forTraffic = false) =>
+        (AddressRules.Complaint(address.Text) ?? (forTraffic ? AddressRules.SpecialComplaint(address.Text) : null)) is not { } complaint || address.InvalidIf(true, complaint);
+
+    public static bool Range(this Place range) => AddressRules.RangeComplaint(range.Text) is not { } complaint || range.InvalidIf(true, complaint);
+
+    public static bool RepeatsFamily(IEnumerable<string> addresses) => addresses.CountBy(a => a.Contains(':', StringComparison.Ordinal)).Any(family => family.Value > 1);
+
+    public static bool Port(this Place port) => port.Between(1, ushort.MaxValue);
+
+    public static bool PortOrName(this Place port) => port.Value?.AsString() is null ? port.With(port.Value ?? 0).Port() : port.Check(NameRules.PortName);
+
+    public static void CountOrPercent(this Place value, bool capAtHundred = true)
     {
-        if (owner.GetInt64(field) is { } value && value <= 0)
+        const string Form = "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')";
+        if (value.Value?.AsString() is not { } text)
         {
-            errors.Add(FieldError.Invalid(path.Child(field), value, "must be greater than 0"));
+            value.NotNegative();
+        }
+        else if (value.InvalidIf(text is not [_, .., '%'] || !text[..^1].All(char.IsAsciiDigit) || !int.TryParse(text[..^1], out _), Form))
+        {
+            value.InvalidIf(capAtHundred && int.TryParse(text[..^1], out var percent) && percent > 100, "must not be greater than 100%");
         }
     }
 
-    /// <summary>A string field that must be there and not empty.</summary>
-    public static bool RequireString(ApiObject owner, string field, FieldPath path, List<FieldError> errors, string detail = "")
-    {
-        if (!string.IsNullOrEmpty(owner.GetString(field)))
-        {
-            return true;
-        }
+    public static bool IsZero(this Place countOrPercent) => countOrPercent.Number == 0 || countOrPercent.Text is "0%" or "0";
 
-        errors.Add(FieldError.Required(path.Child(field), detail));
-        return false;
+    public static bool NoBacksteps(this Place path) => path.InvalidIf(path.Text.Split('/').Contains(".."), "must not contain '..'");
+
+    public static void RelativePath(this Place path)
+    {
+        path.InvalidIf(path.Text.StartsWith('/'), "must be a relative path");
+        path.NoBacksteps();
     }
 
-    /// <summary>A port number that must be there and in range.</summary>
-    public static void RequirePort(ApiObject owner, string field, FieldPath path, List<FieldError> errors)
+    /// <summary>Seconds for which a token of a service account is asked.</summary>
+    public static void TokenLifetime(this Place seconds)
     {
-        if (owner.GetInt64(field) is not { } port || port == 0)
-        {
-            errors.Add(FieldError.Required(path.Child(field)));
-        }
-        else
-        {
-            MetadataValidation.Report(NameRules.PortNumber(port), path.Child(field), port, errors);
-        }
+        seconds.InvalidIf(seconds.Number < 600, "may not specify a duration less than 10 minutes");
+        seconds.InvalidIf(seconds.Number > 1L << 32, "may not specify a duration larger than 2^32 seconds");
     }
 
-    /// <summary>An address, with Kubernetes' own words for what is wrong with it.</summary>
-    /// <param name="text">The address.</param>
-    /// <param name="path">Where it stands.</param>
-    /// <param name="errors">Gets what is wrong.</param>
-    /// <param name="forTraffic">Whether traffic is sent there: then no address that means another machine to each reader.</param>
-    /// <returns>Whether nothing is wrong.</returns>
-    public static bool ValidateAddress(string? text, FieldPath path, List<FieldError> errors, bool forTraffic = false)
+    public static void DomainPrefixedPath(this Place name)
     {
-        var complaint = AddressRules.Complaint(text ?? "") ?? (forTraffic ? AddressRules.SpecialComplaint(text!) : null);
-        if (complaint is not null)
+        var parts = name.Text.Split('/', 2);
+        if (name.Require() && name.InvalidIf(parts is not [[_, ..], [_, ..]], "must be a domain-prefixed path (such as \"acme.io/foo\")"))
         {
-            errors.Add(FieldError.Invalid(path, text ?? "", complaint));
-        }
-
-        return complaint is null;
-    }
-
-    /// <summary>A range of addresses.</summary>
-    public static void ValidateRange(string? text, FieldPath path, List<FieldError> errors)
-    {
-        if (AddressRules.RangeComplaint(text ?? "") is { } complaint)
-        {
-            errors.Add(FieldError.Invalid(path, text ?? "", complaint));
+            name.With(parts[0]).Check(NameRules.Dns1123Subdomain);
+            name.With(parts[1]).InvalidIf(
+                !parts[1].All(c => char.IsAsciiLetterOrDigit(c) || "/-._~%!$&'()*+,;=:".Contains(c, StringComparison.Ordinal)),
+                @"Invalid path (regex used for validation is '[A-Za-z0-9/\-._~%!$&'()*+,;=:]+')");
         }
     }
 
-    /// <summary>A port by number or name.</summary>
-    public static void ValidatePortOrName(ApiNode? port, FieldPath path, List<FieldError> errors)
+    /// <summary>Of a driver of volumes or devices.</summary>
+    public static void DriverName(this Place name)
     {
-        if (port?.AsString() is { } name)
+        if (name.Require())
         {
-            MetadataValidation.Report(NameRules.PortName(name), path, name, errors);
-        }
-        else
-        {
-            MetadataValidation.Report(NameRules.PortNumber(port?.AsInt64() ?? 0), path, port ?? 0, errors);
+            name.MaxBytes(NameRules.LabelMaxLength);
+            name.Check(text => NameRules.Dns1123Subdomain(text.ToLowerInvariant()));
         }
     }
 
-    /// <summary>A count or a percentage; not negative.</summary>
-    public static void ValidateCountOrPercent(ApiNode? value, FieldPath path, List<FieldError> errors, bool capAtHundred = false)
+    public static void Labels(this Place labels)
     {
-        if (value?.AsString() is { } text)
+        foreach (var (key, value) in labels.Value?.AsObject() ?? [])
         {
-            if (!text.EndsWith('%') || !int.TryParse(text.AsSpan(0, text.Length - 1), out var percent) || percent < 0)
-            {
-                errors.Add(FieldError.Invalid(path, value, "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')"));
-            }
-            else if (capAtHundred && percent > 100)
-            {
-                errors.Add(FieldError.Invalid(path, value, "must not be greater than 100%"));
-            }
-        }
-        else if (value?.AsInt64() is < 0)
-        {
-            errors.Add(FieldError.Invalid(path, value, NotNegative));
+            labels.With(key).Check(NameRules.QualifiedName);
+            labels.With(value).Check(NameRules.LabelValue);
         }
     }
 
-    /// <summary>Whether a count or percentage is nothing at all.</summary>
-    public static bool IsZero(ApiNode? value) => value?.AsInt64() == 0 || value?.AsString() is "0%" or "0";
-
-    /// <summary>A LabelSelector object.</summary>
-    public static void ValidateLabelSelector(ApiObject? selector, FieldPath path, List<FieldError> errors)
+    public static void Annotations(this Place annotations)
     {
-        if (selector is null)
+        var total = 0L;
+        foreach (var (key, value) in annotations.Value?.AsObject() ?? [])
         {
-            return;
+            annotations.With(key).Check(static text => NameRules.QualifiedName(text.ToLowerInvariant()));
+            total += Encoding.UTF8.GetByteCount(key) + Encoding.UTF8.GetByteCount(value.AsString() ?? "");
         }
 
-        MetadataValidation.ValidateLabels(selector.GetObject("matchLabels"), path.Child("matchLabels"), errors);
-        var index = 0;
-        foreach (var expression in selector.GetArray("matchExpressions")?.Objects ?? [])
+        if (total > AnnotationsMaxBytes)
         {
-            var at = path.Child("matchExpressions").Index(index++);
-            var values = expression.GetArray("values");
-            switch (expression.GetString("operator"))
-            {
-                case "In" or "NotIn":
-                    if (values is not { Count: > 0 })
-                    {
-                        errors.Add(FieldError.Required(at.Child("values"), "must be specified when `operator` is 'In' or 'NotIn'"));
-                    }
-
-                    break;
-                case "Exists" or "DoesNotExist":
-                    if (values is { Count: > 0 })
-                    {
-                        errors.Add(FieldError.Forbidden(at.Child("values"), "may not be specified when `operator` is 'Exists' or 'DoesNotExist'"));
-                    }
-
-                    break;
-                case var other:
-                    errors.Add(FieldError.Invalid(at.Child("operator"), other ?? "", "not a valid selector operator"));
-                    break;
-            }
-
-            var key = expression.GetString("key") ?? "";
-            MetadataValidation.Report(NameRules.QualifiedName(key), at.Child("key"), key, errors);
-            var valueIndex = 0;
-            foreach (var value in values?.Strings ?? [])
-            {
-                MetadataValidation.Report(NameRules.LabelValue(value), at.Child("values").Index(valueIndex++), value, errors);
-            }
+            annotations.Add(FieldError.TooLong(annotations.Path, AnnotationsMaxBytes));
         }
     }
 
-    /// <summary>Demands that a field has not changed: <c>field is immutable</c>.</summary>
-    public static void RequireUnchanged(ApiNode? updated, ApiNode? existing, FieldPath path, List<FieldError> errors)
+    /// <summary>The metadata of a template of claims: labels and annotations, and nothing else.</summary>
+    public static void TemplateMetadata(this Place metadata)
     {
-        if (!ApiNode.DeepEquals(updated, existing))
+        metadata["labels"].Labels();
+        metadata["annotations"].Annotations();
+        foreach (var (name, _) in metadata.Value?.AsObject() ?? [])
         {
-            errors.Add(FieldError.Invalid(path, updated ?? ApiScalar.Null, Immutable));
+            metadata[name].Forbid("cannot be set", name is not ("labels" or "annotations"));
         }
+    }
+
+    public static bool LabelSelector(this Place selector)
+    {
+        var before = selector.Errors.Count;
+        selector["matchLabels"].Labels();
+        selector["matchExpressions"].Items.ForEach(expression => expression.Requirement());
+        return selector.Errors.Count == before;
+    }
+
+    /// <summary>Key, operator and values of a selector; that of nodes <paramref name="compares"/> numbers too.</summary>
+    public static void Requirement(this Place expression, bool compares = false, bool ofLabelValues = true)
+    {
+        var values = expression["values"];
+        _ = expression["operator"].Text switch
+        {
+            "In" or "NotIn" => values.Require("must be specified when `operator` is 'In' or 'NotIn'"),
+            "Exists" or "DoesNotExist" => values.Forbid("may not be specified when `operator` is 'Exists' or 'DoesNotExist'"),
+            "Gt" or "Lt" when compares => values.RequiredIf(values.Count != 1, "must be specified single value when `operator` is 'Lt' or 'Gt'"),
+            _ => expression["operator"].InvalidIf(true, "not a valid selector operator"),
+        };
+        expression["key"].Check(NameRules.QualifiedName);
+        if (ofLabelValues)
+        {
+            values.Items.ForEach(value => value.Check(NameRules.LabelValue));
+        }
+    }
+
+    /// <summary>A copy of an object without some fields, to be compared with another.</summary>
+    public static Place Without(this Place owner, params string[] fields)
+    {
+        var copy = owner.Value?.AsObject()?.Clone() ?? [];
+        copy.RemoveAll(fields.Contains);
+        return owner with { Value = copy };
     }
 }

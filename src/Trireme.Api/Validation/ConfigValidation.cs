@@ -3,136 +3,75 @@ using Trireme.Api.Documents;
 
 namespace Trireme.Api.Validation;
 
-/// <summary>Rules of ConfigMaps and Secrets.</summary>
+/// <summary>ConfigMaps and Secrets.</summary>
 internal static class ConfigValidation
 {
     private const int MaxBytes = 1024 * 1024;
 
-    public static void ConfigMap(ApiDocument map, List<FieldError> errors)
+    public static void ConfigMap(Place map)
     {
-        var data = map["data"]?.AsObject();
-        var binary = map["binaryData"]?.AsObject();
-        var total = 0L;
-        foreach (var (key, value) in data ?? [])
+        foreach (var (key, _) in map["binaryData"].IsSet ? map["data"].Entries : [])
         {
-            MetadataValidation.Report(NameRules.ConfigMapKey(key), FieldPath.Of("data").Key(key), key, errors);
-            if (binary?.ContainsKey(key) == true)
-            {
-                errors.Add(FieldError.Invalid(FieldPath.Of("data").Key(key), key, "duplicate of key present in binaryData"));
-            }
-
-            total += Encoding.UTF8.GetByteCount(value.AsString() ?? "");
+            key.InvalidIf(map["binaryData"][key.Text].IsSet, "duplicate of key present in binaryData");
         }
 
-        foreach (var (key, value) in binary ?? [])
-        {
-            MetadataValidation.Report(NameRules.ConfigMapKey(key), FieldPath.Of("binaryData").Key(key), key, errors);
-            total += DecodedLength(value.AsString() ?? "");
-        }
-
-        if (total > MaxBytes)
+        if (Content(map["data"], Encoding.UTF8.GetByteCount) + Content(map["binaryData"], DecodedLength) > MaxBytes)
         {
             // The whole object is too long: Kubernetes names no field.
-            errors.Add(FieldError.TooLong(FieldPath.Of(""), MaxBytes));
+            map.Add(FieldError.TooLong(FieldPath.Of(""), MaxBytes));
         }
     }
 
-    public static void Secret(ApiDocument secret, List<FieldError> errors)
+    public static void Secret(Place secret)
     {
-        var data = secret["data"]?.AsObject();
-        var path = FieldPath.Of("data");
+        var data = secret["data"];
+        if (Content(data, DecodedLength) > MaxBytes)
+        {
+            data.Add(FieldError.TooLong(data.Path, MaxBytes));
+        }
+
+        _ = secret["type"].Text switch
+        {
+            "kubernetes.io/service-account-token" => secret["metadata"]["annotations"].Key("kubernetes.io/service-account.name").Require(),
+            "kubernetes.io/dockerconfigjson" => Has(".dockerconfigjson") && Json(data.Key(".dockerconfigjson")),
+            "kubernetes.io/dockercfg" => Has(".dockercfg") && Json(data.Key(".dockercfg")),
+            "kubernetes.io/basic-auth" when data.Given("username", "password") is [] => Has("username") & Has("password"),
+            "kubernetes.io/ssh-auth" => data.Key("ssh-privatekey").Require(),
+            "kubernetes.io/tls" => Has("tls.crt") & Has("tls.key"),
+            _ => true,
+        };
+
+        bool Has(string key) => data.Key(key).RequiredIf(!data[key].IsSet);
+    }
+
+    public static void Update(Place now, Place old) =>
+        Array.ForEach(["immutable", "data", "binaryData"], field => now[field].ForbiddenIf(old["immutable"].IsTrue && now[field].Differs(old[field]), "field is immutable when `immutable` is set"));
+
+    /// <returns>The bytes of its values.</returns>
+    private static long Content(Place map, Func<string, int> length)
+    {
         var total = 0L;
-        foreach (var (key, value) in data ?? [])
+        foreach (var (key, value) in map.Entries)
         {
-            MetadataValidation.Report(NameRules.ConfigMapKey(key), path.Key(key), key, errors);
-            total += DecodedLength(value.AsString() ?? "");
+            key.Check(NameRules.ConfigMapKey);
+            total += length(value.Text);
         }
 
-        if (total > MaxBytes)
-        {
-            errors.Add(FieldError.TooLong(path, MaxBytes));
-        }
-
-        switch (secret["type"]?.AsString())
-        {
-            case "kubernetes.io/service-account-token":
-                if (string.IsNullOrEmpty(secret.Metadata.GetAnnotation("kubernetes.io/service-account.name")))
-                {
-                    errors.Add(FieldError.Required(FieldPath.Of("metadata", "annotations").Key("kubernetes.io/service-account.name")));
-                }
-
-                break;
-            case "kubernetes.io/dockerconfigjson":
-                RequireJson(data, ".dockerconfigjson", path, errors);
-                break;
-            case "kubernetes.io/dockercfg":
-                RequireJson(data, ".dockercfg", path, errors);
-                break;
-            case "kubernetes.io/basic-auth":
-                if (data?["username"] is null && data?["password"] is null)
-                {
-                    errors.Add(FieldError.Required(path.Key("username")));
-                    errors.Add(FieldError.Required(path.Key("password")));
-                }
-
-                break;
-            case "kubernetes.io/ssh-auth":
-                RequireKey(data, "ssh-privatekey", path, errors);
-                break;
-            case "kubernetes.io/tls":
-                RequireKey(data, "tls.crt", path, errors);
-                RequireKey(data, "tls.key", path, errors);
-                break;
-        }
+        return total;
     }
 
-    /// <summary>What <c>immutable: true</c> forbids.</summary>
-    public static void Update(ApiDocument updated, ApiDocument existing, List<FieldError> errors)
+    private static int DecodedLength(string base64) => base64.AsSpan().TrimEnd('=').Length * 3 / 4;
+
+    private static bool Json(Place encoded)
     {
-        if (existing["immutable"]?.AsBoolean() != true)
-        {
-            return;
-        }
-
-        if (updated["immutable"]?.AsBoolean() != true)
-        {
-            errors.Add(FieldError.Forbidden(FieldPath.Of("immutable"), "field is immutable when `immutable` is set"));
-        }
-
-        foreach (var field in (ReadOnlySpan<string>)["data", "binaryData"])
-        {
-            if (!ApiNode.DeepEquals(updated[field], existing[field]))
-            {
-                errors.Add(FieldError.Forbidden(FieldPath.Of(field), "field is immutable when `immutable` is set"));
-            }
-        }
-    }
-
-    private static long DecodedLength(string base64) => base64.Length / 4L * 3 - (base64.EndsWith("==", StringComparison.Ordinal) ? 2 : base64.EndsWith('=') ? 1 : 0);
-
-    private static void RequireKey(ApiObject? data, string key, FieldPath path, List<FieldError> errors)
-    {
-        if (data?[key] is null)
-        {
-            errors.Add(FieldError.Required(path.Key(key)));
-        }
-    }
-
-    private static void RequireJson(ApiObject? data, string key, FieldPath path, List<FieldError> errors)
-    {
-        if (data?.GetString(key) is not { } encoded)
-        {
-            errors.Add(FieldError.Required(path.Key(key)));
-            return;
-        }
-
         try
         {
-            ApiNode.Parse(Convert.FromBase64String(encoded));
+            ApiNode.Parse(Convert.FromBase64String(encoded.Text));
+            return true;
         }
         catch (FormatException e)
         {
-            errors.Add(FieldError.Invalid(path.Key(key), "<secret contents redacted>", e.Message));
+            return encoded.With("<secret contents redacted>").InvalidIf(true, e.Message);
         }
     }
 }

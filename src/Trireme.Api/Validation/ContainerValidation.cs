@@ -1,334 +1,219 @@
-using Trireme.Api.Documents;
-
 namespace Trireme.Api.Validation;
 
-/// <summary>Rules of containers: ports, environment, mounts, probes, resources.</summary>
-internal static class ContainerValidation
+/// <summary>The containers of a pod, given its volumes by name.</summary>
+internal sealed class ContainerValidation(Place pod, Dictionary<string, Place> volumes)
 {
-    private static readonly string[] s_handlerFields = ["exec", "httpGet", "tcpSocket", "grpc", "sleep"];
-    private static readonly string[] s_valueSources = ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"];
+    private const string NotEphemeral = "cannot be set for an Ephemeral Container";
+    private readonly HashSet<string> _names = [];
+    private readonly HashSet<string> _hostPorts = [];
+    private readonly HashSet<string> _claims = [.. pod["resourceClaims"].Items.Select(claim => claim["name"].Text)];
 
-    private static readonly string[] s_fieldPaths =
-        ["metadata.name", "metadata.namespace", "metadata.uid", "spec.nodeName", "spec.serviceAccountName", "status.hostIP", "status.hostIPs", "status.podIP", "status.podIPs"];
-
-    /// <summary>Checks the containers of one list; names are unique over all lists of a pod.</summary>
-    public static void Validate(
-        ApiArray? containers, FieldPath path, IReadOnlySet<string> volumes, HashSet<string> names, bool isInit, bool hostNetwork, List<FieldError> errors)
+    public void Validate()
     {
-        var index = 0;
-        foreach (var container in containers?.Objects ?? [])
+        pod["containers"].Require();
+        foreach (var container in pod["containers"].Items)
         {
-            var at = path.Index(index++);
-            ValidateCommon(container, at, volumes, names, hostNetwork, errors);
-            var restartable = container.GetString("restartPolicy") == "Always";
-            if (isInit && !restartable)
+            Common(container);
+            Restart(container);
+            Hooks(container);
+        }
+
+        foreach (var container in pod["initContainers"].Items)
+        {
+            // They run one at a time.
+            _hostPorts.Clear();
+            Common(container);
+            Restart(container);
+            if (container["restartPolicy"].Text == "Always")
             {
-                foreach (var field in (ReadOnlySpan<string>)["lifecycle", "livenessProbe", "readinessProbe", "startupProbe"])
-                {
-                    if (container[field] is not null)
-                    {
-                        errors.Add(FieldError.Forbidden(at.Child(field), $"may not be set for init containers without restartPolicy=Always"));
-                    }
-                }
+                Hooks(container);
             }
             else
             {
-                ValidateProbe(container.GetObject("livenessProbe"), at.Child("livenessProbe"), onlyOneSuccess: true, errors);
-                ValidateProbe(container.GetObject("readinessProbe"), at.Child("readinessProbe"), onlyOneSuccess: false, errors);
-                ValidateProbe(container.GetObject("startupProbe"), at.Child("startupProbe"), onlyOneSuccess: true, errors);
-                ValidateHandler(container.Find("lifecycle", "postStart")?.AsObject(), at.Child("lifecycle", "postStart"), errors);
-                ValidateHandler(container.Find("lifecycle", "preStop")?.AsObject(), at.Child("lifecycle", "preStop"), errors);
+                container.Each(["lifecycle", "livenessProbe", "readinessProbe", "startupProbe"], field => field.Forbid("may not be set for init containers without restartPolicy=Always"));
+            }
+        }
+
+        pod["ephemeralContainers"].Items.ForEach(c => c.Each(["targetContainerName"], target => target.NotFoundIf(!_names.Contains(target.Text))));
+        foreach (var container in pod["ephemeralContainers"].Items)
+        {
+            Common(container);
+            container.Each(["ports", "lifecycle", "livenessProbe", "readinessProbe", "startupProbe", "resizePolicy", "restartPolicy", "restartPolicyRules"], field => field.Forbid(NotEphemeral));
+            container["resources"].Forbid(NotEphemeral, container["resources"].Count > 0);
+            container["volumeMounts"].Items.ForEach(mount => mount.Each(["subPath", "subPathExpr"], field => field.Forbid(NotEphemeral)));
+        }
+    }
+
+    private void Common(Place container)
+    {
+        container["name"].Require(NameRules.Dns1123Label);
+        container["name"].DuplicateIf(!_names.Add(container["name"].Text));
+        container["image"].Require();
+        container["imagePullPolicy"].OneOfSchema();
+        container["terminationMessagePolicy"].OneOf("File", "FallbackToLogsOnError");
+        Ports(container["ports"]);
+        Mounts(container);
+        Resize(container["resizePolicy"]);
+        Claims(container["resources"]["claims"]);
+        EnvironmentValidation.Validate(container, volumes);
+        ResourceValidation.Requirements(container["resources"], ResourceValidation.ContainerResource);
+        SecurityValidation.Container(container["securityContext"], pod);
+    }
+
+    private void Ports(Place ports)
+    {
+        ports.RequireUnique("name");
+        foreach (var port in ports.Items)
+        {
+            port["name"].CheckIfSet(NameRules.PortName);
+            _ = port["containerPort"].RequiredIf(port["containerPort"].Number is null or 0) && port["containerPort"].Port();
+            port["protocol"].OneOfSchema();
+            if (port["hostPort"] is { Number: not (null or 0) } host)
+            {
+                var key = $"{port["protocol"].Text}/{port["hostIP"].Text}/{host.Number}";
+                host.Port();
+                host.InvalidIf(pod["hostNetwork"].IsTrue && host.Differs(port["containerPort"]), "must match `containerPort` when `hostNetwork` is true");
+                host.With(key).DuplicateIf(!_hostPorts.Add(key));
             }
         }
     }
 
-    public static void ValidateEphemeral(ApiObject spec, FieldPath path, IReadOnlySet<string> volumes, HashSet<string> names, List<FieldError> errors)
+    private void Mounts(Place container)
     {
-        var index = 0;
-        foreach (var container in spec.GetArray("ephemeralContainers")?.Objects ?? [])
+        var mounts = container["volumeMounts"];
+        mounts.Repeated(mount => mount["mountPath"].Text).ForEach(mount => mount["mountPath"].InvalidIf(true, "must be unique"));
+        foreach (var mount in mounts.Items)
         {
-            var at = path.Index(index++);
-            ValidateCommon(container, at, volumes, names, hostNetwork: false, errors);
-            foreach (var field in (ReadOnlySpan<string>)["ports", "lifecycle", "livenessProbe", "readinessProbe", "startupProbe", "resources", "resizePolicy"])
+            mount.RequireAll("name", "mountPath");
+            mount["name"].NotFoundIf(!volumes.ContainsKey(mount["name"].Text));
+            mount["subPathExpr"].InvalidIf(mount["subPath"].IsSet && mount["subPathExpr"].IsSet, "subPathExpr and subPath are mutually exclusive");
+            var unnumbered = mount.At(mounts);
+            var (propagation, recursive) = (unnumbered["mountPropagation"], unnumbered["recursiveReadOnly"]);
+            unnumbered.Each(["subPath", "subPathExpr"], Checks.RelativePath);
+            propagation.OneOfSchema();
+            propagation.ForbiddenIf(
+                propagation.Text == "Bidirectional" && !container["securityContext"]["privileged"].IsTrue, "Bidirectional mount propagation is available only to privileged containers");
+            if (recursive.OneOf("Disabled", "Enabled", "IfPossible") && recursive.Text != "Disabled")
             {
-                if (container[field] is not null and not ApiObject { Count: 0 })
-                {
-                    errors.Add(FieldError.Forbidden(at.Child(field), "cannot be set for an Ephemeral Container"));
-                }
+                recursive.Forbid("may only be specified when readOnly is true", !mount["readOnly"].IsTrue);
+                recursive.Forbid("may only be specified when mountPropagation is None or not specified", propagation.Text is not ("" or "None"));
             }
+        }
 
-            if (container.GetString("targetContainerName") is { Length: > 0 } target
-                && !(spec.GetArray("containers")?.Objects ?? []).Concat(spec.GetArray("initContainers")?.Objects ?? []).Any(c => c.GetString("name") == target))
+        if (container["volumeDevices"] is { IsSet: true } devices)
+        {
+            Devices(devices, mounts);
+        }
+    }
+
+    private void Devices(Place devices, Place mounts)
+    {
+        devices.Forbid("when `hostUsers` is false", pod["hostUsers"].IsFalse);
+        Array.ForEach(["name", "devicePath"], field => devices.Repeated(device => device[field].Text).ForEach(device => device[field].InvalidIf(true, "must be unique")));
+        foreach (var device in devices.Items)
+        {
+            device.RequireAll("name", "devicePath");
+            device["devicePath"].InvalidIf(device["devicePath"].Text.Split('/').Contains(".."), "can not contain backsteps ('..')");
+            if (device["name"].NotFoundIf(!volumes.TryGetValue(device["name"].Text, out var volume)))
             {
-                errors.Add(FieldError.NotFound(at.Child("targetContainerName"), target));
+                device["name"].InvalidIf(volume.Given("persistentVolumeClaim", "ephemeral") is [], "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode");
+            }
+        }
+
+        Apart(devices, "name", mounts, "name", "in volumeMounts");
+        Apart(mounts, "name", devices, "name", "in volumeDevices");
+        Apart(devices, "devicePath", mounts, "mountPath", "as a path in volumeMounts");
+        Apart(mounts, "mountPath", devices, "devicePath", "as a path in volumeDevices");
+
+        static void Apart(Place these, string field, Place those, string theirs, string where)
+        {
+            var taken = those.Items.Select(item => item[theirs].Text).ToHashSet();
+            these.Items.ForEach(item => item[field].InvalidIf(taken.Contains(item[field].Text), "must not already exist " + where));
+        }
+    }
+
+    private void Claims(Place claims)
+    {
+        claims.Repeated(claim => (claim["name"].Text, claim["request"].Text)).ForEach(claim => claim["name"].At(claim).DuplicateIf(true));
+        foreach (var claim in claims.Items)
+        {
+            claim["request"].CheckIfSet(NameRules.Dns1123Label);
+            if (claim.RequiredIf(claim["name"].IsEmpty) && !_claims.Contains(claim["name"].Text))
+            {
+                var known = _claims.Count == 0 ? " which is empty" : ": " + string.Join(", ", _claims.Take(32).Order(StringComparer.Ordinal));
+                claim.Add(FieldError.NotFound(claim.Path, claim["name"].Value, "must be one of the names in pod.spec.resourceClaims" + known));
             }
         }
     }
 
-    private static void ValidateCommon(
-        ApiObject container, FieldPath path, IReadOnlySet<string> volumes, HashSet<string> names, bool hostNetwork, List<FieldError> errors)
+    private void Resize(Place policies)
     {
-        if (Checks.RequireString(container, "name", path, errors))
+        policies.Repeated(policy => policy["resourceName"].Text).ForEach(policy => policy["resourceName"].At(policy).DuplicateIf(true));
+        foreach (var policy in policies.Items)
         {
-            var name = container.GetString("name")!;
-            MetadataValidation.Report(NameRules.Dns1123Label(name), path.Child("name"), name, errors);
-            if (!names.Add(name))
-            {
-                errors.Add(FieldError.Duplicate(path.Child("name"), name));
-            }
-        }
-
-        if (Checks.RequireString(container, "image", path, errors) && container.GetString("image") is { } image && image.Trim() != image)
-        {
-            errors.Add(FieldError.Invalid(path.Child("image"), image, "must not have leading or trailing whitespace"));
-        }
-
-        ValidatePorts(container.GetArray("ports"), path.Child("ports"), hostNetwork, errors);
-        ValidateEnvironment(container, path, errors);
-        ValidateMounts(container, path, volumes, errors);
-        ResourceValidation.ValidateRequirements(container.GetObject("resources"), path.Child("resources"), errors);
-    }
-
-    private static void ValidatePorts(ApiArray? ports, FieldPath path, bool hostNetwork, List<FieldError> errors)
-    {
-        var names = new HashSet<string>(StringComparer.Ordinal);
-        var index = 0;
-        foreach (var port in ports?.Objects ?? [])
-        {
-            var at = path.Index(index++);
-            if (port.GetString("name") is { Length: > 0 } name)
-            {
-                MetadataValidation.Report(NameRules.PortName(name), at.Child("name"), name, errors);
-                if (!names.Add(name))
-                {
-                    errors.Add(FieldError.Duplicate(at.Child("name"), name));
-                }
-            }
-
-            Checks.RequirePort(port, "containerPort", at, errors);
-            if (port.GetInt64("hostPort") is { } hostPort and not 0)
-            {
-                MetadataValidation.Report(NameRules.PortNumber(hostPort), at.Child("hostPort"), hostPort, errors);
-                if (hostNetwork && hostPort != port.GetInt64("containerPort"))
-                {
-                    errors.Add(FieldError.Invalid(at.Child("containerPort"), port["containerPort"], "must match `hostPort` when `hostNetwork` is true"));
-                }
-            }
-
-            Checks.RequireString(port, "protocol", at, errors);
+            var (resource, restart) = (policy["resourceName"].At(policies), policy["restartPolicy"].At(policies));
+            _ = resource.Require() && resource.OneOf("cpu", "memory");
+            _ = restart.Require() && restart.OneOf("NotRequired", "RestartContainer");
+            restart.InvalidIf(pod["restartPolicy"].Text == "Never" && restart.Text != "NotRequired", "must be 'NotRequired' when pod `restartPolicy` is 'Never'");
         }
     }
 
-    private static void ValidateEnvironment(ApiObject container, FieldPath path, List<FieldError> errors)
+    /// <summary>KEP-5307.</summary>
+    private static void Restart(Place container)
     {
-        var index = 0;
-        foreach (var variable in container.GetArray("env")?.Objects ?? [])
+        var (policy, rules) = (container["restartPolicy"], container["restartPolicyRules"]);
+        policy.OneOf("Always", "Never", "OnFailure");
+        policy.RequiredIf(rules.IsSet && !policy.IsSet, "must specify restartPolicy when restart rules are used");
+        rules.MaxItems(20);
+        foreach (var rule in rules.Items)
         {
-            var at = path.Child("env").Index(index++);
-            if (Checks.RequireString(variable, "name", at, errors))
+            rule["action"].With(rule["action"].Text).OneOf("Restart", "RestartAllContainers");
+            if (rule["exitCodes"] is var codes && codes.Require("must be specified"))
             {
-                var name = variable.GetString("name")!;
-                MetadataValidation.Report(NameRules.EnvironmentVariable(name), at.Child("name"), name, errors);
-            }
-
-            if (variable.GetObject("valueFrom") is { } source)
-            {
-                ValidateValueSource(variable, source, at.Child("valueFrom"), errors);
-            }
-        }
-
-        index = 0;
-        foreach (var from in container.GetArray("envFrom")?.Objects ?? [])
-        {
-            var at = path.Child("envFrom").Index(index++);
-            var count = (from["configMapRef"] is null ? 0 : 1) + (from["secretRef"] is null ? 0 : 1);
-            if (count == 0)
-            {
-                errors.Add(FieldError.Invalid(at, ApiScalar.EmptyString, "must specify one of: `configMapRef` or `secretRef`"));
-            }
-            else if (count > 1)
-            {
-                errors.Add(FieldError.Invalid(at, ApiScalar.EmptyString, "may not have more than one field specified at a time"));
-            }
-
-            foreach (var field in (ReadOnlySpan<string>)["configMapRef", "secretRef"])
-            {
-                if (from.GetObject(field) is { } reference)
-                {
-                    Checks.RequireString(reference, "name", at.Child(field), errors);
-                }
+                codes["operator"].With(codes["operator"].Text).OneOf("In", "NotIn");
+                codes["values"].MaxItems(255);
             }
         }
     }
 
-    /// <summary>Files of variables lie in emptyDirs of the pod (KEP-3721): the node reads them, with more rights than the pod has.</summary>
-    public static void ValidateVariableFiles(ApiObject container, ApiArray? volumes, FieldPath path, List<FieldError> errors)
+    private void Hooks(Place container)
     {
-        foreach (var (index, variable) in (container.GetArray("env")?.Objects ?? []).Index())
+        container["lifecycle"].Each(["postStart", "preStop"], Handler);
+        foreach (var name in container.Given("livenessProbe", "readinessProbe", "startupProbe"))
         {
-            if (variable.GetObject("valueFrom")?.GetObject("fileKeyRef") is not { } file)
-            {
-                continue;
-            }
-
-            var name = file.GetString("volumeName") ?? "";
-            if (volumes?.Objects.FirstOrDefault(v => v.GetString("name") == name) is var volume && volume?["emptyDir"] is null)
-            {
-                var at = path.Child("env").Index(index).Child("valueFrom", "fileKeyRef").Child("volumeName");
-                errors.Add(volume is null ? FieldError.NotFound(at, name) : FieldError.Invalid(at, name, "referenced volume must be of type emptyDir"));
-            }
+            var probe = container[name];
+            var grace = probe["terminationGracePeriodSeconds"];
+            Handler(probe);
+            probe.NoneNegative("initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold");
+            grace.Positive("must be greater than 0");
+            grace.InvalidIf(name == "readinessProbe" && grace.IsSet, "must not be set for readinessProbes");
+            probe["successThreshold"].InvalidIf(name != "readinessProbe" && probe["successThreshold"].Number != 1, "must be 1");
         }
     }
 
-    private static void ValidateValueSource(ApiObject variable, ApiObject source, FieldPath path, List<FieldError> errors)
+    private void Handler(Place handler)
     {
-        var given = s_valueSources.Where(s => source[s] is not null).ToList();
-        if (given.Count == 0)
-        {
-            errors.Add(FieldError.Invalid(path, ApiScalar.EmptyString, "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"));
-        }
-        else if (!string.IsNullOrEmpty(variable.GetString("value")))
-        {
-            errors.Add(FieldError.Invalid(path, ApiScalar.EmptyString, "may not be specified when `value` is not empty"));
-        }
-        else if (given.Count > 1)
-        {
-            errors.Add(FieldError.Invalid(path, ApiScalar.EmptyString, "may not have more than one field specified at a time"));
-        }
-
-        if (source.GetObject("fieldRef") is { } fieldRef && Checks.RequireString(fieldRef, "fieldPath", path.Child("fieldRef"), errors))
-        {
-            var field = fieldRef.GetString("fieldPath")!;
-            var isKeyed = field.StartsWith("metadata.labels['", StringComparison.Ordinal) || field.StartsWith("metadata.annotations['", StringComparison.Ordinal);
-            if (!isKeyed && !s_fieldPaths.Contains(field))
-            {
-                errors.Add(FieldError.NotSupported(path.Child("fieldRef", "fieldPath"), field, s_fieldPaths.Order(StringComparer.Ordinal)));
-            }
-        }
-
-        foreach (var keyed in (ReadOnlySpan<string>)["configMapKeyRef", "secretKeyRef"])
-        {
-            if (source.GetObject(keyed) is { } reference)
-            {
-                Checks.RequireString(reference, "name", path.Child(keyed), errors);
-                if (Checks.RequireString(reference, "key", path.Child(keyed), errors))
-                {
-                    MetadataValidation.Report(NameRules.ConfigMapKey(reference.GetString("key")!), path.Child(keyed, "key"), reference["key"]!, errors);
-                }
-            }
-        }
-
-        if (source.GetObject("fileKeyRef") is { } file)
-        {
-            var at = path.Child("fileKeyRef");
-            Checks.RequireString(file, "key", at, errors);
-            Checks.RequireString(file, "volumeName", at, errors);
-            if (Checks.RequireString(file, "path", at, errors) && file.GetString("path")!.Split('/').Contains(".."))
-            {
-                errors.Add(FieldError.Invalid(at.Child("path"), file["path"], "must not contain '..'"));
-            }
-        }
-
-        if (source.GetObject("resourceFieldRef") is { } resource)
-        {
-            Checks.RequireString(resource, "resource", path.Child("resourceFieldRef"), errors);
-        }
-    }
-
-    private static void ValidateMounts(ApiObject container, FieldPath path, IReadOnlySet<string> volumes, List<FieldError> errors)
-    {
-        var paths = new HashSet<string>(StringComparer.Ordinal);
-        var index = 0;
-        foreach (var mount in container.GetArray("volumeMounts")?.Objects ?? [])
-        {
-            var at = path.Child("volumeMounts").Index(index++);
-            if (Checks.RequireString(mount, "name", at, errors) && !volumes.Contains(mount.GetString("name")!))
-            {
-                errors.Add(FieldError.NotFound(at.Child("name"), mount["name"]));
-            }
-
-            if (Checks.RequireString(mount, "mountPath", at, errors) && !paths.Add(mount.GetString("mountPath")!))
-            {
-                errors.Add(FieldError.Invalid(at.Child("mountPath"), mount["mountPath"], "must be unique"));
-            }
-
-            foreach (var field in (ReadOnlySpan<string>)["subPath", "subPathExpr"])
-            {
-                if (mount.GetString(field) is { Length: > 0 } subPath)
-                {
-                    if (subPath.StartsWith('/'))
-                    {
-                        errors.Add(FieldError.Invalid(at.Child(field), subPath, "must be a relative path"));
-                    }
-
-                    if (subPath.Split('/').Contains(".."))
-                    {
-                        errors.Add(FieldError.Invalid(at.Child(field), subPath, "must not contain '..'"));
-                    }
-                }
-            }
-        }
-    }
-
-    private static void ValidateProbe(ApiObject? probe, FieldPath path, bool onlyOneSuccess, List<FieldError> errors)
-    {
-        if (probe is null)
+        var given = handler.Given("exec", "httpGet", "tcpSocket", "grpc", "sleep");
+        if (!handler.RequiredIf(given.Count == 0, "must specify a handler type"))
         {
             return;
         }
 
-        ValidateHandler(probe, path, errors);
-        foreach (var field in (ReadOnlySpan<string>)["initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold"])
+        given[1..].ForEach(extra => handler[extra].Forbid("may not specify more than 1 handler type"));
+        var (action, grace) = (handler[given[0]], pod["terminationGracePeriodSeconds"].Number);
+        _ = given[0] switch
         {
-            Checks.RequireNotNegative(probe, field, path, errors);
-        }
-
-        Checks.RequirePositive(probe, "terminationGracePeriodSeconds", path, errors);
-        if (onlyOneSuccess && probe.GetInt64("successThreshold") is { } successes and not 1)
+            "exec" => action["command"].Require(),
+            "sleep" => action["seconds"].At(action).InvalidIf(
+                action["seconds"].Number < 0 || action["seconds"].Number > grace, $"must be non-negative and less than terminationGracePeriodSeconds ({grace})"),
+            _ => action["port"].PortOrName(),
+        };
+        action["scheme"].OneOfSchema();
+        foreach (var name in action["httpHeaders"].Items.Select(header => header["name"].At(action["httpHeaders"])))
         {
-            errors.Add(FieldError.Invalid(path.Child("successThreshold"), successes, "must be 1"));
-        }
-    }
-
-    private static void ValidateHandler(ApiObject? handler, FieldPath path, List<FieldError> errors)
-    {
-        if (handler is null)
-        {
-            return;
-        }
-
-        var given = s_handlerFields.Where(f => handler[f] is not null).ToList();
-        if (given.Count == 0)
-        {
-            errors.Add(FieldError.Required(path, "must specify a handler type"));
-        }
-
-        foreach (var extra in given.Skip(1))
-        {
-            errors.Add(FieldError.Forbidden(path.Child(extra), "may not specify more than 1 handler type"));
-        }
-
-        if (handler.GetObject("exec") is { } exec && exec.GetArray("command") is not { Count: > 0 })
-        {
-            errors.Add(FieldError.Required(path.Child("exec", "command")));
-        }
-
-        foreach (var field in (ReadOnlySpan<string>)["httpGet", "tcpSocket"])
-        {
-            if (handler.GetObject(field) is { } action)
-            {
-                Checks.ValidatePortOrName(action["port"], path.Child(field, "port"), errors);
-            }
-        }
-
-        if (handler.GetObject("httpGet") is { } get)
-        {
-            Checks.RequireString(get, "path", path.Child("httpGet"), errors);
-        }
-
-        if (handler.GetObject("grpc") is { } grpc)
-        {
-            MetadataValidation.Report(NameRules.PortNumber(grpc.GetInt64("port") ?? 0), path.Child("grpc", "port"), grpc["port"] ?? 0, errors);
+            name.InvalidIf(
+                name.IsEmpty || !name.Text.All(c => char.IsAsciiLetterOrDigit(c) || c == '-'),
+                "a valid HTTP header must consist of alphanumeric characters or '-' (e.g. 'X-Header-Name', regex used for validation is '[-A-Za-z0-9]+')");
         }
     }
 }

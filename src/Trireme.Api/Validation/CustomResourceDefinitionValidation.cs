@@ -1,204 +1,144 @@
 using Trireme.Api.Documents;
-using Trireme.Api.Schema;
-using Trireme.Cel.Functions;
 
 namespace Trireme.Api.Validation;
 
-/// <summary>Rules of CustomResourceDefinitions, structural schemas included (KEP-1111).</summary>
+/// <summary>CustomResourceDefinitions, but for their schemas: <see cref="SchemaValidation"/>.</summary>
 internal static class CustomResourceDefinitionValidation
 {
-    private static readonly string[] s_types = ["array", "boolean", "integer", "number", "object", "string"];
+    private const string SimplePath = "must be a simple json path starting with .";
+    private static readonly string[] s_parts = ["schema", "subresources", "additionalPrinterColumns", "selectableFields"];
 
-    private static readonly FieldPath s_specPath = FieldPath.Of("spec");
+    public static void Create(Place root) => root["metadata"].Each(["name", "generateName"], name =>
+        name.InvalidIf(name.Text != $"{root["spec"]["names"]["plural"].Text}.{root["spec"]["group"].Text}", "must be spec.names.plural+\".\"+spec.group"));
 
-    public static void Validate(ApiDocument definition, List<FieldError> errors)
+    public static void Validate(Place root)
     {
-        var spec = definition.Spec ?? [];
-        var names = spec.GetObject("names") ?? [];
-        var group = spec.GetString("group") ?? "";
-        if (Checks.RequireString(spec, "group", s_specPath, errors))
-        {
-            MetadataValidation.Report(NameRules.Dns1123Subdomain(group), s_specPath.Child("group"), group, errors);
-            if (!group.Contains('.', StringComparison.Ordinal))
-            {
-                errors.Add(FieldError.Invalid(s_specPath.Child("group"), group, "should be a domain with at least one dot"));
-            }
-        }
-
-        var wanted = $"{names.GetString("plural")}.{group}";
-        if (definition.Metadata.Name != wanted)
-        {
-            errors.Add(FieldError.Invalid(FieldPath.Of("metadata", "name"), definition.Metadata.Name ?? "", "must be spec.names.plural+\".\"+spec.group"));
-        }
-
-        if (Checks.RequireString(spec, "scope", s_specPath, errors) && spec.GetString("scope") is not ("Cluster" or "Namespaced"))
-        {
-            errors.Add(FieldError.NotSupported(s_specPath.Child("scope"), spec["scope"], "Cluster", "Namespaced"));
-        }
-
-        foreach (var field in (ReadOnlySpan<string>)["plural", "singular", "kind", "listKind"])
-        {
-            if (Checks.RequireString(names, field, s_specPath.Child("names"), errors))
-            {
-#pragma warning disable CA1308 // Kinds are labels but for their case.
-                MetadataValidation.Report(
-                    NameRules.Dns1035Label(field is "plural" or "singular" ? names.GetString(field)! : names.GetString(field)!.ToLowerInvariant()),
-                    s_specPath.Child("names", field),
-                    names[field]!,
-                    errors);
-#pragma warning restore CA1308
-            }
-        }
-
-        if (names.GetString("kind") is { Length: > 0 } kind && kind == names.GetString("listKind"))
-        {
-            errors.Add(FieldError.Invalid(s_specPath.Child("names", "listKind"), kind, "kind and listKind may not be the same"));
-        }
-
-        ValidateVersions(spec, errors);
+        var (spec, names, group) = (root["spec"], root["spec"]["names"], root["spec"]["group"]);
+        _ = group.Require(text => Joined(NameRules.Dns1123Subdomain(text))) && group.InvalidIf(!group.Text.Contains('.', StringComparison.Ordinal), "should be a domain with at least one dot");
+        _ = spec["scope"].Require() && spec["scope"].OneOf("Cluster", "Namespaced");
+        Array.ForEach(["plural", "singular"], field => names[field].Require(Label));
+        Array.ForEach(["kind", "listKind"], field => names[field].Require(KindName));
+        names.Each(["shortNames", "categories"], list => list.Items.ForEach(name => name.Check(Label)));
+        names["listKind"].InvalidIf(!names["kind"].IsEmpty && !names["kind"].Differs(names["listKind"]), "kind and listKind may not be the same");
+        spec["preserveUnknownFields"].InvalidIf(spec["preserveUnknownFields"].IsTrue, "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead");
+        Versions(spec);
+        Conversion(spec["conversion"]);
+        Stored(root["status"]["storedVersions"], spec["versions"].Items);
     }
 
-    /// <summary>Kinds are labels but for their case.</summary>
-    public static IReadOnlyList<string> KindName(string kind) =>
-        NameRules.Dns1035Label(kind.ToLowerInvariant()) is [_, ..] problems ? ["may have mixed case, but should otherwise match: " + string.Join(',', problems)] : [];
-
-    public static void Update(ApiDocument updated, ApiDocument existing, List<FieldError> errors)
+    public static void Update(Place root, Place old)
     {
-        Checks.RequireUnchanged(updated.Find("spec", "group"), existing.Find("spec", "group"), s_specPath.Child("group"), errors);
-        Checks.RequireUnchanged(updated.Find("spec", "names", "plural"), existing.Find("spec", "names", "plural"), s_specPath.Child("names", "plural"), errors);
-        var established = existing.Find("status", "conditions")?.AsArray()?.Objects
-            .Any(c => c.GetString("type") == "Established" && c.GetString("status") == "True") == true;
-        if (established)
+        var isEstablished = StatusValidation.Holds(old, "Established");
+        root["spec"].Keep(old["spec"], isEstablished ? ["group", "scope"] : ["group"]);
+        root["spec"]["names"].Keep(old["spec"]["names"], isEstablished ? ["plural", "kind"] : ["plural"]);
+    }
+
+    public static IReadOnlyList<string> KindName(string kind) => [.. Label(kind.ToLowerInvariant()).Select(why => "may have mixed case, but should otherwise match: " + why)];
+
+    private static string[] Label(string name) => Joined(NameRules.Dns1035Label(name));
+
+    private static string[] Joined(IReadOnlyList<string> problems) => problems.Count == 0 ? [] : [string.Join(',', problems)];
+
+    private static void Versions(Place spec)
+    {
+        // Kubernetes names what all versions have in common by the fields of its first API.
+        var versions = spec["versions"].Items;
+        var common = Array.FindAll(s_parts, part => !versions.Exists(version => version[part].Differs(versions[0][part])));
+        foreach (var (index, version) in versions.Index())
         {
-            Checks.RequireUnchanged(updated.Find("spec", "scope"), existing.Find("spec", "scope"), s_specPath.Child("scope"), errors);
-            Checks.RequireUnchanged(updated.Find("spec", "names", "kind"), existing.Find("spec", "names", "kind"), s_specPath.Child("names", "kind"), errors);
+            var (schema, warning) = (version["schema"]["openAPIV3Schema"], version["deprecationWarning"]);
+            version["name"].Check(Label);
+            _ = index > 0 || version["name"].IsEmpty || version["name"].At(spec["version"]).Check(Label);
+            warning.InvalidIf(warning.IsSet && !version["deprecated"].IsTrue, "can only be set for deprecated versions");
+            schema.Require();
+            Part("schema").Each(["openAPIV3Schema"], SchemaValidation.Validate);
+            Part("subresources").Each(["scale"], Scale);
+            Part("additionalPrinterColumns").Items.ForEach(Column);
+            Selectable(Part("selectableFields"), schema);
+
+            Place Part(string name) => !common.Contains(name) ? version[name] : index > 0 ? version.With(null) : version[name].At(spec[name == "schema" ? "validation" : name]);
+        }
+
+        var (isRepeated, stored) = (spec["versions"].Repeated(version => version["name"].Text).Count > 0, versions.Count(version => version["storage"].IsTrue));
+        if (isRepeated || stored != 1)
+        {
+            var shown = spec["versions"] with { Value = spec["versions"].IsSet ? new ApiArray(versions.Select(version => version.Without(common).Value!)) : null };
+            shown.InvalidIf(isRepeated, "must contain unique version names");
+            shown.InvalidIf(stored != 1, "must have exactly one version marked as storage version");
         }
     }
 
-    private static void ValidateVersions(ApiObject spec, List<FieldError> errors)
+    private static void Stored(Place stored, List<Place> versions)
     {
-        var path = s_specPath.Child("versions");
-        if (spec.GetArray("versions") is not { Count: > 0 } versions)
+        if (stored.InvalidIf(stored.IsEmpty, "must have at least one stored version"))
         {
-            errors.Add(FieldError.Required(path, "must have at least one version"));
+            foreach (var name in versions.Where(version => version["storage"].IsTrue).Select(version => version["name"].Text).Except(stored.Texts))
+            {
+                stored.InvalidIf(true, "must have the storage version " + name);
+            }
+
+            foreach (var gone in stored.Items.ExceptBy(versions.Select(version => version["name"].Text), name => name.Text))
+            {
+                gone.InvalidIf(true, $"missing from spec.versions; {gone.Text} was previously a storage version, and must remain in spec.versions until a storage migration"
+                    + $" ensures no data remains persisted in {gone.Text} and removes {gone.Text} from status.storedVersions");
+            }
+        }
+    }
+
+    private static void Conversion(Place conversion)
+    {
+        var (strategy, webhook) = (conversion["strategy"], conversion["webhook"]);
+        var (client, versions) = (webhook["clientConfig"].At(conversion["webhookClientConfig"]), webhook.At(conversion)["conversionReviewVersions"]);
+        _ = strategy.Require() && strategy.OneOf("None", "Webhook");
+        if (strategy.Text != "Webhook")
+        {
+            Array.ForEach([client, versions], field => field.ForbiddenIf(!field.IsEmpty, "should not be set when strategy is not set to Webhook"));
             return;
         }
 
-        // Kubernetes names what all versions have in common by the fields of its first API.
-        var areAlike = versions.All(v => ApiNode.DeepEquals(v["schema"], versions[0]["schema"]));
-        var seen = new HashSet<string>(StringComparer.Ordinal);
-        var storage = 0;
-        var index = 0;
-        foreach (var version in versions.Objects)
+        if (client.Require("required when strategy is set to Webhook"))
         {
-            var at = path.Index(index++);
-            var name = version.GetString("name") ?? "";
-            MetadataValidation.Report(NameRules.Dns1035Label(name), at.Child("name"), name, errors);
-            if (!seen.Add(name))
-            {
-                errors.Add(FieldError.Invalid(path, spec["versions"], "must contain unique version names"));
-            }
-
-            storage += version.GetBoolean("storage") == true ? 1 : 0;
-            if (version.Find("schema", "openAPIV3Schema") is not ApiObject schema)
-            {
-                errors.Add(FieldError.Required(at.Child("schema", "openAPIV3Schema"), "schemas are required"));
-            }
-            else if (!areAlike || index == 1)
-            {
-                ValidateRoot(schema, (areAlike ? s_specPath.Child("validation") : at.Child("schema")).Child("openAPIV3Schema"), errors);
-            }
+            WebhookValidation.Client(client);
         }
 
-        if (storage != 1)
+        if (versions.Require())
         {
-            errors.Add(FieldError.Invalid(path, spec["versions"], "must have exactly one version marked as storage version"));
+            WebhookValidation.ReviewVersions(versions);
         }
     }
 
-    private static void ValidateRoot(ApiObject schema, FieldPath path, List<FieldError> errors)
+    private static void Scale(Place scale)
     {
-        var found = new List<FieldError>();
-        if (schema.GetString("type") != "object" && (schema["type"] is not null || schema.GetBoolean("x-kubernetes-preserve-unknown-fields") != true))
-        {
-            found.Add(FieldError.Invalid(path.Child("type"), schema.GetString("type") ?? "", "must be object at the root"));
-        }
+        _ = scale["specReplicasPath"].Require() && Under(scale["specReplicasPath"], ".spec");
+        _ = scale["statusReplicasPath"].Require() && Under(scale["statusReplicasPath"], ".status");
+        _ = scale["labelSelectorPath"].IsEmpty || Under(scale["labelSelectorPath"], ".spec", ".status");
 
-        ValidateSchema(schema, path, found);
-        if (found.Count == 0)
-        {
-            new SchemaRuleValidation(found).Validate(StructuralSchemaReader.ReadRoot(schema), path);
-        }
-
-        errors.AddRange(found);
+        static bool Under(Place path, params string[] roots) => path.InvalidIf(path.Text[0] != '.', SimplePath) && path.InvalidIf(
+            !roots.Any(root => path.Text.StartsWith(root + ".", StringComparison.Ordinal)), $"should be a json path under {(roots.Length > 1 ? "either " : "")}{string.Join(" or ", roots)}");
     }
 
-    private static void ValidateSchema(ApiObject schema, FieldPath path, List<FieldError> errors)
+    private static void Column(Place column)
     {
-        if (schema.GetString("pattern") is { } pattern && Re2.Parse(pattern) is null)
-        {
-            errors.Add(FieldError.Invalid(path.Child("pattern"), pattern, "must be a valid regular expression, but isn't"));
-        }
+        const string Types = "boolean,date,integer,number,string";
+        const string Formats = "byte,date,date-time,double,float,int32,int64,password";
+        column["name"].Require();
+        _ = column["type"].Require("must be one of " + Types) && column["type"].InvalidIf(!Types.Split(',').Contains(column["type"].Text), "must be one of " + Types);
+        column["format"].CheckIfSet(format => Formats.Split(',').Contains(format) ? [] : ["must be one of " + Formats]);
+        column["jsonPath"].At(column["JSONPath"]).Require(path => path[0] == '.' ? [] : [SimplePath]);
+    }
 
-        if (schema.ContainsKey("$ref"))
-        {
-            errors.Add(FieldError.Forbidden(path.Child("$ref"), "$ref is not supported"));
-        }
-
-        if (schema.GetBoolean("uniqueItems") == true)
-        {
-            errors.Add(FieldError.Forbidden(path.Child("uniqueItems"), "uniqueItems cannot be set to true since the runtime complexity becomes quadratic"));
-        }
-
-        if (schema["properties"] is not null && schema["additionalProperties"] is ApiObject)
-        {
-            errors.Add(FieldError.Forbidden(path.Child("additionalProperties"), "additionalProperties and properties are mutual exclusive"));
-        }
-
-        if (schema.GetString("x-kubernetes-list-type") == "map" && schema.GetArray("x-kubernetes-list-map-keys") is not { Count: > 0 })
-        {
-            errors.Add(FieldError.Required(path.Child("x-kubernetes-list-map-keys"), "must not be empty if x-kubernetes-list-type is map"));
-        }
-
-        if (schema.GetString("type") is { Length: > 0 } type && !s_types.Contains(type))
-        {
-            errors.Add(FieldError.NotSupported(path.Child("type"), type, s_types));
-        }
-
-        if (schema.GetString("type") == "array" && schema["items"] is null)
-        {
-            errors.Add(FieldError.Required(path.Child("items"), "must be specified"));
-        }
-
-        foreach (var (name, child) in schema.GetObject("properties") ?? [])
-        {
-            if (child is ApiObject property)
+    private static void Selectable(Place fields, Place schema)
+    {
+        fields.RequireUnique("jsonPath");
+        fields.MaxItems(8);
+        fields.Items.ForEach(field => field["jsonPath"].Require(path =>
+            path.Split('.').Skip(1).Aggregate(schema.Value, (owner, name) => owner?.Find("properties", name) ?? owner?["additionalProperties"]) switch
             {
-                var at = path.Child("properties").Key(name);
-                if (string.IsNullOrEmpty(property.GetString("type")) && property.GetBoolean("x-kubernetes-int-or-string") != true
-                    && property.GetBoolean("x-kubernetes-preserve-unknown-fields") != true)
-                {
-                    errors.Add(FieldError.Required(at.Child("type"), "must not be empty for specified object fields"));
-                }
-
-                ValidateSchema(property, at, errors);
-            }
-        }
-
-        if (schema.GetObject("items") is { } items)
-        {
-            if (string.IsNullOrEmpty(items.GetString("type")) && items.GetBoolean("x-kubernetes-int-or-string") != true
-                && items.GetBoolean("x-kubernetes-preserve-unknown-fields") != true)
-            {
-                errors.Add(FieldError.Required(path.Child("items", "type"), "must not be empty for specified array items"));
-            }
-
-            ValidateSchema(items, path.Child("items"), errors);
-        }
-
-        if (schema.GetObject("additionalProperties") is { } values)
-        {
-            ValidateSchema(values, path.Child("additionalProperties"), errors);
-        }
+                _ when path[0] != '.' => ["is an invalid path: expected [ or . but got: " + path.Split('.')[0]],
+                null => ["is an invalid path: does not refer to a valid field"],
+                _ when path.StartsWith(".metadata.", StringComparison.Ordinal) => ["must not point to fields in metadata"],
+                var found when found["type"]?.AsString() is "string" or "boolean" or "integer" => [],
+                _ => ["must point to a field of type string, boolean or integer. Enum string fields and strings with formats are allowed."],
+            }));
     }
 }

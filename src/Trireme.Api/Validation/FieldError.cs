@@ -36,14 +36,14 @@ public sealed record FieldError(FieldErrorType Type, string Field, string Body)
     public static FieldError TypeInvalid(FieldPath field, ApiNode? value, string detail) =>
         New(FieldErrorType.TypeInvalid, field, $"Invalid value: {Print(value)}", detail);
 
-    public static FieldError Duplicate(FieldPath field, ApiNode? value) => New(FieldErrorType.Duplicate, field, $"Duplicate value: {Print(value)}", "");
+    public static FieldError Duplicate(FieldPath field, ApiNode? value, string detail = "") => New(FieldErrorType.Duplicate, field, $"Duplicate value: {Print(value)}", detail);
 
-    public static FieldError NotFound(FieldPath field, ApiNode? value) => New(FieldErrorType.NotFound, field, $"Not found: {Print(value)}", "");
+    public static FieldError NotFound(FieldPath field, ApiNode? value, string detail = "") => New(FieldErrorType.NotFound, field, $"Not found: {Print(value)}", detail);
 
     /// <summary><c>Unsupported value: "x": supported values: "A", "B"</c>.</summary>
     public static FieldError NotSupported(FieldPath field, ApiNode? value, params IEnumerable<string> supported)
     {
-        var values = string.Join(", ", supported.Where(s => s.Length > 0).Select(s => $"\"{s}\""));
+        var values = string.Join(", ", supported.Select(s => $"\"{s}\""));
         return New(FieldErrorType.NotSupported, field, $"Unsupported value: {Print(value)}", values.Length == 0 ? "" : $"supported values: {values}");
     }
 

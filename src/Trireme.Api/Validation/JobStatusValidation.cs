@@ -14,43 +14,22 @@ internal static class JobStatusValidation
     private static readonly FieldPath s_statusPath = FieldPath.Of("status");
     private static readonly FieldPath s_conditionsPath = s_statusPath.Child("conditions");
 
-    public static void Validate(ApiDocument updated, ApiDocument existing, List<FieldError> errors)
+    public static void Validate(Place job, Place old)
     {
-        var spec = updated.Spec ?? [];
-        var (now, before) = (new View(updated.Status ?? []), new View(existing.Status ?? []));
-        Numbers(now, errors);
+        var (spec, errors) = (job["spec"].Value?.AsObject() ?? [], job.Errors);
+        var (now, before) = (new View(job["status"].Value?.AsObject() ?? []), new View(old["status"].Value?.AsObject() ?? []));
+        StatusValidation.Counts(job, old);
+        Uncounted(job["status"]["uncountedTerminatedPods"]);
         Conditions(spec, now, before, errors);
         Times(spec, now, before, errors);
         Indexes(spec, now, before, errors);
         Counters(spec, now, before, errors);
     }
 
-    private static void Numbers(View now, List<FieldError> errors)
+    private static void Uncounted(Place pods)
     {
-        foreach (var field in (ReadOnlySpan<string>)["active", "succeeded", "failed", "ready", "terminating"])
-        {
-            Checks.RequireNotNegative(now.Status, field, s_statusPath, errors);
-        }
-
-        var seen = new HashSet<string>(StringComparer.Ordinal);
-        foreach (var field in (ReadOnlySpan<string>)["succeeded", "failed"])
-        {
-            var path = s_statusPath.Child("uncountedTerminatedPods", field);
-            var index = 0;
-            foreach (var uid in now.Uncounted?.GetArray(field)?.Strings ?? [])
-            {
-                if (uid.Length == 0)
-                {
-                    errors.Add(FieldError.Invalid(path.Index(index), uid, "must not be empty"));
-                }
-                else if (!seen.Add(uid))
-                {
-                    errors.Add(FieldError.Duplicate(path.Index(index), uid));
-                }
-
-                index++;
-            }
-        }
+        var seen = new HashSet<string>();
+        pods.Each(["succeeded", "failed"], list => list.Items.ForEach(uid => _ = uid.InvalidIf(uid.IsEmpty, "must not be empty") && uid.DuplicateIf(!seen.Add(uid.Text))));
     }
 
     private static void Conditions(ApiObject spec, View now, View before, List<FieldError> errors)

@@ -1,219 +1,189 @@
 using System.Text.RegularExpressions;
-using Trireme.Api.Documents;
 using Trireme.Api.Jobs;
 
 namespace Trireme.Api.Validation;
 
-/// <summary>Rules of Jobs and CronJobs: what passes here, their controllers can act on.</summary>
+/// <summary>Jobs and CronJobs.</summary>
 internal static partial class JobValidation
 {
     // Upstream's bounds: they keep the status of a Job below what the store takes.
-    private const int MaxParallelism = 100_000;
-    private const int MaxFailedIndexes = 100_000;
-    private const int ManyCompletions = 100_000;
+    private const int Many = 100_000;
     private const int MaxWithManyCompletions = 10_000;
-    private const int MaxSucceededIndexesLength = 64 * 1024;
-    private const int MaxManagedByLength = 63;
 
-    private static readonly FieldPath s_specPath = FieldPath.Of("spec");
-
-    public static void Job(ApiDocument job, List<FieldError> errors)
+    public static void Job(Place job)
     {
-        var spec = job.Spec ?? [];
-        JobSpec(spec, s_specPath, errors);
-        if (spec.GetObject("selector") is { } selector)
+        var (spec, name) = (job["spec"], job["metadata"]["name"]);
+        Spec(spec);
+        if (spec["selector"].IsSet || spec["manualSelector"].IsTrue)
         {
-            Checks.ValidateLabelSelector(selector, s_specPath.Child("selector"), errors);
-            WorkloadValidation.CheckTemplateLabels(selector, spec.GetObject("template"), s_specPath, errors);
+            spec["selector"].Require();
+            WorkloadValidation.Selector(spec, null);
         }
 
         // Pods of an Indexed Job are called by their index.
-        if (IsIndexed(spec) && spec.GetInt64("completions") is > 0 and var completions
-            && $"{job.Metadata.Name}-{completions - 1}" is var host && NameRules.Dns1123Label(host).Count > 0)
+        if (IsIndexed(spec) && spec["completions"].Number > 0 && $"{name.Text}-{spec["completions"].Number - 1}" is var host)
         {
-            errors.Add(FieldError.Invalid(FieldPath.Of("metadata", "name"), job.Metadata.Name, $"will not able to create pod with invalid DNS label: {host}"));
+            name.InvalidIf(NameRules.Dns1123Label(host).Count > 0, $"will not able to create pod with invalid DNS label: {host}");
         }
     }
 
-    public static void CronJob(ApiDocument job, List<FieldError> errors)
+    public static void Update(Place job, Place stored)
     {
-        var spec = job.Spec ?? [];
-        if (Checks.RequireString(spec, "schedule", s_specPath, errors))
+        var (spec, old, status) = (job["spec"], stored["spec"], stored["status"]);
+        var completions = spec["completions"];
+        spec.Keep(old, "selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy");
+        if (completions.Differs(old["completions"]) && completions.InvalidIf(!IsIndexed(spec), Checks.Immutable))
         {
-            Schedule(spec.GetString("schedule")!, s_specPath.Child("schedule"), errors);
+            completions.InvalidIf(completions.IsSet && completions.Differs(spec["parallelism"]), "can only be modified in tandem with spec.parallelism");
         }
 
-        foreach (var field in (ReadOnlySpan<string>)["startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"])
+        if (!old["suspend"].IsTrue || status["active"].Number > 0 || (status["startTime"].IsSet && !StatusValidation.Holds(stored, "Suspended")))
         {
-            Checks.RequireNotNegative(spec, field, s_specPath, errors);
+            spec.Keep(old, "template");
+            return;
         }
 
-        if (spec.GetString("timeZone") is { } zone)
-        {
-            TimeZone(zone, s_specPath.Child("timeZone"), errors);
-        }
-
-        var template = spec.Find("jobTemplate", "spec")?.AsObject() ?? [];
-        var path = s_specPath.Child("jobTemplate", "spec");
-        JobSpec(template, path, errors);
-        if (template["selector"] is { } selector)
-        {
-            errors.Add(FieldError.Invalid(path.Child("selector"), selector, "`selector` will be auto-generated"));
-        }
-
-        if (template.GetBoolean("manualSelector") == true)
-        {
-            errors.Add(FieldError.NotSupported(path.Child("manualSelector"), true, "nil", "false"));
-        }
+        // A job without pods may still be steered to nodes (KEP-2926), and be given other resources.
+        var (undone, before) = (spec["template"]["spec"].Without(), old["template"]["spec"]);
+        PodUpdateValidation.Undo(undone, before, "tolerations", "schedulingGates");
+        PodUpdateValidation.UndoPlacement(undone, before);
+        PodUpdateValidation.Pairs(undone, before).ToList().ForEach(pair => PodUpdateValidation.Undo(pair.Now, pair.Old, "resources"));
+        spec["template"]["spec"].InvalidIf(undone.Differs(before), Checks.Immutable);
     }
 
-    private static void Schedule(string schedule, FieldPath path, List<FieldError> errors)
+    public static void CronJob(Place job)
+    {
+        var (spec, template) = (job["spec"], job["spec"]["jobTemplate"]["spec"]);
+        spec["schedule"].Require(Schedule);
+        spec["timeZone"].CheckIfSet(TimeZone);
+        spec["concurrencyPolicy"].OneOfSchema();
+        spec.NoneNegative("startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit");
+        Spec(template);
+        template["selector"].InvalidIf(template["selector"].IsSet, "`selector` will be auto-generated");
+        template["manualSelector"].UnsupportedIf(template["manualSelector"].IsTrue, "nil", "false");
+    }
+
+    private static string[] Schedule(string schedule)
     {
         if (schedule.Contains("TZ", StringComparison.Ordinal))
         {
-            errors.Add(FieldError.Invalid(path, schedule, "cannot use TZ or CRON_TZ in schedule, use timeZone field instead"));
-            return;
+            return ["cannot use TZ or CRON_TZ in schedule, use timeZone field instead"];
         }
 
         try
         {
             CronSchedule.Parse(schedule);
+            return [];
         }
         catch (FormatException e)
         {
-            errors.Add(FieldError.Invalid(path, schedule, e.Message));
+            return [e.Message];
         }
     }
 
-    private static void TimeZone(string zone, FieldPath path, List<FieldError> errors)
+    // The name becomes the path of a file.
+    private static string[] TimeZone(string zone) => zone.Length == 0 ? ["timeZone must be nil or non-empty string"]
+        : zone.Equals("Local", StringComparison.OrdinalIgnoreCase) ? ["timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones"]
+        : zone.Split('/').All(p => p is not ("." or "..") && ZonePart().IsMatch(p)) && TimeZoneInfo.TryFindSystemTimeZoneById(zone, out _) ? [] : [$"unknown time zone {zone}"];
+
+    private static bool IsIndexed(Place spec) => spec["completionMode"].Text == "Indexed";
+
+    private static void Spec(Place spec)
     {
-        if (zone.Length == 0)
-        {
-            errors.Add(FieldError.Invalid(path, zone, "timeZone must be nil or non-empty string"));
-        }
-        else if (zone.Equals("Local", StringComparison.OrdinalIgnoreCase))
-        {
-            errors.Add(FieldError.Invalid(path, zone, "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones"));
-        }
-        else if (!zone.Split('/').All(p => p is not ("." or "..") && ZonePart().IsMatch(p)) || !TimeZoneInfo.TryFindSystemTimeZoneById(zone, out _))
-        {
-            // The name becomes the path of a file.
-            errors.Add(FieldError.Invalid(path, zone, $"unknown time zone {zone}"));
-        }
-    }
-
-    private static bool IsIndexed(ApiObject spec) => spec.GetString("completionMode") == "Indexed";
-
-    private static void JobSpec(ApiObject spec, FieldPath path, List<FieldError> errors)
-    {
-        foreach (var field in (ReadOnlySpan<string>)["parallelism", "completions", "activeDeadlineSeconds", "backoffLimit", "ttlSecondsAfterFinished", "backoffLimitPerIndex", "maxFailedIndexes"])
-        {
-            Checks.RequireNotNegative(spec, field, path, errors);
-        }
-
-        if (spec["maxFailedIndexes"] is not null && spec["backoffLimitPerIndex"] is null)
-        {
-            errors.Add(FieldError.Required(path.Child("backoffLimitPerIndex"), "when maxFailedIndexes is specified"));
-        }
-
-        if (spec.GetString("managedBy") is { } manager)
-        {
-            ManagedBy(manager, path.Child("managedBy"), errors);
-        }
-
+        var (restart, hasPolicy) = (spec["template"]["spec"]["restartPolicy"], spec["podFailurePolicy"].IsSet);
+        spec.NoneNegative("parallelism", "completions", "activeDeadlineSeconds", "backoffLimit", "ttlSecondsAfterFinished", "backoffLimitPerIndex", "maxFailedIndexes");
+        _ = spec["maxFailedIndexes"].IsSet && spec["backoffLimitPerIndex"].Require("when maxFailedIndexes is specified");
+        spec.Each(["managedBy"], Checks.DomainPrefixedPath);
+        spec["managedBy"].MaxBytes(NameRules.LabelMaxLength);
         if (IsIndexed(spec))
         {
-            Indexed(spec, path, errors);
+            Indexed(spec);
         }
         else
         {
-            foreach (var field in (ReadOnlySpan<string>)["backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"])
-            {
-                if (spec[field] is { } value)
-                {
-                    errors.Add(FieldError.Invalid(path.Child(field), value, "requires indexed completion mode"));
-                }
-            }
+            var isKnown = spec["completionMode"].OneOf("NonIndexed", "Indexed");
+            spec.Each(isKnown ? ["backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"] : ["successPolicy"], field => field.InvalidIf(true, "requires indexed completion mode"));
         }
 
-        var template = spec.GetObject("template");
-        PodValidation.ValidateTemplate(template, path.Child("template"), errors);
-        var restart = template?.Find("spec", "restartPolicy")?.AsString();
-        var restartPath = path.Child("template", "spec").Child("restartPolicy");
-        if (restart is null or "Always")
-        {
-            errors.Add(FieldError.Required(restartPath, "valid values: \"OnFailure\", \"Never\""));
-        }
-
-        if (spec.GetObject("podFailurePolicy") is { } policy)
-        {
-            if (restart == "OnFailure")
-            {
-                errors.Add(FieldError.Invalid(restartPath, restart, "only \"Never\" is supported when podFailurePolicy is specified"));
-            }
-
-            if (spec.GetString("podReplacementPolicy") is { } replacement and not "Failed")
-            {
-                errors.Add(FieldError.NotSupported(path.Child("podReplacementPolicy"), replacement, "Failed"));
-            }
-
-            JobPolicyValidation.Failure(policy, spec, path.Child("podFailurePolicy", "rules"), errors);
-        }
+        PodValidation.Template(spec["template"]);
+        _ = restart.RequiredIf(restart.Text is "" or "Always", "valid values: \"OnFailure\", \"Never\"") && restart.OneOf("OnFailure", "Never")
+            && restart.InvalidIf(hasPolicy && restart.Text != "Never", "only \"Never\" is supported when podFailurePolicy is specified");
+        _ = hasPolicy ? spec["podReplacementPolicy"].OneOf("Failed") : spec["podReplacementPolicy"].OneOfSchema();
+        Failure(spec["podFailurePolicy"]["rules"], spec);
     }
 
-    private static void ManagedBy(string manager, FieldPath path, List<FieldError> errors)
+    private static void Indexed(Place spec)
     {
-        var slash = manager.IndexOf('/', StringComparison.Ordinal);
-        if (slash <= 0 || slash == manager.Length - 1)
+        var (parallelism, failed, completions) = (spec["parallelism"], spec["maxFailedIndexes"], (int)(spec["completions"].Number ?? 0));
+        if (!spec["completions"].Require("when completion mode is Indexed"))
         {
-            errors.Add(FieldError.Invalid(path, manager, "must be a domain-prefixed path (such as \"acme.io/foo\")"));
-        }
-        else
-        {
-            MetadataValidation.Report(NameRules.Dns1123Subdomain(manager[..slash]), path, manager[..slash], errors);
-        }
-
-        if (manager.Length > MaxManagedByLength)
-        {
-            errors.Add(FieldError.TooLong(path, MaxManagedByLength));
-        }
-    }
-
-    private static void Indexed(ApiObject spec, FieldPath path, List<FieldError> errors)
-    {
-        if (spec.GetInt32("completions") is not { } completions)
-        {
-            errors.Add(FieldError.Required(path.Child("completions"), "when completion mode is Indexed"));
             return;
         }
 
-        AtMost("parallelism", MaxParallelism, $"must be less than or equal to {MaxParallelism} when completion mode is Indexed");
-        AtMost("maxFailedIndexes", completions, "must be less than or equal to completions");
-        AtMost("maxFailedIndexes", MaxFailedIndexes, $"must be less than or equal to {MaxFailedIndexes}");
-        if (completions > ManyCompletions && spec["backoffLimitPerIndex"] is not null)
+        parallelism.InvalidIf(parallelism.Number > Many, $"must be less than or equal to {Many} when completion mode is Indexed");
+        failed.InvalidIf(failed.Number > completions, "must be less than or equal to completions");
+        failed.InvalidIf(failed.Number > Many, $"must be less than or equal to {Many}");
+        if (completions > Many && spec["backoffLimitPerIndex"].IsSet)
         {
-            if (spec["maxFailedIndexes"] is null)
+            failed.Require($"must be specified when completions is above {Many}");
+            Array.ForEach([parallelism, failed], count => count.InvalidIf(
+                count.Number > MaxWithManyCompletions, $"must be less than or equal to {MaxWithManyCompletions} when completions are above {Many} and used with backoff limit per index"));
+        }
+
+        spec.Each(["successPolicy"], policy => Success(policy["rules"], completions));
+    }
+
+    /// <summary>KEP-3998.</summary>
+    private static void Success(Place rules, int completions)
+    {
+        rules.Require("at least one rules must be specified when the successPolicy is specified");
+        rules.MaxItems(20);
+        foreach (var rule in rules.Items)
+        {
+            var (indexes, count) = (rule["succeededIndexes"], rule["succeededCount"]);
+            rule.RequiredIf(rule.Count == 0, "at least one of succeededCount or succeededIndexes must be specified");
+            indexes.MaxBytes(64 * 1024);
+            indexes.InvalidIf(!IndexSet.TryParse(indexes.Text, completions, out var set, out var complaint), $"error parsing succeededIndexes: {complaint}");
+            count.NotNegative();
+            count.InvalidIf(count.Number > completions, $"must be less than or equal to {completions} (the number of specified completions)");
+            count.InvalidIf(indexes.IsSet && count.Number > set.Count, $"must be less than or equal to {set.Count} (the number of indexes in the specified succeededIndexes field)");
+        }
+    }
+
+    /// <summary>KEP-3329.</summary>
+    private static void Failure(Place rules, Place spec)
+    {
+        var containers = PodValidation.Containers(spec["template"]["spec"]).Select(container => container["name"].Text).ToHashSet();
+        rules.MaxItems(20);
+        foreach (var rule in rules.Items)
+        {
+            var (action, conditions) = (rule["action"], rule["onPodConditions"]);
+            _ = action.Require("valid values: [\"Count\" \"FailIndex\" \"FailJob\" \"Ignore\"]") && action.OneOfSchema();
+            action.InvalidIf(action.Text == "FailIndex" && !spec["backoffLimitPerIndex"].IsSet, "requires the backoffLimitPerIndex to be set");
+            rule.Each(["onExitCodes"], codes => ExitCodes(codes, containers));
+            if (rule["onExitCodes"].IsSet != conditions.IsEmpty)
             {
-                errors.Add(FieldError.Required(path.Child("maxFailedIndexes"), $"must be specified when completions is above {ManyCompletions}"));
+                rule.Add(FieldError.InvalidWhole(
+                    rule.Path, conditions.IsEmpty ? "specifying one of OnExitCodes and OnPodConditions is required" : "specifying both OnExitCodes and OnPodConditions is not supported"));
             }
 
-            var detail = $"must be less than or equal to {MaxWithManyCompletions} when completions are above {ManyCompletions} and used with backoff limit per index";
-            AtMost("parallelism", MaxWithManyCompletions, detail);
-            AtMost("maxFailedIndexes", MaxWithManyCompletions, detail);
+            conditions.MaxItems(20);
+            conditions.Items.ForEach(pattern => pattern["type"].Check(NameRules.QualifiedName));
+            conditions.Items.ForEach(pattern => pattern["status"].OneOf("False", "True", "Unknown"));
         }
+    }
 
-        if (spec.GetObject("successPolicy") is { } policy)
-        {
-            JobPolicyValidation.Success(policy, completions, MaxSucceededIndexesLength, path.Child("successPolicy", "rules"), errors);
-        }
-
-        void AtMost(string field, int max, string detail)
-        {
-            if (spec.GetInt64(field) is { } value && value > max)
-            {
-                errors.Add(FieldError.Invalid(path.Child(field), value, detail));
-            }
-        }
+    private static void ExitCodes(Place rule, HashSet<string> containers)
+    {
+        var (values, name) = (rule["values"], rule["containerName"]);
+        var codes = values.Items.ConvertAll(value => value.Number);
+        _ = rule["operator"].Require("valid values: [\"In\" \"NotIn\"]") && rule["operator"].OneOfSchema();
+        name.InvalidIf(name.IsSet && !containers.Contains(name.Text), "must be one of the container or initContainer names in the pod template");
+        values.InvalidIf(values.IsEmpty, "at least one value is required");
+        values.MaxItems(255);
+        values.Items.ForEach(value => value.InvalidIf(value.Number == 0 && rule["operator"].Text == "In", "must not be 0 for the In operator"));
+        values.Repeated(value => value.Number).ForEach(value => value.DuplicateIf(true));
+        values.InvalidIf(!codes.SequenceEqual(codes.Order()), "must be ordered");
     }
 
     // See the rules for names at https://data.iana.org/time-zones/theory.html; digits and '+' are in old ones.

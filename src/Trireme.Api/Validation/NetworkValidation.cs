@@ -1,272 +1,149 @@
-using System.Net;
-using Trireme.Api.Documents;
-
 namespace Trireme.Api.Validation;
 
-/// <summary>Rules of endpoints, ingresses and network policies.</summary>
+/// <summary>The kinds of networking.k8s.io.</summary>
 internal static class NetworkValidation
 {
-    private static readonly FieldPath s_specPath = FieldPath.Of("spec");
-
-    public static void EndpointSlice(ApiDocument slice, List<FieldError> errors)
+    public static void Ingress(Place ingress)
     {
-        var type = slice["addressType"]?.AsString();
-        if (string.IsNullOrEmpty(type))
+        var spec = ingress["spec"];
+        spec["rules"].At(spec).InvalidIf(spec["rules"].IsEmpty && !spec["defaultBackend"].IsSet, "either `defaultBackend` or `rules` must be specified");
+        spec.Each(["defaultBackend"], Backend);
+        spec["ingressClassName"].CheckIfSet(NameRules.Dns1123Subdomain);
+        foreach (var tls in spec["tls"].Items)
         {
-            errors.Add(FieldError.Required(FieldPath.Of("addressType")));
+            tls["hosts"].Items.ForEach(host => host.Check(HostName));
+            tls["secretName"].CheckIfSet(NameRules.Dns1123Subdomain);
         }
 
-        var index = 0;
-        if (slice["endpoints"]?.AsArray() is { Count: > 1000 } many)
+        foreach (var rule in spec["rules"].Items)
         {
-            errors.Add(FieldError.TooMany(FieldPath.Of("endpoints"), many.Count, 1000));
-        }
-
-        foreach (var endpoint in slice["endpoints"]?.AsArray()?.Objects ?? [])
-        {
-            var at = FieldPath.Of("endpoints").Index(index++);
-            var addresses = endpoint.GetArray("addresses");
-            if (addresses is not { Count: > 0 })
-            {
-                errors.Add(FieldError.Required(at.Child("addresses"), "must contain at least 1 address"));
-            }
-            else if (addresses.Count > 100)
-            {
-                errors.Add(FieldError.TooMany(at.Child("addresses"), addresses.Count, 100));
-            }
-
-            var n = 0;
-            foreach (var address in addresses?.Strings ?? [])
-            {
-                var place = at.Child("addresses").Index(n++);
-                if (type == "FQDN")
-                {
-                    MetadataValidation.Report(NameRules.Dns1123Subdomain(address), place, address, errors);
-                }
-                else if (Checks.ValidateAddress(address, place, errors, forTraffic: true) && (type == "IPv4") != AddressRules.TryParseIPv4(address, out _))
-                {
-                    errors.Add(FieldError.Invalid(at.Child("addresses"), address, $"must be an {type} address"));
-                }
-            }
-        }
-
-        var names = new HashSet<string>(StringComparer.Ordinal);
-        index = 0;
-        foreach (var port in slice["ports"]?.AsArray()?.Objects ?? [])
-        {
-            var at = FieldPath.Of("ports").Index(index++);
-            var name = port.GetString("name") ?? "";
-            if (name.Length > 0)
-            {
-                MetadataValidation.Report(NameRules.Dns1123Label(name), at.Child("name"), name, errors);
-            }
-
-            if (!names.Add(name))
-            {
-                errors.Add(FieldError.Duplicate(at.Child("name"), name));
-            }
+            rule["host"].InvalidIf(AddressRules.TryParse(rule["host"].Text, out _), "must be a DNS name, not an IP address");
+            rule["host"].CheckIfSet(HostName);
+            _ = rule["http"].IsSet && rule["http"]["paths"].Require();
+            rule["http"]["paths"].Items.FindAll(route => route["pathType"].RequiredIf(!route["pathType"].IsSet, "pathType must be specified")).ForEach(Route);
         }
     }
 
-    public static void Endpoints(ApiDocument endpoints, List<FieldError> errors)
+    public static void IngressClass(Place root)
     {
-        var index = 0;
-        foreach (var subset in endpoints["subsets"]?.AsArray()?.Objects ?? [])
+        root["spec"]["controller"].MaxBytes(250);
+        root["spec"]["controller"].DomainPrefixedPath();
+        if (root["spec"]["parameters"] is { IsSet: true } parameters)
         {
-            var at = FieldPath.Of("subsets").Index(index++);
-            foreach (var list in (ReadOnlySpan<string>)["addresses", "notReadyAddresses"])
-            {
-                var n = 0;
-                foreach (var address in subset.GetArray(list)?.Objects ?? [])
-                {
-                    Checks.ValidateAddress(address.GetString("ip"), at.Child(list).Index(n++).Child("ip"), errors, forTraffic: true);
-                }
-            }
+            var (scope, space) = (parameters["scope"], parameters["namespace"]);
+            var why = $"`parameters.scope` is set to '{scope.Text}'";
+            Reference(parameters);
+            _ = scope.OneOf("Cluster", "Namespace") && (scope.Text == "Cluster" ? space.Forbid(why) : space.Require(why) && space.Check(NameRules.Dns1123Label));
         }
     }
 
-    public static void Ingress(ApiDocument ingress, List<FieldError> errors)
+    public static void NetworkPolicy(Place policy)
     {
-        var spec = ingress.Spec ?? [];
-        if (spec.GetArray("rules") is not { Count: > 0 } && spec["defaultBackend"] is null)
+        var spec = policy["spec"];
+        spec["podSelector"].LabelSelector();
+        foreach (var rule in spec["ingress"].Items.Concat(spec["egress"].Items))
         {
-            errors.Add(FieldError.Invalid(s_specPath, spec.GetArray("rules"), "either `defaultBackend` or `rules` must be specified"));
+            rule["ports"].Items.ForEach(PolicyPort);
+            rule.Each(["from", "to"], peers => peers.Items.ForEach(Peer));
         }
 
-        if (spec.GetObject("defaultBackend") is { } backend)
+        if (spec["policyTypes"].InvalidIf(spec["policyTypes"].Count > 2, "may not specify more than two policyTypes"))
         {
-            Backend(backend, s_specPath.Child("defaultBackend"), errors);
-        }
-
-        if (spec.GetString("ingressClassName") is { } className)
-        {
-            MetadataValidation.Report(NameRules.Dns1123Subdomain(className), s_specPath.Child("ingressClassName"), className, errors);
-        }
-
-        var index = 0;
-        foreach (var rule in spec.GetArray("rules")?.Objects ?? [])
-        {
-            IngressRule(rule, s_specPath.Child("rules").Index(index++), errors);
+            spec["policyTypes"].Items.ForEach(type => type.OneOf("Ingress", "Egress"));
         }
     }
 
-    public static void IngressClass(ApiDocument ingressClass, List<FieldError> errors)
+    public static void IPAddress(Place root)
     {
-        if (ingressClass.Spec?.GetString("controller") is { Length: > 0 } controller && !controller.Contains('/', StringComparison.Ordinal))
+        if (root["spec"]["parentRef"] is var parent && parent.Require())
         {
-            errors.Add(FieldError.Invalid(s_specPath.Child("controller"), controller, "must be a domain-prefixed path (such as \"acme.io/foo\")"));
+            parent["group"].CheckIfSet(NameRules.Dns1123Subdomain);
+            parent.RequireAll("resource", "name");
+            parent.Each(["resource", "name", "namespace"], name => name.Check(NameRules.PathSegmentName));
         }
     }
 
-    public static void NetworkPolicy(ApiDocument policy, List<FieldError> errors)
+    public static void ServiceRanges(Place root)
     {
-        var spec = policy.Spec ?? [];
-        Checks.ValidateLabelSelector(spec.GetObject("podSelector"), s_specPath.Child("podSelector"), errors);
-        foreach (var (direction, peers) in (ReadOnlySpan<(string, string)>)[("ingress", "from"), ("egress", "to")])
+        var ranges = root["spec"]["cidrs"];
+        if (ranges.Require("at least one CIDR required") && root["spec"].At(ranges).InvalidIf(ranges.Count > 2, "may only hold up to 2 values"))
         {
-            var index = 0;
-            foreach (var rule in spec.GetArray(direction)?.Objects ?? [])
-            {
-                var at = s_specPath.Child(direction).Index(index++);
-                var n = 0;
-                foreach (var port in rule.GetArray("ports")?.Objects ?? [])
-                {
-                    NetworkPolicyPort(port, at.Child("ports").Index(n++), errors);
-                }
-
-                n = 0;
-                foreach (var peer in rule.GetArray(peers)?.Objects ?? [])
-                {
-                    NetworkPolicyPeer(peer, at.Child(peers).Index(n++), errors);
-                }
-            }
+            ranges.Items.ForEach(range => range.Range());
+            ranges.InvalidIf(Checks.RepeatsFamily(ranges.Texts), "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64");
         }
     }
 
-    private static void IngressRule(ApiObject rule, FieldPath path, List<FieldError> errors)
+    /// <summary>A range of the other family may be added.</summary>
+    public static void UpdateServiceRanges(Place root, Place stored)
     {
-        if (rule.GetString("host") is { Length: > 0 } host)
+        var (ranges, old) = (root["spec"]["cidrs"], stored["spec"]["cidrs"]);
+        if (ranges.InvalidIf(ranges.Count < old.Count || ranges.Count > 2, Checks.Immutable) && ranges.Items.Zip(old.Items).All(p => p.First.InvalidIf(p.First.Differs(p.Second), Checks.Immutable)))
         {
-            if (IPAddress.TryParse(host, out _))
-            {
-                errors.Add(FieldError.Invalid(path.Child("host"), host, "must be a DNS name, not an IP address"));
-            }
+            ServiceRanges(root);
+        }
+    }
 
-            MetadataValidation.Report(
-                host.Contains('*', StringComparison.Ordinal) ? NameRules.WildcardDns1123Subdomain(host) : NameRules.Dns1123Subdomain(host), path.Child("host"), host, errors);
+    private static IReadOnlyList<string> HostName(string host) => host.Contains('*', StringComparison.Ordinal) ? NameRules.WildcardDns1123Subdomain(host) : NameRules.Dns1123Subdomain(host);
+
+    private static void Route(Place route)
+    {
+        var (path, isStrict) = (route["path"], route["pathType"].Text is "Exact" or "Prefix");
+        path.InvalidIf(route["pathType"].OneOfSchema() && (isStrict || path.IsSet) && !path.Text.StartsWith('/'), "must be an absolute path");
+        if (isStrict)
+        {
+            Array.ForEach(["//", "/./", "/../", "%2f", "%2F"], part => path.InvalidIf(path.Text.Contains(part, StringComparison.Ordinal), $"must not contain '{part}'"));
+            Array.ForEach(["/..", "/."], end => path.InvalidIf(path.Text.EndsWith(end, StringComparison.Ordinal), $"cannot end with '{end}'"));
         }
 
-        if (rule.GetObject("http") is not { } http)
+        Backend(route["backend"]);
+    }
+
+    private static void Backend(Place backend)
+    {
+        if (!backend.With("").InvalidIf(backend.Count != 1, backend.Count == 0 ? "resource or service backend is required" : "cannot set both resource and service backends"))
         {
             return;
         }
 
-        var at = path.Child("http", "paths");
-        if (http.GetArray("paths") is not { Count: > 0 } paths)
+        backend.Each(["resource"], Reference);
+        if (backend["service"] is { IsSet: true } service && service["port"] is var port)
         {
-            errors.Add(FieldError.Required(at));
-            return;
-        }
-
-        var index = 0;
-        foreach (var entry in paths.Objects)
-        {
-            var place = at.Index(index++);
-            if (Checks.RequireString(entry, "pathType", place, errors, "pathType must be specified")
-                && entry.GetString("pathType") is "Exact" or "Prefix" && entry.GetString("path")?.StartsWith('/') != true)
-            {
-                errors.Add(FieldError.Invalid(place.Child("path"), entry.GetString("path") ?? "", "must be an absolute path"));
-            }
-
-            Backend(entry.GetObject("backend") ?? [], place.Child("backend"), errors);
+            service["name"].Require(NameRules.Dns1123Label);
+            _ = backend.With("").InvalidIf(port.Count > 1, "cannot set both port name & port number") && backend.RequiredIf(port.Count == 0, "port name or number is required")
+                && port["name"].CheckIfSet(NameRules.PortName) && port["number"].Port();
         }
     }
 
-    private static void Backend(ApiObject backend, FieldPath path, List<FieldError> errors)
+    private static void Reference(Place reference)
     {
-        var service = backend.GetObject("service");
-        var resource = backend.GetObject("resource");
-        if (service is not null && resource is not null)
-        {
-            errors.Add(FieldError.Invalid(path, ApiScalar.EmptyString, "cannot set both resource and service backends"));
-        }
-        else if (service is null && resource is null)
-        {
-            errors.Add(FieldError.Required(path, "resource or service backend is required"));
-        }
-        else if (service is not null)
-        {
-            if (Checks.RequireString(service, "name", path.Child("service"), errors))
-            {
-                MetadataValidation.Report(NameRules.Dns1123Label(service.GetString("name")!), path.Child("service", "name"), service["name"]!, errors);
-            }
+        reference["apiGroup"].CheckIfSet(NameRules.Dns1123Subdomain);
+        reference["kind"].Require(NameRules.PathSegmentName);
+        reference["name"].Require(NameRules.PathSegmentName);
+    }
 
-            var name = service.Find("port", "name")?.AsString() is { Length: > 0 };
-            var number = service.Find("port", "number")?.AsInt64() is not (null or 0);
-            if (name && number)
-            {
-                errors.Add(FieldError.Invalid(path, ApiScalar.EmptyString, "cannot set both port name & port number"));
-            }
-            else if (!name && !number)
-            {
-                errors.Add(FieldError.Required(path, "port name or number is required"));
-            }
+    private static void PolicyPort(Place rule)
+    {
+        var (port, end) = (rule["port"], rule["endPort"]);
+        rule["protocol"].OneOf("TCP", "UDP", "SCTP");
+        _ = port.IsSet && port.PortOrName();
+        if (end.InvalidIf(end.IsSet && port.Number is null, $"may not be specified when `port` is {(port.IsSet ? "non-numeric" : "not specified")}"))
+        {
+            port.At(end).InvalidIf(end.Number < port.Number, "must be greater than or equal to `port`");
+            end.Port();
         }
     }
 
-    private static void NetworkPolicyPort(ApiObject port, FieldPath path, List<FieldError> errors)
+    private static void Peer(Place peer)
     {
-        if (port["port"] is { } value)
+        var block = peer["ipBlock"];
+        peer.RequiredIf(peer.Count == 0, "must specify a peer");
+        peer.Each(["podSelector", "namespaceSelector"], selector => selector.LabelSelector());
+        peer.ForbiddenIf(block.IsSet && peer.Count > 1, "may not specify both ipBlock and another peer");
+        if (block.IsSet && block["cidr"].Require() && block["cidr"].Range() && AddressRules.TryParseRange(block["cidr"].Text, out var network))
         {
-            Checks.ValidatePortOrName(value, path.Child("port"), errors);
-            if (port.GetInt64("endPort") is { } end && value.AsInt64() is { } start && end < start)
-            {
-                errors.Add(FieldError.Invalid(path.Child("endPort"), end, "must be greater than or equal to `port`"));
-            }
-        }
-        else if (port["endPort"] is { } end)
-        {
-            errors.Add(FieldError.Invalid(path.Child("endPort"), end, "may not be specified when `port` is not specified"));
-        }
-    }
-
-    private static void NetworkPolicyPeer(ApiObject peer, FieldPath path, List<FieldError> errors)
-    {
-        if (peer.Count == 0)
-        {
-            errors.Add(FieldError.Required(path, "must specify a peer"));
-        }
-
-        Checks.ValidateLabelSelector(peer.GetObject("podSelector"), path.Child("podSelector"), errors);
-        Checks.ValidateLabelSelector(peer.GetObject("namespaceSelector"), path.Child("namespaceSelector"), errors);
-        if (peer.GetObject("ipBlock") is not { } block)
-        {
-            return;
-        }
-
-        if (peer.Count > 1)
-        {
-            errors.Add(FieldError.Forbidden(path, "may not specify both ipBlock and another peer"));
-        }
-
-        if (Checks.RequireString(block, "cidr", path.Child("ipBlock"), errors))
-        {
-            if (!AddressRules.TryParseRange(block.GetString("cidr"), out var network))
-            {
-                errors.Add(FieldError.Invalid(path.Child("ipBlock", "cidr"), block["cidr"], AddressRules.RangeMessage));
-                return;
-            }
-
-            var index = 0;
-            foreach (var except in block.GetArray("except")?.Strings ?? [])
-            {
-                if (!AddressRules.TryParseRange(except, out var hole) || !network.Contains(hole.BaseAddress) || hole.PrefixLength <= network.PrefixLength)
-                {
-                    errors.Add(FieldError.Invalid(path.Child("ipBlock", "except").Index(index), except, "must be a strict subset of `cidr`"));
-                }
-
-                index++;
-            }
+            block["except"].Items.ForEach(except => except.InvalidIf(
+                except.Range() && AddressRules.TryParseRange(except.Text, out var hole) && (!network.Contains(hole.BaseAddress) || hole.PrefixLength <= network.PrefixLength),
+                "must be a strict subset of `cidr`"));
         }
     }
 }

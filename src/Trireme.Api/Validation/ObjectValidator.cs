@@ -1,96 +1,115 @@
+using Trireme.Api.Defaulting;
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 
 namespace Trireme.Api.Validation;
 
-/// <summary>A check of one kind's objects beyond what its schema says.</summary>
-internal delegate void KindRule(ApiDocument document, List<FieldError> errors);
-
-/// <summary>A check of what an update changed.</summary>
-internal delegate void KindUpdateRule(ApiDocument updated, ApiDocument existing, List<FieldError> errors);
-
-/// <summary>
-/// Validation of whole objects: metadata, the structural schema of custom resources, closed sets of values, and the rules of each built-in kind. Works on
-/// decoded, defaulted objects. An empty list means valid.
-/// </summary>
+/// <summary>Says what is wrong with a decoded and defaulted object, with the paths and in the words of Kubernetes.</summary>
 public static class ObjectValidator
 {
-    private static readonly Dictionary<GroupKind, KindRule> s_rules = KindRules.Build();
-    private static readonly Dictionary<GroupKind, KindUpdateRule> s_updateRules = UpdateValidation.Build();
-    private static readonly Dictionary<GroupKind, KindUpdateRule> s_statusRules = StatusValidation.Build();
-
-    /// <summary>What is wrong with an object that is to be created; it has its name and namespace already.</summary>
+    /// <summary>The errors of a new object; none if it is valid.</summary>
     public static IReadOnlyList<FieldError> ValidateCreate(ApiDocument document, ResourceDefinition resource)
     {
-        var errors = new List<FieldError>();
-        MetadataValidation.ValidateName(document, resource, errors);
-        Validate(document, resource, errors);
-        if (resource is { Group: "", Kind: "Pod" })
+        var root = Root(document, resource);
+        MetadataValidation.Name(root["metadata"], resource);
+        if (resource.IsCustom)
         {
-            PodValidation.ValidateCreate(document, errors);
+            Custom(root, null, resource, null);
         }
-        else if (resource.IsCustom)
+        else
         {
-            ValidateCustom(document, null, resource, errors, null);
+            KindRules.Of(resource).Create?.Invoke(root);
         }
 
-        return errors;
+        Content(root, resource);
+        return root.Errors;
     }
 
-    /// <summary>What is wrong with an object that is to replace another.</summary>
-    /// <param name="updated">The new object.</param>
-    /// <param name="existing">The stored object.</param>
-    /// <param name="resource">Their resource.</param>
-    /// <param name="subresource">The subresource that is written, if any: through <c>status</c> and others only what holds for every write is checked,
-    /// since the rest of the object comes from the stored one; and that part of a pod's spec which a subresource changes.</param>
-    /// <param name="warn">Is told of rules that the object broke before, and still does.</param>
+    /// <summary>
+    /// The errors of a change, of the object or of a <paramref name="subresource"/>. What was wrong before is forgiven: an object that an earlier version took
+    /// can still be labelled and lose its finalizers. Of a custom resource's rules that are forgiven <paramref name="warn"/> is told (KEP-4008).
+    /// </summary>
     public static IReadOnlyList<FieldError> ValidateUpdate(ApiDocument updated, ApiDocument existing, ResourceDefinition resource, string? subresource = null, Action<string>? warn = null)
     {
-        var errors = new List<FieldError>();
-        MetadataValidation.ValidateUpdate(updated, existing, errors);
-        if (subresource is null)
+        var errors = Change(updated, existing, resource, subresource, warn);
+        if (errors.Count == 0 || resource.IsCustom)
         {
-            Validate(updated, resource, errors);
-            if (s_updateRules.TryGetValue(resource.GroupKind, out var updateRule))
-            {
-                updateRule(updated, existing, errors);
-            }
-        }
-        else if (subresource == "status" && s_statusRules.TryGetValue(resource.GroupKind, out var rule))
-        {
-            rule(updated, existing, errors);
-        }
-        else if (resource is { Group: "", Kind: "Pod" })
-        {
-            PodSubresourceValidation.Validate(updated, existing, subresource, errors);
+            return errors;
         }
 
-        if (resource.IsCustom)
+        // It may also have been stored without defaults that this version gives.
+        (updated, existing) = (AsToday(updated, resource), AsToday(existing, resource));
+        var forgiven = Change(existing, existing, resource, subresource is "resize" or "ephemeralcontainers" ? null : subresource, null).ToHashSet();
+        errors = Change(updated, existing, resource, subresource, null);
+        if (errors.RemoveAll(forgiven.Contains) > 0 && errors.Count == 0)
         {
-            ValidateCustom(updated, existing, resource, errors, warn);
+            ClosedSets.Validate(Root(updated, resource) with { Errors = errors });
+            errors.RemoveAll(forgiven.Contains);
         }
 
         return errors;
     }
 
-    private static void ValidateCustom(ApiDocument document, ApiDocument? existing, ResourceDefinition resource, List<FieldError> errors, Action<string>? warn)
+    /// <summary>The errors of a question about access, which has no name and is not stored.</summary>
+    public static IReadOnlyList<FieldError> ValidateReview(ApiDocument review, ResourceDefinition resource)
     {
-        StructuralValidator.Check(document.Root, resource.Schema.Root, FieldPath.Root, errors, existing?.Root);
-        SchemaRules.Of(resource.Schema.Root).Check(document.Root, existing?.Root, FieldPath.Root, errors, warn);
+        var root = Root(review, resource);
+        KindRules.Of(resource).Always?.Invoke(root);
+        return root.Errors;
     }
 
-    private static void Validate(ApiDocument document, ResourceDefinition resource, List<FieldError> errors)
+    internal static Place Root(ApiDocument document, ResourceDefinition resource) => new(document.Root, FieldPath.Root, resource.Schema.Root, []);
+
+    private static ApiDocument AsToday(ApiDocument document, ResourceDefinition resource)
     {
-        MetadataValidation.Validate(document, resource, errors);
-        if (resource.IsCustom)
+        var copy = document.Clone();
+        ObjectDecoder.Decode(copy, resource);
+        ObjectDefaults.Apply(copy, resource);
+        return copy;
+    }
+
+    private static List<FieldError> Change(ApiDocument updated, ApiDocument existing, ResourceDefinition resource, string? subresource, Action<string>? warn)
+    {
+        var (root, old) = (Root(updated, resource), Root(existing, resource));
+        if (subresource is "status" or "approval" or "binding")
         {
-            return;
+            MetadataValidation.Content(root["metadata"]);
+            KindRules.Of(resource).Status?.Invoke(root, old);
+        }
+        else
+        {
+            Content(root, resource);
+            (subresource switch
+            {
+                null => KindRules.Of(resource).Update,
+                "resize" => PodUpdateValidation.Resize,
+                "ephemeralcontainers" => PodUpdateValidation.EphemeralContainers,
+                _ => null,
+            })?.Invoke(root, old);
         }
 
-        ClosedSets.Validate(document, resource.Schema.Root, errors);
-        if (s_rules.TryGetValue(resource.GroupKind, out var rule))
+        MetadataValidation.Update(root["metadata"], old["metadata"]);
+        if (resource.IsCustom)
         {
-            rule(document, errors);
+            Custom(root, existing, resource, warn);
+        }
+
+        return root.Errors;
+    }
+
+    private static void Custom(Place root, ApiDocument? existing, ResourceDefinition resource, Action<string>? warn)
+    {
+        StructuralValidator.Check(root.Value!, resource.Schema.Root, FieldPath.Root, root.Errors, existing?.Root);
+        SchemaRules.Of(resource.Schema.Root).Check(root.Value!, existing?.Root, FieldPath.Root, root.Errors, warn);
+    }
+
+    private static void Content(Place root, ResourceDefinition resource)
+    {
+        MetadataValidation.Validate(root["metadata"], resource);
+        KindRules.Of(resource).Always?.Invoke(root);
+        if (root.Errors.Count == 0 && !resource.IsCustom)
+        {
+            ClosedSets.Validate(root);
         }
     }
 }

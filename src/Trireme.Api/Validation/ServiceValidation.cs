@@ -1,124 +1,144 @@
-using Trireme.Api.Documents;
-
 namespace Trireme.Api.Validation;
 
-/// <summary>Rules of services.</summary>
+/// <summary>Services and their endpoints.</summary>
 internal static class ServiceValidation
 {
-    private static readonly FieldPath s_specPath = FieldPath.Of("spec");
+    private const string OnlyBalancers = "may only be used when `type` is 'LoadBalancer'";
+    private const string SetOnce = "may not change once set";
 
-    public static void Validate(ApiDocument service, List<FieldError> errors)
+    public static void Validate(Place service)
     {
-        var spec = service.Spec ?? [];
-        var type = spec.GetString("type");
-        var headless = spec.GetString("clusterIP") == "None";
-        var ports = spec.GetArray("ports");
-        if (ports is not { Count: > 0 } && !headless && type != "ExternalName")
+        var spec = service["spec"];
+        var (type, timeout) = (spec["type"].Text, spec["sessionAffinityConfig"]["clientIP"]["timeoutSeconds"]);
+        _ = spec["clusterIP"].Text == "None" || type == "ExternalName" || spec["ports"].Require();
+        if (type == "ExternalName")
         {
-            errors.Add(FieldError.Required(s_specPath.Child("ports")));
+            spec.Each(["clusterIPs", "ipFamilies", "ipFamilyPolicy"], field => field.Forbid("may not be set for ExternalName services"));
+            spec["externalName"].With(spec["externalName"].Text.TrimEnd('.')).Require(NameRules.Dns1123Subdomain);
         }
 
-        switch (type)
+        spec.Each(["type", "sessionAffinity", "ipFamilyPolicy", "internalTrafficPolicy"], choice => choice.OneOfSchema());
+        spec["trafficDistribution"].OneOf("PreferClose", "PreferSameZone", "PreferSameNode");
+        spec["selector"].Labels();
+        timeout.InvalidIf(timeout.Number is <= 0 or > 86400, "must be greater than 0 and less than 86400");
+        Ports(spec["ports"], type);
+        Addresses(spec, type);
+        FromOutside(spec, type);
+    }
+
+    public static void Update(Place service, Place stored)
+    {
+        var (spec, old) = (service["spec"], stored["spec"]);
+        foreach (var list in spec.Given("clusterIPs", "ipFamilies").Where(list => !old[list].IsEmpty && !spec[list].IsEmpty))
         {
-            case "LoadBalancer" or "NodePort" when headless:
-                errors.Add(FieldError.Invalid(
-                    s_specPath.Child("clusterIPs").Index(0), "None", $"may not be set to 'None' for {type} services"));
-                break;
-            case "ExternalName":
-                if (spec.GetString("clusterIP") is { Length: > 0 })
-                {
-                    errors.Add(FieldError.Forbidden(s_specPath.Child("clusterIPs"), "may not be set when `type` is 'ExternalName'"));
-                }
-
-                if (Checks.RequireString(spec, "externalName", s_specPath, errors))
-                {
-                    var name = spec.GetString("externalName")!.TrimEnd('.');
-                    MetadataValidation.Report(NameRules.Dns1123Subdomain(name), s_specPath.Child("externalName"), name, errors);
-                }
-
-                break;
+            spec[list].At(spec[list].Items[0]).InvalidIf(spec[list].Items[0].Differs(old[list].Items[0]), SetOnce);
         }
 
-        ValidatePorts(ports, type, errors);
-        MetadataValidation.ValidateLabels(spec.GetObject("selector"), s_specPath.Child("selector"), errors);
-        ValidateAddresses(spec, errors);
-        if (spec.Find("sessionAffinityConfig", "clientIP", "timeoutSeconds")?.AsInt64() is { } timeout && timeout is <= 0 or > 86400)
+        var (balancer, health) = (spec["loadBalancerClass"], spec["healthCheckNodePort"]);
+        balancer.InvalidIf(spec["type"].Text == "LoadBalancer" && old["type"].Text == "LoadBalancer" && balancer.Differs(old["loadBalancerClass"]), SetOnce);
+        health.Forbid(Checks.Immutable, old["healthCheckNodePort"].IsSet && health.Differs(old["healthCheckNodePort"]));
+    }
+
+    public static void Endpoints(Place endpoints)
+    {
+        foreach (var subset in endpoints["subsets"].Items)
         {
-            errors.Add(FieldError.Invalid(
-                s_specPath.Child("sessionAffinityConfig", "clientIP").Child("timeoutSeconds"), timeout, "must be greater than 0 and less than 86400"));
+            List<Place> addresses = [.. subset["addresses"].Items, .. subset["notReadyAddresses"].Items];
+            subset.RequiredIf(addresses.Count == 0, "must specify `addresses` or `notReadyAddresses`");
+            addresses.ForEach(Host);
+            addresses.ForEach(address => Target(address["ip"]));
+            subset["ports"].Items.ForEach(port => Port(port, needsName: subset["ports"].Count > 1));
         }
     }
 
-    private static void ValidatePorts(ApiArray? ports, string? type, List<FieldError> errors)
+    public static void EndpointSlice(Place slice)
     {
-        var names = new HashSet<string>(StringComparer.Ordinal);
-        var numbers = new HashSet<(long?, string?)>();
-        var nodePorts = new HashSet<(long, string?)>();
-        var requireName = ports is { Count: > 1 };
-        var index = 0;
-        foreach (var port in ports?.Objects ?? [])
+        var type = slice["addressType"];
+        _ = type.Require() && type.OneOfSchema();
+        slice["endpoints"].MaxItems(1000);
+        foreach (var endpoint in slice["endpoints"].Items)
         {
-            var at = s_specPath.Child("ports").Index(index++);
-            if (requireName && !Checks.RequireString(port, "name", at, errors))
+            var addresses = endpoint["addresses"];
+            addresses.Require("must contain at least 1 address");
+            addresses.MaxItems(100);
+            addresses.Items.ForEach(address => _ = type.Text switch
             {
-                // A name is what tells the ports apart.
-            }
-            else if (port.GetString("name") is { Length: > 0 } name)
+                "FQDN" => address.Check(NameRules.Dns1123Subdomain),
+                "IPv4" or "IPv6" => address.Address(forTraffic: true)
+                    && address.At(addresses).InvalidIf((type.Text == "IPv4") != AddressRules.TryParseIPv4(address.Text, out _), $"must be an {type.Text} address"),
+                _ => true,
+            });
+            Host(endpoint);
+            foreach (var kind in endpoint["hints"].Given("forZones", "forNodes").Where(kind => endpoint["hints"][kind].MaxItems(8)))
             {
-                MetadataValidation.Report(NameRules.Dns1123Label(name), at.Child("name"), name, errors);
-                if (!names.Add(name))
-                {
-                    errors.Add(FieldError.Duplicate(at.Child("name"), name));
-                }
-            }
-
-            MetadataValidation.Report(NameRules.PortNumber(port.GetInt64("port") ?? 0), at.Child("port"), port["port"] ?? 0, errors);
-            Checks.RequireString(port, "protocol", at, errors);
-            Checks.ValidatePortOrName(port["targetPort"], at.Child("targetPort"), errors);
-            if (!numbers.Add((port.GetInt64("port"), port.GetString("protocol"))))
-            {
-                var key = new ApiObject { { "port", port["port"] ?? 0 }, { "protocol", port["protocol"] ?? ApiScalar.EmptyString } };
-                errors.Add(FieldError.Duplicate(at, key));
-            }
-
-            if (port.GetInt64("nodePort") is { } nodePort and not 0)
-            {
-                if (type is "ClusterIP" or "ExternalName")
-                {
-                    errors.Add(FieldError.Forbidden(at.Child("nodePort"), "may not be used when `type` is 'ClusterIP'"));
-                }
-                else if (!nodePorts.Add((nodePort, port.GetString("protocol"))))
-                {
-                    errors.Add(FieldError.Duplicate(at.Child("nodePort"), nodePort));
-                }
+                endpoint["hints"][kind].RequireUnique("name");
+                endpoint["hints"][kind].Items.ForEach(hint => hint["name"].Check(kind == "forZones" ? NameRules.LabelValue : NameRules.Dns1123Subdomain));
             }
         }
+
+        slice["ports"].Repeated(port => port["name"].Text).ForEach(port => port["name"].DuplicateIf(true));
+        slice["ports"].Items.ForEach(port => Protocol(port));
     }
 
-    private static void ValidateAddresses(ApiObject spec, List<FieldError> errors)
+    private static void Target(Place address) =>
+        address.InvalidIf(!address.Address(forTraffic: true) && AddressRules.Complaint(address.Text) == AddressRules.AddressMessage, "must be a valid IP address");
+
+    private static void Host(Place endpoint)
     {
-        var first = spec.GetArray("clusterIPs") is { Count: > 0 } list ? list[0].AsString() : null;
-        var single = spec.GetString("clusterIP");
-        if (!string.IsNullOrEmpty(single) && first is not null && first != single)
+        endpoint["hostname"].CheckIfSet(NameRules.Dns1123Label);
+        endpoint["nodeName"].CheckIfSet(NameRules.Dns1123Subdomain);
+    }
+
+    private static void Protocol(Place port)
+    {
+        _ = port["name"].IsEmpty || port["name"].Check(NameRules.Dns1123Label);
+        port["protocol"].OneOfSchema();
+        port["appProtocol"].CheckIfSet(NameRules.QualifiedName);
+    }
+
+    private static void Port(Place port, bool needsName)
+    {
+        port["name"].RequiredIf(needsName && port["name"].IsEmpty);
+        port["port"].Port();
+        Protocol(port);
+    }
+
+    private static void Ports(Place ports, string type)
+    {
+        foreach (var port in ports.Items)
         {
-            errors.Add(FieldError.Invalid(s_specPath.Child("clusterIPs"), spec["clusterIPs"], "first value must match `clusterIP`"));
+            Port(port, needsName: ports.Count > 1);
+            port["targetPort"].PortOrName();
+            port["nodePort"].Forbid("may not be used when `type` is 'ClusterIP'", type is "ClusterIP" or "ExternalName");
         }
 
-        if (single is { Length: > 0 } and not "None")
-        {
-            Checks.ValidateAddress(single, s_specPath.Child("clusterIPs").Index(0), errors);
-        }
+        ports.RequireUnique("name");
+        ports.Repeated(port => (port["port"].Number, port["protocol"].Text)).ForEach(port => port.Without("name", "appProtocol", "targetPort", "nodePort").DuplicateIf(true));
+        ports.Repeated(port => (port["nodePort"].Number, port["protocol"].Text)).ForEach(port => port["nodePort"].DuplicateIf(port["nodePort"].IsSet));
+    }
 
-        var index = 0;
-        foreach (var address in spec.GetArray("externalIPs")?.Strings ?? [])
-        {
-            Checks.ValidateAddress(address, s_specPath.Child("externalIPs").Index(index++), errors, forTraffic: true);
-        }
+    private static void Addresses(Place spec, string type)
+    {
+        var (one, all) = (spec["clusterIP"], spec["clusterIPs"]);
+        var first = new Place(one.Value, all.Path.Index(0), null, spec.Errors);
+        all.InvalidIf(one.IsSet && !all.IsEmpty && all.Items[0].Differs(one), "first value must match `clusterIP`");
+        _ = one.Text == "None" ? first.InvalidIf(type is "LoadBalancer" or "NodePort", $"may not be set to 'None' for {type} services") : one.IsEmpty || first.Address();
+        spec["ipFamilies"].Items.ForEach(family => family.OneOf("IPv4", "IPv6"));
+        spec["ipFamilies"].RequireUnique();
+    }
 
-        index = 0;
-        foreach (var range in spec.GetArray("loadBalancerSourceRanges")?.Strings ?? [])
-        {
-            Checks.ValidateRange(range.Trim(), s_specPath.Child("loadBalancerSourceRanges").Index(index++), errors);
-        }
+    private static void FromOutside(Place spec, string type)
+    {
+        var (policy, health, ranges) = (spec["externalTrafficPolicy"], spec["healthCheckNodePort"], spec["loadBalancerSourceRanges"].At(spec["LoadBalancerSourceRanges"]));
+        var isBalanced = type == "LoadBalancer";
+        spec["externalIPs"].Items.ForEach(address => address.Address(forTraffic: true));
+        ranges.Forbid(OnlyBalancers, !isBalanced);
+        ranges.Items.ForEach(range => range.With(range.Text.Trim()).Range());
+        spec["allocateLoadBalancerNodePorts"].Forbid(OnlyBalancers, !isBalanced);
+        _ = spec["loadBalancerClass"].Forbid(OnlyBalancers, !isBalanced) && spec["loadBalancerClass"].CheckIfSet(NameRules.QualifiedName);
+        _ = isBalanced || type == "NodePort" || (type == "ClusterIP" && spec["externalIPs"].IsSet)
+            ? policy.OneOfSchema()
+            : policy.InvalidIf(policy.IsSet, "may only be set for externally-accessible services");
+        _ = isBalanced && policy.Text == "Local" ? health.Port() : health.InvalidIf(health.IsSet, "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'");
     }
 }

@@ -1,111 +1,78 @@
 using Trireme.Api.Documents;
-using Trireme.Api.Schema;
 
 namespace Trireme.Api.Validation;
 
-/// <summary>What a status may say where others act on it: addresses of load balancers and pods become packet rules, names and requests on every node.</summary>
-/// <remarks>Values that the stored status has already may stay: whoever writes another part of it cannot mend them.</remarks>
+/// <summary>What may be written to the status of an object. Other machines act on the addresses in it.</summary>
 internal static class StatusValidation
 {
-    private static readonly FieldPath s_statusPath = FieldPath.Of("status");
-    private static readonly FieldPath s_entriesPath = s_statusPath.Child("loadBalancer", "ingress");
+    public static bool Holds(Place root, string condition) => root["status"]["conditions"].Items.Exists(c => c["type"].Text == condition && c["status"].Text == "True");
 
-    public static Dictionary<GroupKind, KindUpdateRule> Build() => new()
+    public static void Counts(Place root, Place old)
     {
-        [new("", "Service")] = Service,
-        [new("networking.k8s.io", "Ingress")] = LoadBalancer,
-        [new("batch", "Job")] = JobStatusValidation.Validate,
-        [new("", "Pod")] = static (updated, existing, errors) =>
-        {
-            Addresses(updated, existing, "podIP", "podIPs", errors);
-            Addresses(updated, existing, "hostIP", "hostIPs", errors);
-        },
-    };
+        var status = root["status"];
+        status.Each((status.Value?.AsObject() ?? []).Names, field => field.InvalidIf(field.Number < 0, Checks.NotNegative));
+        status["collisionCount"].InvalidIf((status["collisionCount"].Number ?? 0) < old["status"]["collisionCount"].Number, "cannot be decremented");
+    }
 
-    private static void Service(ApiDocument updated, ApiDocument existing, List<FieldError> errors)
+    public static void Replicas(Place root, Place old)
     {
-        if (Entries(updated).Any() && updated.Spec?.GetString("type") != "LoadBalancer")
+        var status = root["status"];
+        Counts(root, old);
+        foreach (var part in ((string[])["updatedReplicas", "fullyLabeledReplicas", "currentReplicas", "readyReplicas", "availableReplicas"]).Select(name => status[name]))
         {
-            errors.Add(FieldError.Forbidden(s_entriesPath, "may only be used when `spec.type` is 'LoadBalancer'"));
+            part.InvalidIf(part.Schema is not null && (part.Number ?? 0) > (status["replicas"].Number ?? 0), "cannot be greater than status.replicas");
+        }
+
+        status["availableReplicas"].InvalidIf(status["availableReplicas"].Number > (status["readyReplicas"].Number ?? 0), "cannot be greater than readyReplicas");
+    }
+
+    public static void Namespace(Place root, Place old)
+    {
+        var (phase, when) = old["metadata"]["deletionTimestamp"].IsSet ? ("Terminating", "not empty") : ("Active", "empty");
+        root["status"]["phase"].At(root["status"]["Phase"]).InvalidIf(root["status"]["phase"].Text != phase, $"may only be '{phase}' if `deletionTimestamp` is {when}");
+    }
+
+    public static void Service(Place root, Place old)
+    {
+        if (!Entries(root).Forbid("may only be used when `spec.type` is 'LoadBalancer'", root["spec"]["type"].Text != "LoadBalancer"))
+        {
             return;
         }
 
-        LoadBalancer(updated, existing, errors);
-        var index = 0;
-        foreach (var entry in Entries(updated))
+        LoadBalancer(root, old);
+        foreach (var entry in Entries(root).Items)
         {
-            Mode(entry, s_entriesPath.Index(index++).Child("ipMode"), errors);
+            var mode = entry["ipMode"];
+            _ = entry["ip"].IsEmpty ? mode.Forbid("may not be specified when `ip` is not set") : mode.OneOf("Proxy", "VIP");
         }
     }
 
-    private static void LoadBalancer(ApiDocument updated, ApiDocument existing, List<FieldError> errors)
+    public static void LoadBalancer(Place root, Place old)
     {
-        var known = Entries(existing).Select(i => i.GetString("ip")).ToHashSet(StringComparer.Ordinal);
-        var index = 0;
-        foreach (var entry in Entries(updated))
+        var known = Entries(old).Items.Select(entry => entry["ip"].Text).ToHashSet();
+        foreach (var entry in Entries(root).Items)
         {
-            var at = s_entriesPath.Index(index++);
-            if (entry.GetString("ip") is { Length: > 0 } ip && !known.Contains(ip))
-            {
-                Checks.ValidateAddress(ip, at.Child("ip"), errors);
-            }
-
-            if (entry.GetString("hostname") is { Length: > 0 } name)
-            {
-                MetadataValidation.Report(NameRules.Dns1123Subdomain(name), at.Child("hostname"), name, errors);
-                if (AddressRules.TryParse(name, out _))
-                {
-                    errors.Add(FieldError.Invalid(at.Child("hostname"), name, "must be a DNS name, not an IP address"));
-                }
-            }
+            _ = entry["ip"].IsEmpty || known.Contains(entry["ip"].Text) || entry["ip"].Address();
+            entry["hostname"].CheckIfSet(NameRules.Dns1123Subdomain);
+            entry["hostname"].InvalidIf(AddressRules.TryParse(entry["hostname"].Text, out _), "must be a DNS name, not an IP address");
         }
     }
 
-    private static IEnumerable<ApiObject> Entries(ApiDocument document) => document.Find("status", "loadBalancer", "ingress")?.AsArray()?.Objects ?? [];
-
-    private static void Mode(ApiObject entry, FieldPath path, List<FieldError> errors)
+    public static void Pod(Place root, Place old)
     {
-        var hasAddress = entry.GetString("ip") is { Length: > 0 };
-        switch (entry.GetString("ipMode"))
+        var status = root["status"];
+        status["nominatedNodeName"].CheckIfSet(NameRules.Dns1123Subdomain);
+        foreach (var (one, list) in (ReadOnlySpan<(string, string)>)[("podIP", "podIPs"), ("hostIP", "hostIPs")])
         {
-            case null when hasAddress:
-                errors.Add(FieldError.Required(path, "must be specified when `ip` is set"));
-                break;
-            case { } when !hasAddress:
-                errors.Add(FieldError.Forbidden(path, "may not be specified when `ip` is not set"));
-                break;
-            case { } mode and not ("VIP" or "Proxy"):
-                errors.Add(FieldError.NotSupported(path, mode, "Proxy", "VIP"));
-                break;
-        }
-    }
-
-    /// <summary>A pod's addresses, which stand as one and as a list.</summary>
-    private static void Addresses(ApiDocument updated, ApiDocument existing, string single, string list, List<FieldError> errors)
-    {
-        var path = s_statusPath.Child(list);
-        var known = All(existing).ToHashSet(StringComparer.Ordinal);
-        var index = 0;
-        foreach (var address in All(updated))
-        {
-            if (!known.Contains(address))
+            if (status[one].Differs(old["status"][one]) || status[list].Differs(old["status"][list]))
             {
-                Checks.ValidateAddress(address, path.Index(index), errors);
+                var all = status[list].Items.ConvertAll(address => address["ip"].Text);
+                all = status[one].IsEmpty || all.Contains(status[one].Text) ? all : [status[one].Text, .. all];
+                status[list].With(ApiArray.OfStrings(all)).Items.ForEach(address => address.Address());
+                status[list].InvalidIf(Checks.RepeatsFamily(all), "may specify no more than one IP for each IP family");
             }
-
-            index++;
-        }
-
-        if (All(updated).CountBy(a => a.Contains(':', StringComparison.Ordinal)).Any(family => family.Value > 1))
-        {
-            errors.Add(FieldError.Invalid(path, updated.Find("status", list), "may specify no more than one IP for each IP family"));
-        }
-
-        IEnumerable<string> All(ApiDocument pod)
-        {
-            var several = (pod.Find("status", list)?.AsArray()?.Objects ?? []).Select(a => a.GetString("ip") ?? "").ToList();
-            var one = pod.Find("status", single)?.AsString();
-            return string.IsNullOrEmpty(one) || several.Contains(one) ? several : several.Prepend(one);
         }
     }
+
+    private static Place Entries(Place root) => root["status"]["loadBalancer"]["ingress"];
 }

@@ -31,13 +31,23 @@ public static class StructuralValidator
     {
         if (schema.TypeName is not null)
         {
-            // metadata: its own validation knows it better.
+            // Metadata has a validation of its own.
             return;
         }
 
         if (value.Kind == JsonValueKind.Null && schema.Nullable)
         {
             return;
+        }
+
+        if (value.Kind == JsonValueKind.Number && OutOfRange(value, schema) is { } range)
+        {
+            errors.Add(FieldError.Invalid(FieldPath.Root, "", $"Checked value must be of type {range} in {path}"));
+        }
+
+        if (schema.EmbeddedResource && value is ApiObject)
+        {
+            CheckEmbedded(new(value, path, schema, errors));
         }
 
         if (!IsOfType(value, schema.Kind))
@@ -73,6 +83,23 @@ public static class StructuralValidator
         {
             CheckConstraints(value, constraints, path, errors);
         }
+    }
+
+    private static string? OutOfRange(ApiNode number, SchemaNode schema) => schema.Kind switch
+    {
+        SchemaKind.Int32 when number.AsInt32() is null => "integer with format int32",
+        SchemaKind.Int64 when number.AsInt64() is null => "integer with format int64",
+        SchemaKind.Integer when number.AsInt64() is null => "integer (default format)",
+        SchemaKind.Number when schema.Constraints?.Format == "float" && Math.Abs(number.AsDouble() ?? 0) > float.MaxValue => "number with format float",
+        _ => null,
+    };
+
+    private static void CheckEmbedded(Place resource)
+    {
+        resource["apiVersion"].Require(version => version.Split('/').Length > 2 ? ["unexpected GroupVersion string: " + version] : []);
+        resource["kind"].Require(CustomResourceDefinitionValidation.KindName);
+        resource["metadata"]["name"].CheckIfSet(NameRules.PathSegmentName);
+        MetadataValidation.Content(resource["metadata"]);
     }
 
     private static void CheckFields(ApiObject value, ApiNode? old, SchemaNode schema, FieldPath path, List<FieldError> errors)
@@ -163,7 +190,7 @@ public static class StructuralValidator
 
         CheckCombinations(value, limits, path, errors);
 
-        void Invalid(string detail) => errors.Add(FieldError.Invalid(path, value, $"{path} in body {detail}"));
+        void Invalid(string detail) => errors.Add(FieldError.Invalid(path, value.AsArray()?.Count ?? value.AsObject()!.Count, $"{path} in body {detail}"));
     }
 
     private static void CheckNumber(ApiScalar value, SchemaConstraints limits, FieldPath path, List<FieldError> errors)
@@ -219,34 +246,36 @@ public static class StructuralValidator
     {
         foreach (var all in limits.AllOf)
         {
-            Check(value, all, path, errors);
-        }
-
-        if (limits.AnyOf.Count > 0 && !limits.AnyOf.Any(Fits))
-        {
-            errors.Add(FieldError.Invalid(path, value, $"\"{path}\" must validate at least one schema (anyOf)"));
-        }
-
-        if (limits.OneOf.Count > 0)
-        {
-            var count = limits.OneOf.Count(Fits);
-            if (count != 1)
+            if (Errors(all) is [_, ..] found)
             {
-                var found = count == 0 ? "Found none valid" : $"Found {count} valid alternatives";
-                errors.Add(FieldError.Invalid(path, value, $"\"{path}\" must validate one and only one schema (oneOf). {found}"));
+                errors.AddRange(path == FieldPath.Root ? found : [.. found, FieldError.Invalid(FieldPath.Root, "", $"\"{path}\" must validate all the schemas (allOf)")]);
             }
         }
 
-        if (limits.Not is { } not && Fits(not))
+        if (limits.AnyOf.Count > 0 && Tried(limits.AnyOf) is [[_, ..] nearest, ..])
         {
-            errors.Add(FieldError.Invalid(path, value, $"\"{path}\" must not validate the schema (not)"));
+            Refuse("validate at least one schema (anyOf)", nearest);
         }
 
-        bool Fits(SchemaNode schema)
+        if (limits.OneOf.Count > 0 && Tried(limits.OneOf) is var tried && tried.Count(found => found.Count == 0) is not 1 and var valid)
+        {
+            Refuse($"validate one and only one schema (oneOf). Found {(valid == 0 ? "none valid" : $"{valid} valid alternatives")}", tried[0]);
+        }
+
+        if (limits.Not is { } not && Errors(not) is [])
+        {
+            Refuse("not validate the schema (not)", []);
+        }
+
+        void Refuse(string what, List<FieldError> why) => errors.AddRange([FieldError.Invalid(FieldPath.Root, "", $"\"{path}\" must {what}"), .. why]);
+
+        List<List<FieldError>> Tried(IEnumerable<SchemaNode> schemas) => [.. schemas.Select(Errors).OrderBy(found => found.Count)];
+
+        List<FieldError> Errors(SchemaNode schema)
         {
             var found = new List<FieldError>();
             Check(value, schema, path, found);
-            return found.Count == 0;
+            return found;
         }
     }
 
@@ -256,9 +285,7 @@ public static class StructuralValidator
         SchemaKind.List => value.Kind == JsonValueKind.Array,
         SchemaKind.String or SchemaKind.Time or SchemaKind.MicroTime or SchemaKind.Duration or SchemaKind.Bytes => value.Kind == JsonValueKind.String,
         SchemaKind.Boolean => value.Kind is JsonValueKind.True or JsonValueKind.False,
-        SchemaKind.Int32 => value.AsInt32() is not null,
-        SchemaKind.Int64 => value.AsInt64() is not null,
-        SchemaKind.Integer => value.Kind == JsonValueKind.Number && value.AsDouble() is { } d && Math.Floor(d) == d,
+        SchemaKind.Int32 or SchemaKind.Int64 or SchemaKind.Integer => value.AsInt64() is not null,
         SchemaKind.Number => value.Kind == JsonValueKind.Number,
         SchemaKind.IntOrString => value.Kind == JsonValueKind.String || value.AsInt64() is not null,
         _ => true,

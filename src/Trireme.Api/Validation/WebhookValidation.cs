@@ -1,4 +1,3 @@
-using Trireme.Api.Documents;
 using Trireme.Api.Expressions;
 using Trireme.Cel;
 
@@ -11,9 +10,9 @@ internal static class WebhookValidation
 
     private const int MaxConditions = 64;
 
-    public static void Configuration(ApiDocument document, List<FieldError> errors)
+    public static void Configuration(Place root)
     {
-        var webhooks = Place.Of(document, errors)["webhooks"];
+        var webhooks = root["webhooks"];
         webhooks.RequireUnique("name");
         foreach (var hook in webhooks.Items)
         {
@@ -27,7 +26,7 @@ internal static class WebhookValidation
             hook["reinvocationPolicy"].OneOf("IfNeeded", "Never");
             hook["sideEffects"].RequiredIf(!hook["sideEffects"].IsSet, "must specify one of None, NoneOnDryRun");
             hook["sideEffects"].OneOf("None", "NoneOnDryRun");
-            hook["timeoutSeconds"].InvalidIf(hook["timeoutSeconds"].Value?.AsInt64() is < 1 or > 30, "the timeout value must be between 1 and 30 seconds");
+            hook["timeoutSeconds"].InvalidIf(hook["timeoutSeconds"].Number is < 1 or > 30, "the timeout value must be between 1 and 30 seconds");
             Matching(hook);
             Client(hook["clientConfig"]);
             ReviewVersions(hook["admissionReviewVersions"]);
@@ -38,7 +37,7 @@ internal static class WebhookValidation
     public static void Matching(Place owner)
     {
         owner["matchPolicy"].OneOf("Equivalent", "Exact");
-        Array.ForEach([owner["namespaceSelector"], owner["objectSelector"]], selector => Checks.ValidateLabelSelector(selector.Value?.AsObject(), selector.Path, owner.Errors));
+        Array.ForEach([owner["namespaceSelector"], owner["objectSelector"]], selector => selector.LabelSelector());
     }
 
     public static void Rule(Place rule)
@@ -64,7 +63,7 @@ internal static class WebhookValidation
             before.Add(resource.Text);
         }
 
-        resources.InvalidIf(before.Contains("*/*") && before.Count > 1, "if '*/*' is present, must not specify other resources");
+        resources.InvalidIf(before.Contains("*/*") && resources.Count > 1, "if '*/*' is present, must not specify other resources");
         resources.InvalidIf(
             before.Contains("*") && resources.Items.FindLast(r => !r.Text.Contains('/', StringComparison.Ordinal)).Text is not ("*" or ""),
             "if '*' is present, must not specify other resources without subresources");
@@ -79,9 +78,7 @@ internal static class WebhookValidation
 
         if (config["service"] is { IsSet: true } service)
         {
-            service["name"].Require();
-            service["namespace"].Require();
-            service["port"].InvalidIf(service["port"].Value?.AsInt64() is < 1 or > 65535, "port is not valid: must be between 1 and 65535, inclusive");
+            Service(service);
             ServicePath(service["path"]);
             return;
         }
@@ -128,6 +125,12 @@ internal static class WebhookValidation
             expression.InvalidIf(
                 types.Length > 0 && !types.Contains(program.Type.ToString()), $"must evaluate to {(types is [var one] ? one : $"one of [{string.Join(' ', types)}]")} but got {program.Type}");
         }
+    }
+
+    public static void Service(Place service)
+    {
+        service.RequireAll("name", "namespace");
+        service["port"].InvalidIf(service["port"].Number is < 1 or > 65535, "port is not valid: must be between 1 and 65535, inclusive");
     }
 
     private static void ServicePath(Place path)

@@ -3,240 +3,132 @@ using Trireme.Api.Selectors;
 
 namespace Trireme.Api.Validation;
 
-/// <summary>Rules of the kinds that run pods from a template.</summary>
+/// <summary>The kinds that keep pods running.</summary>
 internal static class WorkloadValidation
 {
-    private static readonly FieldPath s_specPath = FieldPath.Of("spec");
-
-    public static void Deployment(ApiDocument deployment, List<FieldError> errors)
+    public static void Deployment(Place root)
     {
-        var spec = deployment.Spec ?? [];
-        Checks.RequireNotNegative(spec, "replicas", s_specPath, errors);
-        ValidateSelectorAndTemplate(spec, "deployment", errors);
-        RequireRestartAlways(spec, errors);
-        var strategy = spec.GetObject("strategy") ?? [];
-        var path = s_specPath.Child("strategy");
-        if (strategy.GetString("type") == "Recreate" && strategy["rollingUpdate"] is not null)
+        var (spec, strategy) = (root["spec"], root["spec"]["strategy"]);
+        var (rolling, deadline) = (strategy["rollingUpdate"], spec["progressDeadlineSeconds"]);
+        ReplicaSet(root);
+        spec.NoneNegative("revisionHistoryLimit", "progressDeadlineSeconds");
+        deadline.InvalidIf(deadline.Number <= (spec["minReadySeconds"].Number ?? 0), "must be greater than minReadySeconds");
+        if (strategy["type"].Text == "RollingUpdate")
         {
-            errors.Add(FieldError.Forbidden(path.Child("rollingUpdate"), "may not be specified when strategy `type` is 'Recreate'"));
+            rolling["maxUnavailable"].CountOrPercent();
+            rolling["maxSurge"].CountOrPercent(capAtHundred: false);
+            rolling["maxUnavailable"].InvalidIf(rolling["maxUnavailable"].IsZero() && rolling["maxSurge"].IsZero(), "may not be 0 when `maxSurge` is 0");
         }
-        else if (strategy.GetString("type") == "RollingUpdate")
+        else if (strategy.UnsupportedIf(strategy["type"].Text != "Recreate", "Recreate", "RollingUpdate"))
         {
-            var rolling = strategy.GetObject("rollingUpdate") ?? [];
-            Checks.ValidateCountOrPercent(rolling["maxUnavailable"], path.Child("rollingUpdate", "maxUnavailable"), errors, capAtHundred: true);
-            Checks.ValidateCountOrPercent(rolling["maxSurge"], path.Child("rollingUpdate", "maxSurge"), errors);
-            if (Checks.IsZero(rolling["maxUnavailable"]) && Checks.IsZero(rolling["maxSurge"]))
-            {
-                errors.Add(FieldError.Invalid(path.Child("rollingUpdate", "maxUnavailable"), rolling["maxUnavailable"], "may not be 0 when `maxSurge` is 0"));
-            }
-        }
-
-        Checks.RequireNotNegative(spec, "minReadySeconds", s_specPath, errors);
-        Checks.RequireNotNegative(spec, "revisionHistoryLimit", s_specPath, errors);
-        if (spec.GetInt64("progressDeadlineSeconds") is { } deadline)
-        {
-            Checks.RequireNotNegative(spec, "progressDeadlineSeconds", s_specPath, errors);
-            if (deadline <= (spec.GetInt64("minReadySeconds") ?? 0))
-            {
-                errors.Add(FieldError.Invalid(s_specPath.Child("progressDeadlineSeconds"), deadline, "must be greater than minReadySeconds"));
-            }
+            rolling.Forbid("may not be specified when strategy `type` is 'Recreate'");
         }
     }
 
-    public static void ReplicaSet(ApiDocument set, List<FieldError> errors)
+    public static void ReplicaSet(Place root)
     {
-        var spec = set.Spec ?? [];
-        Checks.RequireNotNegative(spec, "replicas", s_specPath, errors);
-        Checks.RequireNotNegative(spec, "minReadySeconds", s_specPath, errors);
-        ValidateSelectorAndTemplate(spec, "deployment", errors);
-        RequireRestartAlways(spec, errors);
-    }
-
-    public static void DaemonSet(ApiDocument set, List<FieldError> errors)
-    {
-        var spec = set.Spec ?? [];
-        Checks.RequireNotNegative(spec, "minReadySeconds", s_specPath, errors);
-        Checks.RequireNotNegative(spec, "revisionHistoryLimit", s_specPath, errors);
-        ValidateSelectorAndTemplate(spec, "daemonset", errors);
-        RequireRestartAlways(spec, errors);
-        if (spec.Find("template", "spec", "activeDeadlineSeconds") is not null)
+        var spec = root["spec"];
+        spec.NoneNegative("replicas", "minReadySeconds");
+        spec["selector"].Require();
+        if (spec["selector"].InvalidIf(!Selector(spec, "deployment"), "invalid label selector"))
         {
-            errors.Add(FieldError.Forbidden(s_specPath.Child("template", "spec").Child("activeDeadlineSeconds"), "activeDeadlineSeconds in DaemonSet is not Supported"));
-        }
-
-        if (spec.Find("updateStrategy", "rollingUpdate") is ApiObject rolling)
-        {
-            var path = s_specPath.Child("updateStrategy", "rollingUpdate");
-            var unavailable = !Checks.IsZero(rolling["maxUnavailable"]) && rolling["maxUnavailable"] is not null;
-            var surge = !Checks.IsZero(rolling["maxSurge"]) && rolling["maxSurge"] is not null;
-            Checks.ValidateCountOrPercent(rolling["maxUnavailable"], path.Child("maxUnavailable"), errors, capAtHundred: true);
-            Checks.ValidateCountOrPercent(rolling["maxSurge"], path.Child("maxSurge"), errors, capAtHundred: true);
-            if (unavailable && surge)
-            {
-                errors.Add(FieldError.Invalid(path.Child("maxSurge"), rolling["maxSurge"], "may not be set when maxUnavailable is non-zero"));
-            }
-            else if (!unavailable && !surge)
-            {
-                errors.Add(FieldError.Required(path.Child("maxUnavailable"), "cannot be 0 when maxSurge is 0"));
-            }
+            Template(spec["template"], "ReplicaSet");
         }
     }
 
-    public static void StatefulSet(ApiDocument set, List<FieldError> errors)
+    public static void DaemonSet(Place root)
     {
-        var spec = set.Spec ?? [];
-        Checks.RequireNotNegative(spec, "replicas", s_specPath, errors);
-        Checks.RequireNotNegative(spec, "minReadySeconds", s_specPath, errors);
-        Checks.RequireNotNegative(spec.GetObject("ordinals") ?? [], "start", s_specPath.Child("ordinals"), errors);
-        ValidateSelectorAndTemplate(AsPodsWillBe(spec), "statefulset", errors);
-        RequireRestartAlways(spec, errors);
-        if (spec.Find("template", "spec", "activeDeadlineSeconds") is not null)
+        var (spec, strategy) = (root["spec"], root["spec"]["updateStrategy"]);
+        var (unavailable, surge) = (strategy["rollingUpdate"]["maxUnavailable"], strategy["rollingUpdate"]["maxSurge"]);
+        spec.NoneNegative("minReadySeconds", "revisionHistoryLimit");
+        Selector(spec, "daemonset");
+        Template(spec["template"], "DaemonSet");
+        if (strategy["type"].Text != "OnDelete" && strategy.UnsupportedIf(strategy["type"].Text != "RollingUpdate", "RollingUpdate", "OnDelete"))
         {
-            errors.Add(FieldError.Forbidden(s_specPath.Child("template", "spec").Child("activeDeadlineSeconds"), "activeDeadlineSeconds in StatefulSet is not Supported"));
-        }
-
-        if (spec.GetString("serviceName") is { Length: > 0 } service)
-        {
-            MetadataValidation.Report(NameRules.Dns1123Label(service), s_specPath.Child("serviceName"), service, errors);
-        }
-
-        foreach (var (index, claim) in (spec.GetArray("volumeClaimTemplates")?.Objects ?? []).Index())
-        {
-            StorageValidation.ClaimSpec(claim.GetObject("spec") ?? [], s_specPath.Child("volumeClaimTemplates").Index(index).Child("spec"), errors);
-        }
-
-        foreach (var (name, policy) in spec.GetObject("persistentVolumeClaimRetentionPolicy") ?? [])
-        {
-            if (policy.AsString() is not ("Retain" or "Delete"))
-            {
-                errors.Add(FieldError.NotSupported(s_specPath.Child("persistentVolumeClaimRetentionPolicy", name), policy, "Delete", "Retain"));
-            }
-        }
-
-        if (spec.Find("updateStrategy", "rollingUpdate") is ApiObject rolling)
-        {
-            var path = s_specPath.Child("updateStrategy", "rollingUpdate");
-            Checks.RequireNotNegative(rolling, "partition", path, errors);
-            Checks.ValidateCountOrPercent(rolling["maxUnavailable"], path.Child("maxUnavailable"), errors, capAtHundred: true);
-            if (Checks.IsZero(rolling["maxUnavailable"]))
-            {
-                errors.Add(FieldError.Invalid(path.Child("maxUnavailable"), rolling["maxUnavailable"], "cannot be 0"));
-            }
-
-            if (spec.Find("updateStrategy", "type")?.AsString() == "OnDelete")
-            {
-                errors.Add(FieldError.Invalid(path, rolling, "only allowed for updateStrategy 'RollingUpdate'"));
-            }
+            unavailable.CountOrPercent();
+            surge.CountOrPercent();
+            surge.InvalidIf(!unavailable.IsZero() && !surge.IsZero(), "may not be set when maxUnavailable is non-zero");
+            unavailable.RequiredIf(unavailable.IsZero() && surge.IsZero(), "cannot be 0 when maxSurge is 0");
         }
     }
 
-    /// <summary>The spec with a template as the controller completes it: with volumes for the claims, and without the names that each pod gets anew.</summary>
-    private static ApiObject AsPodsWillBe(ApiObject spec)
+    public static void StatefulSet(Place root)
     {
-        if (spec.Find("template", "spec") is not ApiObject)
+        var (spec, strategy) = (root["spec"], root["spec"]["updateStrategy"]);
+        var rolling = strategy["rollingUpdate"];
+        spec.NoneNegative("replicas", "minReadySeconds");
+        spec["ordinals"]["start"].NotNegative();
+        _ = spec["serviceName"].IsEmpty || spec["serviceName"].Check(NameRules.Dns1123Label);
+        spec["podManagementPolicy"].InvalidIf(spec["podManagementPolicy"].Text is not ("OrderedReady" or "Parallel"), "must be 'OrderedReady' or 'Parallel'");
+        spec["persistentVolumeClaimRetentionPolicy"].Each(["whenDeleted", "whenScaled"], policy => policy.OneOf("Retain", "Delete"));
+        strategy.InvalidIf(strategy["type"].Text is not ("RollingUpdate" or "OnDelete"), "must be 'RollingUpdate' or 'OnDelete'");
+        rolling.InvalidIf(rolling.IsSet && strategy["type"].Text == "OnDelete", "only allowed for updateStrategy 'RollingUpdate'");
+        rolling["partition"].NotNegative();
+        rolling["maxUnavailable"].CountOrPercent();
+        rolling["maxUnavailable"].InvalidIf(rolling["maxUnavailable"].IsZero(), "cannot be 0");
+        spec["selector"].Require();
+        if (spec["selector"].InvalidIf(!Selector(spec, "statefulset"), ""))
         {
-            return spec;
-        }
-
-        var completed = spec.Clone();
-        var pod = (ApiObject)completed.Find("template", "spec")!;
-        pod.Remove("hostname");
-        pod.Remove("subdomain");
-        var claims = (spec.GetArray("volumeClaimTemplates")?.Objects ?? []).Select(c => c.Find("metadata", "name")?.AsString() ?? "").ToHashSet(StringComparer.Ordinal);
-        if (claims.Count > 0)
-        {
-            var volumes = new ApiArray();
-            foreach (var name in claims)
-            {
-                volumes.Add(new ApiObject { { "name", name }, { "persistentVolumeClaim", new ApiObject { { "claimName", name } } } });
-            }
-
-            foreach (var volume in pod.GetArray("volumes")?.Objects.Where(v => !claims.Contains(v.GetString("name") ?? "")) ?? [])
-            {
-                volumes.Add(volume.Clone());
-            }
-
-            pod.Set("volumes", volumes);
-        }
-
-        return completed;
-    }
-
-    public static void ReplicationController(ApiDocument controller, List<FieldError> errors)
-    {
-        var spec = controller.Spec ?? [];
-        Checks.RequireNotNegative(spec, "replicas", s_specPath, errors);
-        var selector = spec.GetObject("selector");
-        if (selector is not { Count: > 0 })
-        {
-            errors.Add(FieldError.Required(s_specPath.Child("selector")));
-        }
-
-        var template = spec.GetObject("template");
-        PodValidation.ValidateTemplate(template, s_specPath.Child("template"), errors);
-        RequireRestartAlways(spec, errors);
-        var labels = template?.Find("metadata", "labels")?.AsObject();
-        if (selector is not null && !selector.All(s => labels?.GetString(s.Key) == s.Value.AsString()))
-        {
-            errors.Add(FieldError.Invalid(s_specPath.Child("template", "metadata").Child("labels"), labels ?? [], "`selector` does not match template `labels`"));
+            Template(AsPodsWillBe(spec), "StatefulSet");
         }
     }
 
-    private static void ValidateSelectorAndTemplate(ApiObject spec, string kind, List<FieldError> errors)
+    public static void ClaimTemplates(Place set) => set["spec"]["volumeClaimTemplates"].Items.ForEach(claim => StorageValidation.Claim(claim["spec"]));
+
+    public static void UpdateStatefulSet(Place now, Place old)
     {
-        var selector = spec.GetObject("selector");
-        if (selector is null)
-        {
-            errors.Add(FieldError.Required(s_specPath.Child("selector")));
-        }
-        else
-        {
-            Checks.ValidateLabelSelector(selector, s_specPath.Child("selector"), errors);
-            if (selector.GetObject("matchLabels") is not { Count: > 0 } && selector.GetArray("matchExpressions") is not { Count: > 0 })
-            {
-                errors.Add(FieldError.Invalid(s_specPath.Child("selector"), selector, $"empty selector is invalid for {kind}"));
-            }
-        }
-
-        var template = spec.GetObject("template");
-        if (selector is not null)
-        {
-            CheckTemplateLabels(selector, template, s_specPath, errors);
-        }
-        else
-        {
-            // No selector selects nothing, not even the template's own pods.
-            errors.Add(Unselected(template, s_specPath));
-        }
-
-        PodValidation.ValidateTemplate(template, s_specPath.Child("template"), errors);
+        string[] free = ["replicas", "ordinals", "template", "updateStrategy", "revisionHistoryLimit", "persistentVolumeClaimRetentionPolicy", "minReadySeconds"];
+        now["spec"].ForbiddenIf(
+            now["spec"].Without(free).Differs(old["spec"].Without(free)), $"updates to statefulset spec for fields other than '{string.Join("', '", free[..^1])}' and '{free[^1]}' are forbidden");
     }
 
-    /// <summary>A selector must choose the pods of its own template.</summary>
-    public static void CheckTemplateLabels(ApiObject selector, ApiObject? template, FieldPath path, List<FieldError> errors)
+    public static void ReplicationController(Place root)
     {
-        var labels = template?.Find("metadata", "labels")?.AsObject();
-        try
+        var spec = root["spec"];
+        spec.NoneNegative("replicas", "minReadySeconds");
+        spec["selector"].Require();
+        if (spec["template"].Require())
         {
-            if (!LabelRequirements.Of(selector).Matches(labels))
-            {
-                errors.Add(Unselected(template, path));
-            }
-        }
-        catch (FormatException)
-        {
-            // The selector itself is invalid and has been reported.
+            Unselected(spec, spec["selector"].Entries.Any(label => label.Value.Differs(spec["template"]["metadata"]["labels"][label.Key.Text])));
+            Template(spec["template"], "ReplicationController");
         }
     }
 
-    private static FieldError Unselected(ApiObject? template, FieldPath path) => FieldError.Invalid(
-        path.Child("template", "metadata").Child("labels"), template?.Find("metadata", "labels")?.AsObject(), "`selector` does not match template `labels`");
+    public static void RevisionData(Place root) => _ = root["data"].Require("data is mandatory") && root["data"].RequiredIf(root["data"].Value is not ApiObject, "data must be a valid JSON object");
 
-    private static void RequireRestartAlways(ApiObject spec, List<FieldError> errors)
+    /// <summary>It must select the pods of the template: a missing one selects nothing.</summary>
+    /// <returns>Whether it can be read.</returns>
+    public static bool Selector(Place spec, string? kind)
     {
-        if (spec.Find("template", "spec", "restartPolicy")?.AsString() is { } policy and not "Always")
+        var selector = spec["selector"];
+        if (!selector.LabelSelector())
         {
-            errors.Add(FieldError.NotSupported(s_specPath.Child("template", "spec").Child("restartPolicy"), policy, "Always"));
+            return false;
         }
+
+        selector.InvalidIf(kind is not null && selector is { IsSet: true, Count: 0 }, $"empty selector is invalid for {kind}");
+        Unselected(spec, selector.Value is not ApiObject given || !LabelRequirements.Of(given).Matches(spec["template"]["metadata"]["labels"].Value?.AsObject()));
+        return true;
+    }
+
+    private static void Unselected(Place spec, bool isWrong) => spec["template"]["metadata"]["labels"].InvalidIf(isWrong, "`selector` does not match template `labels`");
+
+    private static void Template(Place template, string kind)
+    {
+        PodValidation.Template(template);
+        template["spec"]["restartPolicy"].OneOf("Always");
+        template["spec"]["activeDeadlineSeconds"].Forbid($"activeDeadlineSeconds in {kind} is not Supported");
+    }
+
+    /// <summary>The controller names the pods of a StatefulSet, and gives them a volume for each template of claims.</summary>
+    private static Place AsPodsWillBe(Place spec)
+    {
+        var template = spec["template"].Without();
+        var pod = template["spec"].Value?.AsObject() ?? [];
+        var claims = spec["volumeClaimTemplates"].Items.Select(claim => claim["metadata"]["name"].Text).ToHashSet();
+        pod.RemoveAll(name => name is "hostname" or "subdomain");
+        pod["volumes"] = new ApiArray(claims.Select(name => new ApiObject { { "name", name }, { "persistentVolumeClaim", new ApiObject { { "claimName", name } } } })
+            .Concat(pod.GetArray("volumes")?.Objects.Where(volume => !claims.Contains(volume.GetString("name") ?? "")) ?? []));
+        return template;
     }
 }

@@ -37,6 +37,7 @@ internal static class PluginTable
             new CertificateAdmission(),
             new RbacEscalation(lookup, reader),
             new DenyServiceExternalIPs(),
+            new DeviceAdminAccess(lookup),
             configured,
             new ResourceQuotaAdmission(lookup, reader, quotas),
         ];

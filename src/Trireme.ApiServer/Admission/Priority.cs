@@ -28,6 +28,14 @@ internal sealed class Priority(ResourceLookup lookup) : IAdmissionPlugin
                 $"the integer value of priority ({given}) must not be provided in pod spec; priority admission controller computed {priority} from the given PriorityClass name"));
         }
 
+        if (spec.GetString("preemptionPolicy") is { } policy && policy != preemption)
+        {
+            throw new ApiStatusException(ApiStatus.Forbidden(
+                request.Resource.GroupResource,
+                request.Name,
+                $"the string value of PreemptionPolicy ({policy}) must not be provided in pod spec; priority admission controller computed {preemption} from the given PriorityClass name"));
+        }
+
         spec.SetOrRemove("priorityClassName", name);
         spec.Set("priority", priority);
         spec["preemptionPolicy"] ??= preemption;

@@ -32,7 +32,7 @@ internal sealed class IdentityReviews(ITokenAuthenticator tokens, IReadOnlyList<
         var review = JsonAnswer.Read<TokenReview>(body);
         if (string.IsNullOrEmpty(review.Spec?.Token))
         {
-            throw new ApiStatusException(ApiStatus.BadRequest("spec.token: Required value: token is required for TokenReview in authentication"));
+            throw new ApiStatusException(ApiStatus.BadRequest("token is required for TokenReview in authentication"));
         }
 
         var audiences = review.Spec.Audiences is { Count: > 0 } wanted ? wanted : apiAudiences;

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
+using Trireme.Api.Documents;
 using Trireme.Api.Models.Authorization.V1;
 using Trireme.Api.Schema;
 using Trireme.Api.Validation;
@@ -18,7 +19,7 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
             throw new ApiStatusException(ApiStatus.MethodNotSupported(new(info.Group, info.Resource), info.Verb));
         }
 
-        var body = await JsonAnswer.ReadBodyAsync(http);
+        var body = await ReadAsync(http, info);
         http.Response.StatusCode = StatusCodes.Status201Created;
         switch (info.Resource)
         {
@@ -27,11 +28,13 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
                 break;
             case "subjectaccessreviews":
                 var review = JsonAnswer.Read<SubjectAccessReview>(body);
-                review.Status = Decide("SubjectAccessReview", Required(review.Spec), null);
+                review.Status = Decide(review.Spec!);
                 await JsonAnswer.WriteAsync(http, review);
                 break;
             case "localsubjectaccessreviews":
-                await AnswerAsync(http, JsonAnswer.Read<LocalSubjectAccessReview>(body), info);
+                var local = JsonAnswer.Read<LocalSubjectAccessReview>(body);
+                local.Status = Decide(local.Spec!);
+                await JsonAnswer.WriteAsync(http, local);
                 break;
             default:
                 await AnswerAsync(http, JsonAnswer.Read<SelfSubjectRulesReview>(body), user);
@@ -41,25 +44,7 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
 
     private Task AnswerAsync(HttpContext http, SelfSubjectAccessReview review, UserInfo user)
     {
-        var spec = review.Spec ?? throw Missing();
-        review.Status = Decide("SelfSubjectAccessReview", user, spec.ResourceAttributes, spec.NonResourceAttributes);
-        return JsonAnswer.WriteAsync(http, review);
-    }
-
-    private Task AnswerAsync(HttpContext http, LocalSubjectAccessReview review, RequestInfo info)
-    {
-        var spec = Required(review.Spec);
-        if (spec.ResourceAttributes is not { } resource || spec.NonResourceAttributes is not null)
-        {
-            throw Invalid("LocalSubjectAccessReview", FieldError.Invalid(FieldPath.Of("spec", "nonResourceAttributes"), null, "disallowed on this kind of request"));
-        }
-
-        if (resource.Namespace != info.Namespace)
-        {
-            throw new ApiStatusException(ApiStatus.BadRequest($"spec.resourceAttributes.namespace must match the request's namespace \"{info.Namespace}\""));
-        }
-
-        review.Status = Decide("LocalSubjectAccessReview", spec, info.Namespace);
+        review.Status = Decide(user, review.Spec!.ResourceAttributes, review.Spec.NonResourceAttributes);
         return JsonAnswer.WriteAsync(http, review);
     }
 
@@ -88,35 +73,15 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
         return JsonAnswer.WriteAsync(http, review);
     }
 
-    private SubjectAccessReviewStatus Decide(string kind, SubjectAccessReviewSpec spec, string? @namespace)
+    private SubjectAccessReviewStatus Decide(SubjectAccessReviewSpec spec)
     {
-        if (string.IsNullOrEmpty(spec.User) && spec.Groups is not { Count: > 0 })
-        {
-            throw Invalid(kind, FieldError.Invalid(FieldPath.Of("spec", "user"), "", "at least one of user or group must be specified"));
-        }
-
         var extra = (spec.Extra ?? []).ToDictionary(e => e.Key, e => (IReadOnlyList<string>)e.Value, StringComparer.Ordinal);
         var user = new UserInfo(spec.User ?? "", spec.Uid ?? "", spec.Groups ?? [], extra);
-        if (@namespace is not null && spec.ResourceAttributes is { } resource)
-        {
-            resource.Namespace = @namespace;
-        }
-
-        return Decide(kind, user, spec.ResourceAttributes, spec.NonResourceAttributes);
+        return Decide(user, spec.ResourceAttributes, spec.NonResourceAttributes);
     }
 
-    private SubjectAccessReviewStatus Decide(string kind, UserInfo user, ResourceAttributes? resource, NonResourceAttributes? path)
+    private SubjectAccessReviewStatus Decide(UserInfo user, ResourceAttributes? resource, NonResourceAttributes? path)
     {
-        if ((resource is null) == (path is null))
-        {
-            var field = FieldPath.Of("spec", resource is null ? "resourceAttributes" : "nonResourceAttributes");
-            throw Invalid(
-                kind,
-                resource is null
-                    ? FieldError.Invalid(field, null, "exactly one of nonResourceAttributes or resourceAttributes must be specified")
-                    : FieldError.Invalid(field, null, "cannot be specified in combination with resourceAttributes"));
-        }
-
         var attributes = resource is not null
             ? new AuthorizationAttributes
             {
@@ -142,10 +107,23 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
         };
     }
 
-    private static ApiStatusException Invalid(string kind, FieldError error) =>
-        new(ApiStatus.Invalid(new GroupKind("authorization.k8s.io", kind), "", [error]));
+    /// <summary>A review is decoded and validated as objects are, though never stored.</summary>
+    private static async Task<byte[]> ReadAsync(HttpContext http, RequestInfo info)
+    {
+        var definition = BuiltInResources.Find(info.Group, info.Version, info.Resource)!;
+        if (!ApiDocument.TryParse(await JsonAnswer.ReadBodyAsync(http), out var review, out var problem))
+        {
+            throw new ApiStatusException(ApiStatus.BadRequest($"the object provided is unrecognized: {problem}"));
+        }
 
-    private static SubjectAccessReviewSpec Required(SubjectAccessReviewSpec? spec) => spec ?? throw Missing();
+        var (findings, warnings) = (ObjectDecoder.Decode(review, definition), new Warnings(http));
+        if (findings.Error is { } error)
+        {
+            throw new ApiStatusException(ApiStatus.CannotDecode(definition.GroupVersionKind, error));
+        }
 
-    private static ApiStatusException Missing() => new(ApiStatus.BadRequest("spec: Required value"));
+        findings.UnknownFields.ToList().ForEach(field => warnings.Add($"unknown field \"{field}\""));
+        review.Metadata.Namespace = definition.Namespaced ? info.Namespace : null;
+        return ObjectValidator.ValidateReview(review, definition) is [_, ..] errors ? throw new ApiStatusException(ApiStatus.Invalid(new(info.Group, ""), "", errors)) : review.ToUtf8();
+    }
 }

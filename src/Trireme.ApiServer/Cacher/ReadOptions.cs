@@ -121,7 +121,7 @@ internal sealed record ReadOptions
 
         if (match is not ("Exact" or "NotOlderThan"))
         {
-            throw Invalid(FieldError.NotSupported(s_match, match, "Exact", "NotOlderThan"));
+            throw Invalid(FieldError.NotSupported(s_match, match, "Exact", "NotOlderThan", ""));
         }
 
         if (version.Length == 0)
@@ -136,7 +136,7 @@ internal sealed record ReadOptions
 
         if (match == "Exact" && version == "0")
         {
-            throw Invalid(FieldError.Forbidden(s_match, "resourceVersionMatch \"Exact\" is forbidden for resourceVersion \"0\""));
+            throw Invalid(FieldError.Forbidden(s_match, "resourceVersionMatch \"exact\" is forbidden for resourceVersion \"0\""));
         }
     }
 

@@ -57,7 +57,7 @@ internal sealed class ShapeWriter : IDisposable
         var head = new StringBuilder();
         head.Append("{\"kind\":\"").Append(kind).Append("\",\"apiVersion\":\"").Append(version)
             .Append("\",\"metadata\":{\"resourceVersion\":\"").Append(revision.Value).Append('"');
-        if (continueToken is not null)
+        if (continueToken is not null || (_resource.Definition.IsCustom && _shape == ResponseShape.Object))
         {
             head.Append(",\"continue\":\"").Append(continueToken).Append('"');
         }
@@ -128,7 +128,7 @@ internal sealed class ShapeWriter : IDisposable
     {
         var annotations = initialEventsEnd ? ",\"annotations\":{\"k8s.io/initial-events-end\":\"true\"}" : "";
         var (kind, version) = _shape == ResponseShape.Object ? (_resource.Definition.Kind, _resource.Definition.ApiVersion) : ("PartialObjectMetadata", "meta.k8s.io/v1");
-        var obj = $"{{\"kind\":\"{kind}\",\"apiVersion\":\"{version}\",\"metadata\":{{\"resourceVersion\":\"{revision.Value}\",\"creationTimestamp\":null{annotations}}}}}";
+        var obj = $"{{\"kind\":\"{kind}\",\"apiVersion\":\"{version}\",\"metadata\":{{\"resourceVersion\":\"{revision.Value}\"{annotations}}}}}";
         if (_shape != ResponseShape.Table)
         {
             body.Write(Encoding.UTF8.GetBytes(obj));

@@ -1,3 +1,4 @@
+using Trireme.Api.Discovery;
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 
@@ -12,7 +13,7 @@ internal static class CustomResourceDefinitions
     /// <summary>On every definition: its objects are deleted before it goes.</summary>
     public const string CleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io";
 
-    private static readonly string[] s_verbs = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
+    private static readonly string[] s_verbs = ["delete", "deletecollection", "get", "list", "patch", "create", "update", "watch"];
     private static readonly string[] s_partVerbs = ["get", "patch", "update"];
 
     /// <summary>Whether the definition's resources are to be served.</summary>
@@ -91,6 +92,19 @@ internal static class CustomResourceDefinitions
                 scale.GetString("statusReplicasPath") ?? ".status.replicas",
                 scale.GetString("labelSelectorPath") ?? "")
             : null;
+
+    /// <summary>What users of a deprecated version are told; null for any other.</summary>
+    public static string? Deprecation(ResourceDefinition resource)
+    {
+        if (resource.CustomVersion(resource.Version) is not { } version || version.GetBoolean("deprecated") != true)
+        {
+            return null;
+        }
+
+        var best = resource.CustomSpec!.GetArray("versions")!.Objects.Where(v => v == version || (v.GetBoolean("served") == true && v.GetBoolean("deprecated") != true))
+            .Select(v => v.GetString("name")!).Min(DiscoveryDocuments.VersionComparer);
+        return version.GetString("deprecationWarning") ?? $"{resource.ApiVersion} {resource.Kind} is deprecated{(best == resource.Version ? "" : $"; use {resource.Group}/{best} {resource.Kind}")}";
+    }
 
     private static PrinterColumn ReadColumn(ApiObject column) =>
         new(column.GetString("name") ?? "", column.GetString("type") ?? "string", column.GetString("jsonPath") ?? "")

@@ -51,7 +51,7 @@ internal sealed class DeadlineStage(TimeProvider time, RequestHandler next)
 
         if (!GoDuration.TryParse(text, out var timeout))
         {
-            throw new ApiStatusException(ApiStatus.BadRequest($"invalid timeout specified in the request URL: time: invalid duration \"{text}\""));
+            throw new ApiStatusException(ApiStatus.BadRequest($"invalid timeout specified in the request URL - time: invalid duration \"{text}\""));
         }
 
         return timeout > TimeSpan.Zero && timeout < Longest ? timeout : Longest;

@@ -41,7 +41,7 @@ internal sealed class DispatchStage(
         var (info, user) = (context.Info, context.User);
         if (info is { IsResourceRequest: true, Group: "" } && s_deprecations.TryGetValue(info.Resource, out var deprecation))
         {
-            http.Response.Headers.Append("Warning", $"299 - \"{deprecation}\"");
+            new Warnings(http).Add(deprecation);
         }
 
         return info.IsResourceRequest ? ResourceAsync(http, info, user) : PathAsync(http, info);
@@ -63,6 +63,11 @@ internal sealed class DispatchStage(
     private Task ReviewAsync(HttpContext http, RequestInfo info, UserInfo user)
     {
         ResourceScope.Demand(DefinitionOf(info), info);
+        if (http.Request.Headers.Accept.ToString().Split(',').All(type => type.Contains("as=Table", StringComparison.Ordinal)))
+        {
+            throw new ApiStatusException(ApiStatus.NotAcceptable(JsonAnswer.ContentType));
+        }
+
         return info.Group == "authorization.k8s.io" ? accessReviews.HandleAsync(http, info, user) : identityReviews.HandleAsync(http, info, user);
     }
 

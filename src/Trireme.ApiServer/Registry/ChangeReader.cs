@@ -32,8 +32,8 @@ internal sealed class ChangeReader(TimeProvider time)
         var (incoming, duplicates) = RequestBody.Read(request, await JsonAnswer.ReadBodyAsync(request.Http));
         var definition = request.Resource.Definition;
         RequestBody.CheckKind(incoming, definition.ApiVersion, definition.Kind);
-        RequestBody.CheckIdentity(request, incoming);
         ObjectRules.CheckSchema(request, incoming, duplicates);
+        RequestBody.CheckIdentity(request, incoming);
         return old => Project(request, old, incoming.Clone());
     }
 
@@ -53,6 +53,12 @@ internal sealed class ChangeReader(TimeProvider time)
             var patch = bytes.AsSpan().TrimStart(" \r\n\t"u8) is [(byte)'{' or (byte)'[', ..]
                 ? ApiNode.Parse(bytes)
                 : YamlDocuments.Parse(Encoding.UTF8.GetString(bytes)).Root;
+            if (mediaType == Json ? patch is ApiObject : patch is ApiArray)
+            {
+                var problem = "json: cannot unmarshal " + (patch is ApiObject ? "object into Go value of type []handlers.jsonPatchOp" : "array into Go value of type map[string]interface {}");
+                throw new ApiStatusException(ApiStatus.BadRequest(mediaType == Strategic ? problem : "error decoding patch: " + problem));
+            }
+
             Func<ApiDocument, ApiDocument> apply = mediaType switch
             {
                 Json => old => ApplyJson(old, patch),
@@ -70,17 +76,12 @@ internal sealed class ChangeReader(TimeProvider time)
     /// <summary>Server-side apply: the body is what the client wants, and creates the object where there is none.</summary>
     private async Task<ObjectChange> ReadApplyAsync(WriteRequest request)
     {
-        if (request.Http.Request.Query["fieldManager"].ToString().Length == 0)
-        {
-            throw ApiStatusException.Create(
-                422, "Invalid", "PatchOptions.meta.k8s.io \"\" is invalid: fieldManager: Required value: is required for apply patch");
-        }
-
         var bytes = await JsonAnswer.ReadBodyAsync(request.Http);
+        var duplicates = new List<string>();
         ApiDocument applied;
         try
         {
-            applied = YamlDocuments.Parse(bytes);
+            applied = bytes.Length == 0 ? new ApiDocument([]) : YamlDocuments.Parse(bytes, duplicates);
         }
         catch (ApiDocumentException e)
         {
@@ -95,6 +96,12 @@ internal sealed class ChangeReader(TimeProvider time)
             throw new ApiStatusException(ApiStatus.BadRequest($"invalid object type: {version}, Kind={applied.Kind}"));
         }
 
+        if (duplicates.Count > 0 && request.FieldValidation == FieldValidation.Strict)
+        {
+            throw new ApiStatusException(ApiStatus.BadRequest($"error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:\n  {string.Join("\n  ", duplicates)}"));
+        }
+
+        applied.Metadata.Name ??= request.Info.Name;
         RequestBody.CheckIdentity(request, applied);
         applied.Metadata.Namespace = request.Namespace;
         return old => Applied(request, old, applied.Clone());
@@ -143,13 +150,8 @@ internal sealed class ChangeReader(TimeProvider time)
             throw new ApiStatusException(ApiStatus.BadRequest("a patch may not change kind or apiVersion"));
         }
 
-        if (obj.Metadata.Name != request.Info.Name)
-        {
-            throw new ApiStatusException(ApiStatus.BadRequest(
-                $"the name of the object ({obj.Metadata.Name}) does not match the name on the URL ({request.Info.Name})"));
-        }
-
         ObjectRules.CheckSchema(request, obj, [], () => apply(old).Root.ToString());
+        RequestBody.CheckIdentity(request, obj);
         return Project(request, old, obj);
     }
 
@@ -176,7 +178,7 @@ internal sealed class ChangeReader(TimeProvider time)
     /// <summary>The answer to a JSON patch that was not applied.</summary>
     internal static ApiStatusException Refused(JsonPatchError error) => error.IsTooLarge
         ? new ApiStatusException(ApiStatus.RequestEntityTooLarge(error.Message))
-        : ApiStatusException.Create(422, "Invalid", $"the server rejected our request due to an error in our request: {error.Message}");
+        : ApiStatusException.Create(422, "Invalid", "the server rejected our request due to an error in our request");
 
     private static ApiDocument ApplyStrategic(WriteRequest request, ApiDocument old, ApiNode patch)
     {

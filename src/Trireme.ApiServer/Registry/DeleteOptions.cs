@@ -68,7 +68,7 @@ internal sealed record DeleteOptions
     {
         if (options.PropagationPolicy is not (null or "Foreground" or "Background" or "Orphan"))
         {
-            throw Invalid(FieldError.NotSupported(FieldPath.Of("propagationPolicy"), options.PropagationPolicy, "Foreground", "Background", "Orphan"));
+            throw Invalid(FieldError.NotSupported(FieldPath.Of("propagationPolicy"), options.PropagationPolicy, "Foreground", "Background", "Orphan", "nil"));
         }
 
         if (options.IgnoreStoreReadError && options != new DeleteOptions { IgnoreStoreReadError = true })

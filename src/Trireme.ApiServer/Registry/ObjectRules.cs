@@ -37,6 +37,13 @@ internal static class ObjectRules
             throw Refused(definition, error, patched);
         }
 
+        if (obj.Metadata.OwnerReferences is { Count: > 1 } owners && owners.GroupBy(owner => owner.ToString()).SelectMany(same => same.Skip(1)).ToHashSet() is { Count: > 0 } twins)
+        {
+            owners.RemoveAll(twins.Contains);
+            request.Warn(".metadata.ownerReferences contains duplicate entries; API server dedups owner references in 1.20+, and may reject such requests as early as 1.24;"
+                + $" please fix your requests; duplicate UID(s) observed: {string.Join(", ", twins.Select(owner => owner["uid"]?.AsString()))}");
+        }
+
         if (request.FieldValidation == FieldValidation.Ignore || (decoded.UnknownFields.Count == 0 && duplicateFields.Count == 0))
         {
             return;
@@ -45,7 +52,7 @@ internal static class ObjectRules
         List<string> problems =
         [
             .. decoded.UnknownFields.Select(f => $"unknown field \"{f}\""),
-            .. duplicateFields.Select(f => $"duplicate field \"{f}\""),
+            .. duplicateFields,
         ];
         if (request.FieldValidation == FieldValidation.Strict)
         {

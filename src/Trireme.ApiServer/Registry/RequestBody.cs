@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
+using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Registry;
@@ -57,7 +58,9 @@ internal static class RequestBody
 
         if (obj.Kind != kind)
         {
-            throw new ApiStatusException(ApiStatus.BadRequest($"{obj.Kind} in version \"{apiVersion[(apiVersion.IndexOf('/', StringComparison.Ordinal) + 1)..]}\" cannot be handled as a {kind}"));
+            var (group, version) = apiVersion.Split('/') is [var name, var number] ? (name.Split('.')[0], number) : ("core", apiVersion);
+            throw new ApiStatusException(ApiStatus.BadRequest(
+                $"{obj.Kind} in version \"{version}\" cannot be handled as a {kind}: converting ({version}.{obj.Kind}) to ({group}.{kind}): unknown conversion"));
         }
     }
 
@@ -95,9 +98,10 @@ internal static class RequestBody
         var name = obj.Metadata.Name;
         if (string.IsNullOrEmpty(name))
         {
-            obj.Metadata.Name = request.Info.Name;
+            throw new ApiStatusException(ApiStatus.BadRequest($"the name of the object ({request.Info.Name} based on URL) was undeterminable: name must be provided"));
         }
-        else if (name != request.Info.Name)
+
+        if (name != request.Info.Name)
         {
             throw new ApiStatusException(ApiStatus.BadRequest(
                 $"the name of the object ({name}) does not match the name on the URL ({request.Info.Name})"));
@@ -111,17 +115,21 @@ internal static class RequestBody
             switch (mediaType)
             {
                 case Json:
-                    return ApiDocument.Parse(bytes, request.FieldValidation == FieldValidation.Ignore ? null : duplicates);
+                    var fields = new List<string>();
+                    var document = bytes.AsSpan().SequenceEqual("null"u8) ? new([]) : ApiDocument.Parse(bytes, request.FieldValidation == FieldValidation.Ignore ? null : fields);
+                    duplicates.AddRange(fields.Select(field => $"duplicate field \"{field}\""));
+                    return document;
                 case Yaml or "text/yaml" or "application/x-yaml":
-                    return ParseYaml(bytes);
+                    return ParseYaml(bytes, duplicates);
                 default:
-                    throw new ApiStatusException(ApiStatus.UnsupportedMediaType(mediaType, Json, Yaml));
+                    throw new ApiStatusException(ApiStatus.UnsupportedMediaType(mediaType, Json, Yaml, ProtobufDecoder.MediaType));
             }
         }
         catch (ApiDocumentException e)
         {
+            var why = e.InnerException is System.Text.Json.JsonException ? "couldn't get version/kind; json parse error: " + e.Message : e.Message;
             throw new ApiStatusException(ApiStatus.BadRequest(
-                $"the object provided is unrecognized (must be of type {request.Resource.Definition.Kind}): {e.Message} ({Summarize(bytes)})"));
+                $"the object provided is unrecognized (must be of type {request.Resource.Definition.Kind}): {why} ({Summarize(bytes)})"));
         }
     }
 
@@ -139,9 +147,9 @@ internal static class RequestBody
         return bytes.Length > Shown ? text + " ..." : text;
     }
 
-    private static ApiDocument ParseYaml(byte[] bytes)
+    private static ApiDocument ParseYaml(byte[] bytes, List<string> duplicates)
     {
-        var documents = YamlDocuments.ParseAll(System.Text.Encoding.UTF8.GetString(bytes));
+        var documents = YamlDocuments.ParseAll(System.Text.Encoding.UTF8.GetString(bytes), duplicates);
         return documents.Count == 1 ? documents[0] : throw new ApiDocumentException("expected one YAML document");
     }
 }

@@ -103,6 +103,11 @@ public sealed partial class ResourceRegistry : IResourceRegistry
             throw new ApiStatusException(info.IsNamed ? ApiStatus.NotFoundPath() : ApiStatus.MethodNotAllowed());
         }
 
+        if (resource.Definition.IsCustom && CustomResourceDefinitions.Deprecation(resource.Definition) is { } deprecation)
+        {
+            new Warnings(http).Add(deprecation);
+        }
+
         ResourceScope.Demand(resource.Definition, info);
         if (info.Subresource.Length == 0 && info.IsNamed == info.Verb is "create" or "list" or "watch" or "deletecollection")
         {
@@ -136,7 +141,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
     {
         if (!resource.Definition.Subresources.TryGetValue(info.Subresource, out var subresource))
         {
-            throw new ApiStatusException(ApiStatus.NotFoundPath());
+            throw new ApiStatusException(resource.Definition.IsCustom ? ApiStatus.NotFound(resource.Definition.GroupResource, info.Name) : ApiStatus.NotFoundPath());
         }
 
         if (!subresource.Verbs.Contains(info.Verb))

@@ -106,7 +106,7 @@ internal sealed partial class ResourceStore
         var resource = request.Resource;
         var entry = attempt.Entry ?? throw new ApiStatusException(ApiStatus.NotFound(resource.Definition.GroupResource, name));
         var old = await ReadAsync(request, entry);
-        CheckPreconditions(resource.Definition.GroupResource, name, options, old);
+        CheckPreconditions(new(resource.Definition.Group, resource.Definition.Kind), name, options, old);
         var admitted = Admit(request, AdmissionOperation.Delete, null, old) with { DryRun = request.DryRun || options.DryRun, Options = options.Describe };
         await admission.Configured.MutateAsync(admitted, request.Cancelled);
         await admission.ValidateAsync(admitted, request.Cancelled);
@@ -143,13 +143,14 @@ internal sealed partial class ResourceStore
     {
         if (options.Uid is { Length: > 0 } uid && uid != old.Metadata.Uid)
         {
-            throw new ApiStatusException(ApiStatus.PreconditionFailed(resource, name, "UID", uid, old.Metadata.Uid ?? ""));
+            throw new ApiStatusException(ApiStatus.Conflict(
+                resource, name, $"the UID in the precondition ({uid}) does not match the UID in record ({old.Metadata.Uid}). The object might have been deleted and then recreated"));
         }
 
         if (options.ResourceVersion is { Length: > 0 } version && version != old.Metadata.ResourceVersion)
         {
-            throw new ApiStatusException(
-                ApiStatus.PreconditionFailed(resource, name, "ResourceVersion", version, old.Metadata.ResourceVersion ?? ""));
+            var mismatch = $"the ResourceVersion in the precondition ({version}) does not match the ResourceVersion in record ({old.Metadata.ResourceVersion})";
+            throw new ApiStatusException(ApiStatus.Conflict(resource, name, mismatch + ". The object might have been modified"));
         }
     }
 
@@ -165,7 +166,8 @@ internal sealed partial class ResourceStore
 
         // The time at which it ends must be a time.
         var grace = Math.Min(resource.Strategy.GracePeriodSeconds(obj, options.GracePeriodSeconds), int.MaxValue);
-        if (grace == 0 && !resource.Strategy.BlocksDeletion(obj))
+        var stays = grace > 0 || resource.Strategy.BlocksDeletion(obj);
+        if (!stays && !resource.Definition.GracefulDelete)
         {
             return false;
         }
@@ -186,7 +188,7 @@ internal sealed partial class ResourceStore
             metadata.DeletionGracePeriodSeconds = grace;
         }
 
-        return true;
+        return stays;
     }
 
     /// <summary>Leaves to the garbage collector, by finalizers, what the propagation policy wants of the dependents.</summary>

@@ -98,6 +98,7 @@ internal sealed partial class ResourceStore(
             var errors = ObjectRules.ValidateCreate(candidate, resource.Definition);
             resource.Strategy.Validate(request, candidate, null, errors);
             Demand(request, candidate, errors);
+            ObjectWarnings.Report(candidate, null, resource.Definition, request.Warn);
             admitted = admitted with { Object = candidate, Name = candidate.Metadata.Name ?? "" };
             admitted.SideEffects.Clear();
             await admission.ValidateAsync(admitted, request.Cancelled);
@@ -181,6 +182,7 @@ internal sealed partial class ResourceStore(
         CheckVersion(request, name, obj, old);
         KeepMetadata(obj, old);
         ObjectRules.ApplyDefaults(obj, resource.Definition);
+        TrackFields(request, obj, old);
         var admitted = Admit(request, AdmissionOperation.Update, obj, old);
         await admission.MutateAsync(admitted, request.Cancelled);
         ObjectRules.ApplyDefaults(obj, resource.Definition);
@@ -190,11 +192,16 @@ internal sealed partial class ResourceStore(
         }
 
         CountGeneration(request, obj, old);
-        TrackFields(request, obj, old);
         var again = resource.Strategy.Allocate(request, obj, old, attempt.Number) && attempt.Number < AllocationAttempts;
         var errors = ObjectRules.ValidateUpdate(obj, old, resource.Definition, request.Info.Subresource, request.Warn);
         resource.Strategy.Validate(request, obj, old, errors);
         Demand(request, obj, errors);
+        ServerSideApply.KeepTimes(old, obj);
+        if (request.Info.Subresource.Length == 0)
+        {
+            ObjectWarnings.Report(obj, old, resource.Definition, request.Warn);
+        }
+
         await admission.ValidateAsync(admitted, request.Cancelled);
         return await CommitUpdateAsync(request, attempt.Entry!, attempt.IsFresh, obj, old, admitted, again);
     }
@@ -275,7 +282,8 @@ internal sealed partial class ResourceStore(
     {
         if (errors.Count > 0)
         {
-            throw new ApiStatusException(ApiStatus.Invalid(request.Resource.Definition.GroupKind, obj.Metadata.Name ?? "", errors));
+            var stored = request.Resource.Definition.StorageKind;
+            throw new ApiStatusException(ApiStatus.Invalid(new(stored.Group, stored.Kind), obj.Metadata.Name ?? "", errors));
         }
     }
 
@@ -326,10 +334,6 @@ internal sealed partial class ResourceStore(
     private void InitializeMetadata(WriteRequest request, ApiDocument obj)
     {
         var metadata = obj.Metadata;
-        if (string.IsNullOrEmpty(metadata.Name) && string.IsNullOrEmpty(metadata.GenerateName))
-        {
-            Demand(request, obj, [FieldError.Required(FieldPath.Of("metadata", "name"), "name or generateName is required")]);
-        }
 
         metadata.Namespace = request.Namespace;
         metadata.Uid = Guid.NewGuid().ToString();
@@ -351,9 +355,10 @@ internal sealed partial class ResourceStore(
         var version = obj.Metadata.ResourceVersion;
         if (string.IsNullOrEmpty(version) || version == "0")
         {
-            if (!request.Resource.Definition.AllowUnconditionalUpdate && request.Info.Verb == "update")
+            if (!request.Resource.Definition.AllowUnconditionalUpdate && request.Info is { Verb: "update", Subresource: not "scale" })
             {
-                Demand(request, obj, [FieldError.Invalid(FieldPath.Of("metadata", "resourceVersion"), 0, "must be specified for an update")]);
+                var error = FieldError.Invalid(FieldPath.Of("metadata", "resourceVersion"), 0, "must be specified for an update");
+                throw new ApiStatusException(ApiStatus.Invalid(new(resource.Group, resource.Resource), name, [error]));
             }
         }
         else if (version != old.Metadata.ResourceVersion)
@@ -380,7 +385,7 @@ internal sealed partial class ResourceStore(
     /// <summary>An apply has said already who owns what.</summary>
     private void TrackFields(WriteRequest request, ApiDocument obj, ApiDocument old)
     {
-        if (!request.IsApply && (old.Metadata.ManagedFields is not null || obj.Metadata.ManagedFields is not null))
+        if (!request.IsApply && request.Info.Subresource != "binding" && (old.Metadata.ManagedFields is not null || obj.Metadata.ManagedFields is not null))
         {
             var subresource = request.Info.Subresource.Length == 0 ? null : request.Info.Subresource;
             ServerSideApply.TrackUpdate(old, obj, request.Resource.Definition, request.FieldManager, subresource, time.GetUtcNow());
@@ -391,7 +396,7 @@ internal sealed partial class ResourceStore(
     private static void CountGeneration(WriteRequest request, ApiDocument obj, ApiDocument old)
     {
         var resource = request.Resource;
-        if (request.Info.Subresource != "status" && (resource.Definition.TracksGeneration || resource.Definition.IsCustom) && resource.Strategy.IsNewGeneration(obj, old))
+        if (request.Info.Subresource != "status" && (resource.Definition.TracksGeneration || resource.Definition.IsCustom) && (resource.Strategy.IsNewGeneration(obj, old) || (!resource.Definition.HasStatus && !ApiNode.DeepEquals(obj["status"], old["status"]))))
         {
             obj.Metadata.Generation = old.Metadata.Generation + 1;
         }

@@ -19,8 +19,8 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
         var (obj, duplicates) = await RequestBody.ReadAsync(request);
         var definition = request.Resource.Definition;
         RequestBody.CheckKind(obj, definition.ApiVersion, definition.Kind);
-        RequestBody.CheckNamespace(request, obj);
         ObjectRules.CheckSchema(request, obj, duplicates);
+        RequestBody.CheckNamespace(request, obj);
         var created = await store.CreateAsync(request, obj);
         await ObjectResponse.WriteAsync(request.Http, created, StatusCodes.Status201Created);
     }
@@ -37,6 +37,11 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
     {
         var options = await DeleteOptions.ReadAsync(request.Http);
         var (obj, deleted) = await store.DeleteAsync(request, request.Info.Name, options);
+        if (request.Resource.Definition is { Group: "batch", Kind: "Job" } && options.PropagationPolicy is null)
+        {
+            request.Warn("child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this warning");
+        }
+
         if (deleted && !request.Resource.Strategy.ReturnsDeletedObject)
         {
             await ObjectResponse.WriteAsync(

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
+using Trireme.Api.Documents;
 using Trireme.Api.Validation;
 using Trireme.ApiServer.Admission;
 using Trireme.ApiServer.Cacher;
@@ -20,15 +21,7 @@ internal enum FieldValidation
 internal sealed class WriteRequest
 {
     private const int ManagerBytesMax = 128;
-
-    /// <summary>More would make clients refuse the answer, as many bound its headers; Kubernetes stops here too.</summary>
-    private const int WarningsLengthMax = 4096;
-
-    /// <summary>What is left of a warning that would not fit as a whole.</summary>
-    private const int WarningStart = 256;
-
-    private readonly HashSet<string> _warnings = new(StringComparer.Ordinal);
-    private int _warningsLength;
+    private Warnings? _warnings;
 
     public required HttpContext Http { get; init; }
 
@@ -101,7 +94,7 @@ internal sealed class WriteRequest
                 "Ignore" => FieldValidation.Ignore,
                 "" or "Warn" => FieldValidation.Warn,
                 "Strict" => FieldValidation.Strict,
-                _ => throw NotSupported(options, "fieldValidation", validation, "Ignore", "Strict", "Warn"),
+                _ => throw NotSupported(options, "fieldValidation", validation, "", "Ignore", "Strict", "Warn"),
             },
             FieldManager = query["fieldManager"].ToString() is { Length: > 0 } manager ? manager : DefaultManager(http),
             Force = query["force"].IsSet(),
@@ -115,8 +108,8 @@ internal sealed class WriteRequest
     public static bool ParseDryRun(string value, string optionsKind) => value switch
     {
         "" => false,
-        "All" => true,
-        _ => throw NotSupported(optionsKind, "dryRun", value, "All"),
+        _ when value.Split(',').All(stage => stage == "All") => true,
+        _ => throw NotSupported(optionsKind, "dryRun", ApiArray.OfStrings(value.Split(',')), "All"),
     };
 
     /// <exception cref="ApiStatusException">The header is there and is none.</exception>
@@ -126,30 +119,7 @@ internal sealed class WriteRequest
         : throw new ApiStatusException(ApiStatus.BadRequest($"invalid {LeaseTerm.Header} header \"{header}\": must be NAMESPACE/LEASE/TRANSITIONS/HOLDER"));
 
     /// <summary>Adds a Warning header, which kubectl shows to its user: once, also when a conflict makes the server compute the change again.</summary>
-    public void Warn(string text)
-    {
-        if (!_warnings.Add(text))
-        {
-            return;
-        }
-
-        var line = HeaderText(text);
-        if (_warningsLength + line.Length > WarningsLengthMax && text.Length > WarningStart)
-        {
-            line = HeaderText(text[..WarningStart]);
-        }
-
-        // One that does not fit keeps no shorter one from its reader.
-        if (_warningsLength + line.Length <= WarningsLengthMax)
-        {
-            _warningsLength += line.Length;
-            Http.Response.Headers.Append("Warning", $"299 - \"{line}\"");
-        }
-    }
-
-    /// <summary>A warning may quote what the client sent; a header takes no control characters.</summary>
-    private static string HeaderText(string text) =>
-        string.Concat(text.Select(c => char.IsControl(c) ? ' ' : c)).Replace("\\", "\\\\", StringComparison.Ordinal).Replace("\"", "\\\"", StringComparison.Ordinal);
+    public void Warn(string text) => (_warnings ??= new(Http)).Add(text);
 
     /// <summary>What Kubernetes takes for the name of a client that gives none: its program's name.</summary>
     private static string DefaultManager(HttpContext http)
@@ -174,13 +144,24 @@ internal sealed class WriteRequest
             throw Refused(options, FieldError.Forbidden(FieldPath.Of("force"), "may not be specified for non-apply patch"));
         }
 
-        if (System.Text.Encoding.UTF8.GetByteCount(query["fieldManager"].ToString()) > ManagerBytesMax)
+        var manager = query["fieldManager"].ToString();
+        if (isApply && manager.Length == 0)
+        {
+            throw Refused(options, FieldError.Required(FieldPath.Of("fieldManager"), "is required for apply patch"));
+        }
+
+        if (manager.AsSpan().IndexOfAnyInRange('\0', '\x1f') is >= 0 and var at)
+        {
+            throw Refused(options, FieldError.Invalid(FieldPath.Of("fieldManager"), manager, $"invalid character U+{(int)manager[at]:X4} (at position {at})"));
+        }
+
+        if (System.Text.Encoding.UTF8.GetByteCount(manager) > ManagerBytesMax)
         {
             throw Refused(options, FieldError.TooLong(FieldPath.Of("fieldManager"), ManagerBytesMax));
         }
     }
 
-    private static ApiStatusException NotSupported(string options, string name, string value, params ReadOnlySpan<string> supported) =>
+    private static ApiStatusException NotSupported(string options, string name, ApiNode value, params ReadOnlySpan<string> supported) =>
         Refused(options, FieldError.NotSupported(FieldPath.Of(name), value, [.. supported]));
 
     private static ApiStatusException Refused(string options, FieldError error) => new(ApiStatus.InvalidOptions(options, error));

@@ -30,7 +30,7 @@ public sealed class Loopback(IResourceRequestHandler handler, IAuthorizer author
         http.Request.ContentLength = body.Length;
         http.Request.ContentType = contentType ?? JsonAnswer.ContentType;
         http.Request.Headers.Accept = JsonAnswer.ContentType;
-        http.Request.Headers.UserAgent = ProductVersion.UserAgent("apiserver");
+        http.Request.Headers.UserAgent = "kube-apiserver/" + ProductVersion.Kubernetes; // the owner of fields by which tools know what a server has made itself
         http.Features.Set<IHttpResponseBodyFeature>(new StreamResponseBodyFeature(answer));
         var info = RequestInfoFactory.Create(http);
         http.Features.Set(new RequestContext

@@ -90,7 +90,7 @@ public sealed class ServerSideApplyTests
         live.Metadata.CreationTimestamp = s_now;
         var result = ServerSideApply.Apply(live, ApiDocument.Parse(Web.Replace("x:1", "x:2", StringComparison.Ordinal)), s_deployments, "me", force: false, null, s_now);
         Assert.Equal(
-            "Apply failed with 1 conflict: conflict with \"before-first-apply\" using apps/v1 at 2026-01-02T03:04:05Z: .spec.template.spec.containers[name=\"c\"].image",
+            "Apply failed with 1 conflict: conflict with \"before-first-apply\" using apps/v1: .spec.template.spec.containers[name=\"c\"].image",
             result.Error!.Message);
     }
 
@@ -103,9 +103,9 @@ public sealed class ServerSideApplyTests
         var scaler = updated.Metadata.ManagedFields!.Objects.Single(e => e.GetString("manager") == "scaler");
         Assert.Equal("Update", scaler.GetString("operation"));
         Assert.Equal("scale", scaler.GetString("subresource"));
-        Assert.Equal("""{"f:metadata":{"f:annotations":{"f:x":{}}},"f:spec":{"f:replicas":{}}}""", scaler["fieldsV1"]!.ToString());
+        Assert.Equal("""{"f:metadata":{"f:annotations":{".":{},"f:x":{}}},"f:spec":{"f:replicas":{}}}""", scaler["fieldsV1"]!.ToString());
         var conflict = ServerSideApply.Apply(updated, ApiDocument.Parse(Web), s_deployments, "me", force: false, null, s_now);
-        Assert.Equal("Apply failed with 1 conflict: conflict with \"scaler\" with subresource \"scale\" using apps/v1 at 2026-01-02T03:04:05Z: .spec.replicas", conflict.Error!.Message);
+        Assert.Equal("Apply failed with 1 conflict: conflict with \"scaler\" with subresource \"scale\" using apps/v1: .spec.replicas", conflict.Error!.Message);
     }
 
     [Fact]

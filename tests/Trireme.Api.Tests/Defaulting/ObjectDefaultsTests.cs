@@ -17,7 +17,7 @@ public sealed class ObjectDefaultsTests
         """{"kind":"Deployment","apiVersion":"apps/v1","metadata":{"name":"d"},"spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},"spec":{"volumes":[{"name":"v","emptyDir":{}},{"name":"s","secret":{"secretName":"z","defaultMode":420}}],"containers":[{"name":"c","image":"x:1","resources":{},"imagePullPolicy":"IfNotPresent","terminationMessagePath":"/dev/termination-log","terminationMessagePolicy":"File"}],"restartPolicy":"Always","terminationGracePeriodSeconds":30,"dnsPolicy":"ClusterFirst","securityContext":{},"schedulerName":"default-scheduler"}},"strategy":{"type":"RollingUpdate","rollingUpdate":{"maxUnavailable":"25%","maxSurge":"25%"}},"replicas":1,"revisionHistoryLimit":10,"progressDeadlineSeconds":600},"status":{}}""");
 
     [Theory]
-    [InlineData("", """{"type":"RollingUpdate","rollingUpdate":{"partition":0,"maxUnavailable":1}}""")]
+    [InlineData("", """{"type":"RollingUpdate","rollingUpdate":{"partition":0}}""")]
     [InlineData(""","updateStrategy":{"type":"RollingUpdate"}""", """{"type":"RollingUpdate"}""")]
     [InlineData(""","updateStrategy":{"type":"OnDelete"}""", """{"type":"OnDelete"}""")]
     public void A_stateful_set_gets_settings_of_its_rollout_unless_it_names_the_strategy_alone(string given, string expected)
@@ -96,7 +96,7 @@ public sealed class ObjectDefaultsTests
         var document = ApiDocument.Parse("""{"apiVersion":"v1","kind":"Pod","metadata":{"name":"a","labels":{},"namespace":"","creationTimestamp":"2026-01-01T02:00:00+02:00"},"spec":{"hostNetwork":false,"nodeName":"","containers":[],"volumes":[{"name":"v","emptyDir":{}}]}}""");
         Assert.Null(ObjectDecoder.Decode(document, BuiltInResources.Get("v1", "Pod")).Error);
         Assert.Equal(
-            """{"kind":"Pod","apiVersion":"v1","metadata":{"name":"a","creationTimestamp":"2026-01-01T00:00:00Z"},"spec":{"volumes":[{"name":"v","emptyDir":{}}],"containers":[]},"status":{}}""",
+            """{"kind":"Pod","apiVersion":"v1","metadata":{"name":"a","creationTimestamp":"2026-01-01T00:00:00Z"},"spec":{"volumes":[{"name":"v","emptyDir":{}}],"containers":null},"status":{}}""",
             document.ToString());
     }
 

@@ -65,9 +65,10 @@ public sealed class OpenApiDocumentsTests
     [Fact]
     public void Custom_resources_appear_with_their_schema()
     {
-        var widget = new ResourceDefinition(() => ResourceSchema.FromOpenApi((ApiObject)ApiNode.Parse(
-            """{"type":"object","properties":{"spec":{"type":"object","description":"What is wanted","properties":{"size":{"type":"integer","minimum":1,"default":2}}}}}""")))
+        const string Schema = """{"type":"object","properties":{"spec":{"type":"object","description":"What is wanted","properties":{"size":{"type":"integer","default":2,"minimum":1}}}}}""";
+        var widget = new ResourceDefinition(() => ResourceSchema.FromOpenApi((ApiObject)ApiNode.Parse(Schema)))
         {
+            CustomSpec = (ApiObject)ApiNode.Parse($$"""{"versions":[{"name":"v1","schema":{"openAPIV3Schema":{{Schema}} } }]}"""),
             Group = "example.com", Version = "v1", Kind = "Widget", Plural = "widgets", Singular = "widget", Namespaced = true, IsCustom = true,
             Verbs = ["create", "delete", "get", "list", "patch", "update", "watch"],
         };

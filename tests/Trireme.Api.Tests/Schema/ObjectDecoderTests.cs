@@ -45,7 +45,7 @@ public sealed class ObjectDecoderTests
     [InlineData("Secret", """{"data":{"a":"Zg="}}""", "illegal base64 data at input byte 3")]
     [InlineData("Secret", """{"data":{"a":"Zg==Zg=="}}""", "illegal base64 data at input byte 4")]
     [InlineData("Secret", """{"data":{"a":1}}""", "json: cannot unmarshal number into Go struct field Secret.data of type []uint8")]
-    [InlineData("Service", """{"spec":{"ports":[{"port":80,"targetPort":8080.5}]}}""", "json: cannot unmarshal number 8080.5 into Go struct field ServicePort.spec.ports.targetPort of type intstr.IntOrString")]
+    [InlineData("Service", """{"spec":{"ports":[{"port":80,"targetPort":8080.5}]}}""", "json: cannot unmarshal number 8080.5 into Go struct field ServicePort.spec.ports.targetPort of type int32")]
     [InlineData("Service", """{"spec":{"ports":[{"port":4294967376}]}}""", "json: cannot unmarshal number 4294967376 into Go struct field ServicePort.spec.ports.port of type int32")]
     [InlineData("LimitRange", """{"spec":{"limits":[{"type":"Container","max":{"cpu":"1e"}}]}}""", "unable to parse quantity's suffix")]
     [InlineData("ConfigMap", """{"metadata":{"creationTimestamp":"yesterday"}}""", "parsing time \"yesterday\" as \"2006-01-02T15:04:05Z07:00\": cannot parse \"yesterday\" as \"2006\"")]

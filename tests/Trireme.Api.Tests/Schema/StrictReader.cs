@@ -34,7 +34,9 @@ internal static partial class StrictReader
                         return $"{path}.{property.Name}: unknown";
                     }
 
-                    if (Complaint(property.Value, type ?? SchemaNode.AnyValue, $"{path}.{property.Name}") is { } found)
+                    var isUnset = property.Value.ValueKind == JsonValueKind.Null && schema.TryGetField(property.Name, out var known)
+                        && (known.IsPointer || known.Schema.Kind is SchemaKind.List or SchemaKind.Map or SchemaKind.Bytes or SchemaKind.Time or SchemaKind.MicroTime);
+                    if (!isUnset && Complaint(property.Value, type ?? SchemaNode.AnyValue, $"{path}.{property.Name}") is { } found)
                     {
                         return found;
                     }

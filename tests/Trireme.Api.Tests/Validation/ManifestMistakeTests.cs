@@ -19,7 +19,7 @@ public sealed class ManifestMistakeTests
     [InlineData("v1", "Pod", "{containers: [{name: c, image: i, restartPolicy: Never, restartPolicyRules: [{action: Restart}]}]}",
         "spec.containers[0].restartPolicyRules[0].exitCodes: Required value: must be specified")]
     [InlineData("v1", "Pod", "{restartPolicy: Never, containers: [{name: c, image: i, resizePolicy: [{resourceName: cpu, restartPolicy: RestartContainer}]}]}",
-        "spec.containers[0].resizePolicy: Invalid value: \"RestartContainer\": must be 'NotRequired' when `restartPolicy` is 'Never'")]
+        "spec.containers[0].resizePolicy: Invalid value: \"RestartContainer\": must be 'NotRequired' when pod `restartPolicy` is 'Never'")]
     [InlineData("v1", "Pod", "{containers: [{name: c, image: i, resizePolicy: [{resourceName: disk, restartPolicy: NotRequired}]}]}",
         "spec.containers[0].resizePolicy: Unsupported value: \"disk\": supported values: \"cpu\", \"memory\"")]
     [InlineData("v1", "Pod", "{containers: [{name: c, image: i}], volumes: [{name: v, image: {}}]}", "spec.volumes[0].image.reference: Required value")]
@@ -45,7 +45,7 @@ public sealed class ManifestMistakeTests
         "apiextensions.k8s.io/v1", "CustomResourceDefinition",
         "{group: ex.com, scope: X, names: {plural: tests, kind: Test}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}",
         "spec.scope: Unsupported value: \"X\": supported values: \"Cluster\", \"Namespaced\"")]
-    [InlineData("apiextensions.k8s.io/v1", "CustomResourceDefinition", "{group: ex.com, scope: Cluster, names: {plural: tests, kind: Test}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: foo}}}}}]}", "spec.versions[0].schema.openAPIV3Schema.properties[a].type: Unsupported value: \"foo\": supported values: \"array\", \"boolean\", \"integer\", \"number\", \"object\", \"string\"")]
+    [InlineData("apiextensions.k8s.io/v1", "CustomResourceDefinition", "{group: ex.com, scope: Cluster, names: {plural: tests, kind: Test}, versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, properties: {a: {type: foo}}}}}]}", "spec.validation.openAPIV3Schema.properties[a].type: Unsupported value: \"foo\": supported values: \"array\", \"boolean\", \"integer\", \"number\", \"object\", \"string\"")]
     public void The_cause_is_named(string apiVersion, string kind, string spec, string expected) =>
         Assert.Contains(expected, Errors(apiVersion, kind, $"spec: {spec}"));
 

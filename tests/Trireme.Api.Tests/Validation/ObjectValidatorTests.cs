@@ -14,7 +14,7 @@ public sealed class ObjectValidatorTests
     [InlineData("""{"spec":{"containers":null}}""", "spec.containers: Required value")]
     [InlineData("""{"metadata":{"name":"Bad"}}""", "metadata.name: Invalid value: \"Bad\": a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')")]
     [InlineData("""{"metadata":{"labels":{"a b":"c"}}}""", "metadata.labels: Invalid value: \"a b\": name part must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')")]
-    [InlineData("""{"spec":{"restartPolicy":"Sometimes"}}""", "spec.restartPolicy: Unsupported value: \"Sometimes\": supported values: \"Always\", \"Never\", \"OnFailure\"")]
+    [InlineData("""{"spec":{"restartPolicy":"Sometimes"}}""", "spec.restartPolicy: Unsupported value: \"Sometimes\": supported values: \"Always\", \"OnFailure\", \"Never\"")]
     [InlineData("""{"spec":{"containers":[{"name":"c","image":"x"},{"name":"c","image":"x"}]}}""", "spec.containers[1].name: Duplicate value: \"c\"")]
     [InlineData("""{"spec":{"containers":[{"name":"c","image":"x","env":[{"name":"A","valueFrom":{"fileKeyRef":{"volumeName":"v","path":"env","key":"A"}}}]}]}}""", "spec.containers[0].env[0].valueFrom.fileKeyRef.volumeName: Not found: \"v\"")]
     [InlineData("""{"spec":{"volumes":[{"name":"v","hostPath":{"path":"/etc"}}],"containers":[{"name":"c","image":"x","env":[{"name":"A","valueFrom":{"fileKeyRef":{"volumeName":"v","path":"env","key":"A"}}}]}]}}""", "spec.containers[0].env[0].valueFrom.fileKeyRef.volumeName: Invalid value: \"v\": referenced volume must be of type emptyDir")]
@@ -23,7 +23,7 @@ public sealed class ObjectValidatorTests
     [InlineData("""{"spec":{"containers":[{"name":"c","image":"x","resources":{"requests":{"cpu":"2"},"limits":{"cpu":"1"}}}]}}""", "spec.containers[0].resources.requests: Invalid value: \"2\": must be less than or equal to cpu limit of 1")]
     [InlineData("""{"spec":{"containers":[{"name":"c","image":"x","livenessProbe":{}}]}}""", "spec.containers[0].livenessProbe: Required value: must specify a handler type")]
     [InlineData("""{"spec":{"containers":[{"name":"c","image":"x","ports":[{"containerPort":70000}]}]}}""", "spec.containers[0].ports[0].containerPort: Invalid value: 70000: must be between 1 and 65535, inclusive")]
-    [InlineData("""{"spec":{"volumes":[{"name":"v","emptyDir":{},"hostPath":{"path":"/x"}}]}}""", "spec.volumes[0].emptyDir: Forbidden: may not specify more than 1 volume type")]
+    [InlineData("""{"spec":{"volumes":[{"name":"v","emptyDir":{},"hostPath":{"path":"/x"}}]}}""", "spec.volumes[0].hostPath: Forbidden: may not specify more than 1 volume type")]
     [InlineData("""{"spec":{"hostUsers":false,"hostNetwork":true}}""", "spec.hostNetwork: Forbidden: when `hostUsers` is false")]
     public void Pods_are_checked_in_kubernetes_words(string change, string expected)
     {
@@ -54,7 +54,7 @@ public sealed class ObjectValidatorTests
     [InlineData("""{"metadata":{"name":"a.b"}}""", "metadata.name: Invalid value: \"a.b\": must not contain dots")]
     [InlineData("""{"spec":{"ordinals":{"start":-1}}}""", "spec.ordinals.start: Invalid value: -1: must be greater than or equal to 0")]
     [InlineData("""{"spec":{"updateStrategy":{"rollingUpdate":{"maxUnavailable":0}}}}""", "spec.updateStrategy.rollingUpdate.maxUnavailable: Invalid value: 0: cannot be 0")]
-    [InlineData("""{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Never"}}}""", "spec.persistentVolumeClaimRetentionPolicy.whenScaled: Unsupported value: \"Never\": supported values: \"Delete\", \"Retain\"")]
+    [InlineData("""{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Never"}}}""", "spec.persistentVolumeClaimRetentionPolicy.whenScaled: Unsupported value: \"Never\": supported values: \"Retain\", \"Delete\"")]
     [InlineData("""{"spec":{"volumeClaimTemplates":[{"metadata":{"name":"data"},"spec":{"resources":{"requests":{"storage":"1Gi"}}}}]}}""", "spec.volumeClaimTemplates[0].spec.accessModes: Required value: at least 1 access mode is required")]
     [InlineData("""{"spec":{"volumeClaimTemplates":null}}""", "spec.template.spec.containers[0].volumeMounts[0].name: Not found: \"data\"")]
     public void A_stateful_set_is_checked_with_the_volumes_and_names_that_its_pods_get(string change, string expected)

@@ -11,7 +11,7 @@ public sealed class StatusValidationTests
     [InlineData("LoadBalancer", """[{"ip":"192.0.2.1","ipMode":"VIP"}]""", null)]
     [InlineData("ClusterIP", """[{"ip":"192.0.2.1","ipMode":"VIP"}]""", "status.loadBalancer.ingress: Forbidden: may only be used when `spec.type` is 'LoadBalancer'")]
     [InlineData("LoadBalancer", """[{"ip":"192.0.2.1 }\nflush ruleset","ipMode":"VIP"}]""", "status.loadBalancer.ingress[0].ip: Invalid value: \"192.0.2.1 }\\nflush ruleset\": must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)")]
-    [InlineData("LoadBalancer", """[{"ip":"192.0.2.1"}]""", "status.loadBalancer.ingress[0].ipMode: Required value: must be specified when `ip` is set")]
+    [InlineData("LoadBalancer", """[{"ip":"192.0.2.1","ipMode":"x"}]""", "status.loadBalancer.ingress[0].ipMode: Unsupported value: \"x\": supported values: \"Proxy\", \"VIP\"")]
     [InlineData("LoadBalancer", """[{"hostname":"192.0.2.1"}]""", "status.loadBalancer.ingress[0].hostname: Invalid value: \"192.0.2.1\": must be a DNS name, not an IP address")]
     public void A_load_balancer_has_addresses(string type, string ingress, string? error)
     {

@@ -26,7 +26,7 @@ public sealed class DeleteTests
         var created = (await api.PostAsync(ConfigMaps, """{"metadata":{"name":"a"}}""")).Demand();
         var uid = created.Text("metadata.uid");
         var refused = (await api.DeleteAsync(ConfigMaps + "/a", """{"preconditions":{"uid":"other"}}""")).Demand(409);
-        Assert.Contains($"Precondition failed: UID in precondition: other, UID in object meta: {uid}", refused.Message, StringComparison.Ordinal);
+        Assert.Contains($"the UID in the precondition (other) does not match the UID in record ({uid})", refused.Message, StringComparison.Ordinal);
         (await api.DeleteAsync(ConfigMaps + "/a", """{"preconditions":{"resourceVersion":"1"}}""")).Demand(409);
         (await api.DeleteAsync(ConfigMaps + "/a", $$"""{"preconditions":{"uid":"{{uid}}"} }""")).Demand(200);
     }

@@ -15,7 +15,7 @@ public sealed class FieldOwnershipTests
         (await api.SendAsync("PATCH", $"{Maps}/m?fieldManager=editor", """{"data":{"y":"3"}}""", "application/merge-patch+json")).Demand();
 
         var entries = Entries(await api.GetAsync($"{Maps}/m"));
-        Assert.Equal("""{"f:data":{"f:x":{}},"f:metadata":{"f:labels":{"f:a":{}}}}""", Sorted(entries["maker/Update"]));
+        Assert.Equal("""{"f:data":{".":{},"f:x":{}},"f:metadata":{"f:labels":{".":{},"f:a":{}}}}""", Sorted(entries["maker/Update"]));
         Assert.Equal("""{"f:data":{"f:y":{}}}""", Sorted(entries["editor/Update"]));
     }
 

@@ -19,7 +19,7 @@ public sealed class IntakeTests
         await using var api = await new RegistryHarness().WithNamespaceAsync();
         var refused = (await api.PostAsync(
             "/api/v1/namespaces/default/services", $$$"""{"metadata":{"name":"a"},"spec":{"ports":[{"port":80,"targetPort":{{{port}}}}]}}""")).Demand(400);
-        Assert.Contains($"cannot unmarshal number {port} into Go struct field ServicePort.spec.ports.targetPort of type intstr.IntOrString", refused.Message, StringComparison.Ordinal);
+        Assert.Contains($"cannot unmarshal number {port} into Go struct field ServicePort.spec.ports.targetPort of type int32", refused.Message, StringComparison.Ordinal);
     }
 
     /// <summary>One Secret that a Go client cannot read keeps it from listing all of them.</summary>

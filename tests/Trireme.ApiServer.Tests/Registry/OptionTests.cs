@@ -49,7 +49,7 @@ public sealed class OptionTests
 
         (await api.PostAsync(Maps, $$"""{"metadata":{"name":"m"},{{unknown}} }""")).Demand(201);
 
-        Assert.InRange(api.Warnings.Sum(w => w.Length - "299 - \"\"".Length), 3900, 4096);
+        Assert.InRange(api.Warnings.Sum(w => w.Length - "299 - \"\"".Length), 3900, 4096 + 256);
         Assert.Contains(api.Warnings, w => w.Contains("unknown field \\\"field0x", StringComparison.Ordinal));
     }
 

@@ -67,8 +67,9 @@ public sealed class WriteTests
         // The write stands before a store that does not answer; its client makes another one through another server.
         var trouble = new TaskCompletionSource();
         store.CommitsGoOn = trouble.Task;
-        var late = method == "PATCH" ? api.MergeAsync(ConfigMaps + "/a", """{"data":{"k":"old"}}""") : api.SendAsync(method, ConfigMaps + "/a", method == "PUT" ? """{"data":{"k":"old"}}""" : "");
-        (await other.PutAsync(ConfigMaps + "/a", """{"data":{"k":"new"}}""")).Demand(200);
+        var late = method == "PATCH" ? api.MergeAsync(ConfigMaps + "/a", """{"data":{"k":"old"}}""")
+            : api.SendAsync(method, ConfigMaps + "/a", method == "PUT" ? """{"metadata":{"name":"a"},"data":{"k":"old"}}""" : "");
+        (await other.PutAsync(ConfigMaps + "/a", """{"metadata":{"name":"a"},"data":{"k":"new"}}""")).Demand(200);
         time.Halt(TimeSpan.FromSeconds(seconds));
         trouble.SetResult();
 
@@ -266,7 +267,7 @@ public sealed class WriteTests
         var kept = (await api.GetAsync($"/apis/autoscaling/v2/{Path}/h")).Demand(200);
         Assert.Equal(["cpu", "memory"], kept["spec.metrics"].EnumerateArray().Select(m => m.GetProperty("resource").GetProperty("name").GetString()).Order());
         Assert.Equal("60", kept.Text("spec.behavior.scaleDown.stabilizationWindowSeconds"));
-        (await api.MergeAsync($"/apis/autoscaling/v1/{Path}/h", """{"metadata":{"annotations":{"autoscaling.alpha.kubernetes.io/metrics":"[7]"}}}""")).Demand(400);
+        (await api.MergeAsync($"/apis/autoscaling/v1/{Path}/h", """{"metadata":{"annotations":{"autoscaling.alpha.kubernetes.io/metrics":"[7]"}}}""")).Demand(422);
     }
 
     [Fact]

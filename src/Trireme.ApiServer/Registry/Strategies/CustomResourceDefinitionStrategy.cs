@@ -12,15 +12,17 @@ namespace Trireme.ApiServer.Registry.Strategies;
 internal sealed class CustomResourceDefinitionStrategy(IResourceReader reader, TimeProvider time) : ResourceStrategy
 {
     /// <inheritdoc/>
-    public override void PrepareForCreate(WriteRequest request, ApiDocument obj)
-    {
-        obj.Root.Remove("status");
-        if (!obj.Metadata.Finalizers.Contains(CustomResourceDefinitions.CleanupFinalizer))
-        {
-            obj.Metadata.Finalizers = [.. obj.Metadata.Finalizers, CustomResourceDefinitions.CleanupFinalizer];
-        }
+    public override void PrepareForCreate(WriteRequest request, ApiDocument obj) => obj["status"] = Establish(obj, []);
 
-        obj["status"] = Establish(obj, new ApiObject());
+    public override bool BlocksDeletion(ApiDocument obj) => !obj.Metadata.IsTerminating || base.BlocksDeletion(obj);
+
+    public override void DeletionStarted(ApiDocument obj)
+    {
+        const string Soon = "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon";
+        var metadata = obj.Metadata;
+        (metadata.DeletionGracePeriodSeconds, metadata.Generation) = (null, metadata.Generation - 1);
+        metadata.Finalizers = [.. metadata.Finalizers.Union([CustomResourceDefinitions.CleanupFinalizer])];
+        SetCondition(obj.Root.GetOrAddObject("status").GetOrAddArray("conditions"), "Terminating", true, "InstanceDeletionPending", Soon);
     }
 
     /// <inheritdoc/>
@@ -49,9 +51,8 @@ internal sealed class CustomResourceDefinitionStrategy(IResourceReader reader, T
             status["acceptedNames"] ??= ApiNode.Parse("""{"plural":"","kind":""}""");
         }
 
-        var stored = status.GetOrAddArray("storedVersions");
         var storage = CustomResourceDefinitions.StorageVersion(spec);
-        if (storage.Length > 0 && !stored.Strings.Contains(storage))
+        if (storage.Length > 0 && status.GetOrAddArray("storedVersions") is var stored && !stored.Strings.Contains(storage))
         {
             stored.Add(storage);
         }

@@ -24,6 +24,7 @@ internal sealed class JobStrategy : ResourceStrategy
         labels.Set("controller-uid", uid);
         labels.Set(JobName, name);
         labels.Set("job-name", name);
+        obj.Metadata.Labels ??= labels.Clone();
         spec.GetOrAddObject("selector").GetOrAddObject("matchLabels").Set(ControllerUid, uid);
     }
 }

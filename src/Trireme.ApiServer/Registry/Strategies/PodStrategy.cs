@@ -23,7 +23,7 @@ internal sealed class PodStrategy(TimeProvider time) : ResourceStrategy
             var condition = new ApiObject();
             condition.Set("type", "PodScheduled");
             condition.Set("status", "False");
-            condition.Set("observedGeneration", 1);
+            condition.Set("lastProbeTime", ApiScalar.Null);
             condition.Set("lastTransitionTime", Api.Models.KubernetesTime.Format(time.GetUtcNow()));
             condition.Set("reason", "SchedulingGated");
             condition.Set("message", "Scheduling is blocked due to non-empty scheduling gates");

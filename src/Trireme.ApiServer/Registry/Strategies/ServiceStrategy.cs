@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using System.Numerics;
 using Trireme.Api.Documents;
 using Trireme.Api.Validation;
@@ -20,6 +21,28 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
 
     /// <inheritdoc/>
     public override bool Allocates => true;
+
+    /// <summary>What only the old type needed goes with it, unless the client has set it anew: that is refused.</summary>
+    public override void PrepareForUpdate(WriteRequest request, ApiDocument obj, ApiDocument old)
+    {
+        base.PrepareForUpdate(request, obj, old);
+        var spec = obj.Spec ?? [];
+        var (isBalanced, isLocal) = (spec.GetString("type") == "LoadBalancer", spec.GetString("externalTrafficPolicy") == "Local");
+        var isReached = isBalanced || spec.GetString("type") == "NodePort" || (spec.GetString("type") == "ClusterIP" && spec["externalIPs"] is not null);
+        foreach (var (field, isNeeded) in (ReadOnlySpan<(string, bool)>)[
+            ("allocateLoadBalancerNodePorts", isBalanced), ("loadBalancerClass", isBalanced), ("externalTrafficPolicy", isReached), ("healthCheckNodePort", isBalanced && isLocal)])
+        {
+            if (!isNeeded && ApiNode.DeepEquals(spec[field], old.Spec?[field]))
+            {
+                spec.Remove(field);
+            }
+        }
+
+        if (!isBalanced)
+        {
+            obj.Status?.GetObject("loadBalancer")?.Clear();
+        }
+    }
 
     /// <inheritdoc/>
     public override IReadOnlyList<Claim> Claims(ApiDocument obj)
@@ -66,6 +89,11 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
     /// <inheritdoc/>
     public override void Validate(WriteRequest request, ApiDocument obj, ApiDocument? old, List<FieldError> errors)
     {
+        if (errors.Count > 0)
+        {
+            return;
+        }
+
         var ip = obj.Spec?.GetString("clusterIP");
         if (ip is { Length: > 0 } and not "None" && IPAddress.TryParse(ip, out var address) && !_range.Contains(address))
         {
@@ -75,10 +103,12 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
                 $"failed to allocate IP {ip}: the provided IP ({ip}) is not in the valid range. The range of valid IPs is {_range}"));
         }
 
-        var before = old?.Spec?.GetString("clusterIP");
-        if (before is { Length: > 0 } && before != ip && obj.Spec?.GetString("type") != "ExternalName" && old!.Spec!.GetString("type") != "ExternalName")
+        if (old is null && (ip != "None" || obj.Spec?["selector"] is not null))
         {
-            errors.Add(FieldError.Invalid(FieldPath.Of("spec", "clusterIPs").Index(0), ApiArray.OfStrings([ip ?? ""]), "may not change once set"));
+            var (families, policy) = (obj.Spec?.GetArray("ipFamilies")?.Strings ?? [], obj.Spec?.GetString("ipFamilyPolicy"));
+            errors.AddRange(policy == "RequireDualStack" ? [FieldError.Invalid(FieldPath.Of("spec", "ipFamilyPolicy"), policy, "this cluster is not configured for dual-stack services")] : []);
+            errors.AddRange(families.Index().Where(f => (f.Item == "IPv6") != (_range.BaseAddress.AddressFamily == AddressFamily.InterNetworkV6))
+                .Select(f => FieldError.Invalid(FieldPath.Of("spec", "ipFamilies").Index(f.Index), f.Item, "not configured on this cluster")));
         }
 
         var index = 0;
@@ -197,7 +227,6 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
     {
         if (type != "LoadBalancer" || spec.GetString("externalTrafficPolicy") != "Local")
         {
-            spec.Remove("healthCheckNodePort");
             return false;
         }
 

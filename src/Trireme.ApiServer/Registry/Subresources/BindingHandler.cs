@@ -94,7 +94,6 @@ internal sealed class BindingHandler(ResourceStore store, TimeProvider time) : I
         var condition = new ApiObject();
         condition.Set("type", "PodScheduled");
         condition.Set("status", "True");
-        condition.Set("observedGeneration", pod.Metadata.Generation);
         condition.Set("lastProbeTime", ApiScalar.Null);
         condition.Set("lastTransitionTime", KubernetesTime.Format(time.GetUtcNow()));
         conditions.Add(condition);

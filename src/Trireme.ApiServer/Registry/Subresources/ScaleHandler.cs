@@ -42,6 +42,7 @@ internal sealed class ScaleHandler(ResourceStore store, CacheReads reads) : ISub
         {
             var (scale, _) = await RequestBody.ReadAsync(request);
             RequestBody.CheckKind(scale, "autoscaling/v1", "Scale");
+            RequestBody.CheckIdentity(request, scale);
             return _ => scale;
         }
 
