@@ -255,7 +255,7 @@ public sealed record ApiStatus
         }
 
         // Errors of a request that names no object have empty details; those that are about no object at all have none.
-        if (details.Count > 0 || Reason is "NotFound" or "MethodNotAllowed" or "Forbidden")
+        if (details.Count > 0 || Reason is "NotFound" or "MethodNotAllowed" or "Forbidden" or "Invalid")
         {
             root.Set("details", details);
         }

@@ -20,6 +20,7 @@ using Trireme.ApiServer.Pipeline;
 using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Requests;
 using Trireme.ApiServer.ResourceMetrics;
+using Trireme.ApiServer.Settings;
 using Trireme.Component.Certificates;
 using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
@@ -120,10 +121,13 @@ public sealed class ApiServerHost
         using var flows = new FlowController(_options.MaxRequestsInflight, policy.FlowSchemas, policy.PriorityLevels, _registry, Log<FlowController>());
 
         // Authentication: certificate, then token.
+        var configured = new SettingsFile<AuthenticationConfiguration>(
+            _options.AuthenticationConfigFile, AuthenticationConfiguration.Schema, file => new(file, _options.ServiceAccountIssuers, _time), _time, Log<AuthenticationConfiguration>());
         List<ITokenAuthenticator> tokenKinds =
         [
             new ServiceAccountTokenAuthenticator(keys, _options.ServiceAccountIssuers, audiences, _registry, _time),
             new ApiTokenAuthenticator(new BootstrapTokenAuthenticator(_registry, _time), audiences),
+            new ApiTokenAuthenticator(new JwtAuthenticator(configured), audiences),
         ];
         if (_options.TokenAuthFile is { } tokenFile)
         {
@@ -185,12 +189,13 @@ public sealed class ApiServerHost
 
         // The pipeline, from its end.
         var aggregation = new AggregationStage(extensions, frontProxy, forwarder, new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync);
-        var authorization = new AuthorizationStage(authorizer, () => rbac.HasSynced && graph.HasSynced, aggregation.InvokeAsync);
+        var authorization = new AuthorizationStage(authorizer, () => rbac.HasSynced && graph.HasSynced, AuditedBodies.Before(aggregation.InvokeAsync));
         var flowControl = new FlowControlStage(flows, _metrics, _time, authorization.InvokeAsync);
         var impersonation = new ImpersonationStage(authorizer, flowControl.InvokeAsync);
         var deadline = new DeadlineStage(_time, impersonation.InvokeAsync);
-        var auditing = new AuditStage(audit, _time, deadline.InvokeAsync);
-        var authentication = new AuthenticationStage(authenticators, _options.AnonymousAuth, Log<AuthenticationStage>(), auditing.InvokeAsync);
+        var auditing = new AuditStage(audit, new(_options.AuditPolicyFile, AuditRules.Schema, file => new(file), _time, Log<AuditRules>()), _time, deadline.InvokeAsync);
+        var authentication = new AuthenticationStage(
+            authenticators, path => _options.AnonymousAuth && configured.Current?.AdmitsStrangers(path) != false, Log<AuthenticationStage>(), auditing.InvokeAsync);
         var balance = new ConnectionBalanceStage(_options.GoawayChance, _random, authentication.InvokeAsync, draining.Token);
         var recovery = new PanicRecoveryStage(authorizer, new RequestMetrics(_metrics, () => _registry.Definitions), _time, Log<PanicRecoveryStage>(), balance.InvokeAsync, draining.Token);
         app.Run(new RenderingStage(recovery.InvokeAsync).InvokeAsync);

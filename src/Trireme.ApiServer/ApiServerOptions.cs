@@ -27,6 +27,12 @@ public sealed record ApiServerOptions
     /// <summary>Lines of <c>token,user,uid,"groups"</c>; null for none.</summary>
     public string? TokenAuthFile { get; init; }
 
+    /// <summary>Kubernetes' <c>AuthenticationConfiguration</c>; followed while the server runs, and need not be there.</summary>
+    public string? AuthenticationConfigFile { get; init; }
+
+    /// <summary>A <c>Policy</c> of audit.k8s.io; followed while the server runs, and need not be there.</summary>
+    public string? AuditPolicyFile { get; init; }
+
     /// <summary>Keys that service-account tokens are verified with.</summary>
     public IReadOnlyList<string> ServiceAccountKeyFiles { get; init; } = [];
 

@@ -19,6 +19,12 @@ public sealed record MachineDirectory(string Root)
     /// <summary>Which kinds the store encrypts and how, as Kubernetes' <c>EncryptionConfiguration</c>; without the file, Secrets.</summary>
     public string EncryptionConfig => Path.Combine(Root, "encryption.yaml");
 
+    /// <summary>Whose tokens a server takes beside the cluster's own, as Kubernetes' <c>AuthenticationConfiguration</c>; need not be there.</summary>
+    public string AuthenticationConfig => Path.Combine(Root, "authentication.yaml");
+
+    /// <summary>What a server's audit log holds, as a <c>Policy</c> of audit.k8s.io; need not be there.</summary>
+    public string AuditPolicy => Path.Combine(Root, "audit-policy.yaml");
+
     /// <summary>Data of this machine's etcd member.</summary>
     public string Etcd => Path.Combine(Root, "etcd");
 

@@ -109,6 +109,7 @@ public class AuditTests
         var buttons = page.GetByRole(AriaRole.Group, new() { Name = "Faults of server-3" });
         await PressAsync(page, buttons.GetByText("Power off"));
         await Expect(page.Locator("#verdict")).ToContainTextAsync("Must not be lost now: server-1, server-2");
+        await Expect(page.Locator("#verdict")).Not.ToContainTextAsync("Any one machine may be lost");
         await AssertAccessibleAsync(page);
 
         // The page has changed around them.

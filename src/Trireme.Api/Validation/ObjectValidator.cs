@@ -43,8 +43,9 @@ public static class ObjectValidator
         errors = Change(updated, existing, resource, subresource, null);
         if (errors.RemoveAll(forgiven.Contains) > 0 && errors.Count == 0)
         {
-            ClosedSets.Validate(Root(updated, resource) with { Errors = errors });
-            errors.RemoveAll(forgiven.Contains);
+            var (now, before) = (Root(updated, resource), Root(existing, resource));
+            Array.ForEach([now, before], ClosedSets.Validate);
+            errors.AddRange(now.Errors.Except(before.Errors));
         }
 
         return errors;

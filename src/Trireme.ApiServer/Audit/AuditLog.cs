@@ -19,12 +19,14 @@ public sealed record AuditLogOptions(string Path, long MaxBytes = 0, int MaxBack
 public sealed class AuditLog : IAsyncDisposable
 {
     private const int QueueLength = 10_000;
+    private const int QueueBytes = 64 << 20;
 
     private readonly AuditLogOptions _options;
     private readonly Channel<byte[]> _events = Channel.CreateBounded<byte[]>(new BoundedChannelOptions(QueueLength) { SingleReader = true });
     private readonly Counter _errors;
     private readonly ILogger<AuditLog> _log;
     private readonly Task _writer;
+    private long _queuedBytes;
     private FileStream _file; // the writer's, from the constructor's end on
 
     /// <summary>Opens the file for appending.</summary>
@@ -41,8 +43,9 @@ public sealed class AuditLog : IAsyncDisposable
     /// <summary>Queues an event; JSON without line break.</summary>
     public void Write(byte[] json)
     {
-        if (!_events.Writer.TryWrite(json))
+        if (Interlocked.Add(ref _queuedBytes, json.Length) > QueueBytes || !_events.Writer.TryWrite(json))
         {
+            Interlocked.Add(ref _queuedBytes, -json.Length);
             _errors.Increment();
         }
     }
@@ -60,6 +63,7 @@ public sealed class AuditLog : IAsyncDisposable
         {
             try
             {
+                Interlocked.Add(ref _queuedBytes, -json.Length);
                 await RotateAsync();
                 await _file.WriteAsync(json);
                 await _file.WriteAsync(Encoding.UTF8.GetBytes("\n"));

@@ -7,6 +7,12 @@ public enum AuditLevel
 {
     None,
     Metadata,
+
+    /// <summary>Also what the request brought.</summary>
+    Request,
+
+    /// <summary>Also what it was answered.</summary>
+    RequestResponse,
 }
 
 /// <summary>

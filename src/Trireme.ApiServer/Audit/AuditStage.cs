@@ -1,21 +1,39 @@
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
+using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.ApiServer.Requests;
+using Trireme.ApiServer.Settings;
 
 namespace Trireme.ApiServer.Audit;
 
 /// <summary>Writes who did what, when and with which outcome, once a request has ended.</summary>
-internal sealed class AuditStage(AuditLog? log, TimeProvider time, RequestHandler next)
+internal sealed class AuditStage(AuditLog? log, SettingsFile<AuditRules> rules, TimeProvider time, RequestHandler next)
 {
-    public Task InvokeAsync(HttpContext http, RequestContext context) =>
-        log is null || AuditPolicy.LevelOf(context.Info, context.User) == AuditLevel.None ? next(http, context) : AuditedAsync(http, context, log);
+    private static readonly string[] s_early = ["RequestReceived", "ResponseStarted"];
 
-    private async Task AuditedAsync(HttpContext http, RequestContext context, AuditLog auditLog)
+    public Task InvokeAsync(HttpContext http, RequestContext context) =>
+        log is not null && (rules.Current?.For(context.Info, context.User) ?? new(AuditPolicy.LevelOf(context.Info, context.User), s_early)) is { Level: not AuditLevel.None } order
+            ? AuditedAsync(http, context, order)
+            : next(http, context);
+
+    private async Task AuditedAsync(HttpContext http, RequestContext context, AuditOrder order)
     {
-        var received = time.GetUtcNow();
-        var user = context.User;
-        var code = StatusCodes.Status500InternalServerError;
+        var (received, user, code) = (time.GetUtcNow(), context.User, StatusCodes.Status500InternalServerError);
+        Write("RequestReceived", null);
+        if (LongRunning.Is(context.Info))
+        {
+            http.Response.OnStarting(() =>
+            {
+                Write("ResponseStarted", http.Response.StatusCode);
+                return Task.CompletedTask;
+            });
+        }
+        else if (order.Level >= AuditLevel.Request && context.Info.IsResourceRequest)
+        {
+            http.Features.Set(new AuditedBodies(order));
+        }
+
         try
         {
             await next(http, context);
@@ -28,22 +46,30 @@ internal sealed class AuditStage(AuditLog? log, TimeProvider time, RequestHandle
         }
         finally
         {
-            auditLog.Write(ToJson(http, context, user, code, received, time.GetUtcNow()));
+            Write("ResponseComplete", code);
+        }
+
+        void Write(string stage, int? status)
+        {
+            if (!order.OmittedStages.Contains(stage))
+            {
+                log!.Write(ToJson(http, context, user, (order.Level, stage, status), received, time.GetUtcNow()));
+            }
         }
     }
 
-    private static byte[] ToJson(HttpContext http, RequestContext context, UserInfo user, int code, DateTimeOffset received, DateTimeOffset ended)
+    private static byte[] ToJson(HttpContext http, RequestContext context, UserInfo user, (AuditLevel Level, string Stage, int? Code) state, DateTimeOffset received, DateTimeOffset ended)
     {
         var info = context.Info;
         using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer))
+        using (var json = new Utf8JsonWriter(buffer, new() { MaxDepth = DocumentWriter.Options.MaxDepth + 1 }))
         {
             json.WriteStartObject();
             json.WriteString("kind"u8, "Event"u8);
             json.WriteString("apiVersion"u8, "audit.k8s.io/v1"u8);
-            json.WriteString("level"u8, "Metadata"u8);
+            json.WriteString("level"u8, state.Level.ToString());
             json.WriteString("auditID"u8, context.AuditId);
-            json.WriteString("stage"u8, "ResponseComplete"u8);
+            json.WriteString("stage"u8, state.Stage);
             json.WriteString("requestURI"u8, info.Path + http.Request.QueryString.Value);
             json.WriteString("verb"u8, info.Verb);
             WriteUser(json, "user", user);
@@ -61,25 +87,36 @@ internal sealed class AuditStage(AuditLog? log, TimeProvider time, RequestHandle
                 WriteObject(json, info);
             }
 
-            json.WriteStartObject("responseStatus"u8);
-            json.WriteNumber("code"u8, code);
-            json.WriteEndObject();
             json.WriteString("requestReceivedTimestamp"u8, KubernetesTime.FormatMicro(received));
             json.WriteString("stageTimestamp"u8, KubernetesTime.FormatMicro(ended));
-            json.WriteStartObject("annotations"u8);
-            json.WriteString("authorization.k8s.io/decision"u8, code == StatusCodes.Status403Forbidden ? "forbid" : "allow");
-            json.WriteString("authorization.k8s.io/reason"u8, context.AuthorizationReason ?? "");
-            foreach (var (key, value) in context.AuditAnnotations?.Where(a => !a.Key.StartsWith("authorization.k8s.io/", StringComparison.Ordinal)) ?? [])
+            if (state.Code is { } code)
             {
-                json.WriteString(key, value);
+                WriteOutcome(json, context, code, http.Features.Get<AuditedBodies>());
             }
 
-
-            json.WriteEndObject();
             json.WriteEndObject();
         }
 
         return buffer.ToArray();
+    }
+
+    private static void WriteOutcome(Utf8JsonWriter json, RequestContext context, int code, AuditedBodies? bodies)
+    {
+        foreach (var (name, value) in new ApiObject { ["responseStatus"] = new ApiObject { { "code", code } }, ["requestObject"] = bodies?.Request, ["responseObject"] = bodies?.Response })
+        {
+            json.WritePropertyName(name);
+            value.Write(json);
+        }
+
+        json.WriteStartObject("annotations"u8);
+        json.WriteString("authorization.k8s.io/decision"u8, code == StatusCodes.Status403Forbidden && context.AuthorizationReason is null ? "forbid" : "allow");
+        json.WriteString("authorization.k8s.io/reason"u8, context.AuthorizationReason ?? "");
+        foreach (var (key, value) in context.AuditAnnotations?.Where(a => !a.Key.StartsWith("authorization.k8s.io/", StringComparison.Ordinal)) ?? [])
+        {
+            json.WriteString(key, value);
+        }
+
+        json.WriteEndObject();
     }
 
     private static void WriteUser(Utf8JsonWriter json, string name, UserInfo user)

@@ -8,7 +8,7 @@ namespace Trireme.ApiServer.Authn;
 /// <summary>
 /// Finds out who asks: by client certificate, then by token. Credentials that are no good are refused with 401, never taken for anonymous.
 /// </summary>
-internal sealed class AuthenticationStage(IReadOnlyList<IAuthenticator> authenticators, bool allowAnonymous, ILogger<AuthenticationStage> log, RequestHandler next)
+internal sealed class AuthenticationStage(IReadOnlyList<IAuthenticator> authenticators, Func<string, bool> allowAnonymous, ILogger<AuthenticationStage> log, RequestHandler next)
 {
     public async Task InvokeAsync(HttpContext http, RequestContext context)
     {
@@ -27,7 +27,7 @@ internal sealed class AuthenticationStage(IReadOnlyList<IAuthenticator> authenti
             failure ??= result.Failure;
         }
 
-        if (failure is null && allowAnonymous)
+        if (failure is null && allowAnonymous(context.Info.Path))
         {
             BearerCredentials.Remove(http.Request);
             await next(http, context);

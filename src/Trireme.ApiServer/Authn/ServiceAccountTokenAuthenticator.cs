@@ -33,7 +33,7 @@ public sealed class ServiceAccountTokenAuthenticator(
             ValidAudiences = wanted,
             IssuerSigningKeys = keys.VerificationKeys,
             ValidAlgorithms = keys.Algorithms,
-            LifetimeValidator = IsAlive,
+            LifetimeValidator = (from, until, _, _) => JwtAuthenticator.IsAlive(from, until, time.GetUtcNow().UtcDateTime),
         });
         if (!result.IsValid || result.SecurityToken is not JsonWebToken jwt)
         {
@@ -54,30 +54,7 @@ public sealed class ServiceAccountTokenAuthenticator(
     }
 
     /// <summary>Looks at the issuer without verifying anything, so that other kinds of token come to their authenticators.</summary>
-    private bool IsOurs(string token)
-    {
-        if (!_handler.CanReadToken(token))
-        {
-            return false;
-        }
-
-        try
-        {
-            return issuers.Contains(_handler.ReadJsonWebToken(token).Issuer);
-        }
-        catch (ArgumentException)
-        {
-            return false;
-        }
-    }
-
-    private bool IsAlive(DateTime? notBefore, DateTime? expires, SecurityToken token, TokenValidationParameters parameters)
-    {
-        var now = time.GetUtcNow().UtcDateTime;
-
-        // Servers' clocks differ a little; a token that was issued this instant elsewhere must be good here.
-        return expires is { } end && now < end && (notBefore is not { } begin || now >= begin - TimeSpan.FromMinutes(1));
-    }
+    private bool IsOurs(string token) => JwtAuthenticator.Unverified(token) is { } jwt && issuers.Contains(jwt.Issuer);
 
     private async ValueTask<string?> RefuseAsync(BoundClaims bound, CancellationToken cancellationToken)
     {

@@ -20,7 +20,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         CacheReads.WarnOfUnreadable(http, cache, info.Namespace);
 
         var range = snapshot.Range(cache.Resource.PrefixOf(info.Namespace), start);
-        using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time);
+        using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time, isList: true);
         var page = Page.Measure(range, filter, options.Limit, writer, shape);
         string? next = null;
         if (page.More)

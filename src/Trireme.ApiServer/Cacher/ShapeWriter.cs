@@ -21,13 +21,18 @@ internal sealed class ShapeWriter : IDisposable
     private readonly Utf8JsonWriter? _json;
     private bool _columnsSent;
 
+    /// <summary>How objects begin that stand in a list of a built-in kind, which says it once for all.</summary>
+    private readonly byte[] _typeHead;
+
     /// <param name="shape">Shape of each object.</param>
     /// <param name="resource">Names the kind.</param>
     /// <param name="tables">Needed for tables.</param>
     /// <param name="includeObject">What a row carries of its object: None, Metadata or Object; empty for the default.</param>
     /// <param name="time">Ages in tables are counted to the moment in which a row is written: a watch lasts.</param>
-    public ShapeWriter(ResponseShape shape, CachedResource resource, TableWriter? tables, string includeObject, TimeProvider time)
+    /// <param name="isList">Whether the objects are the items of a list.</param>
+    public ShapeWriter(ResponseShape shape, CachedResource resource, TableWriter? tables, string includeObject, TimeProvider time, bool isList = false)
     {
+        _typeHead = isList && resource.Definition is { IsCustom: false } kind ? Encoding.UTF8.GetBytes($"{{\"kind\":\"{kind.Kind}\",\"apiVersion\":\"{kind.ApiVersion}\",") : [];
         _shape = shape;
         _resource = resource;
         _tables = tables;
@@ -87,7 +92,7 @@ internal sealed class ShapeWriter : IDisposable
     /// <summary>Size of what <see cref="WriteItem"/> writes; null when only writing can tell.</summary>
     public long? LengthOf(CacheEntry entry) => _shape switch
     {
-        ResponseShape.Object => entry.Utf8.Length,
+        ResponseShape.Object => 1 + Fields(entry).Length,
         ResponseShape.PartialObjectMetadata => PartialHead.Length + entry.Metadata.Length + 1,
         _ => null,
     };
@@ -98,7 +103,8 @@ internal sealed class ShapeWriter : IDisposable
         switch (_shape)
         {
             case ResponseShape.Object:
-                body.Write(entry.Utf8);
+                body.Write("{"u8);
+                body.Write(Fields(entry));
                 break;
             case ResponseShape.PartialObjectMetadata:
                 WritePartial(body, entry);
@@ -138,6 +144,8 @@ internal sealed class ShapeWriter : IDisposable
         WriteTableHead(body, revision);
         body.Write(Encoding.UTF8.GetBytes($"{{\"cells\":[],\"object\":{obj}}}]}}"));
     }
+
+    private ReadOnlySpan<byte> Fields(CacheEntry entry) => entry.Utf8.AsSpan(_typeHead.Length > 0 && entry.Utf8.AsSpan().StartsWith(_typeHead) ? _typeHead.Length : 1);
 
     private static void WritePartial(ResponseBody body, CacheEntry entry)
     {

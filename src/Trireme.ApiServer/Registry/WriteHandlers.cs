@@ -88,7 +88,7 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
     {
         var http = request.Http;
         var shape = ResponseFormat.Negotiate(http.Request.Headers.Accept.ToString());
-        using var writer = new ShapeWriter(shape, request.Resource.Cache.Resource, request.Resource.Tables, http.Request.Query["includeObject"].ToString(), time);
+        using var writer = new ShapeWriter(shape, request.Resource.Cache.Resource, request.Resource.Tables, http.Request.Query["includeObject"].ToString(), time, isList: true);
         http.Response.ContentType = JsonAnswer.ContentType;
         await using var body = new ResponseBody(http.Response.BodyWriter, compress: false, request.Cancelled);
         body.Write(writer.ListHead(revision, continueToken: null, remaining: null));

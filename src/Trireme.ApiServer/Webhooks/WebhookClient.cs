@@ -28,7 +28,7 @@ internal sealed class WebhookClient(ApiObject config, IResourceReader reader, Ti
 
     private readonly ApiObject? _service = config.GetObject("service");
     private readonly ConcurrentDictionary<Uri, long> _failed = new();
-    private readonly Lazy<HttpClient> _http = new(() => Connect(config.GetString("caBundle")));
+    private readonly Lazy<HttpClient> _http = new(() => Connect(Encoding.UTF8.GetString(Convert.FromBase64String(config.GetString("caBundle") ?? ""))));
     private uint _turn;
 
     private string? Host => _service is null ? null : $"{_service.GetString("name")}.{_service.GetString("namespace")}.svc";
@@ -137,12 +137,12 @@ internal sealed class WebhookClient(ApiObject config, IResourceReader reader, Ti
     }
 
     // Nobody disposes it: calls may be under way when a configuration changes, and its connections end when they are idle.
-    private static HttpClient Connect(string? caBundle) => new(new SocketsHttpHandler
+    public static HttpClient Connect(string? authorities) => new(new SocketsHttpHandler
     {
         UseProxy = false,
         UseCookies = false,
         AllowAutoRedirect = false,
-        SslOptions = { CertificateChainPolicy = caBundle is null or "" ? null : OfflineChain.Trusting(PemCertificates.Read("caBundle", Encoding.UTF8.GetString(Convert.FromBase64String(caBundle)))) },
+        SslOptions = { CertificateChainPolicy = authorities is null or "" ? null : OfflineChain.Trusting(PemCertificates.Read("the bundle of authorities", authorities)) },
     })
     {
         MaxResponseContentBufferSize = MaxAnswerBytes,

@@ -12,6 +12,7 @@ public sealed class LivePicture(Func<CancellationToken, Task<Inventory>> read, T
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
 
     private readonly Lock _lock = new();
+    private TimeSpan _patience = s_patience;
     private Task<(PageState State, long Made, TimeSpan Lasts)>? _last;
 
     /// <summary>The newest. When the cluster does not answer, the one before and why.</summary>
@@ -34,10 +35,15 @@ public sealed class LivePicture(Func<CancellationToken, Task<Inventory>> read, T
     private async Task<(PageState, long, TimeSpan)> MakeAsync(Picture? before)
     {
         await Task.Yield(); // out of the lock
-        using var timeout = new CancellationTokenSource(s_patience, time);
+        using var timeout = new CancellationTokenSource(_patience, time);
+        var began = time.GetTimestamp();
+        _patience = s_patience;
         try
         {
             var inventory = await read(timeout.Token);
+
+            // A cluster that takes far longer than last time is in trouble, and the last picture must not stand as if all were well.
+            _patience = TimeSpan.FromSeconds(5) + (4 * time.GetElapsedTime(began));
             var (start, picture) = (time.GetTimestamp(), Picture.Of(inventory));
             return (new(picture, null), time.GetTimestamp(), TimeSpan.FromSeconds(0.5 + (inventory.Objects.Count / ObjectsPerSecond)) + (4 * time.GetElapsedTime(start)));
         }

@@ -28,7 +28,7 @@ function fill(parent, ...wanted) {
 
 function update(old, node) {
   if (old.isEqualNode(node)) return old;
-  if (node instanceof Text) return node;
+  if (node instanceof Text) return Object.assign(old, { data: node.data });
   old.className = node.className;
   fill(old, ...node.childNodes);
   return old;

@@ -35,6 +35,12 @@ public sealed class ClusterConnection(Func<CancellationToken, Task<ApiClientOpti
             var reader = new ClusterReader((path, stop) => GetAsync(open.Client, path, stop), time) { WithEvents = withEvents, OwnNamespace = ownNamespace ?? open.Namespace };
             return await reader.ReadAsync(cancellationToken) with { Entry = open.Entry };
         }
+        catch (OperationCanceledException)
+        {
+            // The next reading does not wait on a connection to a dead server.
+            Dispose();
+            throw;
+        }
         catch (ApiException e) when (e.Code == HttpStatusCode.Unauthorized && !isNew)
         {
             Dispose();

@@ -7,7 +7,7 @@ namespace Trireme.Audit.Rules;
 
 internal sealed class NodeAddressRule() : Rule(
     "node-address",
-    "Whoever is told the address of one node is lost with it. Looked at: the URLs of webhooks, the registries of images, and the variables and arguments of containers.")
+    "Whoever is told the address of one node is lost with it. Looked at: the URLs of webhooks, external IPs of Services, and the images, variables and arguments of containers.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         (from webhook in Backend.Webhooks(cluster)
@@ -19,7 +19,11 @@ internal sealed class NodeAddressRule() : Rule(
             let texts = workload.Spec.Words.Concat(workload.Spec.Images).Concat((workload.Spec.Containers ?? []).SelectMany(c => c.Env ?? []).Select(e => e.Value))
             from node in NodesIn(cluster, texts)
             where workload is { Object: not Pod, Least: > 0 }
-            select Found(Level.Warning, Subject.Of(workload), node, "what it needs from there"));
+            select Found(Level.Warning, Subject.Of(workload), node, "what it needs from there"))
+        .Concat(
+            from service in cluster.All<Service>()
+            from node in NodesIn(cluster, service.Spec?.ExternalIPs ?? [])
+            select Found(Level.Warning, Subject.Of(service), node, "all traffic to it from outside"));
 
     // Who names several has thought of it.
     private static List<Node> NodesIn(ClusterModel cluster, IEnumerable<string?> texts) => cluster.Nodes.Count > 1

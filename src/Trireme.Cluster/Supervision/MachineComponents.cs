@@ -175,6 +175,8 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--requestheader-group-headers", "X-Remote-Group",
         "--requestheader-extra-headers-prefix", "X-Remote-Extra-",
 
+        "--authentication-config", directory.AuthenticationConfig,
+        "--audit-policy-file", directory.AuditPolicy,
         "--audit-log-path", Path.Combine(directory.Logs, "audit.log"), "--audit-log-maxsize", "32", "--audit-log-maxbackup", "4",
 
         // A busy client connects anew after a thousand requests or so, and so finds a server that has come back.

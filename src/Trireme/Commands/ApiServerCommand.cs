@@ -53,6 +53,10 @@ internal static class ApiServerCommand
 
     private static readonly Option<string?> s_tokenAuthFile = FilePath("--token-auth-file", "Static tokens: lines of token,user,uid,\"group1,group2\"");
 
+    private static readonly Option<string?> s_authenticationConfig = FilePath("--authentication-config", "AuthenticationConfiguration: OpenID providers; in force whenever the file is there");
+
+    private static readonly Option<string?> s_auditPolicy = FilePath("--audit-policy-file", "What the audit log holds; in force whenever the file is there");
+
     private static readonly Option<bool> s_anonymousAuth = new("--anonymous-auth")
     {
         Description = "Let requests without credentials be system:anonymous",
@@ -134,7 +138,7 @@ internal static class ApiServerCommand
             s_clientCaFile, s_tokenAuthFile, s_anonymousAuth, s_serviceAccountKeyFiles, s_signingKeyFile, s_issuers, s_audiences, s_maxTokenExpiration, s_serviceRange,
             s_nodePortRange, s_admissionPlugins, s_namespaceBytes, s_kubeletCert, s_kubeletKey, s_kubeletCa, s_kubeletAddressTypes, s_requestHeaderCa, s_requestHeaderNames, s_requestHeaderUsers,
             s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_goawayChance,
-            s_maxReads, s_maxWrites, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_verbosity,
+            s_maxReads, s_maxWrites, s_authenticationConfig, s_auditPolicy, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_verbosity,
         };
         return command.Runs(RunAsync);
     }
@@ -207,6 +211,8 @@ internal static class ApiServerCommand
             TlsPrivateKeyFile = result.GetValue(s_tlsKeyFile) ?? throw new UsageException("--tls-private-key-file is missing"),
             ClientCaFile = result.GetValue(s_clientCaFile),
             TokenAuthFile = result.GetValue(s_tokenAuthFile),
+            AuthenticationConfigFile = result.GetValue(s_authenticationConfig),
+            AuditPolicyFile = result.GetValue(s_auditPolicy),
             AnonymousAuth = result.GetValue(s_anonymousAuth),
             ServiceAccountKeyFiles = result.GetValue(s_serviceAccountKeyFiles)!,
             ServiceAccountSigningKeyFile = result.GetValue(s_signingKeyFile),

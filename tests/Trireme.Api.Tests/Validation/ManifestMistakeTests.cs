@@ -49,6 +49,28 @@ public sealed class ManifestMistakeTests
     public void The_cause_is_named(string apiVersion, string kind, string spec, string expected) =>
         Assert.Contains(expected, Errors(apiVersion, kind, $"spec: {spec}"));
 
+    [Theory]
+    [InlineData("ports: [{containerPort: 1, hostPort: 80}, {containerPort: 2, hostPort: 80}]", "ports[1].hostPort: Duplicate value: \"TCP//80\"")]
+    [InlineData("securityContext: {privileged: true, allowPrivilegeEscalation: false}", "to false and `privileged` to true")]
+    [InlineData("securityContext: {seccompProfile: {type: Localhost, localhostProfile: ../x}}", "must not contain '..'")]
+    [InlineData("volumeMounts: [{name: v, mountPath: /v, mountPropagation: Bidirectional}]", "available only to privileged containers")]
+    [InlineData("volumeDevices: [{name: v, devicePath: /v}]", "PersistentVolumeClaim or Ephemeral for block mode")]
+    [InlineData("env: [{name: A, valueFrom: {resourceFieldRef: {resource: limits.cpu, divisor: 1Mi}}}]", "supported with the cpu resource")]
+    public void A_container_has_one_mistake(string fields, string end) =>
+        Assert.EndsWith(end, Errors("v1", "Pod", $"spec: {{volumes: [{{name: v}}], containers: [{{name: c, image: i, {fields}}}]}}").Single(), StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData("v1", "Pod", "containers: [{name: c, image: i}], volumes: [{name: v, downwardAPI: {items: [{path: /a, fieldRef: {fieldPath: metadata.name}}]}}]", "volumes[0].downwardAPI.path")]
+    [InlineData("v1", "PersistentVolume", "accessModes: [ReadWriteOnce], capacity: {storage: 1}, nfs: {server: s, path: x}", "nfs.path")]
+    [InlineData("v1", "LimitRange", "limits: [{type: Pod, min: {cpu: 2}, max: {cpu: 1}}]", "limits[0].min[cpu]")]
+    [InlineData("v1", "ResourceQuota", "scopes: [BestEffort], hard: {cpu: 1}", "scopes")]
+    [InlineData("autoscaling/v1", "HorizontalPodAutoscaler", "maxReplicas: 1, scaleTargetRef: {kind: Deployment, name: d}", "scaleTargetRef.apiVersion")]
+    [InlineData("networking.k8s.io/v1", "Ingress", "defaultBackend: {service: {name: s, port: {number: -1}}}", "defaultBackend.service.port.number")]
+    [InlineData("flowcontrol.apiserver.k8s.io/v1", "FlowSchema", "priorityLevelConfiguration: {name: l}, matchingPrecedence: 1", "matchingPrecedence")]
+    [InlineData("resource.k8s.io/v1", "DeviceClass", "selectors: [{cel: {expression: device.nothing}}]", "selectors[0].cel.expression")]
+    public void A_spec_has_one_mistake(string apiVersion, string kind, string spec, string field) =>
+        Assert.StartsWith($"spec.{field}: Invalid value", Errors(apiVersion, kind, $"spec: {{{spec}}}").Single(), StringComparison.Ordinal);
+
     [Fact]
     public void An_endpoint_has_an_address_that_everybody_reads_alike() => Assert.Contains(
         "subsets[0].addresses[0].ip: Invalid value: \"10.0.0.010\": must not have leading 0s",

@@ -34,7 +34,7 @@ public sealed class BearerTests
     {
         var seen = new List<(string User, string Protocols)>();
         var tokens = new BearerTokenAuthenticator([new StaticTokenAuthenticator(["secret,alice,1"])], _time);
-        var stage = new AuthenticationStage([tokens], allowAnonymous: true, NullLogger<AuthenticationStage>.Instance, (http, context) =>
+        var stage = new AuthenticationStage([tokens], allowAnonymous: _ => true, NullLogger<AuthenticationStage>.Instance, (http, context) =>
         {
             seen.Add((context.User.Name, http.Request.Headers.SecWebSocketProtocol.ToString()));
             return Task.CompletedTask;

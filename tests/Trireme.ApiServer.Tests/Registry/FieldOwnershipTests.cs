@@ -53,6 +53,27 @@ public sealed class FieldOwnershipTests
         Assert.False(forgotten.Has("metadata.managedFields"));
     }
 
+    [Fact]
+    public async Task An_apply_sets_false_and_leaves_a_variable_that_is_there_twice()
+    {
+        const string Templates = "/api/v1/namespaces/default/podtemplates";
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        (await api.MakeAsync(Templates, "{metadata: {name: t}, template: {spec: {hostPID: true, containers: [{name: c, image: i, env: [{name: A}, {name: B}, {name: A}]}]}}}")).Demand();
+        Assert.Contains("env[2]: hides previous definition", api.Warnings.Single(), StringComparison.Ordinal);
+
+        (await ApplyAsync("")).Demand(409);
+        var applied = (await ApplyAsync("&force=true")).Demand();
+        Assert.False(applied.Has("template.spec.hostPID"));
+        Assert.Equal("""[{"name":"A"},{"name":"B"},{"name":"A"},{"name":"C"}]""", applied.Text("template.spec.containers.0.env"));
+        Assert.Equal(applied.Text("metadata.resourceVersion"), (await ApplyAsync("")).Demand().Text("metadata.resourceVersion"));
+
+        Task<Answer> ApplyAsync(string query) => api.SendAsync(
+            "PATCH",
+            $"{Templates}/t?fieldManager=m{query}",
+            "{apiVersion: v1, kind: PodTemplate, template: {spec: {hostPID: false, containers: [{name: c, env: [{name: C}]}]}}}",
+            "application/apply-patch+yaml");
+    }
+
     private static Task<Answer> ApplyAsync(RegistryHarness api, string manager, string data) => api.SendAsync(
         "PATCH", $"{Maps}/m?fieldManager={manager}", $"apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: m\ndata:\n  {data}\n", "application/apply-patch+yaml");
 

@@ -85,7 +85,8 @@ public sealed class IntakeTests
     public async Task An_object_nests_no_deeper_than_every_reader_can_follow(int depth, bool good)
     {
         await using var api = await new RegistryHarness().WithNamespaceAsync();
-        (await api.PostAsync(Definitions, CustomResources.CustomResourceTests.Definition)).Demand(201);
+        (await api.PostAsync(Definitions, CustomResources.CustomResourceTests.Definition.Replace(
+            "\"required\":[\"size\"]", "\"x-kubernetes-preserve-unknown-fields\":true", StringComparison.Ordinal))).Demand(201);
         var made = await api.PostAsync(Widgets, $$"""{"metadata":{"name":"a"},"spec":{{Nested(depth)}} }""");
         made.Demand(good ? 201 : 400);
         (await api.GetAsync(Widgets)).Demand(200);

@@ -62,6 +62,8 @@ internal sealed class RegistryHarness : IAsyncDisposable
 
     public Task<Answer> PostAsync(string path, string body) => SendAsync("POST", path, body);
 
+    public Task<Answer> MakeAsync(string path, string yaml) => SendAsync("POST", path, yaml, "application/yaml");
+
     public Task<Answer> PutAsync(string path, string body) => SendAsync("PUT", path, body);
 
     public Task<Answer> DeleteAsync(string path, string body = "") => SendAsync("DELETE", path, body);

@@ -16,6 +16,7 @@ internal static class StrategyTable
         ("", "persistentvolumes") => new PersistentVolumeStrategy(time),
             ("", "persistentvolumeclaims") => new PersistentVolumeClaimStrategy(),
             ("", "serviceaccounts" or "podtemplates" or "resourcequotas") or ("storage.k8s.io", not "csistoragecapacities") or ("resource.k8s.io", _) => new ReturningStrategy(),
+            ("discovery.k8s.io", "endpointslices") => new EndpointSliceStrategy(),
             ("apps", "daemonsets") => new DaemonSetStrategy(),
         ("apps", "deployments") => new DeploymentStrategy(),
         ("batch", "jobs") => new JobStrategy(),

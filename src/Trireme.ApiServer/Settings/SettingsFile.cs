@@ -1,0 +1,78 @@
+using Microsoft.Extensions.Logging;
+using Trireme.Api.Documents;
+using Trireme.Api.Schema;
+using Trireme.Api.Validation;
+using Trireme.Primitives;
+
+namespace Trireme.ApiServer.Settings;
+
+/// <summary>A file of settings that takes effect within a second of being written, made or removed. A wrong one keeps a server from starting, and is ignored by one that runs.</summary>
+internal sealed class SettingsFile<T>
+    where T : class
+{
+    private readonly string? _path;
+    private readonly Func<ApiObject, T> _read;
+    private readonly string _schema;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
+    private readonly Lock _lock = new();
+    private long _checkedAt;
+    private string? _text;
+    private volatile T? _current;
+
+    /// <summary>The schema is OpenAPI in YAML. What it cannot say, <paramref name="read"/> says by a <see cref="FormatException"/>.</summary>
+    /// <exception cref="ConfigurationException">The file is wrong.</exception>
+    public SettingsFile(string? path, string schema, Func<ApiObject, T> read, TimeProvider time, ILogger log)
+    {
+        (_path, _schema, _read, _time, _log) = (path, schema, read, time, log);
+        Load();
+    }
+
+    /// <summary>Null while there is no file.</summary>
+    public T? Current
+    {
+        get
+        {
+            if (_path is not null && _time.GetElapsedTime(Volatile.Read(ref _checkedAt)) >= TimeSpan.FromSeconds(1) && _lock.TryEnter())
+            {
+                try
+                {
+                    Load();
+                }
+                catch (Exception e) when (ExpectedFailure.Is(e))
+                {
+                    _log.LogError("The settings before stay in force: {Cause}", e.Message);
+                }
+                finally
+                {
+                    _lock.Exit();
+                }
+            }
+
+            return _current;
+        }
+    }
+
+    private void Load()
+    {
+        Volatile.Write(ref _checkedAt, _time.GetTimestamp());
+        var text = File.Exists(_path) ? File.ReadAllText(_path) : null;
+        if (text != _text)
+        {
+            _text = text;
+            _current = text is null ? null : ConfigurationException.Reading(_path!, () => Parse(text));
+            _log.LogInformation("{Path} is {State}", _path, text is null ? "gone" : "in force");
+        }
+    }
+
+    private T Parse(string text)
+    {
+        var (settings, schema) = (YamlDocuments.Parse(text).Root, ResourceSchema.FromOpenApi(YamlDocuments.Parse(_schema).Root).Root);
+        string[] problems =
+        [
+            .. ObjectDecoder.Decode(settings, schema, isCustom: true).UnknownFields.Select(field => $"unknown field \"{field}\""),
+            .. StructuralValidator.Validate(settings, schema).Select(error => error.ToString()),
+        ];
+        return problems.Length == 0 ? _read(settings) : throw new FormatException(string.Join(", ", problems));
+    }
+}
