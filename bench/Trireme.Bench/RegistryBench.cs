@@ -13,6 +13,7 @@ namespace Trireme.Bench;
 /// <summary>An API server's resources over a store in memory, without network and client: what is left is the read path itself.</summary>
 internal sealed class RegistryBench : IAsyncDisposable
 {
+    private static readonly UserInfo s_user = new("bench", UserInfo.SystemMasters);
     private readonly CancellationTokenSource _stop = new();
     private readonly InMemoryStore _store = new();
     private readonly ResourceRegistry _registry;
@@ -36,16 +37,18 @@ internal sealed class RegistryBench : IAsyncDisposable
     public async Task WaitUntilCurrentAsync() => await _registry.WaitUntilCurrentAsync("", "pods", CancellationToken.None);
 
     /// <summary>One GET whose answer goes into <paramref name="body"/>.</summary>
-    public Task GetAsync(string query, Stream body, CancellationToken aborted = default)
+    public Task GetAsync(string query, Stream body, CancellationToken aborted = default) => SendAsync("GET", "/api/v1/pods", query, null, "", body, aborted);
+
+    /// <summary>Throws what the server refuses.</summary>
+    public Task SendAsync(string method, string path, string query, string? type, string content, Stream body, CancellationToken aborted = default)
     {
         var http = new DefaultHttpContext { RequestAborted = aborted };
-        http.Request.Method = "GET";
-        http.Request.Path = "/api/v1/pods";
-        http.Request.QueryString = new QueryString(query);
+        (http.Request.Method, http.Request.Path, http.Request.QueryString) = (method, path, new QueryString(query));
+        (http.Request.ContentType, http.Request.Body) = (type, new MemoryStream(Encoding.UTF8.GetBytes(content)));
         http.Features.Set<IHttpResponseBodyFeature>(new StreamResponseBodyFeature(body));
         var info = RequestInfoFactory.Create(http);
-        http.Features.Set(new RequestContext { Info = info, User = UserInfo.ApiServer, Authorizer = new UnionAuthorizer([]), Draining = aborted, AuditId = "" });
-        return _registry.HandleAsync(http, info, UserInfo.ApiServer);
+        http.Features.Set(new RequestContext { Info = info, User = s_user, Authorizer = new UnionAuthorizer([]), Draining = aborted, AuditId = "" });
+        return _registry.HandleAsync(http, info, s_user);
     }
 
     public async ValueTask DisposeAsync()

@@ -12,9 +12,6 @@ internal static class PodExtensions
     /// <summary>Annotation with the hash of a static pod's manifest.</summary>
     public const string ConfigHashAnnotation = "kubernetes.io/config.hash";
 
-    /// <summary>Annotation of the API object that shows a static pod; its value is the static pod's hash.</summary>
-    public const string ConfigMirrorAnnotation = "kubernetes.io/config.mirror";
-
     public static string Uid(this Pod pod) => pod.Metadata.Uid ?? "";
 
     public static string Namespace(this Pod pod) => pod.Metadata.Namespace ?? "default";
@@ -29,7 +26,7 @@ internal static class PodExtensions
         pod.Metadata.Annotations?.TryGetValue(ConfigSourceAnnotation, out var source) == true && source != "api";
 
     /// <summary>Whether the pod only shows a static pod in the API.</summary>
-    public static bool IsMirror(this Pod pod) => pod.Metadata.Annotations?.ContainsKey(ConfigMirrorAnnotation) == true;
+    public static bool IsMirror(this Pod pod) => pod.Metadata.Annotations?.ContainsKey(PodStates.MirrorAnnotation) == true;
 
     /// <summary>Whether the machine or the cluster needs the pod: it is not evicted, and others make room for it.</summary>
     public static bool IsCritical(this Pod pod) => pod.IsStatic() || pod.Spec?.Priority >= 2_000_000_000;

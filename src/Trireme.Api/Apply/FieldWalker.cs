@@ -172,7 +172,9 @@ internal sealed class FieldWalker(bool isCustom)
 
             var keep = kept.Child(element);
             Remove(part.Value, inner, keep ?? new FieldSet(), part.Schema);
-            if (keep is null && (inner.IsMember || part.Value is ApiObject { Count: 0 } or ApiArray { Count: 0 }))
+            // A struct of which nobody owns anything goes with the defaults that are left in it.
+            var isStruct = shape == Shape.Fields && part.Schema?.Kind == SchemaKind.Object && element != "f:metadata";
+            if (keep is null && (inner.IsMember || isStruct || part.Value is ApiObject { Count: 0 } or ApiArray { Count: 0 }))
             {
                 names.Add(element[2..]);
                 items.Add(part.Value);

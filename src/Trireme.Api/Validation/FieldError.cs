@@ -68,6 +68,9 @@ public sealed record FieldError(FieldErrorType Type, string Field, string Body)
 
     public override string ToString() => $"{Field}: {Body}";
 
+    /// <summary>Whether enough has been said: many errors that each repeat something long would make a huge answer of a small request.</summary>
+    internal static bool AreEnough(List<FieldError> errors) => errors is [.., var last] && errors.Count * Math.Max(last.Field.Length + last.Body.Length, 1024L) > 1 << 20;
+
     private static FieldError New(FieldErrorType type, FieldPath field, string what, string detail) =>
         new(type, field.ToString(), detail.Length == 0 ? what : $"{what}: {detail}");
 

@@ -17,8 +17,8 @@ internal static class MetadataValidation
         _ = resource.Namespaced ? metadata["namespace"].Require(NameRules.Dns1123Label) : metadata["namespace"].Forbid("not allowed on this type");
         Content(metadata);
 
-        // Definitions and custom resources may have finalizers without a domain, the first of them its own: customresourcecleanup.
-        if (!resource.IsCustom && resource.Group != "apiextensions.k8s.io")
+        // The younger groups take finalizers without a path, definitions their own: customresourcecleanup.
+        if (!resource.IsCustom && resource.Group is not ("apiextensions.k8s.io" or "apiregistration.k8s.io" or WebhookValidation.Group or "coordination.k8s.io" or "policy" or "node.k8s.io"))
         {
             metadata["finalizers"].Items.ForEach(QualifiedFinalizer);
         }

@@ -8,7 +8,7 @@ namespace Trireme.Api.Validation;
 public static class ObjectValidator
 {
     /// <summary>The errors of a new object; none if it is valid.</summary>
-    public static IReadOnlyList<FieldError> ValidateCreate(ApiDocument document, ResourceDefinition resource)
+    public static IReadOnlyList<FieldError> ValidateCreate(ApiDocument document, ResourceDefinition resource) => UntilEnough(() =>
     {
         var root = Root(document, resource);
         MetadataValidation.Name(root["metadata"], resource);
@@ -23,13 +23,28 @@ public static class ObjectValidator
 
         Content(root, resource);
         return root.Errors;
-    }
+    });
 
     /// <summary>
     /// The errors of a change, of the object or of a <paramref name="subresource"/>. What was wrong before is forgiven: an object that an earlier version took
     /// can still be labelled and lose its finalizers. Of a custom resource's rules that are forgiven <paramref name="warn"/> is told (KEP-4008).
     /// </summary>
-    public static IReadOnlyList<FieldError> ValidateUpdate(ApiDocument updated, ApiDocument existing, ResourceDefinition resource, string? subresource = null, Action<string>? warn = null)
+    public static IReadOnlyList<FieldError> ValidateUpdate(ApiDocument updated, ApiDocument existing, ResourceDefinition resource, string? subresource = null, Action<string>? warn = null) =>
+        UntilEnough(() => NewErrors(updated, existing, resource, subresource, warn));
+
+    private static List<FieldError> UntilEnough(Func<List<FieldError>> validate)
+    {
+        try
+        {
+            return validate();
+        }
+        catch (EnoughErrorsException e)
+        {
+            return e.Errors;
+        }
+    }
+
+    private static List<FieldError> NewErrors(ApiDocument updated, ApiDocument existing, ResourceDefinition resource, string? subresource, Action<string>? warn)
     {
         var errors = Change(updated, existing, resource, subresource, warn);
         if (errors.Count == 0 || resource.IsCustom)
@@ -52,12 +67,12 @@ public static class ObjectValidator
     }
 
     /// <summary>The errors of a question about access, which has no name and is not stored.</summary>
-    public static IReadOnlyList<FieldError> ValidateReview(ApiDocument review, ResourceDefinition resource)
+    public static IReadOnlyList<FieldError> ValidateReview(ApiDocument review, ResourceDefinition resource) => UntilEnough(() =>
     {
         var root = Root(review, resource);
         KindRules.Of(resource).Always?.Invoke(root);
         return root.Errors;
-    }
+    });
 
     internal static Place Root(ApiDocument document, ResourceDefinition resource) => new(document.Root, FieldPath.Root, resource.Schema.Root, []);
 

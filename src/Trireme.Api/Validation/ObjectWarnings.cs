@@ -133,7 +133,7 @@ public sealed class ObjectWarnings
         foreach (var (key, _) in pod["metadata"]["annotations"].Entries)
         {
             Say(key.Text.Contains("seccomp.security.alpha.kubernetes.io/", StringComparison.Ordinal), key, "non-functional in v1.27+; use the \"seccompProfile\" field instead");
-            Say(key.Text.StartsWith("container.apparmor.security.beta.kubernetes.io/", StringComparison.Ordinal), key, "deprecated since v1.30; use the \"appArmorProfile\" field instead");
+            Say(key.Text.StartsWith(SecurityValidation.AppArmorPrefix, StringComparison.Ordinal), key, "deprecated since v1.30; use the \"appArmorProfile\" field instead");
         }
 
         spec["topologySpreadConstraints"].Items.ForEach(Selection);
@@ -166,7 +166,7 @@ public sealed class ObjectWarnings
                 Say(true, volume[kind == "storageos" ? "storageOS" : kind], "deprecated in " + since);
             }
 
-            foreach (var file in kind is "secret" or "configMap" ? volume[kind]["items"].Repeated(file => file["path"].Text) : [])
+            foreach (var file in kind is "secret" or "configMap" ? volume[kind]["items"].Repeated(file => file["path"].Text).Take(8) : [])
             {
                 var source = kind == "secret" ? $"Secret {volume[kind]["secretName"].Shown}" : $"ConfigMap {volume[kind]["name"].Shown}";
                 _warn($"volume {volume["name"].Shown} ({source}): overlapping paths: {file["path"].Shown} with {file["path"].Shown}");

@@ -7,13 +7,16 @@ namespace Trireme.Api.Validation;
 /// <summary>One of <see cref="NameRules"/>: what is wrong with a text.</summary>
 internal delegate IReadOnlyList<string> TextRule(string text);
 
+/// <summary>Ends a validation that has found more than anybody reads.</summary>
+internal sealed class EnoughErrorsException(List<FieldError> errors) : Exception
+{
+    public List<FieldError> Errors => errors;
+}
+
 /// <summary>A field that is being validated, there or not: its value, its path, and where complaints about it go. Checks return whether all is well.</summary>
 /// <remarks>Most fields of most objects are scalars or absent. Looking at one allocates nothing: its path and schema are worked out when it is complained of.</remarks>
 internal readonly struct Place
 {
-    /// <summary>Later complaints leave lists and objects out: many about one large value would each repeat it.</summary>
-    private const int MaxPrinted = 32;
-
     private static readonly List<Place> s_none = [];
     private readonly FieldPath _path;
     private readonly SchemaNode? _schema;
@@ -58,7 +61,7 @@ internal readonly struct Place
     public IEnumerable<(Place Key, Place Value)> Entries => Value is ApiObject map ? EntriesOf(map, this) : [];
 
     /// <summary>The value as messages print it.</summary>
-    public ApiNode Shown => PrintedValue.Of(Value, Schema, _name is not null && _schema?.TryGetField(_name, out var known) == true && known.IsPointer);
+    public ApiNode Shown => PrintedValue.Show(Value, Schema, _name is not null && _schema?.TryGetField(_name, out var known) == true && known.IsPointer);
 
     public Place this[string field] =>
         Value?[field] is var value && value is ApiObject or ApiArray ? new(value, Path.Child(field), Schema?.Field(field), Errors) : new(value, Path, Schema, Errors, field);
@@ -92,8 +95,7 @@ internal readonly struct Place
 
     public bool RequiredIf(bool isWrong, string detail = "") => !isWrong || Add(FieldError.Required(Path, detail));
 
-    public bool InvalidIf(bool isWrong, string detail) =>
-        !isWrong || Add(Value is ApiObject or ApiArray && Errors.Count >= MaxPrinted ? FieldError.InvalidWhole(Path, detail) : FieldError.Invalid(Path, Shown, detail));
+    public bool InvalidIf(bool isWrong, string detail) => !isWrong || Add(FieldError.Invalid(Path, Shown, detail));
 
     public bool ForbiddenIf(bool isWrong, string detail) => !isWrong || Add(FieldError.Forbidden(Path, detail));
 
@@ -135,7 +137,8 @@ internal readonly struct Place
 
     public bool MaxBytes(int most) => Encoding.UTF8.GetByteCount(Text) <= most || Add(FieldError.TooLong(Path, most));
 
-    public bool Differs(Place other) => !ApiNode.DeepEquals(Value, other.Value);
+    /// <summary>Quantities are compared by their amounts.</summary>
+    public bool Differs(Place other) => !AreSame(Value, other.Value, Schema);
 
     /// <summary>Some of its fields must be as they were.</summary>
     public void Keep(Place old, params ReadOnlySpan<string> fields)
@@ -174,8 +177,17 @@ internal readonly struct Place
     public bool Add(FieldError error)
     {
         Errors.Add(error);
-        return false;
+        return FieldError.AreEnough(Errors) ? throw new EnoughErrorsException(Errors) : false;
     }
+
+    private static bool AreSame(ApiNode? left, ApiNode? right, SchemaNode? schema) => ApiNode.DeepEquals(left, right) || (left, right, schema?.Kind) switch
+    {
+        (ApiScalar a, ApiScalar b, SchemaKind.Quantity) => Quantity.TryParse(a.Text, out var x) && Quantity.TryParse(b.Text, out var y) && x == y,
+        (ApiArray a, ApiArray b, SchemaKind.List) => a.Count == b.Count && a.Zip(b).All(pair => AreSame(pair.First, pair.Second, schema!.Items)),
+        (ApiObject a, ApiObject b, SchemaKind.Object or SchemaKind.Map) =>
+            a.Count == b.Count && a.All(field => b.TryGetValue(field.Key, out var value) && AreSame(field.Value, value, schema!.Items ?? schema.Field(field.Key))),
+        _ => false,
+    };
 
     private static List<Place> ItemsOf(ApiArray items, Place list)
     {

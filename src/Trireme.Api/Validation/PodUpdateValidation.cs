@@ -1,3 +1,5 @@
+using Trireme.Api.Pods;
+
 namespace Trireme.Api.Validation;
 
 /// <summary>What may change of a pod: by an update, by a resize, by adding containers to debug it.</summary>
@@ -11,10 +13,7 @@ internal static class PodUpdateValidation
     public static void Update(Place pod, Place stored)
     {
         var (spec, old) = (pod["spec"], stored["spec"]);
-        if (Mirror(pod).Differs(Mirror(stored)))
-        {
-            Mirror(pod).ForbiddenIf(true, $"may not {(Mirror(stored).IsSet ? "remove or update" : "add")} mirror pod annotation");
-        }
+        Annotations(pod, stored);
 
         if (!spec.Differs(old) || !s_lists.All(list => spec[list].ForbiddenIf(spec[list].Count != old[list].Count, "pod updates may not add or remove containers")))
         {
@@ -50,6 +49,17 @@ internal static class PodUpdateValidation
         }
 
         static IEnumerable<(string, string, string, string)> Tolerated(Place spec) => spec["tolerations"].Items.Select(t => (t["key"].Text, t["operator"].Text, t["value"].Text, t["effect"].Text));
+    }
+
+    /// <summary>Those that say what a pod is and may do.</summary>
+    public static void Annotations(Place pod, Place stored)
+    {
+        var (now, old) = (pod["metadata"]["annotations"], stored["metadata"]["annotations"]);
+        foreach (var key in now.Differs(old) ? now.Entries.Concat(old.Entries).Select(entry => entry.Key.Text).Distinct() : [])
+        {
+            var what = key == PodStates.MirrorAnnotation ? "mirror pod annotation" : key.StartsWith(SecurityValidation.AppArmorPrefix, StringComparison.Ordinal) ? "AppArmor annotations" : null;
+            now.Key(key).ForbiddenIf(what is not null && now[key].Differs(old[key]), $"may not {(old[key].IsSet ? "remove or update" : "add")} {what}");
+        }
     }
 
     public static void EphemeralContainers(Place pod, Place stored)
@@ -107,7 +117,7 @@ internal static class PodUpdateValidation
     public static void UndoPlacement(Place copy, Place old) =>
         Undo(copy, old, copy["affinity"].Without("nodeAffinity").Differs(old["affinity"].Without("nodeAffinity")) ? ["nodeSelector"] : ["nodeSelector", "affinity"]);
 
-    private static Place Mirror(Place pod) => pod["metadata"]["annotations"].Key(PodValidation.MirrorAnnotation);
+    private static Place Mirror(Place pod) => pod["metadata"]["annotations"].Key(PodStates.MirrorAnnotation);
 
     /// <summary>A pod behind gates may be given fewer nodes to choose from, never more (KEP-3838).</summary>
     private static void Narrowed(Place spec, Place old)

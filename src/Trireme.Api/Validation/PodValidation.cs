@@ -1,10 +1,10 @@
+using Trireme.Api.Pods;
+
 namespace Trireme.Api.Validation;
 
 /// <summary>Pods, and the templates of everything that makes them.</summary>
 internal static class PodValidation
 {
-    public const string MirrorAnnotation = "kubernetes.io/config.mirror";
-
     /// <summary>Of all three lists.</summary>
     public static List<Place> Containers(Place spec) => [.. spec["initContainers"].Items, .. spec["containers"].Items, .. spec["ephemeralContainers"].Items];
 
@@ -43,7 +43,7 @@ internal static class PodValidation
     {
         if (annotations.IsSet)
         {
-            var (mirror, cost) = (annotations.Key(MirrorAnnotation), annotations.Key("controller.kubernetes.io/pod-deletion-cost"));
+            var (mirror, cost) = (annotations.Key(PodStates.MirrorAnnotation), annotations.Key("controller.kubernetes.io/pod-deletion-cost"));
             mirror.InvalidIf(mirror.IsSet && spec["nodeName"].IsEmpty, "must set spec.nodeName if mirror pod annotation is set");
             cost.InvalidIf(cost.IsSet && (cost.Text is ['+', ..] or ['0', _, ..] || !int.TryParse(cost.Text, out _)), "must be a 32bit integer");
         }

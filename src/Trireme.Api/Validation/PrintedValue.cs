@@ -17,7 +17,12 @@ internal static class PrintedValue
 
     private static readonly ILookup<string, string> s_fields = ApiFacts.Table("printed.txt");
 
-    public static ApiNode Of(ApiNode? value, SchemaNode? schema, bool isPointer = false) => (value, schema?.Kind) switch
+    public static ApiNode Show(ApiNode? value, SchemaNode? schema, bool isPointer) => IsLarge(value) ? value! : Of(value, schema, isPointer);
+
+    /// <summary>With every field that it lacks, a value can be fifty times as long.</summary>
+    private static bool IsLarge(ApiNode? value) => value is ApiObject or ApiArray && value.ToUtf8().Length > 64 << 10;
+
+    private static ApiNode Of(ApiNode? value, SchemaNode? schema, bool isPointer = false) => (value, schema?.Kind) switch
     {
         (null, _) when isPointer => ApiScalar.Null,
         (null or ApiObject, SchemaKind.Object) => schema!.TypeName?.StartsWith("meta.", StringComparison.Ordinal) == false ? Struct(value, schema) : Fields(value?.AsObject() ?? [], schema),
@@ -32,6 +37,11 @@ internal static class PrintedValue
     /// <summary>What has changed, as a unified diff.</summary>
     public static string Difference(Place old, Place now)
     {
+        if (IsLarge(old.Value) || IsLarge(now.Value))
+        {
+            return "";
+        }
+
         var (lines, budget) = (new List<string>(), (long)MaxComparisons);
         Compare(Lines(old.Shown), Lines(now.Shown), lines, ref budget);
         var changes = Enumerable.Range(0, lines.Count).Where(i => lines[i][0] != ' ').Take(MaxDifferenceLines).ToList();

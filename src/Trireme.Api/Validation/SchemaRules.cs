@@ -72,7 +72,7 @@ internal sealed partial class SchemaRules
     // Of what has no past of its own, the nearest thing around it that has one says whether it has changed.
     private void Walk(ApiNode? value, ApiNode? old, (ApiNode Now, ApiNode? Before) around, FieldPath path, Run run)
     {
-        if (value is null or { Kind: JsonValueKind.Null })
+        if (value is null or { Kind: JsonValueKind.Null } || FieldError.AreEnough(run.Errors))
         {
             return;
         }
@@ -147,8 +147,6 @@ internal sealed partial class SchemaRules
 
     private sealed record Run(List<FieldError> Errors, Action<string>? Warn, CostBudget Budget)
     {
-        private const int MaxErrors = 1000;
-
         private Dictionary<ApiNode, bool>? _compared;
 
         public bool IsUnchanged((ApiNode Now, ApiNode? Before) pair) =>
@@ -160,7 +158,7 @@ internal sealed partial class SchemaRules
             {
                 Warn?.Invoke(error.ToString());
             }
-            else if (Errors.Count < MaxErrors)
+            else if (!FieldError.AreEnough(Errors))
             {
                 Errors.Add(error);
             }

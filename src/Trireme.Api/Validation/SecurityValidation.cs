@@ -6,6 +6,7 @@ namespace Trireme.Api.Validation;
 /// <summary>Security contexts, and what a pod shares with its machine.</summary>
 internal static partial class SecurityValidation
 {
+    public const string AppArmorPrefix = "container.apparmor.security.beta.kubernetes.io/";
     private const string SysctlFormat = @"([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?";
     private const string NotOnWindows = "cannot be set for a windows pod";
 
@@ -24,6 +25,7 @@ internal static partial class SecurityValidation
         {
             name.InvalidIf(name.Text.Length > 253 || !SysctlName().IsMatch(name.Text), $"must have at most 253 characters and match regex ^{SysctlFormat}$");
             name.InvalidIf(spec["hostNetwork"].IsTrue && name.Text.Split('.', '/')[0] == "net", "may not be specified when 'hostNetwork' is true");
+            name.InvalidIf(spec["hostIPC"].IsTrue && SysctlOfIpc().IsMatch(name.Text), "may not be specified when 'hostIPC' is true");
         }
 
         if (spec["hostUsers"].IsFalse)
@@ -111,4 +113,7 @@ internal static partial class SecurityValidation
 
     [GeneratedRegex("^" + SysctlFormat + @"\z")]
     private static partial Regex SysctlName();
+
+    [GeneratedRegex("^(kernel[./](shm|msg|sem)|fs[./]mqueue[./])")]
+    private static partial Regex SysctlOfIpc();
 }

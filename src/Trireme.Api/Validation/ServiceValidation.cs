@@ -29,7 +29,7 @@ internal static class ServiceValidation
     public static void Update(Place service, Place stored)
     {
         var (spec, old) = (service["spec"], stored["spec"]);
-        foreach (var list in spec.Given("clusterIPs", "ipFamilies").Where(list => !old[list].IsEmpty && !spec[list].IsEmpty))
+        foreach (var list in spec.Given(spec["clusterIP"].Text == "None" ? ["clusterIPs"] : ["clusterIPs", "ipFamilies"]).Where(list => !old[list].IsEmpty && !spec[list].IsEmpty))
         {
             spec[list].At(spec[list].Items[0]).InvalidIf(spec[list].Items[0].Differs(old[list].Items[0]), SetOnce);
         }

@@ -14,6 +14,8 @@ internal static class StatusValidation
         status["collisionCount"].InvalidIf((status["collisionCount"].Number ?? 0) < old["status"]["collisionCount"].Number, "cannot be decremented");
     }
 
+    public static void Amounts(Place root) => root["status"].Each(["capacity", "allocatable"], list => list.Entries.ToList().ForEach(entry => entry.Value.NotNegative()));
+
     public static void Replicas(Place root, Place old)
     {
         var status = root["status"];
@@ -61,6 +63,7 @@ internal static class StatusValidation
     public static void Pod(Place root, Place old)
     {
         var status = root["status"];
+        PodUpdateValidation.Annotations(root, old);
         status["nominatedNodeName"].CheckIfSet(NameRules.Dns1123Subdomain);
         foreach (var (one, list) in (ReadOnlySpan<(string, string)>)[("podIP", "podIPs"), ("hostIP", "hostIPs")])
         {

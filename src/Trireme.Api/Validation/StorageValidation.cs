@@ -30,6 +30,11 @@ internal static class StorageValidation
         Size(spec).ForbiddenIf(
             (Size(spec).Amount ?? 0) is var size && size < Size(old).Amount && size <= (stored["status"]["capacity"]["storage"].Amount ?? 0), "field can not be less than status.capacity");
 
+        // The old way to name a class may give way to the new one.
+        const string Class = "volume.beta.kubernetes.io/storage-class";
+        var (named, before) = (claim["metadata"]["annotations"].Key(Class), stored["metadata"]["annotations"][Class]);
+        named.InvalidIf(named.Differs(before) && (named.IsSet || before.Differs(spec["storageClassName"])), Checks.Immutable);
+
         // The binder sets the volume's name once; a retroactive default class may be set once.
         PodUpdateValidation.Undo(old, spec, [.. ((string[])["volumeName", "storageClassName"]).Where(once => !old[once].IsSet)]);
         if (stored["status"]["phase"].Text == "Bound")

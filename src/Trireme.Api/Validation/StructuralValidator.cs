@@ -35,7 +35,7 @@ public static class StructuralValidator
             return;
         }
 
-        if (value.Kind == JsonValueKind.Null && schema.Nullable)
+        if (FieldError.AreEnough(errors) || (value.Kind == JsonValueKind.Null && schema.Nullable))
         {
             return;
         }
@@ -140,7 +140,7 @@ public static class StructuralValidator
         for (var i = 0; i < list.Count; i++)
         {
             var identity = schema.KeyOf(list[i]);
-            if (!seen.Add(identity.ToString()))
+            if (!seen.Add(identity.ToString()) && !FieldError.AreEnough(errors))
             {
                 errors.Add(FieldError.Duplicate(path.Index(i), identity));
             }
@@ -206,7 +206,7 @@ public static class StructuralValidator
             Invalid(limits.ExclusiveMaximum ? $"should be less than {Text(max)}" : $"should be less than or equal to {Text(max)}");
         }
 
-        if (limits.MultipleOf is { } factor && factor != 0 && Math.IEEERemainder(number, factor) != 0)
+        if (limits.MultipleOf is { } factor && factor != 0 && Math.Abs(Math.IEEERemainder(number, factor) / factor) > (double.IsInteger(factor) ? 0 : 1e-6))
         {
             Invalid($"should be a multiple of {Text(factor)}");
         }

@@ -2,8 +2,8 @@ using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
-using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Admission;
@@ -68,8 +68,8 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
         var pod = request.Object!;
         Demand(
             request,
-            pod.Metadata.Annotations?.ContainsKey(PodReferences.MirrorAnnotation) == true,
-            $"pod does not have \"{PodReferences.MirrorAnnotation}\" annotation, node \"{node}\" can only create mirror pods");
+            pod.Metadata.Annotations?.ContainsKey(PodStates.MirrorAnnotation) == true,
+            $"pod does not have \"{PodStates.MirrorAnnotation}\" annotation, node \"{node}\" can only create mirror pods");
         Demand(request, pod.Spec?.GetString("nodeName") == node, $"node \"{node}\" can only create pods with spec.nodeName set to itself");
         var owner = pod.Metadata.OwnerReferences is { Count: 1 } owners ? owners[0].AsObject() : null;
         Demand(
@@ -98,7 +98,7 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
 
         // These decide what the node may read, as the pod's spec does.
         Demand(
-            request, pod.Metadata.GetAnnotation(PodReferences.MirrorAnnotation) == old.Metadata.GetAnnotation(PodReferences.MirrorAnnotation),
+            request, pod.Metadata.GetAnnotation(PodStates.MirrorAnnotation) == old.Metadata.GetAnnotation(PodStates.MirrorAnnotation),
             $"node \"{node}\" cannot update the mirror pod annotation");
         Demand(request, IsSame(pod.Status?["resourceClaimStatuses"], old.Status?["resourceClaimStatuses"]), $"node \"{node}\" cannot update resource claim statuses");
         Demand(

@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
+using Trireme.Api.Pods;
 using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Requests;
 
@@ -28,9 +29,15 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
     /// <inheritdoc/>
     public async ValueTask MutateAsync(AdmissionRequest request, CancellationToken cancellationToken)
     {
-        if (request.Operation != AdmissionOperation.Create || !request.IsCore("pods") || request.Object is not { } pod
-            || IsMirror(pod))
+        if (request.Operation != AdmissionOperation.Create || !request.IsCore("pods") || request.Object is not { } pod)
         {
+            return;
+        }
+
+        if (IsMirror(pod))
+        {
+            // Before validation, which would only miss the name of an account.
+            await ValidateAsync(request, cancellationToken);
             return;
         }
 
@@ -96,7 +103,7 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
         }
     }
 
-    private static bool IsMirror(ApiDocument pod) => pod.Metadata.Annotations?.ContainsKey(PodReferences.MirrorAnnotation) == true;
+    private static bool IsMirror(ApiDocument pod) => pod.Metadata.Annotations?.ContainsKey(PodStates.MirrorAnnotation) == true;
 
     private static ApiStatusException Forbidden(AdmissionRequest request, string reason) =>
         new(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, reason));

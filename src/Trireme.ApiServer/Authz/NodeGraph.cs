@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Documents;
+using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
 using Trireme.ApiServer.Requests;
 
@@ -86,7 +87,7 @@ public sealed class NodeGraph : IDisposable
     private void SetPod((string Namespace, string Name) name, ApiDocument? pod)
     {
         var node = pod?.Spec?.GetString("nodeName");
-        var isMirror = pod?.Metadata.Annotations?.ContainsKey(PodReferences.MirrorAnnotation) == true;
+        var isMirror = pod?.Metadata.Annotations?.ContainsKey(PodStates.MirrorAnnotation) == true;
         var bound = string.IsNullOrEmpty(node) ? null : new BoundPod(node, isMirror ? [] : [.. PodReferences.Of(pod!)]);
         lock (_lock)
         {

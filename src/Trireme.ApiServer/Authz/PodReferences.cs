@@ -11,9 +11,6 @@ public readonly record struct ObjectReference(string Resource, string Namespace,
 /// <summary>Which objects a pod, or a volume, refers to: what its node may read, and what a mirror pod must not name.</summary>
 public static class PodReferences
 {
-    /// <summary>Marks a pod of the API that only shows what a node runs from a file.</summary>
-    public const string MirrorAnnotation = "kubernetes.io/config.mirror";
-
     /// <summary>Kinds of volume that need nothing of the API, but perhaps a secret.</summary>
     private static readonly HashSet<string> s_plainVolumes = new(StringComparer.Ordinal)
     {

@@ -21,7 +21,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
 
         var range = snapshot.Range(cache.Resource.PrefixOf(info.Namespace), start);
         using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time, isList: true);
-        var page = Page.Measure(range, filter, options.Limit, writer, shape);
+        var page = Page.Measure(range, filter, options.Limit, writer);
         string? next = null;
         if (page.More)
         {
@@ -142,14 +142,8 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
     /// <summary>How much of a range an answer holds.</summary>
     private readonly record struct Page(int Count, long Utf8Length, bool More, long Remaining, string? LastKey)
     {
-        public static Page Measure(ObjectRange range, ObjectFilter filter, int limit, ShapeWriter writer, ResponseShape shape)
+        public static Page Measure(ObjectRange range, ObjectFilter filter, int limit, ShapeWriter writer)
         {
-            if (filter.MatchesAll && limit == 0 && shape == ResponseShape.Object)
-            {
-                var (all, length) = range.Measure();
-                return new Page(all, length, false, 0, null);
-            }
-
             var count = 0;
             long bytes = 0;
             string? last = null;

@@ -190,6 +190,6 @@ internal sealed class ClusterModel(Inventory inventory)
             { Kind: "ReplicaSet", Name: { } name } when pod.Label("pod-template-hash") is { } hash && name.EndsWith("-" + hash, StringComparison.Ordinal) =>
                 ("Deployment", pod.Namespace, name[..^(hash.Length + 1)]),
             { Kind: { } kind, Name: { } name } => (kind, pod.Namespace, name),
-            _ => (pod.Annotation("kubernetes.io/config.mirror") is null ? "Pod" : "Node", pod.Namespace, pod.Name),
+            _ => (pod.Annotation(PodStates.MirrorAnnotation) is null ? "Pod" : "Node", pod.Namespace, pod.Name),
         };
 }

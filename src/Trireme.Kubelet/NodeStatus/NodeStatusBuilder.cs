@@ -20,7 +20,7 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine)
     {
         var (memory, disk) = (machine.MemoryBytes, machine.Disk.TotalBytes);
         return Resources(
-            memory - options.Reserved(EvictionSignal.MemoryAvailable, memory), disk - options.Reserved(EvictionSignal.NodeFsAvailable, disk));
+            Math.Max(0, memory - options.Reserved(EvictionSignal.MemoryAvailable, memory)), Math.Max(0, disk - options.Reserved(EvictionSignal.NodeFsAvailable, disk)));
     }
 
     /// <summary>Labels that every node carries, with those of the options.</summary>

@@ -54,6 +54,21 @@ public sealed class AnyObjectTests
         static ApiDocument Pod(string node) => YamlDocuments.Parse($"{{metadata: {{name: p, namespace: n}}, spec: {{nodeName: {node}, containers: [{{name: c, image: {node}}}]}}}}");
     }
 
+    [Fact]
+    public void A_small_request_gets_no_huge_answer()
+    {
+        var claims = string.Join(',', Enumerable.Range(0, 500).Select(i => $"{{name: c{i}}}"));
+        var pod = YamlDocuments.Parse($"spec: {{resourceClaims: [{{name: {new string('a', 50_000)}}}], containers: [{{resources: {{claims: [{claims}]}}}}]}}");
+        Assert.InRange(ObjectValidator.ValidateCreate(pod, BuiltInResources.Get("v1", "Pod")).Sum(error => error.Body.Length), 1, 2 << 20);
+    }
+
+    [Fact]
+    public void No_pod_becomes_a_mirror_by_its_status()
+    {
+        var (pod, old) = (YamlDocuments.Parse("metadata: {annotations: {kubernetes.io/config.mirror: x}}"), YamlDocuments.Parse("metadata: {}"));
+        Assert.Equal("Forbidden: may not add mirror pod annotation", ObjectValidator.ValidateUpdate(pod, old, BuiltInResources.Get("v1", "Pod"), "status").Single().Body);
+    }
+
     private static ApiDocument Make(ResourceDefinition resource, Random random)
     {
         var document = new ApiDocument((ApiObject)Value(resource.Schema.Root, random, 0)) { ApiVersion = resource.ApiVersion, Kind = resource.Kind };

@@ -119,6 +119,18 @@ public sealed class ConfiguredAdmissionTests
         Assert.DoesNotContain("f:by", changed.Text("metadata.managedFields"), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_namespace_does_not_escape_a_selector_by_the_labels_sent_with_its_status()
+    {
+        const string Rule = "{apiGroups: [''], apiVersions: [v1], operations: [UPDATE], resources: [namespaces/status]}";
+        await using var api = new RegistryHarness();
+        (await api.MakeAsync("/api/v1/namespaces", "metadata: {name: n, labels: {a: b}}")).Demand();
+        var policy = "matchConstraints: {namespaceSelector: {matchLabels: {a: b}}, resourceRules: [" + Rule + "]}, validations: [{expression: 'false'}]";
+        await PolicyAsync(api, "validating", policy, "validationActions: [Deny]");
+
+        (await api.MergeAsync("/api/v1/namespaces/n/status", """{"metadata":{"labels":null}}""")).Demand(422);
+    }
+
     private static string Hook(string name, string client, string more = "") =>
         $"{{name: {name}.example.com, clientConfig: {client}, sideEffects: None, admissionReviewVersions: [v1], rules: {OnMaps}, {more}}}";
 

@@ -74,6 +74,20 @@ public sealed class FieldOwnershipTests
             "application/apply-patch+yaml");
     }
 
+    [Fact]
+    public async Task What_is_no_longer_applied_goes_with_its_defaults()
+    {
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        (await ApplyAsync("configMap: {name: m}")).Demand(201);
+        Assert.Equal("""[{"name":"v","emptyDir":{}}]""", (await ApplyAsync("emptyDir: {}")).Demand(200).Text("template.spec.volumes"));
+
+        Task<Answer> ApplyAsync(string source) => api.SendAsync(
+            "PATCH",
+            "/api/v1/namespaces/default/podtemplates/t?fieldManager=m",
+            "{apiVersion: v1, kind: PodTemplate, template: {spec: {containers: [{name: c, image: i}], volumes: [{name: v, " + source + "}]}}}",
+            "application/apply-patch+yaml");
+    }
+
     private static Task<Answer> ApplyAsync(RegistryHarness api, string manager, string data) => api.SendAsync(
         "PATCH", $"{Maps}/m?fieldManager={manager}", $"apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: m\ndata:\n  {data}\n", "application/apply-patch+yaml");
 

@@ -43,8 +43,11 @@ internal sealed class Criteria(ApiObject match, bool allWithoutRules = false)
         }
 
         var isNamespace = request.Resource is { Group: "", Plural: "namespaces" };
+
+        // Labels sent through a subresource must not take a namespace out from under what guards it.
+        var itself = request.Subresource.Length == 0 ? request.Object ?? request.OldObject : request.OldObject;
         return _namespaces.MatchesEverything || (request.Namespace is null && !isNamespace)
-            || _namespaces.Matches((isNamespace ? request.Object ?? request.OldObject : await review.NamespaceAsync())?.Metadata.Labels) ? resource : null;
+            || _namespaces.Matches((isNamespace ? itself : await review.NamespaceAsync())?.Metadata.Labels) ? resource : null;
     }
 
     private bool HasLabels(ApiDocument? obj) => obj?["metadata"] is not null && _objects.Matches(obj.Metadata.Labels);
