@@ -1,6 +1,6 @@
 using Microsoft.IdentityModel.Tokens;
 using Trireme.Api.Documents;
-using Trireme.ApiServer.Webhooks;
+using Trireme.ApiServer.Requests;
 using Trireme.Primitives;
 
 namespace Trireme.ApiServer.Authn;
@@ -10,7 +10,7 @@ internal sealed class IssuerKeys(string issuer, Uri discovery, string? authoriti
 {
     private static readonly TimeSpan s_pace = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_age = TimeSpan.FromMinutes(5);
-    private readonly HttpClient _http = WebhookClient.Connect(authorities);
+    private readonly HttpClient _http = OutsideClient.Trusting(authorities);
     private readonly Lock _lock = new();
     private volatile IList<SecurityKey> _keys = [];
     private Task? _fetch;

@@ -23,12 +23,11 @@ internal sealed class WebhookException(string message, Exception? inner = null) 
 internal sealed class WebhookClient(ApiObject config, IResourceReader reader, TimeProvider time)
 {
     private const int MaxReplicas = 3;
-    private const int MaxAnswerBytes = 64 << 20;
     private static readonly TimeSpan s_disfavour = TimeSpan.FromSeconds(30);
 
     private readonly ApiObject? _service = config.GetObject("service");
     private readonly ConcurrentDictionary<Uri, long> _failed = new();
-    private readonly Lazy<HttpClient> _http = new(() => Connect(Encoding.UTF8.GetString(Convert.FromBase64String(config.GetString("caBundle") ?? ""))));
+    private readonly Lazy<HttpClient> _http = new(() => OutsideClient.Trusting(Encoding.UTF8.GetString(Convert.FromBase64String(config.GetString("caBundle") ?? ""))));
     private uint _turn;
 
     private string? Host => _service is null ? null : $"{_service.GetString("name")}.{_service.GetString("namespace")}.svc";
@@ -135,16 +134,4 @@ internal sealed class WebhookClient(ApiObject config, IResourceReader reader, Ti
         return ends[first..].Concat(ends[..first]).Select(e => new UriBuilder("https", e.Address, e.Port, _service.GetString("path")) { Query = query }.Uri)
             .OrderBy(_failed.ContainsKey).Take(MaxReplicas);
     }
-
-    // Nobody disposes it: calls may be under way when a configuration changes, and its connections end when they are idle.
-    public static HttpClient Connect(string? authorities) => new(new SocketsHttpHandler
-    {
-        UseProxy = false,
-        UseCookies = false,
-        AllowAutoRedirect = false,
-        SslOptions = { CertificateChainPolicy = authorities is null or "" ? null : OfflineChain.Trusting(PemCertificates.Read("the bundle of authorities", authorities)) },
-    })
-    {
-        MaxResponseContentBufferSize = MaxAnswerBytes,
-    };
 }

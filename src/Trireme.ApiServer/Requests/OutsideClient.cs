@@ -1,0 +1,21 @@
+using Trireme.Primitives;
+
+namespace Trireme.ApiServer.Requests;
+
+/// <summary>How servers that a configuration names are called: webhooks, and issuers of tokens.</summary>
+internal static class OutsideClient
+{
+    private const int MaxAnswerBytes = 64 << 20;
+
+    // Nobody disposes it: calls may be under way when a configuration changes, and its connections end when they are idle.
+    public static HttpClient Trusting(string? authorities) => new(new SocketsHttpHandler
+    {
+        UseProxy = false,
+        UseCookies = false,
+        AllowAutoRedirect = false,
+        SslOptions = { CertificateChainPolicy = authorities is null or "" ? null : OfflineChain.Trusting(PemCertificates.Read("the bundle of authorities", authorities)) },
+    })
+    {
+        MaxResponseContentBufferSize = MaxAnswerBytes,
+    };
+}
