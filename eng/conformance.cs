@@ -25,6 +25,7 @@ Console.WriteLine($"""
 
     Kubernetes' own suite against a lab of three servers, on {reports.SelectMany(r => r.Descendants("testsuite")).Max(s => (string?)s.Attribute("timestamp"))?[..10]}. Written by `eng/conformance.cs`;
     [CONTRIBUTING.md](../CONTRIBUTING.md#conformance) says how the suite was run, [limits.md](limits.md) what is missing. This is no certification.
+    What the suite does not see: [differences.md](differences.md).
 
     | group | passed | failed | not run |
     |---|---|---|---|

@@ -22,10 +22,19 @@ internal sealed class LimitRanger(ResourceLookup lookup) : IAdmissionPlugin
 
         foreach (var item in Items(request, "Container"))
         {
-            foreach (var container in Containers(spec))
+            var set = new List<string>();
+            foreach (var (list, sort) in (ReadOnlySpan<(string, string)>)[("containers", "container"), ("initContainers", "init container")])
             {
-                Default(container, "limits", item.GetObject("default"));
-                Default(container, "requests", item.GetObject("defaultRequest") ?? item.GetObject("default"));
+                foreach (var container in spec.GetArray(list)?.Objects ?? [])
+                {
+                    Default(container, sort, "request", item.GetObject("defaultRequest") ?? item.GetObject("default"), set);
+                    Default(container, sort, "limit", item.GetObject("default"), set);
+                }
+            }
+
+            if (set.Count > 0)
+            {
+                request.Object.Root.GetOrAddObject("metadata").GetOrAddObject("annotations")["kubernetes.io/limit-ranger"] = "LimitRanger plugin set: " + string.Join("; ", set);
             }
         }
 
@@ -79,15 +88,13 @@ internal sealed class LimitRanger(ResourceLookup lookup) : IAdmissionPlugin
                 request.Resource.GroupResource, request.Name, problems.Count == 1 ? problems[0] : $"[{string.Join(", ", problems)}]"));
     }
 
-    private static void Default(ApiObject container, string list, ApiObject? defaults)
+    private static void Default(ApiObject container, string sort, string bound, ApiObject? defaults, List<string> set)
     {
-        foreach (var (resource, quantity) in defaults ?? [])
+        var missing = (defaults ?? []).Select(d => d.Key).Where(resource => container.Find("resources", bound + "s", resource) is null).Order(StringComparer.Ordinal).ToList();
+        missing.ForEach(resource => container.GetOrAddObject("resources").GetOrAddObject(bound + "s")[resource] = defaults![resource]);
+        if (missing.Count > 0)
         {
-            var target = container.GetOrAddObject("resources").GetOrAddObject(list);
-            if (!target.ContainsKey(resource))
-            {
-                target.Set(resource, quantity);
-            }
+            set.Add($"{string.Join(", ", missing)} {bound} for {sort} {container.GetString("name")}");
         }
     }
 

@@ -38,6 +38,7 @@ internal static class PluginTable
             new RbacEscalation(lookup, reader),
             new DenyServiceExternalIPs(),
             new DeviceAdminAccess(lookup),
+            configured.ParameterAccess,
             configured,
             new ResourceQuotaAdmission(lookup, reader, quotas),
         ];

@@ -117,6 +117,7 @@ public sealed class AdmissionTests
         await api.GetAsync("/api/v1/namespaces/default/limitranges");
         var pod = (await api.PostAsync(Pods, Pod("p"))).Demand(201);
         Assert.Equal(("500m", "100m"), (pod.Text("spec.containers.0.resources.limits.cpu"), pod.Text("spec.containers.0.resources.requests.cpu")));
+        Assert.Contains("LimitRanger plugin set: cpu request for container c; cpu limit for container c", pod.Text("metadata.annotations"), StringComparison.Ordinal);
         var refused = (await api.PostAsync(Pods, Pod("q", "", """{"limits":{"cpu":"2"}}"""))).Demand(403);
         Assert.Contains("maximum cpu usage per Container is 1, but limit is 2", refused.Message, StringComparison.Ordinal);
     }

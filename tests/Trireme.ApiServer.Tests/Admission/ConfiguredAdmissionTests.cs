@@ -131,6 +131,26 @@ public sealed class ConfiguredAdmissionTests
         (await api.MergeAsync("/api/v1/namespaces/n/status", """{"metadata":{"labels":null}}""")).Demand(422);
     }
 
+    [Fact]
+    public async Task Nobody_reads_through_a_policy_what_he_may_not_read()
+    {
+        const string Policy = Group + "validatingadmissionpolicies/c", Binding = Group + "validatingadmissionpolicybindings/c";
+        await using var api = new RegistryHarness();
+        await PolicyAsync(api, "validating", "paramKind: {apiVersion: v1, kind: Secret}, validations: [{expression: 'true'}]", "validationActions: [Deny]");
+        (api.User, api.Allows) = (new("author"), a => a is { Resource: "configmaps" } or { Resource: "secrets", Verb: "get", Namespace: "own" });
+
+        (await api.MergeAsync(Binding, """{"spec":{"paramRef":{"namespace":"own","name":"s","parameterNotFoundAction":"Deny"}}}""")).Demand(200);
+        await RefusedAsync(Binding, """{"paramRef":{"namespace":"kube-system"}}""");
+        await RefusedAsync(Binding, """{"paramRef":{"name":null,"selector":{}}}""");
+        await RefusedAsync(Binding, """{"policyName":"later"}""");
+        (await api.MergeAsync(Policy, """{"spec":{"failurePolicy":"Ignore"}}""")).Demand(200);
+        (await api.MergeAsync(Policy, """{"spec":{"paramKind":{"kind":"ConfigMap"}}}""")).Demand(200);
+        await RefusedAsync(Policy, """{"paramKind":{"kind":"Secret"}}""");
+
+        async Task RefusedAsync(string path, string spec) =>
+            Assert.Contains("Forbidden: user author", (await api.MergeAsync(path, $$"""{"spec":{{spec}}}""")).Demand(422).Message, StringComparison.Ordinal);
+    }
+
     private static string Hook(string name, string client, string more = "") =>
         $"{{name: {name}.example.com, clientConfig: {client}, sideEffects: None, admissionReviewVersions: [v1], rules: {OnMaps}, {more}}}";
 

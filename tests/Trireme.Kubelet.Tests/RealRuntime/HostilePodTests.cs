@@ -67,6 +67,7 @@ public sealed class HostilePodTests : OnContainerd
         Rig.Api.Seed(new ServiceAccount { Metadata = new ObjectMeta { Name = "default", Namespace = "default" } });
         Rig.Run("trusted", spec =>
         {
+            spec.ServiceAccountName = "default";
             spec.Volumes =
             [
                 new Volume { Name = "secret", Secret = new SecretVolumeSource { SecretName = "password" } },

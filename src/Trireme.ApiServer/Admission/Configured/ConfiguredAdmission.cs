@@ -9,7 +9,7 @@ namespace Trireme.ApiServer.Admission.Configured;
 /// <summary>The admission that the cluster's own objects ask for: policies first, then webhooks, each in the order of their names (docs/decisions/webhooks.md).</summary>
 internal sealed class ConfiguredAdmission : IAdmissionPlugin
 {
-    private const string Group = "admissionregistration.k8s.io";
+    public const string Group = "admissionregistration.k8s.io";
 
     private readonly IResourceReader _reader;
     private readonly ResourceLookup _lookup;
@@ -41,6 +41,9 @@ internal sealed class ConfiguredAdmission : IAdmissionPlugin
     public static IReadOnlyList<string> Names { get; } = ["MutatingAdmissionPolicy", "MutatingAdmissionWebhook", "ValidatingAdmissionPolicy", "ValidatingAdmissionWebhook"];
 
     public string Name => Names[0];
+
+    /// <summary>The plugin that guards what policies read.</summary>
+    public ParameterAccess ParameterAccess => new(_lookup, _versions);
 
     /// <summary>Whether a webhook may be asked about a resource.</summary>
     public bool CallsOut(ResourceDefinition resource) => _mutating.CallsOut(resource) || _validating.CallsOut(resource);
