@@ -10,7 +10,7 @@ internal sealed class SilentMembers(TimeProvider time)
     private readonly Dictionary<ulong, long> _since = [];
 
     /// <summary>How long a voter may be away: longer than a machine takes to start.</summary>
-    public TimeSpan VoterPatience { get; init; } = TimeSpan.FromMinutes(5);
+    public TimeSpan VoterPatience { get; set; } = TimeSpan.FromMinutes(5);
 
     /// <summary>How long a learner may be away, which has no data that anybody would miss.</summary>
     public TimeSpan LearnerPatience { get; init; } = TimeSpan.FromMinutes(2);

@@ -16,7 +16,7 @@ internal sealed class StandbyKeeper(
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_afterFailure = TimeSpan.FromMinutes(1);
 
-    private readonly SilentMembers _silent = new(time) { VoterPatience = config().VoterPatience };
+    private readonly SilentMembers _silent = new(time);
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -56,6 +56,7 @@ internal sealed class StandbyKeeper(
 
         using var members = EtcdMembers.Connect(directory, current.AdvertiseAddress, time);
         var list = await members.ListAsync(cancellationToken);
+        _silent.VoterPatience = current.VoterPatience;
         if (_silent.Note(list) is [var lost, ..] && current.StandsBy)
         {
             if (await new MembershipExecutor(members, time, logger).StepAsync(list, [lost], cancellationToken) is MembershipStep.Remove removed)
