@@ -14,9 +14,6 @@ public static class ClusterDefaults
     /// <summary>Zone in which cluster DNS answers.</summary>
     public const string Domain = "cluster.local";
 
-    /// <summary>Where kubelets listen.</summary>
-    public const int KubeletPort = 10250;
-
     /// <summary>Where pods reach the DNS server of their own node; as with Kubernetes' NodeLocal DNSCache (KEP-1024).</summary>
     public static IPAddress NodeLocalDns { get; } = new([169, 254, 20, 10]);
 

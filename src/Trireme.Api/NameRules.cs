@@ -217,8 +217,6 @@ public static partial class NameRules
         return [.. new[] { "/", "%" }.Where(s => value.Contains(s, StringComparison.Ordinal)).Select(s => $"may not contain '{s}'")];
     }
 
-    public static IReadOnlyList<string> PortNumber(long port) => port is >= 1 and <= 65535 ? [] : ["must be between 1 and 65535, inclusive"];
-
     public static string MaxLength(int length) => $"must be no more than {length} characters";
 
     private const string QualifiedPattern = "([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]";

@@ -11,7 +11,7 @@ public sealed record ApiServerOptions
     public IReadOnlyList<IPAddress> BindAddresses { get; init; } = [IPAddress.Any];
 
     /// <summary>Port to listen on; 0 picks a free one.</summary>
-    public int SecurePort { get; init; } = 6443;
+    public int SecurePort { get; init; } = Ports.ApiServer;
 
     /// <summary>Address under which the rest of the cluster reaches this server; null when it must not be announced.</summary>
     public IPAddress? AdvertiseAddress { get; init; }
@@ -97,7 +97,7 @@ public sealed record ApiServerOptions
     public string? ProxyClientKeyFile { get; init; }
 
     /// <summary>Port of kubelets whose Node object names none.</summary>
-    public int KubeletPort { get; init; } = ClusterDefaults.KubeletPort;
+    public int KubeletPort { get; init; } = Ports.Kubelet;
 }
 
 /// <summary>How an extension server recognizes requests that this one passes on.</summary>

@@ -138,15 +138,10 @@ public sealed class ControllerManager
         _leading = true;
         _metrics.SetLeading(_options.LeaseName, true);
         _logger.LogInformation("Running {Count} controllers", _controllers.Count);
-        using var term = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         try
         {
-            var running = _controllers.Select(c => Task.Run(() => c.RunAsync(term.Token), CancellationToken.None)).ToList();
-
-            // A controller ends only when told to. One that fails takes the term down, and the campaign starts over.
-            await Task.WhenAny(running);
-            await term.CancelAsync();
-            await Task.WhenAll(running);
+            // A controller that fails takes the term down, and the campaign starts over.
+            await Loops.RunTogetherAsync(cancellationToken, _controllers.Select(Func<CancellationToken, Task> (c) => term => Task.Run(() => c.RunAsync(term), CancellationToken.None)));
         }
         finally
         {

@@ -73,7 +73,7 @@ public sealed record ControllerManagerOptions
     public System.Net.IPAddress BindAddress { get; init; } = System.Net.IPAddress.Loopback;
 
     /// <summary>Port of the health server; null for none.</summary>
-    public int? HealthPort { get; init; } = 10257;
+    public int? HealthPort { get; init; } = Ports.ControllerManager;
 
     /// <summary>HTTPS (self-signed) on the health port, as upstream's secure port.</summary>
     public bool HealthTls { get; init; } = true;

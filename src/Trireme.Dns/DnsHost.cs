@@ -10,8 +10,7 @@ using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Component.Resolver;
-using Trireme.Dns.Plugins.Cache;
-using Trireme.Dns.Plugins.Errors;
+using Trireme.Dns.Plugins;
 using Trireme.Dns.Plugins.Forward;
 using Trireme.Dns.Plugins.Kubernetes;
 using Trireme.Dns.Transport;
@@ -55,7 +54,7 @@ public static class DnsHost
         controller.Restore();
 
         // 2. Listen, before the API is reached: names outside of the cluster are answered all along.
-        var (handler, probe) = CreateChain(options, store, controller, metrics, time, logger);
+        var (handler, probe) = PluginTable.Create(options, Upstreams(options, logger), store, controller, metrics, time, logger);
         var udp = new List<UdpServer>();
         var tcp = new List<TcpServer>();
         try
@@ -95,7 +94,7 @@ public static class DnsHost
         var records = new ServiceRecords(DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, options.ClusterCidr, options.ServiceCidr);
         using var controller = new RecordController(store, informers, null, records, null, options.CacheDirectory, time, logger);
         controller.Restore();
-        var (handler, probe) = CreateChain(options, store, controller, metrics, time, logger);
+        var (handler, probe) = PluginTable.Create(options, Upstreams(options, logger), store, controller, metrics, time, logger);
         await Loops.RunTogetherAsync(cancellationToken, controller.RunAsync, probe, async stop =>
         {
             var pauses = new Backoff(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(10));
@@ -114,23 +113,6 @@ public static class DnsHost
                 }
             }
         });
-    }
-
-    /// <returns>What answers, and the loop that looks after its upstream servers. <see cref="Chain"/> explains the order.</returns>
-    private static (QueryHandler Handler, Func<CancellationToken, Task> Probe) CreateChain(
-        DnsOptions options, RecordStore store, RecordController controller, MetricsRegistry metrics, TimeProvider time, ILogger logger)
-    {
-        var forward = new ForwardPlugin(Upstreams(options, logger), time, logger);
-        var loop = new LoopPlugin(forward, time, logger);
-        var chain = new Chain(
-        [
-            new ErrorsPlugin(metrics, time, logger),
-            loop,
-            new KubernetesPlugin(store, DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, (uint)options.NegativeTtl, () => controller.IsReady, new Random()),
-            new CachePlugin(new CacheOptions { MaxTtl = options.CacheTtl, MaxNegativeTtl = options.CacheTtl }, metrics, time, () => forward.AllAreDown),
-            forward,
-        ]);
-        return (new QueryHandler(chain), stop => Loops.RunTogetherAsync(stop, forward.ProbeAsync, loop.ProbeAsync));
     }
 
     private static List<IUpstream> Upstreams(DnsOptions options, ILogger logger)

@@ -57,10 +57,10 @@ public sealed record KubeletOptions
     /// <summary>Address of the HTTPS server.</summary>
     public string Address { get; init; } = "0.0.0.0";
 
-    public int Port { get; init; } = ClusterDefaults.KubeletPort;
+    public int Port { get; init; } = Ports.Kubelet;
 
     /// <summary>Port of plain <c>/healthz</c> on 127.0.0.1; 0 for none.</summary>
-    public int HealthzPort { get; init; } = 10248;
+    public int HealthzPort { get; init; } = Ports.KubeletHealthz;
 
     /// <summary>How often the node's Lease is renewed.</summary>
     public TimeSpan NodeLeaseRenewInterval { get; init; } = TimeSpan.FromSeconds(4);

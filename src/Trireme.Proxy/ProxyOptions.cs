@@ -38,5 +38,5 @@ public sealed record ProxyOptions
 
     public IPAddress HealthAddress { get; init; } = IPAddress.Loopback;
 
-    public int HealthPort { get; init; } = 10256;
+    public int HealthPort { get; init; } = Ports.ProxyHealthz;
 }

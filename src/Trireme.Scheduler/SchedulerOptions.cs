@@ -1,3 +1,5 @@
+using Trireme.Api;
+
 namespace Trireme.Scheduler;
 
 /// <summary>How the scheduler runs. Names and defaults are kube-scheduler's unless said otherwise.</summary>
@@ -40,7 +42,7 @@ public sealed record SchedulerOptions
     public System.Net.IPAddress BindAddress { get; init; } = System.Net.IPAddress.Loopback;
 
     /// <summary>HTTPS port of the health and metrics server; null starts none.</summary>
-    public int? SecurePort { get; init; } = 10259;
+    public int? SecurePort { get; init; } = Ports.Scheduler;
 
     /// <summary>Seed of the choice among equal nodes; null takes one from the clock.</summary>
     public int? Seed { get; init; }

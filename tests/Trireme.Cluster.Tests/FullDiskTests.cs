@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Supervision;
 using Trireme.TestKit;

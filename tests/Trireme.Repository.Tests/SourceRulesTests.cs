@@ -81,7 +81,12 @@ public partial class SourceRulesTests
     [InlineData("\"topology.kubernetes.io/zone\"", "WellKnownLabels.cs")]
     [InlineData("\"kubernetes.io/service-name\"", "WellKnownLabels.cs")]
     [InlineData("\"node.kubernetes.io/not-ready\"", "WellKnownTaints.cs")]
-    [InlineData("10250", "ClusterDefaults.cs")]
+    [InlineData("10250", "Ports.cs")]
+    [InlineData("10248", "Ports.cs")]
+    [InlineData("10256", "Ports.cs")]
+    [InlineData("10257", "Ports.cs")]
+    [InlineData("10259", "Ports.cs")]
+    [InlineData(" 6443", "Ports.cs")]
     [InlineData("Math.Pow(2", "")] // pauses grow in Backoff
     [InlineData("/0.1.0", "")]
     [InlineData("\"1.36", "ProductVersion.cs")]

@@ -1,5 +1,5 @@
-using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Models.Rbac.V1;
+using Trireme.Api.Selectors;
 
 namespace Trireme.ApiServer.Authz;
 
@@ -37,24 +37,10 @@ public static class RoleAggregation
 
         foreach (var other in all)
         {
-            if (selectors.Exists(s => Selects(s, other.Metadata.Labels)))
+            if (selectors.Exists(s => LabelRequirements.Of(s).Matches(other.Metadata.Labels)))
             {
                 Collect(other, all, seen, rules);
             }
         }
-    }
-
-    private static bool Selects(LabelSelector selector, Dictionary<string, string>? labels)
-    {
-        string? Value(string key) => labels?.GetValueOrDefault(key);
-        return (selector.MatchLabels ?? []).All(l => Value(l.Key) == l.Value)
-            && (selector.MatchExpressions ?? []).TrueForAll(e => e.Operator switch
-            {
-                "In" => Value(e.Key ?? "") is { } value && (e.Values ?? []).Contains(value),
-                "NotIn" => Value(e.Key ?? "") is not { } value || !(e.Values ?? []).Contains(value),
-                "Exists" => Value(e.Key ?? "") is not null,
-                "DoesNotExist" => Value(e.Key ?? "") is null,
-                _ => false,
-            });
     }
 }

@@ -50,7 +50,7 @@ internal sealed class DispatchStage(
     // What has no objects in the store, or leads to a node, is answered here; everything else is the registry's.
     private Task ResourceAsync(HttpContext http, RequestInfo info, UserInfo user) => (info.Group, info.Version, info.Resource, info.Subresource) switch
     {
-        ("", "v1", "pods", "log" or "exec" or "attach" or "portforward" or "proxy") => ConnectAsync(http, info, user),
+        ("", "v1", "pods", var subresource) when LongRunning.IsStream(subresource) => ConnectAsync(http, info, user),
         ("", "v1", "nodes" or "services", "proxy") => ConnectAsync(http, info, user),
         ("", "v1", "serviceaccounts", "token") => tokenRequests.HandleAsync(http, info, user),
         (MetricsHandler.Group, "v1beta1", "nodes" or "pods", "") => usage.HandleAsync(http, info),

@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.Api;
 
 namespace Trireme.Cluster.Membership;
 

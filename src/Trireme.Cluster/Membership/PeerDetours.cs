@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Cluster.Engines;
 
 namespace Trireme.Cluster.Membership;

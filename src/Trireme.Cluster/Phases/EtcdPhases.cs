@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Supervision;

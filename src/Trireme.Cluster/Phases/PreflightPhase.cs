@@ -4,6 +4,7 @@ using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Text;
 using System.Text.RegularExpressions;
+using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;

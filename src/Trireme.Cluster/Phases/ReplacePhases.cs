@@ -1,4 +1,5 @@
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
@@ -21,7 +22,7 @@ internal static class ReplacePhases
         var name = context.Member!;
         using var client = context.CreateClient(context.ServerUrls(), ServerCertificates.Admin);
         var node = await ApiRetry.RunAsync(stop => client.FindAsync<Node>(null, name, stop), context.Time, cancellationToken);
-        if (node?.Status?.Conditions?.Find(c => c.Type == "Ready")?.Status == "True")
+        if (node?.IsReady() == true)
         {
             throw new PhaseException($"Node {name} is ready: the machine is not lost, or has been for less than half a minute. 'trireme reset' on it takes it out");
         }

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json;
+using Trireme.Api;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Phases;

@@ -4,6 +4,7 @@ using Trireme.Api;
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
+using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Balancing;
@@ -231,7 +232,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         node.Metadata.Name ?? "",
         node.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.Zone) ?? "",
         node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true,
-        node.Status?.Conditions?.Any(c => c is { Type: "Ready", Status: "True" }) == true,
+        node.IsReady(),
         node.Status?.Addresses?.FirstOrDefault(a => a.Type == "InternalIP")?.Address ?? "",
         node.Status?.NodeInfo?.KubeletVersion ?? "",
         MemberlessServer.WordOf(node) == MemberlessServer.StandsBy);

@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Membership;

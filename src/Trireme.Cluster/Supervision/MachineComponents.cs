@@ -228,7 +228,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
 
         if (config is { IsServer: true, Schedulable: false })
         {
-            arguments.AddRange(["--register-with-taints", "node-role.kubernetes.io/control-plane=:NoSchedule"]);
+            arguments.AddRange(["--register-with-taints", $"{WellKnownLabels.ControlPlane}=:NoSchedule"]);
         }
 
         return arguments;

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Engines;
@@ -44,7 +45,7 @@ internal sealed class NodeFencing(
         try
         {
             var nodes = (await client.Confirmed().ListAsync<Node>(null, null, cancellationToken)).Items;
-            foreach (var node in nodes.Where(n => Readiness(n) == "True" && Mark(n)?.Value == Fenced))
+            foreach (var node in nodes.Where(n => n.IsReady() && Mark(n)?.Value == Fenced))
             {
                 node.Spec!.Taints!.Remove(Mark(node)!);
                 await client.UpdateAsync(node, cancellationToken);
@@ -66,7 +67,7 @@ internal sealed class NodeFencing(
 
     private async Task<string?> ChooseAsync(IReadOnlyList<Node> nodes, CancellationToken cancellationToken)
     {
-        var silent = nodes.Where(n => Readiness(n) == "Unknown").ToList();
+        var silent = nodes.Where(n => n.Readiness() == "Unknown").ToList();
         var workers = nodes.Where(n => n.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) != true).ToList();
         var areFew = silent.Count * 2 <= nodes.Count && silent.Intersect(workers).Count() <= Math.Max(workers.Count / 2, 1);
 
@@ -89,7 +90,7 @@ internal sealed class NodeFencing(
         }
 
         // One that was heard of in its last moment is off all the same. It is switched off once more when its silence shows, for only that proves that nobody has switched it on since.
-        if (await client.Confirmed().FindAsync<Node>(null, name, cancellationToken) is { } node && Readiness(node) == "Unknown" && Mark(node) is null)
+        if (await client.Confirmed().FindAsync<Node>(null, name, cancellationToken) is { } node && node.Readiness() == "Unknown" && Mark(node) is null)
         {
             ((node.Spec ??= new()).Taints ??= []).Add(new Taint { Key = WellKnownTaints.OutOfService, Value = Fenced, Effect = TaintEffect.NoExecute, TimeAdded = time.GetUtcNow() });
             await client.UpdateAsync(node, cancellationToken);
@@ -113,8 +114,6 @@ internal sealed class NodeFencing(
             return e is Win32Exception ? e.Message : $"it took more than {s_programPatience.TotalMinutes:0} minutes";
         }
     }
-
-    private static string? Readiness(Node node) => node.Status?.Conditions?.Find(c => c.Type == "Ready")?.Status;
 
     private static Taint? Mark(Node node) => node.Spec?.Taints?.Find(t => t.Key == WellKnownTaints.OutOfService);
 }

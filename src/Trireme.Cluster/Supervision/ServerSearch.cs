@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;

@@ -2,7 +2,9 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
@@ -165,7 +167,7 @@ internal sealed class UpgradeHands(
     private async Task<string?> NodeAsync(IApiClient api, CancellationToken cancellationToken)
     {
         var node = await api.FindAsync<Node>(null, config().Name, cancellationToken);
-        return node?.Status?.Conditions?.Any(c => c is { Type: "Ready", Status: "True" }) == true ? null : $"the node is not ready (see {directory.LogOf(MachineComponents.Kubelet)})";
+        return node?.IsReady() == true ? null : $"the node is not ready (see {directory.LogOf(MachineComponents.Kubelet)})";
     }
 
     // Caught up is who has what the others had when they were asked first.

@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;

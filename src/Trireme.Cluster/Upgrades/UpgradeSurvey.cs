@@ -1,6 +1,7 @@
 using System.Net;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Cluster.Membership;
 using Trireme.Storage;
 
@@ -20,7 +21,7 @@ internal static class UpgradeSurvey
         return new UpgradeMachine(node.Metadata.Name!, isServer, UpgradeOrders.ReportOf(node))
         {
             LeadsStore = member?.Status?.IsLeader == true,
-            Trouble = node.Status?.Conditions?.Any(c => c is { Type: "Ready", Status: "True" }) != true ? "its node is not ready"
+            Trouble = !node.IsReady() ? "its node is not ready"
                 : !isServer ? null
                 : member is not { IsHealthy: true } && MemberlessServer.WordOf(node) is null ? "its store member does not answer"
                 : !IPAddress.TryParse(address, out var server) || !isReady(server) ? "its API server is not ready"

@@ -67,7 +67,7 @@ internal sealed class NodeDisruption
             return PodMeasures.Evict;
         }
 
-        var ready = node.Status?.Conditions?.Find(c => c.Type == "Ready")?.Status;
+        var ready = node.Readiness();
         if (_verdicts is not { IsMassFailure: false } verdicts || ready is not ("False" or "Unknown")
             || (ready == "Unknown" && !verdicts.Silent.Contains(node.Metadata.Name!)))
         {

@@ -125,7 +125,7 @@ internal sealed class NodeLifecycleController : Controller
         _health.Retain(nodes.Select(n => n.Metadata.Name!).ToHashSet(StringComparer.Ordinal));
         foreach (var node in nodes)
         {
-            _health.Observe(node.Metadata.Name!, NodeDisruption.ZoneOf(node), SignOfLife(node), Ready(node) is not "False");
+            _health.Observe(node.Metadata.Name!, NodeDisruption.ZoneOf(node), SignOfLife(node), node.Readiness() is not "False");
         }
 
         var verdicts = _health.Judge();
@@ -144,15 +144,13 @@ internal sealed class NodeLifecycleController : Controller
             {
                 await SetUnknownAsync(node, cancellationToken);
             }
-            else if (isSilent || Ready(node) is "False")
+            else if (isSilent || node.Readiness() is "False")
             {
                 // Again and again: what was held back by the rate or by a mass failure is due some time.
                 Enqueue(node);
             }
         }
     }
-
-    private static string? Ready(Node node) => node.Status?.Conditions?.Find(c => c.Type == "Ready")?.Status;
 
     private string SignOfLife(Node node)
     {

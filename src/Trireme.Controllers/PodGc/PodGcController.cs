@@ -122,7 +122,7 @@ internal sealed class PodGcController : Controller
 
     private bool IsOutOfService(string node) =>
         _nodes.Indexer.Get(null, node) is { } found
-        && found.Status?.Conditions?.Find(c => c.Type == "Ready")?.Status != "True"
+        && !found.IsReady()
         && found.Spec?.Taints?.Exists(t => t.Key == WellKnownTaints.OutOfService) == true;
 
     private PodCondition NodeIsGone() => new()

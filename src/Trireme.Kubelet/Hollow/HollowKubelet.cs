@@ -226,7 +226,7 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
             Capacity = resources,
             Allocatable = resources,
             Addresses = [new NodeAddress { Type = NodeAddressType.InternalIP, Address = AddressOf(name) }, new NodeAddress { Type = NodeAddressType.Hostname, Address = name }],
-            DaemonEndpoints = new NodeDaemonEndpoints { KubeletEndpoint = new DaemonEndpoint { Port = ClusterDefaults.KubeletPort } },
+            DaemonEndpoints = new NodeDaemonEndpoints { KubeletEndpoint = new DaemonEndpoint { Port = Ports.Kubelet } },
             NodeInfo = new NodeSystemInfo
             {
                 MachineID = name, SystemUUID = name, BootID = name, KernelVersion = "hollow", OsImage = "hollow", ContainerRuntimeVersion = "hollow://1.0.0",
@@ -277,7 +277,7 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
         {
             var nodes = await client.ListAsync<Node>(null, new ListOptions { ResourceVersion = "0" }, cancellationToken);
             var lost = nodes.Items.Where(n => _names.Contains(n.Metadata.Name!)
-                && n.Status?.Conditions?.Any(c => c is { Type: NodeConditionType.Ready, Status: "True" }) != true);
+                && !n.IsReady());
             foreach (var node in lost)
             {
                 node.Status = StatusOf(node.Metadata.Name!, node.Status, time.GetUtcNow());

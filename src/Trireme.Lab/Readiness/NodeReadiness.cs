@@ -1,5 +1,6 @@
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Client;
 
 namespace Trireme.Lab.Readiness;
@@ -71,7 +72,7 @@ public sealed class NodeReadiness(
     }
 
     private static bool IsReady(Node node) =>
-        node.Spec?.PodCIDR is { Length: > 0 } && node.Status?.Conditions?.Any(c => c is { Type: "Ready", Status: "True" }) == true;
+        node.Spec?.PodCIDR is { Length: > 0 } && node.IsReady();
 
     private static string Explain(LabMachine machine, List<Node> nodes)
     {

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Cluster;
 
 namespace Trireme.Lab.Simulation;
@@ -11,7 +12,7 @@ public sealed class SimulatedLab(LabStore store, LabSpec lab, string program)
     private string Address => lab.Machines[0].Address;
 
     private BackgroundProgram Server => new(
-        store.FolderOf(lab.Name), "server", program, ["server", "--data-dir", Data, "--bind-address", Address, "--secure-port", "6443"]);
+        store.FolderOf(lab.Name), "server", program, ["server", "--data-dir", Data, "--bind-address", Address, "--secure-port", $"{Ports.ApiServer}"]);
 
     private BackgroundProgram Nodes => new(
         store.FolderOf(lab.Name),

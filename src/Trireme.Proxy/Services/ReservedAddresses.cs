@@ -15,11 +15,12 @@ namespace Trireme.Proxy.Services;
 /// <param name="Machines">Addresses of nodes and API servers, the virtual one included.</param>
 public sealed record ReservedAddresses(IPNetwork ClusterCidr, IPNetwork ServiceCidr, IReadOnlySet<IPAddress> Machines)
 {
-    /// <summary>
-    /// Ports of etcd, the API server, the kubelet and the other components (https://kubernetes.io/docs/reference/networking/ports-and-protocols/), that of an upgrade, and that of
-    /// SSH, by which a machine is mended.
-    /// </summary>
-    private static readonly HashSet<int> s_reserved = [22, 2379, 2380, 2381, 6443, 7444, 10248, 10249, ClusterDefaults.KubeletPort, 10256, 10257, 10259];
+    /// <summary>The cluster's own ports, that of kube-proxy's metrics, and that of SSH, by which a machine is mended.</summary>
+    private static readonly HashSet<int> s_reserved =
+    [
+        22, 10249, Ports.EtcdClient, Ports.EtcdPeer, Ports.EtcdMetrics, Ports.ApiServer, Ports.Programs, Ports.Search,
+        Ports.Kubelet, Ports.KubeletHealthz, Ports.ProxyHealthz, Ports.ControllerManager, Ports.Scheduler,
+    ];
 
     /// <summary>The addresses as the API knows them.</summary>
     public static ReservedAddresses Of(ProxyOptions options, IEnumerable<Node> nodes, EndpointSlice? apiServers)

@@ -43,7 +43,7 @@ internal static class ApiServerCommand
 
     private static readonly Option<string[]> s_bindAddresses = ComponentFlags.List("--bind-address", "Address to listen on; may be repeated; all by default");
 
-    private static readonly Option<int> s_securePort = MachineOptions.Port(new Option<int>("--secure-port") { Description = "Port to listen on", DefaultValueFactory = _ => 6443 });
+    private static readonly Option<int> s_securePort = MachineOptions.Port(new Option<int>("--secure-port") { Description = "Port to listen on", DefaultValueFactory = _ => Ports.ApiServer });
 
     private static readonly Option<string?> s_tlsCertFile = FilePath("--tls-cert-file", "Serving certificate and chain; reloaded when replaced");
 

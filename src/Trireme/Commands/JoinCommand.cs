@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Trireme.Api;
 using Trireme.Cluster;
 using Trireme.Cluster.Phases;
 using Trireme.Component.Flags;

@@ -105,9 +105,9 @@ internal static class KubeletCommand
 
     private static readonly Option<IPAddress> s_address = ComponentFlags.Address("--address", "Address of the HTTPS server", IPAddress.Any);
 
-    private static readonly Option<int> s_port = new("--port") { Description = "Port of the HTTPS server", DefaultValueFactory = _ => ClusterDefaults.KubeletPort };
+    private static readonly Option<int> s_port = new("--port") { Description = "Port of the HTTPS server", DefaultValueFactory = _ => Ports.Kubelet };
 
-    private static readonly Option<int> s_healthzPort = new("--healthz-port") { Description = "Port of /healthz on 127.0.0.1; 0 for none", DefaultValueFactory = _ => 10248 };
+    private static readonly Option<int> s_healthzPort = new("--healthz-port") { Description = "Port of /healthz on 127.0.0.1; 0 for none", DefaultValueFactory = _ => Ports.KubeletHealthz };
 
     private static readonly Option<int> s_verbosity = ComponentFlags.Verbosity();
 

@@ -29,7 +29,7 @@ internal static class ProxyCommand
         };
         var mtu = new Option<int>("--mtu") { Description = "Largest packet of the pod network; 0 leaves it to the kernel" };
         var healthAddress = ComponentFlags.Address("--healthz-bind-address", "Address of the health endpoints", IPAddress.Loopback);
-        var healthPort = new Option<int>("--healthz-port") { Description = "Port of the health endpoints", DefaultValueFactory = _ => 10256 };
+        var healthPort = new Option<int>("--healthz-port") { Description = "Port of the health endpoints", DefaultValueFactory = _ => Ports.ProxyHealthz };
         var verbosity = ComponentFlags.Verbosity();
         return new Command("proxy", "Run the network proxy of a node")
         {

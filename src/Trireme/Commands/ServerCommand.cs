@@ -10,6 +10,7 @@ using Trireme.Client;
 using Trireme.Client.Configuration;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Flags;
+using Trireme.Component.Lifetime;
 using Trireme.Controllers;
 using Trireme.Output;
 using Trireme.Primitives;
@@ -37,7 +38,7 @@ internal static class ServerCommand
 
     private static readonly Option<string[]> s_bindAddresses = ComponentFlags.List("--bind-address", "Address to listen on; may be repeated; 127.0.0.1 by default");
 
-    private static readonly Option<int> s_securePort = MachineOptions.Port(new Option<int>("--secure-port") { Description = "Port to listen on; 0 picks a free one", DefaultValueFactory = _ => 6443 });
+    private static readonly Option<int> s_securePort = MachineOptions.Port(new Option<int>("--secure-port") { Description = "Port to listen on; 0 picks a free one", DefaultValueFactory = _ => Ports.ApiServer });
 
     private static readonly Option<string> s_serviceRange = new("--service-cluster-ip-range") { Description = "Range of cluster IPs", DefaultValueFactory = _ => ClusterDefaults.ServiceRange };
 
@@ -87,15 +88,11 @@ internal static class ServerCommand
         var pki = EnsurePki(directory, addresses, result.GetValue(s_serviceRange)!, time, loggers);
         await using var store = await EncryptAsync(sqlite, pki, result, loggers, time, cancellationToken);
         var host = ApiServerProcess.CreateHost(Options(result, pki, addresses), store, loggers, time);
-        using var failing = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var apiStop = new CancellationTokenSource();
         var api = host.RunAsync(apiStop.Token);
         try
         {
-            var components = ComponentsAsync(result, host, pki, directory, addresses, loggers, time, failing.Token);
-            await WaitAsync(api, components, failing.Token);
-            await failing.CancelAsync();
-            await components;
+            await Loops.RunTogetherAsync(cancellationToken, api.WaitAsync, stop => ComponentsAsync(result, host, pki, directory, addresses, loggers, time, stop));
         }
         finally
         {
@@ -150,38 +147,21 @@ internal static class ServerCommand
 
         using var controllersClient = CreateClient(pki, ServerCertificates.ControllerManager, addresses, port, loggers, time);
         using var schedulerClient = CreateClient(pki, ServerCertificates.Scheduler, addresses, port, loggers, time);
-        var controllers = ControllerManager.RunAsync(
-            new ControllerManagerOptions
-            {
-                LeaderElect = false,
-                HealthPort = null,
-                ClusterCidr = result.GetValue(s_clusterRange)!,
-                ServiceClusterIpRange = result.GetValue(s_serviceRange)!,
-                RootCaFile = pki.PathOf("ca.crt"),
-                ClusterSigningCertFile = pki.PathOf("ca.crt"),
-                ClusterSigningKeyFile = pki.PathOf("ca.key"),
-                ApiServerCertFile = pki.PathOf(ServerCertificates.ApiServer + ".crt"),
-            },
-            controllersClient,
-            loggers,
-            time,
-            stopping);
-        var scheduler = SchedulerHost.RunAsync(new SchedulerOptions { LeaderElect = false, SecurePort = null }, schedulerClient, loggers, time, stopping);
-        await Task.WhenAll(controllers, scheduler);
-    }
-
-    /// <summary>Ends at the stop signal, or when a part ends before it: then the whole process ends with that part's failure.</summary>
-    private static async Task WaitAsync(Task api, Task components, CancellationToken stopping)
-    {
-        var stopped = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var onStop = stopping.UnsafeRegister(static s => ((TaskCompletionSource)s!).TrySetResult(), stopped);
-        var first = await Task.WhenAny(api, components, stopped.Task);
-        if (first == components && components.IsCompletedSuccessfully)
+        var controllers = new ControllerManagerOptions
         {
-            first = await Task.WhenAny(api, stopped.Task);
-        }
-
-        await first;
+            LeaderElect = false,
+            HealthPort = null,
+            ClusterCidr = result.GetValue(s_clusterRange)!,
+            ServiceClusterIpRange = result.GetValue(s_serviceRange)!,
+            RootCaFile = pki.PathOf("ca.crt"),
+            ClusterSigningCertFile = pki.PathOf("ca.crt"),
+            ClusterSigningKeyFile = pki.PathOf("ca.key"),
+            ApiServerCertFile = pki.PathOf(ServerCertificates.ApiServer + ".crt"),
+        };
+        await Loops.RunTogetherAsync(
+            stopping,
+            stop => ControllerManager.RunAsync(controllers, controllersClient, loggers, time, stop),
+            stop => SchedulerHost.RunAsync(new SchedulerOptions { LeaderElect = false, SecurePort = null }, schedulerClient, loggers, time, stop));
     }
 
     private static ApiServerOptions Options(ParseResult result, PkiDirectory pki, IReadOnlyList<IPAddress> addresses) => new()

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Trireme.Api;
 using Trireme.Cluster.Membership;
 using Trireme.TestKit.Network;
 

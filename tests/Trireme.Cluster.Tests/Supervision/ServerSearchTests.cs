@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Supervision;

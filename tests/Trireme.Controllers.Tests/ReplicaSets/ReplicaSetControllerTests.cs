@@ -110,11 +110,13 @@ public sealed class ReplicaSetControllerTests
             : null;
         harness.Api.Seed(Objects.ReplicaSet(3));
         await harness.UntilAsync(() => Failure(harness) is not null);
-        var first = Failure(harness)!;
+        var reported = Version();
 
-        await harness.StaysAsync(() => Failure(harness) is { } now && now.Message == first.Message && now.LastTransitionTime == first.LastTransitionTime, TimeSpan.FromMinutes(2));
+        // What is stored counts, not what is tried: a try that has not seen the first report yet repeats it, and meets a conflict.
+        await harness.StaysAsync(() => Version() == reported, TimeSpan.FromMinutes(2));
         Assert.InRange(harness.Api.Writes.Count(w => w is { Verb: "create", Resource: "pods" }), 5, 30);
-        Assert.Single(harness.Api.Writes, w => w is { Subresource: "status", Resource: "replicasets.apps" });
+
+        string? Version() => harness.Api.Peek<ReplicaSet>(Objects.Ns, "web")!.Metadata.ResourceVersion;
     }
 
     [Fact]

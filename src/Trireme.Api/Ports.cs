@@ -1,10 +1,9 @@
-using Trireme.Api;
-
-namespace Trireme.Cluster;
+namespace Trireme.Api;
 
 /// <summary>Ports that every machine uses.</summary>
 public static class Ports
 {
+    /// <summary>The API, on servers.</summary>
     public const int ApiServer = 6443;
 
     /// <summary>The machine's own balancer over all API servers, on the loopback address.</summary>
@@ -22,7 +21,7 @@ public static class Ports
     /// <summary>etcd's plain health and metrics, on the loopback address.</summary>
     public const int EtcdMetrics = 2381;
 
-    public const int Kubelet = ClusterDefaults.KubeletPort;
+    public const int Kubelet = 10250;
     public const int KubeletHealthz = 10248;
     public const int ControllerManager = 10257;
     public const int Scheduler = 10259;
