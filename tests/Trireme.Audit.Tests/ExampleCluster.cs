@@ -16,10 +16,12 @@ internal sealed class ExampleCluster : IAsyncDisposable
     private static readonly DateTimeOffset s_now = new(2026, 6, 1, 0, 0, 0, TimeSpan.Zero);
 
     private readonly ApiObject _beside;
+    private readonly ApiObject _states;
 
     public ExampleCluster(string changes = "{}")
     {
         var (sound, changed) = (Load("sound.yaml"), YamlDocuments.Parse(changes).Root);
+        _states = sound.GetObject("States")!;
         _beside = changed.GetObject("Inventory") ?? [];
         foreach (var key in sound.Concat(changed).Select(p => p.Key).Distinct().Where(key => !changed.IsNull(key)))
         {
@@ -52,15 +54,20 @@ internal sealed class ExampleCluster : IAsyncDisposable
 
     public ValueTask DisposeAsync() => Api.DisposeAsync();
 
-    private void Seed(string kind, string name, IEnumerable<ApiObject> patches)
+    private static ApiObject Merge(string version, string kind, ApiObject merged, IEnumerable<ApiObject> patches)
     {
-        var version = AuditedKind.All.Single(k => k.Resource.Kind == kind).Resource.ApiVersion;
-        var merged = new ApiDocument(version, kind) { Metadata = { Name = name, CreationTimestamp = s_now.AddDays(-9) } }.Root;
         foreach (var patch in patches)
         {
             Assert.True(StrategicMergePatch.TryApply(merged, patch.Clone(), BuiltInResources.Get(version, kind).Schema.Root, out merged, out var error), error);
         }
 
+        return merged;
+    }
+
+    private void Seed(string kind, string name, IEnumerable<ApiObject> patches)
+    {
+        var version = AuditedKind.All.Single(k => k.Resource.Kind == kind).Resource.ApiVersion;
+        var merged = Merge(version, kind, new ApiDocument(version, kind) { Metadata = { Name = name, CreationTimestamp = s_now.AddDays(-9) } }.Root, patches);
         var obj = ManifestReader.Read(ApiDocument.Parse(merged.ToString().Replace("NAME", name, StringComparison.Ordinal)), "default")!;
         if (merged["facts"] is { } facts)
         {
@@ -73,14 +80,16 @@ internal sealed class ExampleCluster : IAsyncDisposable
             Api.Seed((dynamic)obj);
         }
 
-        foreach (var (index, node) in (nodes ?? []).Index())
+        foreach (var (index, words) in (nodes ?? []).Select(text => text.Split(' ')).Index())
         {
+            var node = words[0] == "nowhere" ? null : words[0];
             PodTemplateSpec template = obj is Pod own ? new PodTemplateSpec { Metadata = own.Metadata, Spec = own.Spec } : ((dynamic)obj).Spec.Template;
             var pod = new Pod { Metadata = template.Metadata!, Spec = template.Spec, Status = new() { Phase = "Running", Conditions = [new() { Type = "Ready", Status = "True" }] } }.Clone();
             (pod.Metadata.Namespace, pod.Metadata.Name, pod.Metadata.CreationTimestamp, pod.Spec!.NodeName) = (obj.Metadata.Namespace, $"{name}-{index}", obj.Metadata.CreationTimestamp, node);
             pod.Metadata.Labels!["pod-template-hash"] = "1f";
-            pod.Metadata.OwnerReferences = [new() { ApiVersion = version, Kind = obj is Pod ? "Node" : "ReplicaSet", Name = name + "-1f", Uid = "1", Controller = true }];
-            Api.Seed(pod);
+            (string Kind, string? Name) owner = kind switch { "Pod" => ("Node", node), "Deployment" => ("ReplicaSet", name + "-1f"), _ => (kind, name) };
+            pod.Metadata.OwnerReferences = [new() { ApiVersion = version, Kind = owner.Kind, Name = owner.Name, Uid = "1", Controller = true }];
+            Api.Seed(ModelJson.Read<Pod>(Merge("v1", "Pod", ApiNode.Parse(ModelJson.ToUtf8(pod)).AsObject()!, words.Skip(1).Select(state => _states.GetObject(state)!)).ToUtf8()));
         }
     }
 }

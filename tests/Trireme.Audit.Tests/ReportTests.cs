@@ -5,6 +5,7 @@ using Trireme.Audit.Checking;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Page;
 using Trireme.Audit.Reading;
+using Trireme.Audit.Rules;
 
 namespace Trireme.Audit.Tests;
 
@@ -33,6 +34,17 @@ public sealed class ReportTests
 
         Assert.Equal(["store-voters", "bare-pod"], (await after.CheckAsync(new() { Known = known })).Findings.Select(f => f.Rule));
         Assert.Equal(["store-voters"], (await after.CheckAsync(new() { Since = (await after.ReadAsync()).Now.AddDays(-1) })).Findings.Select(f => f.Rule));
+    }
+
+    [Fact]
+    public async Task A_rule_is_explained_without_a_network()
+    {
+        await using var cluster = new ExampleCluster(Lonely);
+        var report = await cluster.CheckAsync();
+        var rules = ApiNode.Parse(report.ToSarif())["runs"]!.AsArray()!.Single()["tool"]!["driver"]!["rules"]!.AsArray()!;
+
+        Assert.Equal("trireme check rules single-replica", Assert.Single(report.Findings).Link);
+        Assert.All(RuleTable.All.Zip(rules), pair => Assert.StartsWith(pair.First.Why, pair.Second["help"]!["text"]!.AsString(), StringComparison.Ordinal));
     }
 
     [Fact]

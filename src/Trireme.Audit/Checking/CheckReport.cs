@@ -60,8 +60,8 @@ public sealed record CheckReport(IReadOnlyList<Finding> Findings, int Ignored, I
     }
 
     private static bool IsOld(Finding finding, CheckOptions options) => (options.Known.TryGetValue(finding.Id, out var before) && before >= finding.Level)
-        || (finding is { Level: < Level.Critical, Subject.Object.Metadata: { } meta } && (meta.ManagedFields ?? []).Select(m => m.Time).Append(meta.CreationTimestamp)
-            .Concat(finding.Subject.Pods.SelectMany(p => p.Status?.Conditions ?? []).Select(c => c.LastTransitionTime)).Max() < options.Since);
+        || (finding is { Level: < Level.Critical, Subject.Object: { } obj }
+            && finding.Subject.Pods.SelectMany(p => p.Status?.Conditions ?? []).Select(c => c.LastTransitionTime).Append(obj.LastChange).Max() < options.Since);
 
     private static bool IsIgnored(Finding finding, ClusterModel cluster)
     {

@@ -11,7 +11,13 @@ public static class Sarif
     /// <summary>One run with all rules and its results.</summary>
     public static string ToSarif(this CheckReport report)
     {
-        var rules = RuleTable.All.Select(r => new ApiObject { ["id"] = r.Name, ["shortDescription"] = Text(r.Why.Split(". ")[0]), ["fullDescription"] = Text(r.Why), ["help"] = Text(r.Why) });
+        var rules = RuleTable.All.Select(r => new ApiObject
+        {
+            ["id"] = r.Name,
+            ["shortDescription"] = Text(r.Why.Split(". ")[0]),
+            ["fullDescription"] = Text(r.Why),
+            ["help"] = Text($"{r.Why}\n\nWhere it is meant, say so by the annotation `{CheckReport.IgnoreAnnotation}: {r.Name}`. In a terminal: `{Finding.LinkTo(r.Name)}`."),
+        });
         var unseen = report.Unseen.Select(what => new ApiObject { ["level"] = "note", ["message"] = Text("Not looked at: " + what) });
         var run = new ApiObject
         {

@@ -35,11 +35,13 @@ public sealed record Finding(Level Level, Subject Subject, string Evidence, stri
     /// <summary>The same from one run to the next.</summary>
     public string Id => $"{Rule}/{Subject.Kind}/{Subject.Namespace}/{Subject.Name}";
 
-    /// <summary>Where the rule is described, from the top of Trireme's sources.</summary>
-    public string Link => $"docs/rules.md#{Rule}";
+    /// <summary>The command that describes the rule: it works wherever the program is, and without a network.</summary>
+    public string Link => LinkTo(Rule);
 
     /// <summary>The manifest that it is in; null in a cluster.</summary>
     public string? File { get; init; }
+
+    internal static string LinkTo(string rule) => $"trireme check rules {rule}";
 }
 
 /// <summary>What a finding is about: an object, or with the kind <c>Cluster</c> a part of the whole.</summary>

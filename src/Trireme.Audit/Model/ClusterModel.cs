@@ -56,6 +56,11 @@ internal sealed class ClusterModel(Inventory inventory)
 
     public IReadOnlyList<Domain> Domains => field ??= [.. Domain.All(this)];
 
+    /// <summary>Those that nodes run from files.</summary>
+    public IEnumerable<Pod> StaticPods => All<Pod>().Where(p => p.IsActive() && OwnerOf(p).Kind == "Node");
+
+    public Health Health => field ??= new(this);
+
     public Placement Placement => field ??= new(this);
 
     /// <summary>What the loss of each domain would do.</summary>
@@ -88,7 +93,10 @@ internal sealed class ClusterModel(Inventory inventory)
     }
 
     /// <summary>Whether it has had its time to start.</summary>
-    public bool IsSettled(IKubernetesObject obj) => !(Inventory.Now - obj.Metadata.CreationTimestamp < TimeSpan.FromMinutes(1));
+    public bool IsSettled(IKubernetesObject obj) => IsSettled(obj.Metadata.CreationTimestamp);
+
+    /// <summary>Whether controllers have had their time to answer what happened then.</summary>
+    public bool IsSettled(DateTimeOffset? since) => !(Inventory.Now - since < TimeSpan.FromMinutes(1));
 
     public IEnumerable<Workload> Under(PodDisruptionBudget budget) => budget.Spec?.Selector is { } selector ? Selected(budget.Namespace, LabelRequirements.Of(selector)) : [];
 
@@ -96,8 +104,13 @@ internal sealed class ClusterModel(Inventory inventory)
 
     public IEnumerable<PodDisruptionBudget> BudgetsOf(Workload workload) => In<PodDisruptionBudget>(workload.Namespace).Where(b => DisruptionBudgets.Selects(b, workload.Labels));
 
-    /// <summary>Whether other workloads answer for each of its Services too, as beside a canary.</summary>
-    public bool HasStandIn(Workload workload) => ServicesOf(workload).Any() && ServicesOf(workload).All(s => Behind(s).Any(other => other != workload && other.Least > 0));
+    /// <summary>Whether other workloads answer for each of its Services too, as beside a canary, and are not lost together with it.</summary>
+    public bool HasStandIn(Workload workload) => ServicesOf(workload).Any() && ServicesOf(workload).All(service => Behind(service).Any(other => other != workload && other.Least > 0
+        && (other.Pods.Count == 0 && !Knows<Pod>() ? other.Pin is null || other.Pin != workload.Pin
+            : Health.IsCatchingUp(other) || (other.Serving.Count > 0 && Holding(Behind(service).SelectMany(w => w.Serving)) is null))));
+
+    /// <summary>The smallest domain that holds all of these that is ready; null when they outlive any, or more are on their way.</summary>
+    public Domain? Holding(IReadOnlyList<Workload> workloads) => workloads.Any(Health.IsCatchingUp) ? null : Holding(workloads.SelectMany(w => w.Serving));
 
     /// <summary>The workloads that a host's name or address leads to, if it is one of this cluster's.</summary>
     public IReadOnlyList<Workload> At(string host) => _at.GetValueOrDefault(host) ?? (_at[host] = [.. All<Service>()
@@ -119,6 +132,7 @@ internal sealed class ClusterModel(Inventory inventory)
             || workload.Spec.Runs("ingress-nginx/controller") || workload.Spec.Runs("traefik:") => "all traffic through Ingresses",
         _ when workload.Spec.Runs("csi-attacher") || workload.Spec.Runs("csi-provisioner") => "making and attaching volumes, also for the pods that the same loss moves",
         var words when words.Exists(w => w.Split('=') is ["leader-elect" or "leader-election" or "enable-leader-election", .. var value] && value is [] or ["true"])
+            || (words.Exists(w => w.StartsWith("leader-election-namespace", StringComparison.Ordinal)) && !words.Contains("leader-elect=false"))
             || workload.Pods.Any(p => LeaseHolders.Contains(p.Name)) => "the work of an elected controller",
         _ => null,
     };
@@ -149,10 +163,15 @@ internal sealed class ClusterModel(Inventory inventory)
     private IEnumerable<Workload> FindWorkloads()
     {
         var pods = All<Pod>().Where(p => p.IsActive()).GroupBy(OwnerOf).ToDictionary(g => g.Key, g => g.ToList());
+        var leaving = All<Pod>().Where(p => p.Metadata.DeletionTimestamp is not null).ToLookup(OwnerOf);
         var autoscalers = All<HorizontalPodAutoscaler>().ToLookup(a => (a.Spec?.ScaleTargetRef?.Kind, a.Namespace, a.Spec?.ScaleTargetRef?.Name));
+
+        // cluster-proportional-autoscaler sets the replicas by the nodes, which manifests do not show: they are taken for several.
+        var proportional = All<Deployment>().Select(d => (d.Namespace, Spec: d.Spec?.Template?.Spec)).Where(d => !Knows<Pod>() && d.Spec.Runs("proportional-autoscaler"))
+            .Select(d => (d.Namespace, d.Spec.Words.Flag("--target")?.Split('/')[^1])).ToHashSet();
         List<Workload> known =
         [
-            .. All<Deployment>().Select(d => Make(d, ("Deployment", d.Namespace, d.Name), d.Spec?.Template, d.Spec?.Replicas ?? 1)),
+            .. All<Deployment>().Select(d => Make(d, ("Deployment", d.Namespace, d.Name), d.Spec?.Template, Math.Max(d.Spec?.Replicas ?? 1, proportional.Contains((d.Namespace, d.Name)) ? 2 : 0))),
             .. All<StatefulSet>().Select(s => Make(s, ("StatefulSet", s.Namespace, s.Name), s.Spec?.Template, s.Spec?.Replicas ?? 1)),
             .. All<DaemonSet>().Select(d => Make(d, ("DaemonSet", d.Namespace, d.Name), d.Spec?.Template, null)),
         ];
@@ -171,6 +190,7 @@ internal sealed class ClusterModel(Inventory inventory)
                 Replicas = replicas ?? own.Count,
                 Autoscaler = autoscalers[key].FirstOrDefault(),
                 Pods = own,
+                Leaving = [.. leaving[key]],
                 Serving = [.. own.Where(p => p.IsReady() && Find<Node>(null, p.Spec?.NodeName)?.IsUp != false)],
             };
         }

@@ -118,7 +118,7 @@ internal sealed class ControlPlane(ClusterModel cluster)
         // An address that is no node's may be a balancer's.
         return Servers.Count == 0 ? []
             : listed.Count > 0 && listed.TrueForAll(a => NodeAt(a) is not null) ? listed.Select(a => NodeAt(a)!.Name)
-            : Servers.Where(s => s.IsUp).Select(s => s.Name);
+            : Servers.Where(s => s.IsUp && PodsOf("kube-apiserver").All(p => p.Spec?.NodeName != s.Name || p.IsReady())).Select(s => s.Name);
     }
 
     private IEnumerable<StoreMember> FindMembers()

@@ -18,10 +18,16 @@ internal sealed class Loss
         StopsDns = AreDown(cluster.Dns);
         Backends = [.. cluster.Backends.Where(b => b.IsNeeded && AreDown(b.Workloads))];
         var homeless = cluster.Placement.Homeless(pods.Where(p => p.Workload.Kind is not ("DaemonSet" or "Pod")), domain).ToList();
-        WithoutRoom = [.. homeless.Where(h => h.LacksRoom).Select(h => h.Workload)];
+        WithoutRoom = [.. homeless.Where(h => h.Obstacle == Obstacle.Room).Select(h => h.Workload)];
+        HeldBySpread = [.. homeless.Where(h => h.Obstacle == Obstacle.Spread).Select(h => h.Workload)];
         foreach (var unplaced in homeless.GroupBy(h => h.Workload).Where(g => g.Count() == g.Key.Serving.Count))
         {
-            Stuck[unplaced.Key] = unplaced.First().LacksRoom ? "no other node has room for it" : "no other node suits it, or reaches its volume";
+            Stuck[unplaced.Key] = unplaced.First().Obstacle switch
+            {
+                Obstacle.Room => "no other node has room for it",
+                Obstacle.Spread => "its spread constraints allow no other node",
+                _ => "no other node suits it, or reaches its volume",
+            };
         }
 
         foreach (var workload in Down.Where(w => StopsStore || StopsApi || cluster.RecoveryOf(w) is null))
@@ -52,6 +58,9 @@ internal sealed class Loss
 
     /// <summary>Once for each pod that would find no room.</summary>
     public IReadOnlyList<Workload> WithoutRoom { get; }
+
+    /// <summary>Once for each pod that its spread constraints would keep off all nodes that are left.</summary>
+    public IReadOnlyList<Workload> HeldBySpread { get; }
 
     /// <summary>Of <see cref="Down"/> those that would stay so for a reason of their own.</summary>
     public Dictionary<Workload, string> Stuck { get; } = [];

@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Networking.V1;
 
 namespace Trireme.Audit.Model;
 
@@ -15,6 +16,9 @@ internal static partial class ObjectTraits
         public string Name => obj.Metadata.Name ?? "";
 
         public string? Namespace => obj.Metadata.Namespace is { Length: > 0 } name ? name : null;
+
+        /// <summary>When it or its status was last written; null in a manifest.</summary>
+        public DateTimeOffset? LastChange => (obj.Metadata.ManagedFields ?? []).Select(m => m.Time).Append(obj.Metadata.CreationTimestamp).Max();
 
         public string? Label(string key) => obj.Metadata.Labels?.GetValueOrDefault(key);
 
@@ -30,6 +34,12 @@ internal static partial class ObjectTraits
         public string? Zone => node.Label(WellKnownLabels.Zone);
 
         public IEnumerable<string> Addresses => (node.Status?.Addresses ?? []).Select(a => a.Address).OfType<string>();
+    }
+
+    extension(Ingress ingress)
+    {
+        public IEnumerable<IngressServiceBackend> Backends =>
+            (ingress.Spec?.Rules ?? []).SelectMany(r => r.Http?.Paths ?? []).Select(p => p.Backend).Append(ingress.Spec?.DefaultBackend).Select(b => b?.Service).OfType<IngressServiceBackend>();
     }
 
     extension(PodSpec? spec)

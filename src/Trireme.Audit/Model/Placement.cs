@@ -7,7 +7,7 @@ using Trireme.Api.Selectors;
 
 namespace Trireme.Audit.Model;
 
-/// <summary>Where pods could run: by selectors, taints, volumes, their own anti-affinity and host ports, requests and addresses. It knows no spread constraints.</summary>
+/// <summary>Where pods could run: by selectors, taints, volumes, their own anti-affinity and host ports, hard spread constraints, requests and addresses. It knows no affinity to other pods.</summary>
 internal sealed class Placement(ClusterModel cluster)
 {
     private const string Pods = "pods";
@@ -19,6 +19,7 @@ internal sealed class Placement(ClusterModel cluster)
     private readonly Dictionary<string, List<Node>> _suitedByWishes = [];
     private readonly Dictionary<Workload, List<Node>> _suited = [];
     private readonly Dictionary<(List<Node>, string), List<Node>> _withRoom = [];
+    private readonly Dictionary<Workload, List<Skew>> _skews = [];
 
     /// <summary>The nodes that would take a workload's pod if they had room.</summary>
     /// <param name="workload">Whose.</param>
@@ -41,26 +42,32 @@ internal sealed class Placement(ClusterModel cluster)
     public decimal RoomFor(Workload workload, Node node) => Needs(workload.Spec).Min(need => Math.Max(Math.Floor(Free(node, need.Resource) / need.Amount), 0));
 
     /// <summary>Finds places for the pods of a lost domain, the largest first.</summary>
-    /// <returns>Those for which there is none, and whether it is room that lacks.</returns>
-    public IEnumerable<(Workload Workload, bool LacksRoom)> Homeless(IEnumerable<(Workload Workload, Pod Pod)> pods, Domain lost)
+    /// <returns>Those for which there is none, and why.</returns>
+    public IEnumerable<(Workload Workload, Obstacle Obstacle)> Homeless(IEnumerable<(Workload Workload, Pod Pod)> pods, Domain lost)
     {
         var taken = new Dictionary<(Node, string), decimal>();
+        var spread = new Dictionary<Workload, List<Skew>>();
         foreach (var (workload, pod) in pods.OrderByDescending(p => (p.Pod.Spec?.Priority ?? 0, PodResources.Requested(p.Pod, "memory"), PodResources.Requested(p.Pod, "cpu"))))
         {
             var needs = Needs(pod.Spec);
             var key = (Suited(workload), string.Join(' ', needs));
             var roomy = _withRoom.GetValueOrDefault(key) ?? (_withRoom[key] = Suited(workload).FindAll(n => needs.TrueForAll(need => Free(n, need.Resource) >= need.Amount)));
-            bool IsOpen(Node n) => !lost.Machines.Contains(n.Name) && !IsTaken(workload, pod, n, lost);
+            var skews = spread.GetValueOrDefault(workload) ?? (spread[workload] = SkewsOf(workload).ConvertAll(s => s.Without(lost)));
+            bool IsLeft(Node n) => !lost.Machines.Contains(n.Name) && !IsTaken(workload, pod, n, lost);
+            bool IsOpen(Node n) => skews.TrueForAll(s => s.Allows(n)) && IsLeft(n);
             if (Reaching(roomy, pod).FirstOrDefault(n => needs.TrueForAll(need => Free(n, need.Resource) - taken.GetValueOrDefault((n, need.Resource)) >= need.Amount) && IsOpen(n)) is { } node)
             {
                 needs.ForEach(need => taken[(node, need.Resource)] = taken.GetValueOrDefault((node, need.Resource)) + need.Amount);
+                skews.ForEach(s => s.Add(node));
             }
             else
             {
-                yield return (workload, Eligible(workload, pod).Any(IsOpen));
+                yield return (workload, Eligible(workload, pod).Any(IsOpen) ? Obstacle.Room : Eligible(workload, pod).Any(IsLeft) ? Obstacle.Spread : Obstacle.Suitability);
             }
         }
     }
+
+    private List<Skew> SkewsOf(Workload workload) => _skews.GetValueOrDefault(workload) ?? (_skews[workload] = [.. workload.HardSpreads.Select(c => new Skew(cluster, workload, c))]);
 
     private IEnumerable<Node> Reaching(List<Node> nodes, Pod? pod) =>
         pod is not null && TiesOf(pod) is [_, ..] ties ? nodes.Where(n => ties.TrueForAll(t => t.Match(n.Name, n.Metadata.Labels))) : nodes;
@@ -71,6 +78,7 @@ internal sealed class Placement(ClusterModel cluster)
         NodeSelector = workload.Spec.NodeSelector,
         Tolerations = workload.Spec.Tolerations,
         Affinity = new() { NodeAffinity = workload.Spec.Affinity?.NodeAffinity },
+        TopologySpreadConstraints = [.. workload.HardSpreads.Select(c => new TopologySpreadConstraint { TopologyKey = c.TopologyKey })],
     }));
 
     private List<Node> Suited(PodSpec wishes)
@@ -79,7 +87,8 @@ internal sealed class Placement(ClusterModel cluster)
         return _suitedByWishes.GetValueOrDefault(key) ?? (_suitedByWishes[key] =
         [
             .. cluster.Nodes.Where(n => n.IsUp && n.Spec?.Unschedulable != true && (wishes.NodeName is null or "" || wishes.NodeName == n.Name)
-                && selection.Matches(n.Name, n.Metadata.Labels) && tolerations.FirstUntolerated([.. n.Spec?.Taints ?? []]) is null),
+                && selection.Matches(n.Name, n.Metadata.Labels) && tolerations.FirstUntolerated([.. n.Spec?.Taints ?? []]) is null
+                && wishes.TopologySpreadConstraints!.TrueForAll(c => n.Label(c.TopologyKey ?? "") is not null)),
         ]);
     }
 
@@ -103,4 +112,17 @@ internal sealed class Placement(ClusterModel cluster)
 
         return free;
     }
+}
+
+/// <summary>Why a pod would find no node.</summary>
+internal enum Obstacle
+{
+    /// <summary>None suits it, or reaches its volume.</summary>
+    Suitability,
+
+    /// <summary>Its spread constraints forbid those that do.</summary>
+    Spread,
+
+    /// <summary>Those that it may go to are full.</summary>
+    Room,
 }

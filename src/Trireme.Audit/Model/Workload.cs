@@ -37,6 +37,15 @@ internal sealed class Workload(IKubernetesObject obj, PodTemplateSpec? template)
     /// <summary>Those that are ready, on nodes that are.</summary>
     public IReadOnlyList<Pod> Serving { get; init; } = [];
 
+    /// <summary>Those that are being deleted.</summary>
+    public IReadOnlyList<Pod> Leaving { get; init; } = [];
+
+    /// <summary>The one node that its template names; null for none.</summary>
+    public string? Pin => Spec.NodeName is { Length: > 0 } name ? name : Spec.NodeSelector?.GetValueOrDefault(WellKnownLabels.Hostname);
+
+    /// <summary>The spread constraints for which a pod is left without a node.</summary>
+    public IEnumerable<TopologySpreadConstraint> HardSpreads => (Spec.TopologySpreadConstraints ?? []).Where(c => c.WhenUnsatisfiable == "DoNotSchedule");
+
     /// <summary>Whether people choose its replicas and its template, so that a patch can mend it.</summary>
     public bool IsScaled => Object is not Pod && Kind != "DaemonSet";
 

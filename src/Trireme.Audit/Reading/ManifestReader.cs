@@ -3,6 +3,7 @@ using Trireme.Api.Conversion;
 using Trireme.Api.Defaulting;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
+using Trireme.Api.Models.Autoscaling.V2;
 using Trireme.Api.Schema;
 using Trireme.Primitives;
 
@@ -35,6 +36,11 @@ public static class ManifestReader
 
     internal static IKubernetesObject? Read(ApiDocument document, string @namespace)
     {
+        if (document.Kind == "ScaledObject" && document.ApiVersion.StartsWith("keda.sh/", StringComparison.Ordinal))
+        {
+            return AutoscalerOf(document, @namespace);
+        }
+
         if (AuditedKind.All.FirstOrDefault(k => k.Resource.Kind == document.Kind) is not { Resource: var wanted } kind
             || BuiltInResources.Find(wanted.Group, document.ApiVersion.Split('/')[^1], wanted.Plural) is not { } given
             || document.ApiVersion.Split('/') is var parts && (parts.Length == 1 ? "" : parts[0]) != wanted.Group)
@@ -57,5 +63,29 @@ public static class ManifestReader
         read.Metadata.Name ??= read.Metadata.GenerateName ?? "";
         read.Metadata.Namespace = !wanted.Namespaced ? null : read.Metadata.Namespace is { Length: > 0 } named ? named : @namespace;
         return read;
+    }
+
+    // The one that KEDA will make of it, with KEDA's defaults. Its target names no replicas, and would be taken for one.
+    private static HorizontalPodAutoscaler AutoscalerOf(ApiDocument scaled, string @namespace)
+    {
+        var spec = scaled.Root.GetObject("spec");
+        var target = spec?.GetObject("scaleTargetRef");
+        return new()
+        {
+            Kind = HorizontalPodAutoscaler.Resource.Kind,
+            Metadata = new()
+            {
+                Name = $"keda-hpa-{scaled.Metadata.Name}",
+                Namespace = scaled.Metadata.Namespace is { Length: > 0 } named ? named : @namespace,
+                Annotations = scaled.Root.GetObject("metadata")?.GetObject("annotations")?.ToDictionary(a => a.Key, a => a.Value.AsString() ?? ""),
+                OwnerReferences = [new() { Kind = scaled.Kind, Name = scaled.Metadata.Name, Controller = true }],
+            },
+            Spec = new()
+            {
+                ScaleTargetRef = new() { Kind = target?.GetString("kind") ?? "Deployment", Name = target?.GetString("name") },
+                MinReplicas = Math.Max(spec?.GetInt32("minReplicaCount") ?? 0, 1),
+                MaxReplicas = spec?.GetInt32("maxReplicaCount") ?? 100,
+            },
+        };
     }
 }

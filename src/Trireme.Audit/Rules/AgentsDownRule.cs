@@ -1,3 +1,4 @@
+using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Audit.Findings;
@@ -7,13 +8,25 @@ namespace Trireme.Audit.Rules;
 
 internal sealed class AgentsDownRule() : Rule(
     "agents-down",
-    "A node whose network or storage agent does not work looks ready, and is no place to move to.")
+    "A node whose network or storage agent does not work, or was never made, looks ready, and is no place to move to.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from workload in cluster.Workloads
-        let broken = workload.Pods.Where(p => !p.IsReady() && cluster.IsSettled(p) && cluster.Find<Node>(null, p.Spec?.NodeName)?.IsUp == true).ToList()
-        where workload.Kind == "DaemonSet" && broken.Count > 0
+        where workload.Kind == "DaemonSet"
+        let broken = workload.Pods.Where(p => cluster.Find<Node>(null, NodeOf(p))?.IsUp == true && cluster.Health.TroubleOf(p) is not null).ToList()
+        let nodes = broken.Select(NodeOf).Concat(Unserved(cluster, workload)).ToList()
+        where nodes.Count > 0
+        let isNeeded = workload.Namespace == ClusterModel.System || workload.Spec.PriorityClassName == "system-node-critical"
         select new Finding(
-            workload.Namespace == ClusterModel.System && broken.Count > workload.Serving.Count ? Level.Critical : Level.Warning, Subject.Of(workload),
-            $"it is not ready on {broken.Select(p => p.Spec?.NodeName).Listed()}", "what it does for these nodes", "now, and " + UntilSomebodyActs, Mend.Kubectl("See why", "describe", broken[0]));
+            isNeeded && nodes.Count > workload.Serving.Except(broken).Count() ? Level.Critical : Level.Warning, Subject.Of(workload),
+            $"it does not work on {nodes.Listed()}: {(broken.Count > 0 ? cluster.Health.TroubleOf(broken[0]) : "no pod is made there")}", "what it does for these nodes",
+            "now, and " + UntilSomebodyActs, Mend.Kubectl("See why", "describe", broken.FirstOrDefault() ?? workload.Object));
+
+    // Not by its status: that is stale where its controller is what does not work.
+    private static IEnumerable<string?> Unserved(ClusterModel cluster, Workload workload) => workload.Object is DaemonSet && cluster.Knows<Pod>() && !cluster.Health.IsChanging(workload)
+        ? cluster.Placement.Eligible(workload, null).Where(cluster.IsSettled).Select(n => n.Name).Except(workload.Pods.Select(NodeOf))
+        : [];
+
+    // One that finds no room names its node by affinity alone.
+    private static string? NodeOf(Pod pod) => pod.Spec?.NodeName is { Length: > 0 } name ? name : new NodeSelection(pod.Spec).NodeNames()?.FirstOrDefault();
 }

@@ -10,7 +10,7 @@ internal sealed class BackendSingleRule() : Rule(
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from backends in cluster.Backends.Where(b => b.IsNeeded && b.Workloads.Count > 0).GroupBy(b => b.Workloads[0])
         let workloads = backends.First().Workloads
-        let domain = cluster.Holding(workloads.SelectMany(w => w.Serving))
+        let domain = cluster.Holding(workloads)
         let isOne = workloads.Sum(w => w.Least) == 1
         where isOne || domain is not null
         select new Finding(

@@ -10,7 +10,7 @@ internal sealed class DnsReplicasRule() : Rule(
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from dns in cluster.Dns.Take(1)
-        let domain = cluster.Holding(cluster.Dns.SelectMany(w => w.Serving))
+        let domain = cluster.Holding(cluster.Dns)
         let isOne = cluster.Dns.Sum(w => w.Least) == 1
         let isAway = cluster.Knows<Pod>() && cluster.Dns.All(w => w.Serving.Count == 0)
         where isAway || domain is not null || (isOne && cluster.Nodes.Count != 1)

@@ -1,3 +1,4 @@
+using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Pods;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Model;
@@ -6,13 +7,26 @@ namespace Trireme.Audit.Rules;
 
 internal sealed class ElectedComponentsRule() : Rule(
     "elected-components",
-    "Of several servers only one has a scheduler or a controller manager that works.")
+    "Of several servers only one has a scheduler or a controller manager that works, or none renews their lease.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
-        from component in new[] { "kube-scheduler", "kube-controller-manager" }
-        let pods = cluster.ControlPlane.PodsOf(component).ToList()
-        where cluster.ControlPlane.Servers.Count > 1 && pods.Count > 0 && pods.Count(p => p.IsReady()) < 2
+        new[] { "kube-scheduler", "kube-controller-manager" }.SelectMany(component => Idle(cluster, component).Concat(Alone(cluster, component)));
+
+    // By the nodes' clocks, not the reader's; and without a quorum their leases stand still too. One server may do without elections.
+    private static IEnumerable<Finding> Idle(ClusterModel cluster, string component) =>
+        from lease in cluster.In<Lease>(ClusterModel.System)
+        where lease.Name == component && cluster.ControlPlane.Servers.Count != 1
+        let clocks = cluster.Nodes.Where(n => n.IsUp).Select(n => cluster.Find<Lease>("kube-node-lease", n.Name)?.Spec?.RenewTime).Where(time => time is not null).Order().ToList()
+        where clocks.Count > 0 && clocks[clocks.Count / 2] - lease.Spec?.RenewTime > TimeSpan.FromMinutes(5)
         select new Finding(
-            Level.Critical, Subject.Of(component), $"{pods.Count(p => p.IsReady())} on {cluster.ControlPlane.Servers.Count} servers is ready", "that lost pods are replaced", UntilRepair,
+            Level.Critical, Subject.Of(component), $"nobody has renewed its lease since {lease.Spec!.RenewTime:u}", "that lost pods are replaced", "now, and " + UntilSomebodyActs,
+            Mend.Kubectl("See who held it last, and read its log there", "describe", lease));
+
+    private static IEnumerable<Finding> Alone(ClusterModel cluster, string component) =>
+        from pods in new[] { cluster.ControlPlane.PodsOf(component).ToList() }
+        let ready = pods.Count(p => p.IsReady() && cluster.ControlPlane.NodeAt(p.Spec?.NodeName ?? "")?.IsUp != false)
+        where cluster.ControlPlane.Servers.Count > 1 && pods.Count > 0 && ready < 2
+        select new Finding(
+            Level.Critical, Subject.Of(component), $"{ready} on {cluster.ControlPlane.Servers.Count} servers is ready", "that lost pods are replaced", UntilRepair,
             Mend.Run("Give each server its manifest in /etc/kubernetes/manifests", $"kubectl get pods -n kube-system -o wide -l component={component}"));
 }

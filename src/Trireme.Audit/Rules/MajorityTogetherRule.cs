@@ -11,10 +11,16 @@ internal sealed class MajorityTogetherRule() : Rule(
         from workload in cluster.Workloads
         let needed = cluster.BudgetsOf(workload).Where(b => cluster.Under(b).Count() == 1).Max(b => b.Spec?.MinAvailable?.Scaled(workload.Replicas, roundUp: true))
             ?? (workload is { Kind: "StatefulSet", Replicas: > 2 } ? (workload.Replicas / 2) + 1 : 0)
-        from pods in workload.Serving.GroupBy(p => p.Spec?.NodeName)
-        let left = workload.Serving.Count - pods.Count()
-        where pods.Count() > 1 && left > 0 && left < needed
+        where needed > 1 && workload.Serving.Count > 2 && !cluster.Health.IsCatchingUp(workload)
+        let nodes = workload.Serving.CountBy(p => p.Spec?.NodeName ?? "").ToDictionary()
+        from domain in cluster.Domains
+        let here = domain.Machines.Sum(name => nodes.GetValueOrDefault(name))
+        let left = workload.Serving.Count - here
+        where here > 1 && left > 0 && left < needed
+
+        // A budget is written for drains, which take one machine at a time.
         select new Finding(
-            Level.Warning, Subject.Of(workload), $"{pods.Count()} of its {workload.Serving.Count} ready replicas hang on {pods.Key}", $"the {needed} that its budget, or a vote, needs",
-            cluster.Outage(workload), Mend.Spread(cluster, workload, overZones: false));
+            domain.IsMachine || (workload.Kind == "StatefulSet" && left <= workload.Replicas / 2) ? Level.Warning : Level.Info, Subject.Of(workload),
+            $"{here} of its {workload.Serving.Count} ready replicas hang on {domain}", $"the {needed} that its budget, or a vote, needs", cluster.Outage(workload),
+            Mend.Spread(cluster, workload, domain.Kind == "zone"));
 }

@@ -1,5 +1,6 @@
 using Trireme.Api.Models.Admissionregistration.V1;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Networking.V1;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Model;
 
@@ -7,7 +8,7 @@ namespace Trireme.Audit.Rules;
 
 internal sealed class NodeAddressRule() : Rule(
     "node-address",
-    "Whoever is told the address of one node is lost with it. Looked at: the URLs of webhooks, external IPs of Services, and the images, variables and arguments of containers.")
+    "Whoever is told the address of one node is lost with it. Looked at: the URLs of webhooks, the outside addresses of Services and Ingresses, and the images, variables and arguments of containers.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         (from webhook in Backend.Webhooks(cluster)
@@ -22,8 +23,29 @@ internal sealed class NodeAddressRule() : Rule(
             select Found(Level.Warning, Subject.Of(workload), node, "what it needs from there"))
         .Concat(
             from service in cluster.All<Service>()
-            from node in NodesIn(cluster, service.Spec?.ExternalIPs ?? [])
-            select Found(Level.Warning, Subject.Of(service), node, "all traffic to it from outside"));
+            from node in Only(cluster, AddressesOf(service))
+            select Reached(Subject.Of(service), node))
+        .Concat(
+            from ingress in cluster.All<Ingress>()
+            let addresses = (ingress.Status?.LoadBalancer?.Ingress ?? []).Select(i => i.Ip ?? i.Hostname).ToList()
+            from node in Only(cluster, addresses)
+
+            // An Ingress repeats the address of its controller's Service, and there it is mended.
+            where !cluster.All<Service>().Any(s => AddressesOf(s).ToHashSet().SetEquals(addresses))
+            select Reached(Subject.Of(ingress), node));
+
+    private static IEnumerable<string?> AddressesOf(Service service) =>
+        [.. service.Spec?.ExternalIPs ?? [], .. (service.Status?.LoadBalancer?.Ingress ?? []).Select(i => i.Ip ?? i.Hostname)];
+
+    // A node may list among its own the virtual address that it holds now.
+    private static List<Node> Only(ClusterModel cluster, IEnumerable<string?> addresses) => cluster.Nodes.Count > 1
+        && addresses.OfType<string>().Select(a => cluster.ControlPlane.VirtualAddresses.Any(v => v.Address.Address == a) ? null : cluster.ControlPlane.NodeAt(a)).Distinct().ToList() is [{ } only]
+        ? [only]
+        : [];
+
+    private static Finding Reached(Subject subject, Node node) => new(
+        Level.Warning, subject, $"from outside it is reached only at the address of {node.Name}", "all traffic to it from outside", "until that machine is back, or clients learn another",
+        new("Give it an address that moves, or those of several nodes"));
 
     // Who names several has thought of it.
     private static List<Node> NodesIn(ClusterModel cluster, IEnumerable<string?> texts) => cluster.Nodes.Count > 1

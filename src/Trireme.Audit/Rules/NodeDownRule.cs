@@ -9,7 +9,7 @@ internal sealed class NodeDownRule() : Rule(
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from node in cluster.Nodes
-        where !node.IsUp || node.Spec?.Unschedulable == true
+        where (!node.IsUp || node.Spec?.Unschedulable == true) && cluster.IsSettled(node)
         let isOneOfFew = node.IsUp && cluster.Nodes.Count(n => n.Spec?.Unschedulable == true) * 3 < cluster.Nodes.Count
         select new Finding(
             isOneOfFew ? Level.Info : Level.Warning, Subject.Of(node), node.IsUp ? "it is cordoned" : "it is not ready", "the room for the next loss", UntilSomebodyActs,

@@ -1,4 +1,3 @@
-using Trireme.Api;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Model;
 
@@ -11,7 +10,7 @@ internal sealed class OnePlaceRule() : Rule(
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from workload in cluster.Workloads
         where workload.Least > 0 && (workload.IsScaled || (workload.Kind == "DaemonSet" && cluster.ServicesOf(workload).Any())) && !cluster.HasStandIn(workload)
-        let node = cluster.Nodes.Count == 0 ? workload.Spec.NodeName ?? workload.Spec.NodeSelector?.GetValueOrDefault(WellKnownLabels.Hostname)
+        let node = cluster.Nodes.Count == 0 ? workload.Pin
             : cluster.Placement.Eligible(workload, null).Take(2).Select(n => n.Name).Union(workload.Serving.Select(p => p.Spec?.NodeName)).ToList() is [var only] ? only : null
         where node is { Length: > 0 } && cluster.Nodes.Count != 1
         select new Finding(

@@ -15,7 +15,7 @@ public static class RuleTable
         // The control plane, and the ways to it
         new ApiServersRule(), new ElectedComponentsRule(), new ApiErrorsRule(), new EntranceOneMachineRule(), new EntranceOneBalancerRule(), new VirtualAddressHealthRule(),
         new DnsReplicasRule(), new DnsUpstreamRule(), new DnsNodeCacheRule(), new CertificatesExpiryRule(), new CertificatesSameDayRule(),
-        new DangerousFlagsRule(),
+        new DangerousFlagsRule(), new StaticPodsDownRule(),
 
         // What the API depends on
         new BackendDownRule(), new BackendSingleRule(), new WebhookCircleRule(), new WebhookTimeoutRule(), new KeyServiceCircleRule(), new AddonSingleRule(), new VitalPriorityRule(),
@@ -23,7 +23,7 @@ public static class RuleTable
 
         // Machines
         new LossCascadeRule(), new CapacityRule(), new NodeDownRule(), new OneZoneRule(), new VersionSkewRule(), new ClockSkewRule(), new ClockSourceRule(), new NoFencingRule(),
-        new AgentsDownRule(), new NodeAddressRule(), new NodeSupplyRule(),
+        new AgentsDownRule(), new NodeAddressRule(), new NodeSupplyRule(), new NodePressureRule(),
 
         // Storage
         new VolumeTiedRule(), new VolumeOneServerRule(), new VolumeUnboundRule(),
@@ -32,6 +32,6 @@ public static class RuleTable
         new SingleReplicaRule(), new BarePodRule(), new ReplicasTogetherRule(), new OnePlaceRule(), new NoSpreadRule(), new HostPortRule(), new SlowEvictionRule(), new CannotRestartRule(),
         new QuotaFullRule(), new ServiceEndpointsRule(), new RolloutDowntimeRule(), new ProbeMissingRule(), new ProbeIdenticalRule(), new ProbePortRule(), new AutoscalerMinimumRule(),
         new AutoscalerIdleRule(), new BudgetMissingRule(), new BudgetBlocksRule(), new BudgetIdleRule(), new BudgetOverlapRule(), new BudgetUnhealthyPodsRule(),
-        new MajorityTogetherRule(), new RolloutStuckRule(),
+        new MajorityTogetherRule(), new RolloutStuckRule(), new ReplicasDownRule(), new SpreadBlocksRule(), new IngressBackendRule(),
     ];
 }

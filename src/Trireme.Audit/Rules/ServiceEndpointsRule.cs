@@ -1,6 +1,8 @@
 using Trireme.Api;
+using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
+using Trireme.Api.Models.Networking.V1;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Model;
 
@@ -8,7 +10,7 @@ namespace Trireme.Audit.Rules;
 
 internal sealed class ServiceEndpointsRule() : Rule(
     "service-endpoints",
-    "A Service that leads nowhere is an outage now. One with a single address that was written by hand, or reached by one node's address, is one to come.")
+    "A Service that leads nowhere is an outage now. One with a single address that was written by hand is one to come.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from service in cluster.All<Service>()
@@ -18,16 +20,29 @@ internal sealed class ServiceEndpointsRule() : Rule(
 
     private static (Level Level, string? Evidence) Judge(ClusterModel cluster, Service service) => service.Spec switch
     {
-        { ExternalIPs: [var only] } when cluster.ControlPlane.NodeAt(only) is { } node => (Level.Warning, $"its one address outside is that of {node.Name}"),
         { Selector.Count: > 0 } when cluster.Knows<Pod>() && !cluster.ReadyBehind(service).Any() => cluster.Behind(service) switch
         {
+            [] when cluster.In<Ingress>(service.Namespace).FirstOrDefault(i => i.Backends.Any(b => b.Name == service.Name)) is { } ingress && cluster.Knows<Deployment>() =>
+                (Level.Warning, $"it selects no workload, and Ingress {ingress.Name} leads to it"),
             [] => (Level.Info, "it selects no workload"),
-            var workloads when workloads.Any(w => w.Replicas > 0) => (Level.Warning, $"no pod of {workloads.Listed()} is ready"),
+
+            // Where the reason is known, replicas-down says it.
+            var workloads when workloads.Any(w => w.Replicas > 0 && (w.Kind is "Pod" or "DaemonSet" || cluster.Health.TroubleOf(w) is null)) =>
+                (Level.Warning, $"no pod of {workloads.Listed()} is ready"),
             _ => default,
         },
+
+        // By the pods, for a sidecar that has the port may be in no template.
+        { Selector.Count: > 0, Ports: [_, ..] ports } when ports.TrueForAll(p => p.TargetPort is { IsString: true }) && cluster.ReadyBehind(service).ToList() is [_, ..] pods
+            && !pods.SelectMany(PortsOf).Any(name => ports.Exists(p => p.TargetPort.ToString() == name)) =>
+            (Level.Warning, $"none of its pods has a port called {ports.Select(p => p.TargetPort).Listed()}"),
+        { Type: "LoadBalancer", ExternalIPs: null or [] } when cluster.Knows<Service>() && service.Status?.LoadBalancer?.Ingress is null or [] =>
+            (Level.Info, "no balancer has given it an address"),
         { Selector: null or { Count: 0 } } when (service.Namespace, service.Name) != ("default", "kubernetes")
             && cluster.In<EndpointSlice>(service.Namespace).Where(s => s.Label(WellKnownLabels.ServiceName) == service.Name).SelectMany(s => s.Endpoints ?? []).ToList() is [{ TargetRef: null }] =>
             (Level.Info, "it has one endpoint, outside of the cluster"),
         _ => default,
     };
+
+    private static IEnumerable<string?> PortsOf(Pod pod) => (pod.Spec?.Containers ?? []).Concat(pod.Spec?.InitContainers ?? []).SelectMany(c => c.Ports ?? []).Select(p => p.Name);
 }

@@ -7,7 +7,7 @@ namespace Trireme.Audit.Rules;
 
 internal sealed class WebhookTimeoutRule() : Rule(
     "webhook-timeout",
-    "A webhook that may take 30 s uses up the whole request, so that `failurePolicy: Ignore` never comes into play.")
+    "A webhook that may take 30 s uses up nearly all the time of a request: many clients give up before `failurePolicy: Ignore` comes into play.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from webhook in Backend.Webhooks(cluster)

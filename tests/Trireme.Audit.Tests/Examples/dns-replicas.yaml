@@ -5,3 +5,4 @@ bad:
 - Deployment/coredns: {runsOn: [], spec: {replicas: 0}}
 good:
 - Deployment/coredns: {runsOn: [s2, w1]}
+- Deployment/coredns: {runsOn: [s1, s2 leaving, s3 starting]}

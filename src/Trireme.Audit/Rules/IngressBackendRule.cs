@@ -1,0 +1,24 @@
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Networking.V1;
+using Trireme.Audit.Findings;
+using Trireme.Audit.Model;
+
+namespace Trireme.Audit.Rules;
+
+internal sealed class IngressBackendRule() : Rule(
+    "ingress-backend",
+    "An Ingress that names a Service or a port which is not there answers with errors, however many replicas are ready.")
+{
+    internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
+        from ingress in cluster.All<Ingress>()
+        where cluster.Knows<Service>() && cluster.IsSettled(ingress)
+        from backend in ingress.Backends
+
+        // Amazon's balancer takes this for the name of an action.
+        where backend.Port?.Name != "use-annotation"
+        let service = cluster.Find<Service>(ingress.Namespace, backend.Name)
+        where service is null || (service.Spec?.Ports is [_, ..] ports && !ports.Exists(p => backend.Port?.Name is { Length: > 0 } name ? p.Name == name : p.Port == backend.Port?.Number))
+        select new Finding(
+            Level.Warning, Subject.Of(ingress), $"its Service {backend.Name} {(service is null ? "does not exist" : $"has no port {backend.Port?.Name ?? $"{backend.Port?.Number}"}")}",
+            "the requests that go there", "now, and " + UntilSomebodyActs, Mend.Kubectl("Name one that is there", "edit", ingress));
+}
