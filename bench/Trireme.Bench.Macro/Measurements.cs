@@ -84,6 +84,12 @@ internal static class Measurements
             await ready.WaitAsync();
         }
 
+        // Not the server's delays: the writers' handshakes, and this process collecting what 500 new connections have left. They were the slowest hundredth.
+        await Parallel.ForAsync(0, writers * 4, new ParallelOptions { MaxDegreeOfParallelism = writers }, async (e, _) =>
+            await cluster.SendAsync(HttpMethod.Post, $"/api/v1/namespaces/{Space}/secrets", $$$"""{"metadata":{"name":"w{{{e}}}"}}"""));
+        GC.Collect();
+        GC.Collect();
+
         var start = s_clock.GetTimestamp();
         await Parallel.ForAsync(0, events, new ParallelOptions { MaxDegreeOfParallelism = writers }, async (e, _) =>
             await cluster.SendAsync(HttpMethod.Post, $"/api/v1/namespaces/{Space}/configmaps", $$$"""{"metadata":{"name":"e{{{e}}}"},"data":{"t":"{{{s_clock.GetTimestamp()}}}"}}"""));

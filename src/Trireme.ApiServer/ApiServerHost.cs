@@ -110,7 +110,7 @@ public sealed class ApiServerHost
         var certificate = new CertificateFiles(_options.TlsCertificateFile, _options.TlsPrivateKeyFile, _time, Log<CertificateFiles>());
         var clientAuthorities = Authorities(_options.ClientCaFile);
         CertificateMetrics.AddTo(_metrics, _options.TlsCertificateFile, _options.ClientCaFile, _options.KubeletClientCertificateFile, _options.RequestHeader?.ClientCaFile);
-        var keys = Authn.ServiceAccountKeys.Load(_options.ServiceAccountKeyFiles, _options.ServiceAccountSigningKeyFile);
+        var keys = new ServiceAccountKeys(_options.ServiceAccountKeyFiles, _options.ServiceAccountSigningKeyFile, _time, Log<ServiceAccountKeys>());
         var audiences = _options.ApiAudiences.Count > 0 ? _options.ApiAudiences : _options.ServiceAccountIssuers;
 
         // Authorization: everything from memory, kept current by the caches.
@@ -183,8 +183,8 @@ public sealed class ApiServerHost
             },
             health,
             _metrics,
-            OpenIdDocuments.Configuration(issuer, address, keys),
-            keys.ToJsonWebKeySet(),
+            () => OpenIdDocuments.Configuration(issuer, address, keys),
+            keys.ToJsonWebKeySet,
             Page?.Invoke((path, stop) => GetAsync(loopback, health, path, stop)));
 
         // The pipeline, from its end.

@@ -36,6 +36,8 @@ public sealed partial record MachineConfig
             c => c.ClusterDomain, (c, v) => c with { ClusterDomain = Checked(v, "domain", t => Uri.CheckHostName(t) == UriHostNameType.Dns) }),
         new("nodeLocalDNS", Scope.Cluster, "Whether pods ask their own node first; false if you put a DNS server of your own behind kube-dns",
             c => TextOf(c.NodeLocalDns), (c, v) => c with { NodeLocalDns = IsTrue(v) }),
+        new("podSecrets", Scope.Cluster, "disk, the default: nodes keep Secrets and tokens of their pods encrypted, and start them after a power cut without a quorum. memory: they do not",
+            c => c.KeepsPodSecrets ? null : "memory", (c, v) => c with { KeepsPodSecrets = IsFirst(v, "disk", "memory") }),
         new("etcdQuota", Scope.Cluster, "Size at which the store refuses writes",
             c => c.Role == MachineRole.Worker ? null : c.EtcdQuota, (c, v) => c with { EtcdQuota = Checked(v, "size of at least 16Mi", IsQuota) }),
         new("replaceAfter", Scope.Cluster, "How long a store member may be away before a server that joins or stands by takes its place",

@@ -65,6 +65,9 @@ public sealed partial record MachineConfig
     /// <summary>Whether pods ask a DNS server of their own node before the replicas of cluster DNS.</summary>
     public bool NodeLocalDns { get; init; } = true;
 
+    /// <summary>Whether a node keeps the Secrets and tokens of its pods on its disk, encrypted; else in memory, and after a power cut these pods wait for the API.</summary>
+    public bool KeepsPodSecrets { get; init; } = true;
+
     /// <summary>Whether pods may run here; false taints a server as Kubernetes taints control-plane nodes.</summary>
     public bool Schedulable { get; init; } = true;
 

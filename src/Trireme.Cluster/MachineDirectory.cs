@@ -34,6 +34,9 @@ public sealed record MachineDirectory(string Root)
     /// <summary>Is there while the data of this machine's etcd member are exchanged, see <see cref="Membership.MemberData"/>.</summary>
     public string EtcdRestoring => Path.Combine(Root, "etcd-restoring");
 
+    /// <summary>Is there from the moment in which this machine gives up its own etcd member until it has a place again; locked by who is at it.</summary>
+    public string EtcdRejoining => Path.Combine(Root, "etcd-rejoining");
+
     /// <summary>Names the member of the store that has taken the place of this machine's, see <see cref="Membership.StoreSuccession"/>.</summary>
     public string EtcdSuperseded => Path.Combine(Root, "etcd-superseded");
 

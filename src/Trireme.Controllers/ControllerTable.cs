@@ -61,6 +61,7 @@ public static class ControllerTable
         ("token-cleaner-controller", c => new TokenCleaner(c)),
         ("clusterrole-aggregation-controller", c => new ClusterRoleAggregationController(c)),
         ("cluster-dns-autoscaler-controller", c => new ClusterDnsController(c)),
+        ("cluster-dns-spread-controller", c => new DnsSpreadController(c)),
         ("unattended-objects-controller", c => new UnattendedController(c)),
     ];
 

@@ -100,7 +100,10 @@ public static class KubeletHost
         var secrets = new CheckpointStore(paths.SecretCheckpoints);
         PodObjects.RemoveOldSecrets(store);
         var checkpoints = new PodCheckpoints(store, loggers.CreateLogger<PodCheckpoints>());
-        await using var objects = new PodObjects(client, informers, store, secrets, time, loggers);
+        await using var objects = new PodObjects(client, informers, store, SealedStore(options, paths, log) ?? secrets, time, loggers)
+        {
+            TokenKeyFile = options.ServiceAccountKeyFile,
+        };
 
         // How a pod is run.
         using var http = new HttpActions();
@@ -149,6 +152,7 @@ public static class KubeletHost
             loggers.CreateLogger<PodManager>());
         statuses.MirrorOf = pods.MirrorOf;
         admission.Pods = () => pods.Lasting;
+        pods.Sweep = objects.Sweep;
         var pleg = new GenericPleg(cri, workers.Wake, options.PlegRelistPeriod, time, loggers.CreateLogger<GenericPleg>());
 
         // Keeping the machine in order.
@@ -235,6 +239,7 @@ public static class KubeletHost
             informers.RunAsync,
             events.RunAsync,
             objects.RunAsync,
+            objects.FollowTokenKeyAsync,
             localVolumes.RunAsync,
             statuses.RunAsync,
             pods.RunAsync,
@@ -249,6 +254,26 @@ public static class KubeletHost
             eviction.RunAsync,
             shutdownWatch.RunAsync);
         log.LogInformation("Kubelet of node {Node} stops; containers run on", options.NodeName);
+    }
+
+    /// <summary>Where Secrets and tokens outlast a power cut; null when they are not to, or the key cannot be had.</summary>
+    private static CheckpointStore? SealedStore(KubeletOptions options, KubeletPaths paths, ILogger log)
+    {
+        try
+        {
+            if (options.SecretsKeyFile is { } file)
+            {
+                return new CheckpointStore(paths.SealedCheckpoints, CheckpointKey.Of(Path.GetFullPath(file)));
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            log.LogWarning("Secrets and tokens stay in memory, and after a power cut their pods wait for the API: {Reason}", e.Message);
+        }
+
+        // What lies there would not be kept up, nor removed with its pod.
+        new CheckpointStore(paths.Root).Delete(Path.GetFileName(paths.SealedCheckpoints));
+        return null;
     }
 
     private static string? Join(params ReadOnlySpan<string?> problems)

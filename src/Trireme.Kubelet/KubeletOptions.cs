@@ -43,6 +43,12 @@ public sealed record KubeletOptions
     /// <summary>CA of the clients that may talk to the kubelet; without one no client is let in.</summary>
     public string? ClientCaFile { get; init; }
 
+    /// <summary>Key by which the Secrets and tokens of pods are kept on the disk, so that pods start after a power cut without an API; made when missing. Null keeps them in memory.</summary>
+    public string? SecretsKeyFile { get; init; }
+
+    /// <summary>Public keys of the cluster's tokens (PEM), the one that signs first; need not be there. Tokens of pods that another has signed are renewed.</summary>
+    public string? ServiceAccountKeyFile { get; init; }
+
     public int MaxPods { get; init; } = 110;
 
     /// <summary>Directory of container logs.</summary>

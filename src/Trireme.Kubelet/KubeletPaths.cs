@@ -16,8 +16,11 @@ public sealed record KubeletPaths(string Root, string PodLogs)
     /// <summary>Held in memory: what nobody shall find on a disk. It outlives the kubelet and is gone with the machine's power.</summary>
     public string Memory => Path.Combine(Root, "memory");
 
-    /// <summary>As <see cref="Checkpoints"/>, for Secrets and tokens.</summary>
+    /// <summary>As <see cref="Checkpoints"/>, for what is secret and not encrypted.</summary>
     public string SecretCheckpoints => Path.Combine(Memory, "checkpoints");
+
+    /// <summary>As <see cref="Checkpoints"/>, for Secrets and tokens that are encrypted.</summary>
+    public string SealedCheckpoints => Path.Combine(Root, "sealed-checkpoints");
 
     /// <summary>Localhost seccomp profiles.</summary>
     public string Seccomp => Path.Combine(Root, "seccomp");

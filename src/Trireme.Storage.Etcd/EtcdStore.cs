@@ -171,6 +171,20 @@ public sealed class EtcdStore : IRevisionedStore
         }
     }
 
+    /// <summary>Bytes that objects and their history take in the file of the member in use; it lags behind writes by a fraction of a second.</summary>
+    /// <exception cref="StoreUnavailableException">No member says it.</exception>
+    public async Task<long> BytesInUseAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await _caller.CallAsync(new StatusRequest(), static (channel, request, options) => channel.Maintenance.StatusAsync(request, options), cancellationToken)).DbSizeInUse;
+        }
+        catch (RpcException e)
+        {
+            throw EtcdErrors.Refused(e, mayHaveApplied: false);
+        }
+    }
+
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {

@@ -15,6 +15,14 @@ public class CertificateTests(LabFixture lab)
         File.Copy(lab.Kubeconfig, former, overwrite: true);
         try
         {
+            await lab.KubectlAsync("run", "holder", "--image=localhost/trireme:dev", "--", "demo");
+            await lab.AskAsync(["apply", "-f", "-"], """
+                {"apiVersion":"v1","kind":"Secret","type":"kubernetes.io/service-account-token","metadata":{"name":"robot","annotations":{"kubernetes.io/service-account.name":"default"}}}
+                """);
+            await lab.KubectlAsync("wait", "pod/holder", "--for=condition=Ready", "--timeout=120s");
+            await lab.KubectlAsync("wait", "secret/robot", "--for=jsonpath={.data.token}");
+            var stolen = await TokensAsync();
+
             // It knows the former authority only, as pods do that read it when they started.
             await using (var writer = new Writer(former))
             {
@@ -25,6 +33,7 @@ public class CertificateTests(LabFixture lab)
                 await writer.ConcludeAsync("all certificate authorities are replaced");
             }
 
+            Assert.All(await Task.WhenAll(stolen.Select(IsGoodAsync)), Assert.True);
             Assert.Equal(lab.Kubeconfig, (await LabFixture.TriremeAsync("kubeconfig", "--name", LabFixture.Name)).Trim());
             await using (var writer = new Writer(lab.Kubeconfig))
             {
@@ -33,6 +42,10 @@ public class CertificateTests(LabFixture lab)
                 await writer.AwaitWritesAsync(20);
                 await writer.ConcludeAsync("all certificate authorities are replaced");
             }
+
+            Assert.All(await Task.WhenAll(stolen.Select(IsGoodAsync)), Assert.False);
+            Assert.All(await Task.WhenAll((await TokensAsync()).Select(IsGoodAsync)), Assert.True);
+            await lab.KubectlAsync("delete", "pod/holder", "secret/robot");
 
             var refused = await Shell.TryAsync("kubectl", ["get", "nodes", "--kubeconfig", former]);
             Assert.Contains("Unauthorized", refused.Errors, StringComparison.Ordinal);
@@ -49,6 +62,22 @@ public class CertificateTests(LabFixture lab)
             File.Delete(former);
         }
     }
+
+    /// <summary>What the pod finds in its volume, and what the Secret holds.</summary>
+    private async Task<string[]> TokensAsync()
+    {
+        var pod = (await lab.KubectlAsync("get", "pod", "holder", "-o", "jsonpath={.spec.nodeName} {.metadata.uid}")).Split(' ');
+        var process = (await LabFaults.ProcessesAsync(pod[0]))["kubelet"];
+        var volumes = $"/proc/{process}/root{(await LabMachineFiles.AllAsync()).Single(m => m.Name == pod[0])["kubelet/memory/volumes"]}/{pod[1]}";
+        return
+        [
+            await File.ReadAllTextAsync(Directory.EnumerateFiles(volumes, "token", SearchOption.AllDirectories).First()),
+            await lab.KubectlAsync("get", "secret", "robot", "-o", "go-template={{.data.token | base64decode}}"),
+        ];
+    }
+
+    private async Task<bool> IsGoodAsync(string token) => await lab.AskAsync(
+        ["create", "-f", "-", "-o", "jsonpath={.status.authenticated}"], $$$"""{"apiVersion":"authentication.k8s.io/v1","kind":"TokenReview","spec":{"token":"{{{token}}}"}}""") == "true";
 
     private static Task<string> RotateAsync(LabMachineFiles server, params string[] options) =>
         Shell.RunAsync(Repository.Program, ["certs", "rotate-ca", .. options, "--data-dir", server.DataDirectory], timeout: TimeSpan.FromMinutes(10));

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using Trireme.EndToEnd.Traffic;
 
@@ -105,6 +106,46 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         await LabFaults.WholeAsync();
         await lab.RolloutAsync("web", TimeSpan.FromMinutes(2));
         await lab.KubectlAsync("delete", "deployment,service", "web");
+    }
+
+    [Fact]
+    public async Task The_only_machine_that_comes_back_from_a_power_cut_of_all_starts_its_pods_with_their_Secrets_and_tokens()
+    {
+        const string Password = "never-in-plain-text-on-a-disk";
+        await lab.AskAsync(["apply", "-f", "-"], $$$"""
+            {"apiVersion":"v1","kind":"List","items":[
+              {"apiVersion":"v1","kind":"Secret","metadata":{"name":"cold"},"stringData":{"password":"{{{Password}}}"}},
+              {"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cold"},"data":{"colour":"red"}},
+              {"apiVersion":"v1","kind":"Pod","metadata":{"name":"cold"},"spec":{"nodeName":"server-2",
+                "volumes":[{"name":"all","projected":{"sources":[{"secret":{"name":"cold"}},{"configMap":{"name":"cold"}}]}}],
+                "containers":[{"name":"c","image":"localhost/trireme:dev","args":["demo","--port","8099"],"volumeMounts":[{"name":"all","mountPath":"/all"}]}]}}]}
+            """);
+        await lab.KubectlAsync("wait", "pod/cold", "--for=condition=Ready", "--timeout=120s");
+        var before = await FilesAsync();
+        await Task.WhenAll(LabFaults.Servers.Select(s => LabFixture.LabAsync("poweroff", s)));
+        try
+        {
+            var machine = (await Attacks.LabMachineFiles.AllAsync()).Single(m => m.Name == "server-2");
+            var found = await Shell.TryAsync("grep", ["-rlF", "-e", Password, "-e", Convert.ToBase64String(Encoding.UTF8.GetBytes(Password)), "-e", before![^1], machine["kubelet"]]);
+            Assert.Equal("", found.Output);
+            Assert.Null(await FilesAsync());
+
+            await LabFixture.LabAsync("poweron", "server-2");
+
+            await LabFixture.EventuallyAsync("the pod runs", TimeSpan.FromMinutes(2), async () => (await FilesAsync() is not null, ""));
+            Assert.Equal([Password, "red", before[^1]], (await FilesAsync())!);
+        }
+        finally
+        {
+            await LabFixture.TriremeAsync("up", "--name", LabFixture.Name);
+        }
+
+        await LabFaults.WholeAsync();
+        await lab.AskAsync(["delete", "--ignore-not-found", "pod/cold", "secret/cold", "configmap/cold"]);
+
+        static async Task<string[]?> FilesAsync() => (await Shell.TryAsync("pgrep", ["-f", "^/usr/local/bin/trireme demo --port 8099"])).Output.Trim() is { Length: > 0 } process
+            ? await Task.WhenAll(((string[])["all/password", "all/colour", "var/run/secrets/kubernetes.io/serviceaccount/token"]).Select(f => File.ReadAllTextAsync($"/proc/{process}/root/{f}")))
+            : null;
     }
 
     private async Task MeasureAsync(string fault, Writer writer, IReadOnlyList<string[]> cuts)

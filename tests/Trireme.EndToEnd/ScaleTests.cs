@@ -49,7 +49,7 @@ public class ScaleTests
         }
 
         Assert.Equal(3, (await ReachAsync("6 to 3", voters: 3, servers: 3)).GetProperty("nodes").EnumerateArray().Count(n => n.GetProperty("server").GetBoolean()));
-        Assert.Equal(["kubelet-client.key", "kubelet.key"], Directory.GetFiles(lab.PathOn("worker-1", "pki"), "*.key", SearchOption.AllDirectories).Select(Path.GetFileName).Order());
+        Assert.Equal(["kubelet-client.key", "kubelet.key", "pod-secrets.key"], Directory.GetFiles(lab.PathOn("worker-1", "pki"), "*.key", SearchOption.AllDirectories).Select(Path.GetFileName).Order());
         Assert.Equal(before, await lab.KubectlAsync(container));
         await lab.KubectlAsync("exec", "stays", "--", "/usr/local/bin/trireme", "--version");
 

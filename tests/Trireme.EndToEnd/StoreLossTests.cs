@@ -2,7 +2,7 @@ using Trireme.EndToEnd.Traffic;
 
 namespace Trireme.EndToEnd;
 
-/// <summary>The data of one store member are gone. It may not vote as if it had seen nothing, and one command lets it join anew.</summary>
+/// <summary>The data of one store member are gone or damaged. It may not vote as if it had seen nothing, and joins anew.</summary>
 public class StoreLossTests(LabFixture lab)
 {
     [Fact]
@@ -29,5 +29,28 @@ public class StoreLossTests(LabFixture lab)
 
         await LabFaults.WholeAsync();
         await writer.ConcludeAsync("a member loses its data, and joins anew");
+    }
+
+    [Theory]
+    [InlineData("server-2", "wal", "*.wal", 4096)]
+    [InlineData("server-3", "snap", "db", 0)]
+    public async Task A_member_whose_files_a_power_cut_has_damaged_joins_anew_by_itself(string name, string folder, string files, int offset)
+    {
+        var machine = (await Attacks.LabMachineFiles.AllAsync()).Single(m => m.Name == name);
+        await using var writer = new Writer(lab.Kubeconfig);
+        await writer.AwaitWritesAsync(100);
+        await LabFixture.LabAsync("poweroff", name);
+        foreach (var path in Directory.GetFiles(machine[$"etcd/member/{folder}"], files))
+        {
+            using var file = File.OpenHandle(path, access: FileAccess.Write);
+            await RandomAccess.WriteAsync(file, Enumerable.Repeat((byte)0x55, 8192).ToArray(), offset);
+        }
+
+        await LabFixture.LabAsync("poweron", name);
+
+        await LabFaults.WholeAsync();
+        await writer.ConcludeAsync("a member's files are damaged, and it joins anew by itself");
+        Assert.Contains("data are damaged", await lab.KubectlAsync("get", "events", "--field-selector", $"reason=StoreDamaged,involvedObject.name={name}"));
+        Assert.NotEmpty(Directory.GetDirectories(machine["former"]));
     }
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
@@ -14,7 +15,7 @@ using Trireme.TestKit.Client;
 namespace Trireme.Kubelet.Tests;
 
 /// <summary>Which pods shall run here: static ones, with the API objects that show them, and those of the API.</summary>
-public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncLifetime
+public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncDisposable
 {
     private const string Manifest = "apiVersion: v1\nkind: Pod\nmetadata:\n  name: web\n  uid: static-1\nspec:\n  containers:\n  - name: main\n    image: app:1\n";
 
@@ -27,7 +28,9 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncLifetime
     private readonly PodWorkers _workers;
     private readonly StatusManager _statuses;
     private readonly PodManager _pods;
-    private Task _running = Task.CompletedTask;
+    private readonly PodCheckpoints _checkpoints;
+    private readonly ConcurrentQueue<string> _synced = [];
+    private Task? _running;
     private Task _stopping = Task.CompletedTask;
 
     public PodManagerTests()
@@ -35,7 +38,7 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncLifetime
         Directory.CreateDirectory(_directory["manifests"]);
         File.WriteAllText(Path.Combine(_directory["manifests"], "a.yaml"), Manifest);
         File.WriteAllText(Path.Combine(_directory["manifests"], "b.yaml"), Manifest.Replace("web", "copy", StringComparison.Ordinal));
-        var checkpoints = new PodCheckpoints(new CheckpointStore(_directory["checkpoints"]), NullLogger<PodCheckpoints>.Instance);
+        var checkpoints = _checkpoints = new PodCheckpoints(new CheckpointStore(_directory["checkpoints"]), NullLogger<PodCheckpoints>.Instance);
         _informers = new InformerFactory(_api, NullLoggerFactory.Instance, _time);
         _bound = new Deaf(_informers.Filtered<Pod>(null, new ListOptions { FieldSelector = "spec.nodeName=node-1" }));
         _workers = new PodWorkers(this, _time, TimeSpan.FromSeconds(60), new Random(1), NullLogger<PodWorkers>.Instance);
@@ -56,16 +59,10 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncLifetime
 
     private Pod? Mirror => _api.Peek<Pod>("default", "web-node-1");
 
-    public ValueTask InitializeAsync()
-    {
-        _running = Task.WhenAll(_informers.RunAsync(_stop.Token), _statuses.RunAsync(_stop.Token), _pods.RunAsync(_stop.Token));
-        return ValueTask.CompletedTask;
-    }
-
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        await _running;
+        await (_running ?? Task.CompletedTask);
         await _workers.DisposeAsync();
         await _api.DisposeAsync();
         _stop.Dispose();
@@ -152,8 +149,43 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncLifetime
         await UntilAsync(() => _pods.HasEnded("running"), "it has ended");
     }
 
+    [Fact]
+    public async Task A_pod_that_was_deleted_while_the_machine_was_off_is_not_started_for_a_moment()
+    {
+        Keep("elsewhere");
+        _api.Seed(Keep("stays"));
+        var evicted = Keep("terminating");
+        (evicted.Metadata.DeletionTimestamp, evicted.Metadata.DeletionGracePeriodSeconds) = (Pods.Noon, 30);
+        _api.Seed(evicted);
+
+        await UntilAsync(() => _synced.Contains("stays") && _pods.HasEnded("terminating") && _checkpoints.Load().All(p => p.Uid() != "elsewhere"), "only the one is left", stepSeconds: 0);
+
+        Assert.DoesNotContain("elsewhere", _synced);
+        Assert.DoesNotContain("terminating", _synced);
+    }
+
+    [Fact]
+    public async Task Without_an_API_pods_start_from_the_checkpoints_but_for_those_that_must_not_run_twice()
+    {
+        _api.Seed(Keep("once", new() { [PodManager.StartWithoutApiAnnotation] = "false" }));
+        _api.Seed(Keep("anyhow"));
+        _api.Unreachable = true;
+
+        await UntilAsync(() => _synced.Contains("anyhow"), "it runs");
+        Assert.Null(_pods.Find("once"));
+
+        (_api.Unconfirmed, _api.Unreachable) = (true, false);
+        Bind("later");
+        await UntilAsync(() => _synced.Contains("later"), "a server without a quorum has listed all three");
+        Assert.Null(_pods.Find("once"));
+
+        _api.Unconfirmed = false;
+        await UntilAsync(() => _synced.Contains("once"), "the quorum has spoken");
+    }
+
     Task<SyncOutcome> IPodSyncer.SyncPodAsync(Pod pod, CancellationToken cancellationToken)
     {
+        _synced.Enqueue(pod.Uid());
         _statuses.Set(pod, new PodStatus { Phase = PodPhase.Running });
         return Task.FromResult(new SyncOutcome(false));
     }
@@ -164,13 +196,26 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncLifetime
 
     Task<IReadOnlyList<Pod>> IPodTraces.ListAsync(CancellationToken cancellationToken) => Task.FromResult<IReadOnlyList<Pod>>([]);
 
-    private Task UntilAsync(Func<bool> condition, string what) => Eventually.HoldsAsync(
-        () =>
-        {
-            _time.Advance(TimeSpan.FromSeconds(1));
-            return condition();
-        },
-        what);
+    // The kubelet starts with the first wait: what a test does before that, it finds.
+    private Task UntilAsync(Func<bool> condition, string what, double stepSeconds = 1)
+    {
+        _running ??= Task.WhenAll(_informers.RunAsync(_stop.Token), _statuses.RunAsync(_stop.Token), _pods.RunAsync(_stop.Token));
+        return Eventually.HoldsAsync(
+            () =>
+            {
+                _time.Advance(TimeSpan.FromSeconds(stepSeconds));
+                return condition();
+            },
+            what);
+    }
+
+    private Pod Keep(string uid, Dictionary<string, string>? annotations = null)
+    {
+        var pod = Pods.Make("main");
+        (pod.Metadata.Name, pod.Metadata.Uid, pod.Metadata.Annotations) = (uid, uid, annotations);
+        _checkpoints.Save(pod);
+        return pod;
+    }
 
     private void Bind(string uid)
     {

@@ -1,7 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Pods;
-using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Admission;

@@ -1,8 +1,8 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
 using Trireme.Api.Documents;
+using Trireme.Api.Pods;
 using Trireme.Api.Schema;
-using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Authn;

@@ -1,42 +1,67 @@
 using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Microsoft.Extensions.Logging;
 using Microsoft.IdentityModel.Tokens;
 using Trireme.Primitives;
 
 namespace Trireme.ApiServer.Authn;
 
 /// <summary>The keys that service-account tokens are verified with, and the one that they are signed with.</summary>
-/// <remarks>Key ids are the SHA-256 of the public key's DER form, so that every server of a cluster names a key alike.</remarks>
+/// <remarks>The files are followed: a key is replaced while the server runs. Thread-safe.</remarks>
 public sealed partial class ServiceAccountKeys
 {
-    private ServiceAccountKeys(IReadOnlyList<SecurityKey> verificationKeys, SigningCredentials? signing) =>
-        (VerificationKeys, Signing) = (verificationKeys, signing);
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
-    /// <summary>Public keys; a token signed with any of them is good.</summary>
-    public IReadOnlyList<SecurityKey> VerificationKeys { get; }
-
-    /// <summary>Key and algorithm of new tokens; null when this server issues none.</summary>
-    public SigningCredentials? Signing { get; }
+    private readonly IReadOnlyList<string> _files;
+    private readonly bool _signs;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
+    private readonly Lock _lock = new();
+    private string[] _texts = [];
+    private long _checkedAt;
+    private volatile IReadOnlyList<SecurityKey> _keys = [];
 
     /// <summary>Reads PEM files, public or private, EC P-256/384/521 or RSA.</summary>
     /// <param name="keyFiles">Verification keys; each file may hold several.</param>
     /// <param name="signingKeyFile">Private key; it verifies too.</param>
+    /// <param name="time">Says when the files are looked at again.</param>
+    /// <param name="log">Told of files that have become unreadable.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
     /// <exception cref="ConfigurationException">A file holds no such key.</exception>
-    public static ServiceAccountKeys Load(IReadOnlyList<string> keyFiles, string? signingKeyFile)
+    public ServiceAccountKeys(IReadOnlyList<string> keyFiles, string? signingKeyFile, TimeProvider time, ILogger log)
     {
-        var keys = keyFiles.SelectMany(KeysOf).ToList();
-        SigningCredentials? signing = null;
-        if (signingKeyFile is not null)
-        {
-            var key = KeysOf(signingKeyFile)[0];
-            signing = new SigningCredentials(key, AlgorithmOf(key));
-            keys.Insert(0, key);
-        }
-
-        return new ServiceAccountKeys([.. keys.DistinctBy(k => k.KeyId)], signing);
+        (_files, _signs, _time, _log) = (signingKeyFile is null ? keyFiles : [signingKeyFile, .. keyFiles], signingKeyFile is not null, time, log);
+        Load();
     }
+
+    /// <summary>Public keys; a token signed with any of them is good.</summary>
+    public IReadOnlyList<SecurityKey> VerificationKeys
+    {
+        get
+        {
+            if (_time.GetElapsedTime(Volatile.Read(ref _checkedAt)) >= s_interval && _lock.TryEnter())
+            {
+                try
+                {
+                    Load();
+                }
+                catch (Exception e) when (ExpectedFailure.Is(e))
+                {
+                    _log.LogWarning("The keys of tokens stay as they were: {Cause}", e.Message);
+                }
+                finally
+                {
+                    _lock.Exit();
+                }
+            }
+
+            return _keys;
+        }
+    }
+
+    /// <summary>Key and algorithm of new tokens; null when this server issues none.</summary>
+    public SigningCredentials? Signing => _signs && VerificationKeys[0] is var key ? new SigningCredentials(key, AlgorithmOf(key)) : null;
 
     /// <summary>The public keys as a JSON Web Key Set, for <c>/openid/v1/jwks</c>.</summary>
     public byte[] ToJsonWebKeySet()
@@ -66,6 +91,17 @@ public sealed partial class ServiceAccountKeys
     /// <summary>JWS algorithms of the keys, each once.</summary>
     public IReadOnlyList<string> Algorithms => [.. VerificationKeys.Select(AlgorithmOf).Distinct()];
 
+    private void Load()
+    {
+        Volatile.Write(ref _checkedAt, _time.GetTimestamp());
+        string[] texts = [.. _files.Select(File.ReadAllText)];
+        if (!texts.SequenceEqual(_texts))
+        {
+            _texts = texts;
+            _keys = [.. _files.Zip(texts).SelectMany(file => KeysOf(file.First, file.Second)).DistinctBy(k => k.KeyId)];
+        }
+    }
+
     private static void WritePublic(Utf8JsonWriter json, SecurityKey key)
     {
         if (key is ECDsaSecurityKey ec)
@@ -93,9 +129,9 @@ public sealed partial class ServiceAccountKeys
         _ => SecurityAlgorithms.RsaSha256,
     };
 
-    private static List<SecurityKey> KeysOf(string path)
+    private static List<SecurityKey> KeysOf(string path, string text)
     {
-        var blocks = PemBlock().Matches(File.ReadAllText(path));
+        var blocks = PemBlock().Matches(text);
         var keys = ConfigurationException.Reading(path, () => blocks.Select(block => KeyOf(block.Value, block.Groups["label"].Value)).OfType<SecurityKey>().ToList());
         return keys.Count > 0 ? keys : throw new ConfigurationException($"{path} holds no public or private key");
     }
@@ -113,7 +149,7 @@ public sealed partial class ServiceAccountKeys
             {
                 var ec = ECDsa.Create();
                 ec.ImportFromPem(pem);
-                return new ECDsaSecurityKey(ec) { KeyId = KeyId(ec.ExportSubjectPublicKeyInfo()) };
+                return new ECDsaSecurityKey(ec) { KeyId = TokenKeyId.OfKey(ec.ExportSubjectPublicKeyInfo()) };
             }
             catch (CryptographicException)
             {
@@ -123,10 +159,8 @@ public sealed partial class ServiceAccountKeys
 
         var rsa = RSA.Create();
         rsa.ImportFromPem(pem);
-        return new RsaSecurityKey(rsa) { KeyId = KeyId(rsa.ExportSubjectPublicKeyInfo()) };
+        return new RsaSecurityKey(rsa) { KeyId = TokenKeyId.OfKey(rsa.ExportSubjectPublicKeyInfo()) };
     }
-
-    private static string KeyId(byte[] publicKey) => Base64UrlEncoder.Encode(SHA256.HashData(publicKey));
 
     [GeneratedRegex("-----BEGIN (?<label>[A-Z ]+)-----.+?-----END \\k<label>-----", RegexOptions.Singleline)]
     private static partial Regex PemBlock();

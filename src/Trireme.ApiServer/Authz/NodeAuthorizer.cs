@@ -1,4 +1,5 @@
 using Trireme.Api.Models.Rbac.V1;
+using Trireme.Api.Pods;
 using Trireme.Api.Selectors;
 using Trireme.Api.Volumes;
 using Trireme.ApiServer.Requests;
@@ -73,7 +74,7 @@ public sealed class NodeAuthorizer(NodeGraph graph, IReadOnlyList<PolicyRule> no
             return "No Object name found";
         }
 
-        return graph.IsReferenced(node, new ObjectReference(attributes.Resource, attributes.Namespace, attributes.Name))
+        return graph.IsReferenced(node, new NeededObject(attributes.Resource, attributes.Namespace, attributes.Name))
             ? Allowed
             : $"no relationship found between node '{node}' and this object";
     }
@@ -86,7 +87,7 @@ public sealed class NodeAuthorizer(NodeGraph graph, IReadOnlyList<PolicyRule> no
         (_, "list" or "watch") => Selects(attributes, LocalVolumes.NodeField, node),
         ("persistentvolumes", "create") => true,
         ("persistentvolumes", "get" or "delete") or ("persistentvolumeclaims", "get" or "patch") =>
-            graph.IsMadeOn(node, new ObjectReference(attributes.Resource, attributes.Namespace, attributes.Name)),
+            graph.IsMadeOn(node, new NeededObject(attributes.Resource, attributes.Namespace, attributes.Name)),
         _ => false,
     };
 

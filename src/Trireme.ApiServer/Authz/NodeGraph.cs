@@ -23,10 +23,10 @@ public sealed class NodeGraph : IDisposable
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Namespace, string Name), BoundPod> _pods = [];
-    private readonly Dictionary<string, Dictionary<ObjectReference, int>> _counts = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Dictionary<NeededObject, int>> _counts = new(StringComparer.Ordinal);
     private readonly Dictionary<string, BoundVolume> _volumes = new(StringComparer.Ordinal);
-    private readonly Dictionary<ObjectReference, List<BoundVolume>> _volumesOfSecret = [];
-    private readonly Dictionary<ObjectReference, string> _nodes = [];
+    private readonly Dictionary<NeededObject, List<BoundVolume>> _volumesOfSecret = [];
+    private readonly Dictionary<NeededObject, string> _nodes = [];
     private readonly List<IDisposable> _subscriptions;
     private readonly ILogger<NodeGraph> _log;
     private int _synced;
@@ -38,10 +38,10 @@ public sealed class NodeGraph : IDisposable
         [
             reader.Subscribe("", "pods", new Observer(this, SetPod)),
             reader.Subscribe("", "persistentvolumes", new Observer(this, SetVolume)),
-            reader.Subscribe("", "persistentvolumeclaims", new Observer(this, (name, obj) => SetNode(new ObjectReference("persistentvolumeclaims", name.Namespace, name.Name), SelectedNode(obj)))),
+            reader.Subscribe("", "persistentvolumeclaims", new Observer(this, (name, obj) => SetNode(new NeededObject("persistentvolumeclaims", name.Namespace, name.Name), SelectedNode(obj)))),
             reader.Subscribe(
-                "storage.k8s.io", "volumeattachments", new Observer(this, (name, obj) => SetNode(new ObjectReference("volumeattachments", "", name.Name), obj?.Spec?.GetString("nodeName")))),
-            reader.Subscribe("resource.k8s.io", "resourceslices", new Observer(this, (name, obj) => SetNode(new ObjectReference("resourceslices", "", name.Name), obj?.Spec?.GetString("nodeName")))),
+                "storage.k8s.io", "volumeattachments", new Observer(this, (name, obj) => SetNode(new NeededObject("volumeattachments", "", name.Name), obj?.Spec?.GetString("nodeName")))),
+            reader.Subscribe("resource.k8s.io", "resourceslices", new Observer(this, (name, obj) => SetNode(new NeededObject("resourceslices", "", name.Name), obj?.Spec?.GetString("nodeName")))),
         ];
     }
 
@@ -49,7 +49,7 @@ public sealed class NodeGraph : IDisposable
     public bool HasSynced => Volatile.Read(ref _synced) == 5;
 
     /// <summary>Whether the object is the node's own, or a pod of the node refers to it.</summary>
-    public bool IsReferenced(string node, ObjectReference reference)
+    public bool IsReferenced(string node, NeededObject reference)
     {
         lock (_lock)
         {
@@ -63,7 +63,7 @@ public sealed class NodeGraph : IDisposable
     }
 
     /// <summary>Whether a node was chosen to make the volume of this claim, or has made this volume.</summary>
-    public bool IsMadeOn(string node, ObjectReference reference)
+    public bool IsMadeOn(string node, NeededObject reference)
     {
         lock (_lock)
         {
@@ -82,7 +82,7 @@ public sealed class NodeGraph : IDisposable
 
     public void Dispose() => _subscriptions.ForEach(s => s.Dispose());
 
-    private bool Counts(string node, ObjectReference reference) => _counts.TryGetValue(node, out var references) && references.ContainsKey(reference);
+    private bool Counts(string node, NeededObject reference) => _counts.TryGetValue(node, out var references) && references.ContainsKey(reference);
 
     private void SetPod((string Namespace, string Name) name, ApiDocument? pod)
     {
@@ -133,12 +133,12 @@ public sealed class NodeGraph : IDisposable
 
     private void SetVolume((string Namespace, string Name) name, ApiDocument? volume)
     {
-        SetNode(new ObjectReference("persistentvolumes", "", name.Name), SelectedNode(volume));
+        SetNode(new NeededObject("persistentvolumes", "", name.Name), SelectedNode(volume));
         var claim = volume?.Spec?.GetObject("claimRef");
         var ns = claim?.GetString("namespace") ?? "";
         var bound = claim is null
             ? null
-            : new BoundVolume(new ObjectReference("persistentvolumeclaims", ns, claim.GetString("name") ?? ""), [.. PodReferences.SecretsOf(volume!.Spec!, ns).Distinct()]);
+            : new BoundVolume(new NeededObject("persistentvolumeclaims", ns, claim.GetString("name") ?? ""), [.. PodReferences.SecretsOf(volume!.Spec!, ns).Distinct()]);
         lock (_lock)
         {
             if (_volumes.Remove(name.Name, out var old))
@@ -171,11 +171,11 @@ public sealed class NodeGraph : IDisposable
         }
     }
 
-    private bool IsOfLocked(string node, ObjectReference reference) => _nodes.TryGetValue(reference, out var owner) && owner == node;
+    private bool IsOfLocked(string node, NeededObject reference) => _nodes.TryGetValue(reference, out var owner) && owner == node;
 
     private static string? SelectedNode(ApiDocument? obj) => obj?.Metadata.GetAnnotation(VolumeClaims.SelectedNode);
 
-    private void SetNode(ObjectReference reference, string? node)
+    private void SetNode(NeededObject reference, string? node)
     {
         lock (_lock)
         {
@@ -191,14 +191,14 @@ public sealed class NodeGraph : IDisposable
     }
 
     /// <summary>A pod on its node, and what it needs there.</summary>
-    private sealed record BoundPod(string Node, IReadOnlyList<ObjectReference> References);
+    private sealed record BoundPod(string Node, IReadOnlyList<NeededObject> References);
 
     /// <summary>A volume of a claim, and the secrets that mounting it takes.</summary>
-    private sealed class BoundVolume(ObjectReference claim, IReadOnlyList<ObjectReference> secrets)
+    private sealed class BoundVolume(NeededObject claim, IReadOnlyList<NeededObject> secrets)
     {
-        public ObjectReference Claim { get; } = claim;
+        public NeededObject Claim { get; } = claim;
 
-        public IReadOnlyList<ObjectReference> Secrets { get; } = secrets;
+        public IReadOnlyList<NeededObject> Secrets { get; } = secrets;
     }
 
     /// <summary>Hands an object over by its name; null for one that is gone.</summary>

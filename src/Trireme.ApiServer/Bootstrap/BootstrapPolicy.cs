@@ -3,6 +3,7 @@ using Trireme.Api.Models.Flowcontrol.V1;
 using Trireme.Api.Models.Rbac.V1;
 using Trireme.Api.Models.Scheduling.V1;
 using Trireme.ApiServer.Authz;
+using Trireme.Component.Certificates;
 
 namespace Trireme.ApiServer.Bootstrap;
 
@@ -130,7 +131,7 @@ public sealed class BootstrapPolicy
     {
         foreach (var binding in ClusterRoleBindings.Where(b => s_controllers.Contains(b.Metadata.Name!)))
         {
-            binding.Subjects!.Add(new Api.Models.Rbac.V1.Subject { Kind = "User", ApiGroup = "rbac.authorization.k8s.io", Name = "system:kube-controller-manager" });
+            binding.Subjects!.Add(new Api.Models.Rbac.V1.Subject { Kind = "User", ApiGroup = "rbac.authorization.k8s.io", Name = ClusterIdentities.ControllerManager });
         }
 
         // Upstream leaves serving certificates of nodes to administrators; ours are approved, so whoever approves must be allowed to.

@@ -25,8 +25,8 @@ internal sealed class DispatchStage(
     DiscoveryHandler discovery,
     ServerHealth health,
     MetricsRegistry metrics,
-    byte[] openIdConfiguration,
-    byte[] openIdKeys,
+    Func<byte[]> openIdConfiguration,
+    Func<byte[]> openIdKeys,
     RequestDelegate? page = null)
 {
     /// <summary>What clients of core kinds on their way out are told with every answer, in Kubernetes' words.</summary>
@@ -114,10 +114,10 @@ internal sealed class DispatchStage(
             case "/metrics":
                 return MetricsAsync(http);
             case OpenIdDocuments.ConfigurationPath:
-                return JsonAnswer.WriteAsync(http, openIdConfiguration);
+                return JsonAnswer.WriteAsync(http, openIdConfiguration());
             case OpenIdDocuments.KeysPath:
                 http.Response.ContentType = "application/jwk-set+json";
-                return JsonAnswer.WriteAsync(http, openIdKeys);
+                return JsonAnswer.WriteAsync(http, openIdKeys());
         }
 
         var end = path.IndexOf('/', 1);

@@ -25,7 +25,7 @@ internal sealed class NamespaceRoom(long maxBytes, Func<IEnumerable<WatchCache>>
     /// <exception cref="ApiStatusException">403: the namespace has none left.</exception>
     public void Demand(WriteRequest request, string name, long growth)
     {
-        if (maxBytes == 0 || growth <= 0 || request.Namespace is not { } @namespace || IsForTheCluster(request, @namespace) || (request.User.NodeName is null && TryTakeCredit(@namespace, growth)))
+        if (maxBytes == 0 || growth <= 0 || request.Namespace is not { } @namespace || request.IsForTheCluster || (request.User.NodeName is null && TryTakeCredit(@namespace, growth)))
         {
             return;
         }
@@ -57,12 +57,6 @@ internal sealed class NamespaceRoom(long maxBytes, Func<IEnumerable<WatchCache>>
             _credits[@namespace] = (maxBytes - used - growth) / CreditPart;
         }
     }
-
-    /// <summary>What keeps the cluster going: its own namespaces and servers, and what kubelets, the scheduler and controllers note on objects that are there.</summary>
-    private static bool IsForTheCluster(WriteRequest request, string @namespace) =>
-        SystemNamespaces.Contain(@namespace)
-        || request.User.IsIn(UserInfo.SystemMasters)
-        || (request.Info.Subresource.Length > 0 && !request.Resource.Definition.IsCustom);
 
     private bool TryTakeCredit(string @namespace, long growth)
     {

@@ -40,6 +40,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
     private readonly Dictionary<(string Resource, string Subresource), ISubresourceHandler> _subresources;
     private readonly CustomResourceController _customResources;
     private readonly QuotaBook _quotas;
+    private readonly StoreReserve _reserve;
 
     /// <param name="options">Settings.</param>
     /// <param name="store">Where everything is; not disposed here.</param>
@@ -61,6 +62,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         var names = new NameGenerator(random);
         var commits = new FencedCommits(store, () => _resources[("coordination.k8s.io", "v1", "leases")].Cache);
         var room = new NamespaceRoom(options.NamespaceBytesMax, () => _resources.Values.Select(r => r.Cache));
+        _reserve = new StoreReserve(options.StoreSpace, time);
         var lookup = new ResourceLookup(this, store, options.StoreRoot);
         _quotas = new QuotaBook(this, lookup);
         foreach (var definition in BuiltInResources.All.Where(d => d.Supports("list") && !d.IsComputed))
@@ -70,7 +72,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
 
         var configured = new ConfiguredAdmission(this, lookup, this, new Loopback(this, new NoAuthorizer()), time);
         var admission = PluginTable.Create(lookup, this, _quotas, names, configured, options.AdmissionPlugins, time);
-        _objects = new ResourceStore(store, commits, admission, room, names, time, options.StoreRoot);
+        _objects = new ResourceStore(store, commits, admission, room, _reserve, names, time, options.StoreRoot);
         _writes = new WriteHandlers(_objects, _reads, time);
         _subresources = SubresourceTable.Create(_objects, _reads, this, options.StoreRoot, time);
         _customStrategy = new CustomResourceStrategy(this);

@@ -29,6 +29,9 @@ public sealed record ResourceRegistryOptions
     /// <summary>What all objects of one namespace may take together, but for the cluster's own namespaces; 0 for no bound.</summary>
     public long NamespaceBytesMax { get; init; } = DefaultNamespaceBytesMax;
 
+    /// <summary>How much of the store ordinary writes may use; null for all of it.</summary>
+    public StoreSpace? StoreSpace { get; init; }
+
     /// <summary>How often the store's history is compacted; one server does it for all. Zero leaves it to others.</summary>
     public TimeSpan CompactionInterval { get; init; } = TimeSpan.FromMinutes(5);
 

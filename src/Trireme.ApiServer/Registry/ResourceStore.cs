@@ -24,7 +24,7 @@ namespace Trireme.ApiServer.Registry;
 /// before the commit nothing has happened, after it the client may have to ask what did.
 /// </remarks>
 internal sealed partial class ResourceStore(
-    IRevisionedStore store, FencedCommits commits, AdmissionChain admission, NamespaceRoom room, NameGenerator names, TimeProvider time, string root)
+    IRevisionedStore store, FencedCommits commits, AdmissionChain admission, NamespaceRoom room, StoreReserve reserve, NameGenerator names, TimeProvider time, string root)
 {
     private const int GenerateNameAttempts = 8;
     private const int AllocationAttempts = 64;
@@ -106,6 +106,7 @@ internal sealed partial class ResourceStore(
             var changes = new ChangeSet(root);
             var bytes = await resource.ToStoredAsync(candidate, request.Cancelled);
             room.Demand(request, admitted.Name, bytes.Length);
+            reserve.Demand(request, admitted.Name, bytes.Length, 0);
             changes.Create(key, bytes);
             changes.Claim([], resource.Strategy.Claims(candidate));
             changes.AddRange(admitted.SideEffects);
@@ -229,6 +230,13 @@ internal sealed partial class ResourceStore(
         else
         {
             room.Demand(request, admitted.Name, bytes.Length - entry.Value.Length);
+
+            // Taking a finalizer away is a part of deleting.
+            if (!old.Metadata.IsTerminating || old.Metadata.Finalizers.Count <= obj.Metadata.Finalizers.Count)
+            {
+                reserve.Demand(request, admitted.Name, bytes.Length, entry.Value.Length);
+            }
+
             changes.Update(entry.Key, bytes, entry.ModRevision);
             changes.Claim(strategy.Claims(old), strategy.Claims(obj));
         }

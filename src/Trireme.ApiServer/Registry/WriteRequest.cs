@@ -34,6 +34,10 @@ internal sealed class WriteRequest
     /// <summary>Namespace of the object; null for a cluster-scoped resource.</summary>
     public string? Namespace => Resource.Definition.Namespaced ? Info.Namespace : null;
 
+    /// <summary>Whether it keeps the cluster going: of its own namespaces and servers, or what kubelets, the scheduler and controllers note on objects that are there.</summary>
+    public bool IsForTheCluster =>
+        (Namespace is { } @namespace && SystemNamespaces.Contain(@namespace)) || User.IsIn(UserInfo.SystemMasters) || (Info.Subresource.Length > 0 && !Resource.Definition.IsCustom);
+
     /// <summary>The same request about an object of another namespace.</summary>
     public WriteRequest Of(string? @namespace) => new()
     {

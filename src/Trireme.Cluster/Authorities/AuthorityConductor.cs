@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Net;
+using System.Text;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
@@ -7,6 +9,7 @@ using Trireme.Client.Configuration;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Pki;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Authorities;
 
@@ -61,6 +64,11 @@ public sealed class AuthorityConductor(IApiClient admin, PkiDirectory pki, Witne
 
         var nodes = (await admin.Confirmed().ListAsync<Node>(null, null, cancellationToken)).Items;
         var isTakenUp = (witnesses is null || (await witnesses.TellAsync(plan, nodes, cancellationToken)).Count == 0) && Awaited(plan, nodes).Count == 0;
+        if (isTakenUp && plan.Authorities[PkiDirectory.ClusterCa].Trusted is [{ TokenKey: { } signing }, _, ..])
+        {
+            await RenewTokenSecretsAsync(TokenKeyId.OfPem(signing), cancellationToken);
+        }
+
         if (AuthorityPlanner.Next(plan, isTakenUp) is not { } next)
         {
             if (isTakenUp && plan.Authorities.Values.All(a => a is { IsSettled: true, Trusted.Count: 1 }))
@@ -87,6 +95,26 @@ public sealed class AuthorityConductor(IApiClient admin, PkiDirectory pki, Witne
         _ when trust.Trusted[0].Id == trust.Wanted.Id => "signs, and the former is about to go",
         _ => "is made known to all machines",
     };
+
+    // Their controller fills in what is missing, and all servers sign by one key by now. Copies of the former tokens are good for as long as their key is trusted.
+    private async Task RenewTokenSecretsAsync(string? signing, CancellationToken cancellationToken)
+    {
+        foreach (var secret in (await admin.ListAsync<Secret>(null, new ListOptions { FieldSelector = "type=kubernetes.io/service-account-token" }, cancellationToken)).Items)
+        {
+            if (secret is { Immutable: not true, Data: { } data } && data.Remove("token", out var token) && TokenKeyId.OfToken(Encoding.UTF8.GetString(token)) is { } key && key != signing)
+            {
+                try
+                {
+                    await admin.UpdateAsync(secret, cancellationToken);
+                }
+                catch (ApiException e) when (!e.IsConflict && e.Code < HttpStatusCode.InternalServerError)
+                {
+                    // One tenant's policy does not hold up the whole cluster.
+                    logger.LogWarning("Secret {Namespace}/{Name} keeps a token of the former key: {Reason}", secret.Metadata.Namespace, secret.Metadata.Name, e.Message);
+                }
+            }
+        }
+    }
 
     // Whoever joins or asks for the authority from outside has to learn of it no later than our own machines.
     private async Task AnnounceAsync(AuthorityPlan before, AuthorityPlan next, CancellationToken cancellationToken)

@@ -20,7 +20,18 @@ public sealed record AuthorityPlan(int Revision, IReadOnlyDictionary<string, Aut
 /// <summary>A generation of an authority.</summary>
 /// <param name="Id">Hash of its public key (<see cref="CertificateInspection.PublicKeyHash(System.Security.Cryptography.X509Certificates.X509Certificate2)"/>).</param>
 /// <param name="Pem">Its certificate.</param>
-public sealed record TrustedAuthority(string Id, string Pem);
+public sealed record TrustedAuthority(string Id, string Pem)
+{
+    /// <summary>
+    /// Of the cluster's own authority: the public key (PEM) of the service accounts' tokens, which comes and goes with it, as who has stolen the one has the other.
+    /// Null for the others, and in plans of earlier versions.
+    /// </summary>
+    public string? TokenKey { get; init; }
+
+    /// <summary>Under which servers get the private part of <see cref="TokenKey"/>.</summary>
+    [JsonIgnore]
+    public string TokenKeyName => Id + ".tokens";
+}
 
 /// <summary>One authority in its generations.</summary>
 public sealed record AuthorityTrust

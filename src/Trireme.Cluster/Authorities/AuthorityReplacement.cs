@@ -2,6 +2,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Upgrades;
 
 namespace Trireme.Cluster.Authorities;
 
@@ -18,7 +19,7 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
     /// <param name="names">Which of <see cref="PkiDirectory.Authorities"/>.</param>
     /// <param name="keepsFormer">Whether the cluster's former one stays trusted until <see cref="DropFormerAsync"/>: people have kubeconfigs from it. Of the others only machines know.</param>
     /// <param name="cancellationToken">Ends the attempt.</param>
-    /// <exception cref="PhaseException">The last replacement has not come to its end, or the servers share no key.</exception>
+    /// <exception cref="PhaseException">The last replacement has not come to its end, or the servers share no key or no program.</exception>
     public async Task BeginAsync(IReadOnlyCollection<string> names, bool keepsFormer, CancellationToken cancellationToken)
     {
         foreach (var role in JoinRoles.All())
@@ -33,6 +34,13 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
             throw new PhaseException("The last replacement has not come to its end: 'trireme certs rotate-ca --status' shows it, '--drop-former' or '--abort' ends it");
         }
 
+        // A server of another version may not know all that a plan says, and would write the next revision without it.
+        var nodes = (await admin.ListAsync<Node>(null, null, cancellationToken)).Items;
+        if (nodes.Select(n => UpgradeOrders.ReportOf(n)?.ControlPlane).OfType<ProgramId>().Distinct().Count() > 1)
+        {
+            throw new PhaseException("The servers run different programs: 'trireme upgrade plan' shows them, 'trireme upgrade apply' or 'rollback' ends that");
+        }
+
         var keys = new Dictionary<string, string>();
         foreach (var name in names)
         {
@@ -40,13 +48,22 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
             using var made =
                 CertificateAuthority.Create(string.Create(System.Globalization.CultureInfo.InvariantCulture, $"{PkiDirectory.Authorities[name]}@{time.GetUtcNow():yyyy-MM-dd'T'HH:mm:ss'Z'}"), time);
             var wanted = new TrustedAuthority(CertificateInspection.PublicKeyHash(made.Certificate), made.Pem.CertificatePem);
+            var signing = plan.Authorities[name].Trusted[0];
 
             // The former too: should this be taken back when half of the servers have given up its key.
-            (keys[wanted.Id], keys[plan.Authorities[name].Trusted[0].Id]) = (made.Pem.PrivateKeyPem, former.Pem.PrivateKeyPem);
+            (keys[wanted.Id], keys[signing.Id]) = (made.Pem.PrivateKeyPem, former.Pem.PrivateKeyPem);
+            if (name == PkiDirectory.ClusterCa)
+            {
+                var (next, now) = (ServiceAccountKeys.Create(), ServiceAccountKeys.Read(pki.Root));
+                (wanted, signing) = (wanted with { TokenKey = next.Public }, signing with { TokenKey = now.Public });
+                (keys[wanted.TokenKeyName], keys[signing.TokenKeyName]) = (next.Private, now.Private);
+            }
+
             plan = plan.With(name, plan.Authorities[name] with
             {
+                Trusted = [signing],
                 Wanted = wanted,
-                Former = plan.Authorities[name].Trusted[0],
+                Former = signing,
                 KeepsFormer = keepsFormer && name == PkiDirectory.ClusterCa,
                 Link = name == PkiDirectory.ClusterCa ? former.Vouch(made) : null,
             });

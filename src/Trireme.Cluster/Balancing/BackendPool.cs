@@ -14,6 +14,11 @@ internal sealed class BackendPool(Random random)
     /// <summary>Whether any server says that it is ready.</summary>
     public bool HasReady => _backends.Any(b => b.Health == BackendHealth.Ready);
 
+    /// <summary>
+    /// Whether clients are as well off here as on any other machine: a server is ready, or all answer and none is. Then it is the store that is slow or gone, for everybody.
+    /// </summary>
+    public bool IsAsGoodAsAny => HasReady || (_backends is { Length: > 0 } all && all.All(b => b.Health == BackendHealth.NotReady));
+
     /// <summary>Replaces the list; servers that stay keep their state, those that go lose their connections.</summary>
     public void Update(IEnumerable<IPEndPoint> addresses)
     {

@@ -37,6 +37,9 @@ public sealed record EtcdMemberStatus(bool IsLeader, string Version, long Databa
 {
     /// <summary>Whether the store refuses writes because a member's file has reached its quota.</summary>
     public bool IsFull { get; init; }
+
+    /// <summary>The version of etcd in whose form its data are; empty before 3.6, where that is <see cref="Version"/>.</summary>
+    public string StorageVersion { get; init; } = "";
 }
 
 /// <summary>A machine that should, or should no longer, hold a member.</summary>

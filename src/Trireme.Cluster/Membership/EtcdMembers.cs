@@ -103,6 +103,9 @@ internal sealed class EtcdMembers : IEtcdMembers
     public Task UpdateAsync(ulong id, Uri peerUrl, CancellationToken cancellationToken) =>
         GuardAsync(() => _client.UpdatePeerUrlsAsync(new EtcdMemberId(id), [peerUrl], cancellationToken));
 
+    /// <inheritdoc cref="EtcdClusterClient.DowngradeAsync"/>
+    public Task DowngradeAsync(Version target, CancellationToken cancellationToken) => GuardAsync(() => _client.DowngradeAsync(target, cancellationToken));
+
     public void Dispose() => _client.Dispose();
 
     private async Task<EtcdMember> ProbeAsync(EtcdMemberInfo info, CancellationToken cancellationToken)
@@ -119,6 +122,7 @@ internal sealed class EtcdMembers : IEtcdMembers
                     Status = new EtcdMemberStatus(status.IsLeader, status.Version, status.DbSizeBytes, (long)status.RaftIndex)
                     {
                         IsFull = status.Errors.Any(e => e.Contains("NOSPACE", StringComparison.Ordinal)),
+                        StorageVersion = status.StorageVersion,
                     },
                 };
             }

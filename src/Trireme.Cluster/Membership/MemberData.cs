@@ -59,6 +59,7 @@ internal static class MemberData
         PrivateFile.CreateDirectory(directory.Etcd);
         PrivateFile.MoveDurably(replacement, MemberOf(directory));
         Promise(directory);
+        File.Delete(directory.EtcdRejoining);
         File.Delete(directory.EtcdRestoring);
         return hadData ? former : null;
     }
@@ -79,6 +80,35 @@ internal static class MemberData
     {
         var former = PlaceAside(directory, now);
         return MoveAside(directory, former) ? former : null;
+    }
+
+    /// <summary>Where <see cref="SetAsideDamaged"/> puts the data.</summary>
+    public static string DamagedOf(MachineDirectory directory) => Path.Combine(directory.Former, "etcd-damaged");
+
+    /// <summary>Moves aside the data of a member that was removed, in the place of the last such: a bad disk is not to be filled with copies. It must not run.</summary>
+    public static void SetAsideDamaged(MachineDirectory directory)
+    {
+        if (Directory.Exists(MemberOf(directory)) && Directory.Exists(DamagedOf(directory)))
+        {
+            Directory.Delete(DamagedOf(directory), recursive: true);
+        }
+
+        MoveAside(directory, DamagedOf(directory));
+    }
+
+    /// <summary>Whether the machine has begun to join anew, and nobody is at it any more.</summary>
+    public static bool IsRejoinInterrupted(MachineDirectory directory)
+    {
+        try
+        {
+            // Shared locks of .NET stand back for an exclusive one.
+            using var note = File.Exists(directory.EtcdRejoining) ? File.OpenRead(directory.EtcdRejoining) : null;
+            return note is not null;
+        }
+        catch (IOException)
+        {
+            return false;
+        }
     }
 
     /// <summary>Removes what is left of a member whose place in the store is settled: its successor begins with nothing.</summary>

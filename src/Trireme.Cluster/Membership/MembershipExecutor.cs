@@ -12,6 +12,7 @@ internal sealed class MembershipExecutor(IEtcdMembers members, TimeProvider time
     // Short, because most waits are for a learner that catches up in tens of milliseconds.
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(100);
 
+    private readonly HashSet<ulong> _givenUp = [];
     private string _lastReason = "";
 
     /// <summary>Who keeps joining machines waiting, and for how long yet.</summary>
@@ -19,6 +20,9 @@ internal sealed class MembershipExecutor(IEtcdMembers members, TimeProvider time
 
     /// <summary>Called with what is being waited for, whenever that changes.</summary>
     public Action<string> Progress { get; init; } = static _ => { };
+
+    /// <summary>Called before a voter of another machine that stays away is removed; once for each.</summary>
+    public Func<EtcdMember, CancellationToken, Task> BeforeGivingUp { get; init; } = static (_, _) => Task.CompletedTask;
 
     /// <summary>All members, once the store answers.</summary>
     public Task<IReadOnlyList<EtcdMember>> ListAsync(MachineRecord machine, CancellationToken cancellationToken) =>
@@ -117,6 +121,13 @@ internal sealed class MembershipExecutor(IEtcdMembers members, TimeProvider time
 
                 List<MachineRecord> machines = [machine, .. silent?.Note(list) ?? []];
                 away = silent?.Describe(list);
+                if (MembershipPlanner.Plan(list, machines) is MembershipStep.Remove { Member: { IsLearner: false } lost } && !machine.Owns(lost) && silent is not null && _givenUp.Add(lost.Id))
+                {
+                    // That takes its time: what was planned may be wrong by then.
+                    await BeforeGivingUp(lost, cancellationToken);
+                    continue;
+                }
+
                 if (await StepAsync(list, machines, cancellationToken) is not (MembershipStep.Wait or MembershipStep.Done) and var step)
                 {
                     Report(step.Awaited);

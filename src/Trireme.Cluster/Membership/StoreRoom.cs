@@ -23,6 +23,9 @@ internal sealed class StoreRoom(long quotaBytes, TimeProvider time, ILogger logg
     /// <summary>Part of the quota from which on a member's file is worth a warning.</summary>
     public const double Warning = 0.8;
 
+    // The rest of the quota is kept for deletes and leases.
+    private const double Ordinary = 0.9;
+
     // Less than this part of the quota is not worth a member's silence, unless somebody asks for it.
     private const double Gain = 0.1;
     private const double LittleGain = 0.01;
@@ -32,14 +35,22 @@ internal sealed class StoreRoom(long quotaBytes, TimeProvider time, ILogger logg
     // Objects that fill the store stay where they are, however often it is tidied up.
     private static readonly TimeSpan s_pause = TimeSpan.FromMinutes(5);
 
+    // History that is kept while writes are refused: enough for the watches of API servers.
+    private static readonly TimeSpan s_shortHistory = TimeSpan.FromSeconds(20);
+
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan s_catchUpPatience = TimeSpan.FromMinutes(2);
 
     private long? _leadsSince;
     private long? _madeAt;
+    private (long At, Revision Revision)? _mark;
+    private (long At, long Tenths, string Text)? _contents;
 
     /// <summary>How long a member has led before its machine begins: the last leader's may still be at it, and has handed over for that very reason.</summary>
     internal TimeSpan Term { get; init; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>Bytes in use from which on API servers refuse ordinary writes.</summary>
+    public static long Usable(long quotaBytes) => (long)(quotaBytes * Ordinary);
 
     /// <summary>Looks after the store if the member at <paramref name="own"/> leads it: one machine does it for all.</summary>
     /// <returns>What a person should know; null when all is well, or somebody else's to say.</returns>
@@ -55,17 +66,57 @@ internal sealed class StoreRoom(long quotaBytes, TimeProvider time, ILogger logg
         var (members, alarms) = await LookAsync(client, cancellationToken);
         if (alarms.Count == 0 && Fullest(members) < quotaBytes * Warning)
         {
+            (_mark, _contents) = (null, null);
             return null;
         }
 
-        if (members.FirstOrDefault(m => m.Status?.Leader is null) is { } silent)
+        await ShortenHistoryAsync(client, own, members, cancellationToken);
+        return await TidyAsync(client, members, alarms, cancellationToken) is { } warning ? $"{warning}. {await ContentsAsync(client, own, members, cancellationToken)}" : null;
+    }
+
+    // Regular compaction would let writes wait for minutes after people have made room.
+    private async Task ShortenHistoryAsync(EtcdClusterClient client, Uri own, List<Room> members, CancellationToken cancellationToken)
+    {
+        if (_mark is { } mark && time.GetElapsedTime(mark.At) < s_shortHistory)
+        {
+            return;
+        }
+
+        if (_mark is { Revision: var earlier } && IsInReserve(members))
+        {
+            await client.CompactAsync(earlier, own, cancellationToken);
+        }
+
+        _mark = (time.GetTimestamp(), members.Max(m => m.Status?.Revision ?? Revision.None));
+    }
+
+    // It reads every object: not again for an hour, unless much has changed.
+    private async Task<string> ContentsAsync(EtcdClusterClient client, Uri own, List<Room> members, CancellationToken cancellationToken)
+    {
+        var tenths = InUse(members) * 10 / quotaBytes;
+        if (_contents is not { } known || known.Tenths != tenths || time.GetElapsedTime(known.At) > TimeSpan.FromHours(1))
+        {
+            var sizes = await client.SizesAsync(own, cancellationToken);
+            var largest = sizes.Select(s => (Name: s.Key.Namespace is null ? s.Key.Resource : $"{s.Key.Resource} of namespace {s.Key.Namespace}", Bytes: s.Value))
+                .Append((Name: "earlier versions of objects", Bytes: InUse(members) - sizes.Values.Sum()))
+                .OrderByDescending(s => s.Bytes).Where((s, place) => place == 0 || (place < 3 && Mebibytes(s.Bytes) > 0));
+            _contents = known = (time.GetTimestamp(), tenths, $"Most of it: {string.Join(", ", largest.Select(s => $"{s.Name} ({Mebibytes(s.Bytes)} MiB)"))}");
+        }
+
+        return known.Text;
+    }
+
+    private async Task<string?> TidyAsync(EtcdClusterClient client, List<Room> members, List<EtcdAlarm> alarms, CancellationToken cancellationToken)
+    {
+        // With a second member silent there might be no quorum; a store that takes no writes has nothing to lose by that.
+        if (alarms.Count == 0 && members.FirstOrDefault(m => m.Status?.Leader is null) is { } silent)
         {
             return $"{Describe(members, alarms)}; room is made when all members answer, and {silent.Name} does not";
         }
 
         if (alarms.Count == 0 && !members.Any(m => IsWorth(m.Status!, Gain)))
         {
-            return $"{Describe(members, alarms)}, most of it by objects: {Remedy}";
+            return $"{Describe(members, alarms)}: {Remedy}";
         }
 
         if (WhyNot(members) is { } reason)
@@ -73,7 +124,7 @@ internal sealed class StoreRoom(long quotaBytes, TimeProvider time, ILogger logg
             return $"{Describe(members, alarms)} and is not tidied up: {reason}";
         }
 
-        if (time.GetElapsedTime(_leadsSince.Value) < Term || (_madeAt is { } last && time.GetElapsedTime(last) < s_pause))
+        if (time.GetElapsedTime(_leadsSince!.Value) < Term || (_madeAt is { } last && time.GetElapsedTime(last) < s_pause))
         {
             return $"{Describe(members, alarms)}: {Remedy}, unless it is tidied up within {s_pause.TotalMinutes:0} minutes";
         }
@@ -207,12 +258,17 @@ internal sealed class StoreRoom(long quotaBytes, TimeProvider time, ILogger logg
 
     private static long Fullest(List<Room> members) => members.Max(m => m.Status?.DbSizeBytes ?? 0);
 
+    private static long InUse(List<Room> members) => members.Max(m => m.Status?.DbSizeInUseBytes ?? 0);
+
+    private bool IsInReserve(List<Room> members) => InUse(members) >= Usable(quotaBytes);
+
     private static long Mebibytes(long bytes) => bytes >> 20;
 
     private bool IsWorth(EtcdStatus status, double part) => status.DbSizeBytes - status.DbSizeInUseBytes > quotaBytes * part;
 
     private string Describe(List<Room> members, List<EtcdAlarm> alarms) => alarms.Count > 0
         ? "the store is full and takes no writes"
+        : IsInReserve(members) ? "the store is full and takes only deletes, leases and the cluster's own notes"
         : $"the store has used {Fullest(members) * 10 / quotaBytes * 10} % of its {Mebibytes(quotaBytes)} MiB"; // in steps: each text is said once
 
     private sealed record Room(EtcdMemberId Id, string Name, Uri Url, bool IsLearner, EtcdStatus? Status);

@@ -6,17 +6,25 @@ namespace Trireme.Cluster.Membership;
 /// <remarks>The store has the version of its oldest member: <see href="https://etcd.io/docs/v3.6/upgrades/upgrading-etcd/"/>.</remarks>
 internal static class StoreVersions
 {
+    /// <summary>The first version of etcd from which a store can go back to the one before.</summary>
+    public static Version FirstWithWayBack { get; } = new(3, 6);
+
+    /// <summary>Major and minor version of the data of each member that answers.</summary>
+    public static IEnumerable<Version> OfData(IEnumerable<EtcdMember> members) => members.Select(m => m.Status).OfType<EtcdMemberStatus>()
+        .Select(status => PackageVersion.Upstream(status.StorageVersion) ?? PackageVersion.Upstream(status.Version)).OfType<Version>().Select(v => new Version(v.Major, v.Minor));
+
     /// <summary>Why a member may not run this version; null when it may.</summary>
     /// <param name="version">Of etcd on the machine.</param>
     /// <param name="members">The store's members, with what they say of themselves.</param>
     public static string? WhyNot(Version version, IEnumerable<EtcdMember> members)
     {
-        var store = members.Select(m => PackageVersion.Upstream(m.Status?.Version ?? "")).OfType<Version>().Select(v => new Version(v.Major, v.Minor)).Min();
+        var store = OfData(members).Min();
         return store switch
         {
             null => null,
             _ when new Version(version.Major, version.Minor) < store =>
-                $"etcd {version} of this machine is older than the store ({store}), which never goes back: 'trireme engines install' brings a newer one",
+                $"etcd {version} of this machine is older than the store ({store}): "
+                + (store >= FirstWithWayBack ? "'trireme phase etcd-downgrade' on a server lets that go back by one minor version" : "'trireme engines install' brings a newer one"),
             _ when version.Major != store.Major || version.Minor > store.Minor + 1 =>
                 $"etcd {version} of this machine is too new for the store ({store}): its members go up by one minor version at a time, all of them before the next",
             _ => null,

@@ -32,6 +32,16 @@ internal static class VoterZones
             : voters.Where(z => z.Count() >= voters[zone].Count() + 2).MaxBy(z => (z.Count(), z.Key))?.MaxBy(m => m.Id);
     }
 
+    /// <summary>The server's member that is one too many, of the zone that has most; null when none is, or not all are well.</summary>
+    public static EtcdMember? Surplus(IReadOnlyList<EtcdMember> members, IReadOnlyDictionary<string, string?> zones)
+    {
+        // Only who has a Node can stand by. Witnesses are there on purpose, and servers never count them as too many.
+        var servers = members.Where(m => zones.ContainsKey(m.Describe())).ToList();
+        var voters = ByZone(members, zones);
+        return servers.Count <= Quorum.EnoughVoters || members.Any(m => m.IsLearner || !m.IsHealthy) ? null
+            : servers.MaxBy(m => (zones[m.Describe()] is { } zone ? voters[zone].Count() : 0, m.Status?.IsLeader != true, m.Id));
+    }
+
     private static ILookup<string, EtcdMember> ByZone(IReadOnlyList<EtcdMember> members, IReadOnlyDictionary<string, string?> zones) =>
         members.Where(m => !m.IsLearner && zones.GetValueOrDefault(m.Describe()) is not null).ToLookup(m => zones[m.Describe()]!);
 }

@@ -13,7 +13,8 @@ namespace Trireme.Cluster.Phases;
 /// <summary>A server becomes a worker: it stays the same node, and its pods go on.</summary>
 internal static class DemotePhases
 {
-    private static readonly string[] s_workerFiles = ["ca.crt", .. new[] { ServerCertificates.Kubelet, ServerCertificates.KubeletClient }.SelectMany(c => new[] { c + ".crt", c + ".key" })];
+    private static readonly string[] s_workerFiles =
+        ["ca.crt", ServiceAccountKeys.PublicFile, PkiDirectory.PodSecretsKey, .. new[] { ServerCertificates.Kubelet, ServerCertificates.KubeletClient }.SelectMany(c => new[] { c + ".crt", c + ".key" })];
 
     public static Phase Leave() => new(
         "leave-control-plane",

@@ -25,6 +25,31 @@ internal static class EtcdJoinPhase
             : context.Config.IsServer ? Task.CompletedTask // the store is external
             : throw new PhaseException("A worker has no place in the store: 'trireme join --control-plane' makes it a server"));
 
+    /// <summary>Gives up this machine's member, whose data cannot be trusted, and joins with what the others know.</summary>
+    /// <remarks>The member goes before its data do: killed in between, the machine has nothing that could vote with less than it has promised, and its supervisor runs this again.</remarks>
+    public static Phase Rejoin() => new(
+        "etcd-rejoin",
+        "the machine's store member has begun anew, with what the others know",
+        context => [$"remove this machine's store member if the others have a quorum without it, move its data to {MemberData.DamagedOf(context.Directory)}, and join anew"],
+        async (context, cancellationToken) =>
+        {
+            var machine = MachineRecord.Of(context.Directory, context.Config);
+            using var members = EtcdMembers.Connect(context.Directory, context.Config.AdvertiseAddress, context.Time);
+            var list = await members.ListAsync(cancellationToken);
+            if (Quorum.Of(list.Select(m => m with { IsHealthy = m.IsHealthy && !machine.Owns(m) })) is { IsHeld: false } others)
+            {
+                throw new PhaseException(
+                    $"Without this machine {others.Healthy} of {others.Voters} store members answer, and {others.Needed} are needed: its data stay. Bring the others back, or see 'trireme recover' and 'trireme restore'");
+            }
+
+            await using var note = PrivateFile.Lock(context.Directory.EtcdRejoining);
+            var executor = new MembershipExecutor(members, context.Time, context.Logger) { Progress = text => context.Say($"[etcd-rejoin] waiting: {text}") };
+            await executor.RemoveAsync(machine, cancellationToken);
+            await ComponentPhases.TellAsync(context, "stop", [MachineComponents.Etcd], cancellationToken);
+            MemberData.SetAsideDamaged(context.Directory);
+            await JoinAsync(context, cancellationToken);
+        });
+
     /// <summary>Finds the timing with which the member starts.</summary>
     public static async Task MeasureAsync(PhaseContext context, IEnumerable<Uri> members, CancellationToken cancellationToken)
     {
@@ -50,6 +75,9 @@ internal static class EtcdJoinPhase
             var executor = new MembershipExecutor(members, context.Time, context.Logger)
             {
                 Silent = new SilentMembers(context.Time) { VoterPatience = context.Config.VoterPatience },
+
+                // A witness has no key to seal one with.
+                BeforeGivingUp = (lost, stop) => context.Config.IsServer ? SnapshotBefore.TakeAsync(context, $"the removal of {lost.Describe()}", stop) : Task.CompletedTask,
                 Progress = text =>
                 {
                     reason = text;
@@ -68,11 +96,14 @@ internal static class EtcdJoinPhase
             if ((await executor.ListAsync(machine, either.Token)).Any(machine.Owns))
             {
                 await VoteAsync(context, executor, machine, name, either.Token);
-                return;
+            }
+            else
+            {
+                await using var store = new EtcdStore(EtcdMembers.Options(context.Directory, Candidates(context)) with { FollowMembers = true }, context.Time);
+                await new JoinQueue(store, context.Time).InTurnAsync(name, executor.Report, () => FindPlaceAsync(context, executor, machine, name, either.Token), either.Token);
             }
 
-            await using var store = new EtcdStore(EtcdMembers.Options(context.Directory, Candidates(context)) with { FollowMembers = true }, context.Time);
-            await new JoinQueue(store, context.Time).InTurnAsync(name, executor.Report, () => FindPlaceAsync(context, executor, machine, name, either.Token), either.Token);
+            File.Delete(context.Directory.EtcdRejoining);
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {

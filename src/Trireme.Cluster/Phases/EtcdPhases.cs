@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using Trireme.Api;
 using Trireme.Cluster.Balancing;
+using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Supervision;
 
@@ -94,6 +95,47 @@ internal static class EtcdPhases
             {
                 throw new PhaseException($"The store could not be tidied up: {e.Message}", e);
             }
+        });
+
+    /// <summary>Opens the way back to the minor version of etcd before the store's (https://etcd.io/docs/v3.6/downgrades/downgrade_3_6/).</summary>
+    public static Phase Downgrade() => new(
+        "etcd-downgrade",
+        "members may run the minor version of etcd before theirs",
+        _ => ["take a snapshot, and have all members bring their data into the form of the minor version before"],
+        async (context, cancellationToken) =>
+        {
+            using var members = EtcdMembers.Connect(context.Directory, context.Config.AdvertiseAddress, context.Time);
+            var list = await members.ListAsync(cancellationToken);
+            if (list.FirstOrDefault(m => !m.IsHealthy) is { } absent)
+            {
+                throw new PhaseException($"The store does not go back while its member {absent.Describe()} does not answer");
+            }
+
+            // By what runs, not by the data: run twice, it goes back once.
+            var newest = list.Max(m => PackageVersion.Upstream(m.Status!.Version))!;
+            if (newest < StoreVersions.FirstWithWayBack)
+            {
+                throw new PhaseException($"etcd {newest} has no way back: 'trireme restore --replace' goes back to a snapshot from before");
+            }
+
+            var target = new Version(newest.Major, newest.Minor - 1);
+            if (StoreVersions.OfData(list).Min() > target)
+            {
+                await SnapshotBefore.TakeAsync(context, $"the way back to etcd {target}", cancellationToken);
+                await members.DowngradeAsync(target, cancellationToken);
+            }
+
+            for (var start = context.Time.GetTimestamp(); StoreVersions.OfData(await members.ListAsync(cancellationToken)).Count(v => v == target) < list.Count;)
+            {
+                if (context.Time.GetElapsedTime(start) > s_patience)
+                {
+                    throw new PhaseException("Not all members have followed yet: run this again");
+                }
+
+                await Task.Delay(s_poll, context.Time, cancellationToken);
+            }
+
+            context.Say($"[etcd-downgrade] now let 'engines' in config.yaml lead to etcd {target} and run 'trireme phase engines', on one machine of the store after the other");
         });
 
     private static async Task<bool> IsHealthyAsync(HttpClient http, Uri url, CancellationToken cancellationToken)

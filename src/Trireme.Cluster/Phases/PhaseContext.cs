@@ -14,6 +14,7 @@ namespace Trireme.Cluster.Phases;
 public sealed class PhaseContext : IDisposable
 {
     private readonly Lock _lock = new(); // guards Config between phases that run side by side
+    private readonly List<IDisposable> _kept = [];
     private ApiClient? _admin;
     private MachineConfig _config;
 
@@ -102,7 +103,7 @@ public sealed class PhaseContext : IDisposable
     {
         lock (_lock)
         {
-            return _admin ??= CreateClient(ServerUrls(), ServerCertificates.Admin);
+            return _admin ??= Keep(CreateClient(ServerUrls(), ServerCertificates.Admin));
         }
     }
 
@@ -130,5 +131,16 @@ public sealed class PhaseContext : IDisposable
         return [.. own.Concat(Servers).Concat(known).Distinct()];
     }
 
-    public void Dispose() => _admin?.Dispose();
+    /// <summary>Keeps something until all phases have run.</summary>
+    internal T Keep<T>(T kept)
+        where T : IDisposable
+    {
+        lock (_lock)
+        {
+            _kept.Add(kept);
+            return kept;
+        }
+    }
+
+    public void Dispose() => _kept.ForEach(kept => kept.Dispose());
 }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text.Json;
 using Trireme.Api;
 using Trireme.Primitives;
@@ -8,12 +9,18 @@ namespace Trireme.Cluster.Phases;
 /// <summary>Keeps init from making a second cluster beside one that lives: on a first server that was wiped and set up again, or on two at the same time.</summary>
 internal static class SecondClusterPhase
 {
+    private const string HowToJoin = "'trireme phase upload-certs' on one of its servers, then 'trireme join'";
+
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3);
+
+    // Members call for one that is missing ten times a second, and other inits speak as often.
+    private static readonly TimeSpan s_listening = TimeSpan.FromMilliseconds(600);
 
     public static Phase Create() => new(
         "second-cluster",
-        "no other cluster answers at the address of this one",
-        context => Addresses(context).Select(a => $"ask whether a cluster answers at {a}, and stop if one does"),
+        "no other cluster has this one's address or misses this machine",
+        context => Addresses(context).Select(a => $"ask whether a cluster answers or is being made at {a}, and stop if so")
+            .Append("listen whether members of a store call for this machine, and stop if they do"),
         async (context, cancellationToken) =>
         {
             // What answers behind a machine that has begun is the machine itself.
@@ -22,15 +29,53 @@ internal static class SecondClusterPhase
                 return;
             }
 
-            foreach (var address in Addresses(context))
+            using var listening = new CancellationTokenSource(s_listening, context.Time);
+            var (rival, peer) = (RivalAsync(context, listening.Token), CallingPeerAsync(context.Config, listening.Token));
+            await Task.WhenAll(RefuseWhoAnswersAsync(context, cancellationToken), rival, peer);
+            if (await rival is { } founder)
             {
-                if (await VersionOfAsync(address, cancellationToken) is { } version)
-                {
-                    throw new PhaseException(
-                        $"A cluster answers at {address} already ({version}): let this machine join it ('trireme phase upload-certs' on one of its servers, then 'trireme join'), or give another --virtual-ip or --control-plane-endpoint");
-                }
+                throw new PhaseException($"{founder} is making a cluster with the same address right now: wait for the command that it prints, and let this machine join by it");
+            }
+
+            if (await peer is { } member)
+            {
+                throw new PhaseException(
+                    $"A store member at {member} calls for this machine, which was a server of its cluster: let it join that again ({HowToJoin}). For a new cluster give it up there first ('trireme replace')");
             }
         });
+
+    private static async Task RefuseWhoAnswersAsync(PhaseContext context, CancellationToken cancellationToken)
+    {
+        foreach (var address in Addresses(context))
+        {
+            if (await VersionOfAsync(address, cancellationToken) is { } version)
+            {
+                throw new PhaseException($"A cluster answers at {address} already ({version}): let this machine join it ({HowToJoin}), or give another --virtual-ip or --control-plane-endpoint");
+            }
+        }
+    }
+
+    private static Task<IPAddress?> RivalAsync(PhaseContext context, CancellationToken until) =>
+        Addresses(context).FirstOrDefault() is { } entrance && context.Config.AdvertiseAddress is { AddressFamily: AddressFamily.InterNetwork } own
+            ? context.Keep(new FoundingClaim(own, entrance, context.Time)).HearAsync(until)
+            : Task.FromResult<IPAddress?>(null);
+
+    // It needs no shared link and no shared address: a store that misses a member never stops calling.
+    private static async Task<IPAddress?> CallingPeerAsync(MachineConfig config, CancellationToken until)
+    {
+        try
+        {
+            using var listener = new TcpListener(config.AdvertiseAddress, Ports.EtcdPeer);
+            listener.Start();
+            using var caller = await listener.AcceptSocketAsync(until);
+            return ((IPEndPoint)caller.RemoteEndPoint!).Address;
+        }
+        catch (Exception e) when (e is OperationCanceledException or SocketException)
+        {
+            // Nobody calls; or the port is that of an external etcd, which preflight allows.
+            return null;
+        }
+    }
 
     private static IEnumerable<string> Addresses(PhaseContext context)
     {

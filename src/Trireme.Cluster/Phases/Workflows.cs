@@ -55,7 +55,8 @@ public static class Workflows
     public static IReadOnlyList<Phase> All { get; } =
         [
             .. Init.Concat(JoinServer).Concat(JoinWorker).SelectMany(stage => stage)
-                .Concat([EtcdPhases.Remove(), EtcdPhases.Defragment(), EncryptionPhases.Rotate(), CertificatePhases.SuperAdmin()]).DistinctBy(phase => phase.Name),
+                .Concat([EtcdJoinPhase.Rejoin(), EtcdPhases.Remove(), EtcdPhases.Defragment(), EtcdPhases.Downgrade(), EncryptionPhases.Rotate(), CertificatePhases.SuperAdmin()])
+                .DistinctBy(phase => phase.Name),
         ];
 
     /// <summary>The phases by which a machine joins in a role.</summary>

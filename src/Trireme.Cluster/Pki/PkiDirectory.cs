@@ -24,6 +24,9 @@ public sealed class PkiDirectory(string root, TimeProvider time, ILogger logger)
     /// <summary>Root key of the encrypted store; also on every server, once one has made it (see <see cref="EncryptionKeyFile"/>).</summary>
     public const string EncryptionKey = "encryption.key";
 
+    /// <summary>Key by which this node keeps the Secrets and tokens of its pods; its kubelet makes it, and no other machine has it.</summary>
+    public const string PodSecretsKey = "pod-secrets.key";
+
     /// <summary>The directory, <c>DATA/pki</c>.</summary>
     public string Root { get; } = root;
 

@@ -43,7 +43,7 @@ public static class ServerCertificates
             }),
             new(ApiServerKubeletClient, PkiDirectory.ClusterCa, Client(ClusterIdentities.KubeletClient)),
             new(FrontProxyClient, PkiDirectory.FrontProxyCa, Client("front-proxy-client")),
-            new(ControllerManager, PkiDirectory.ClusterCa, Client("system:kube-controller-manager")),
+            new(ControllerManager, PkiDirectory.ClusterCa, Client(ClusterIdentities.ControllerManager)),
             new(Scheduler, PkiDirectory.ClusterCa, Client("system:kube-scheduler")),
             new(Proxy, PkiDirectory.ClusterCa, Client("system:kube-proxy")),
             new(Admin, PkiDirectory.ClusterCa, Client("kubernetes-admin", ClusterIdentities.Administrators)),

@@ -183,10 +183,10 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         {
             yield return "the store is full and takes no writes: its leader's machine tidies it up within a minute if that is all it takes; else delete objects, or raise etcdQuota in config.yaml of every server";
         }
-
-        foreach (var member in members.Where(m => config is not null && m.Status is { IsFull: false } status && status.DatabaseBytes >= config.EtcdQuotaBytes * StoreRoom.Warning))
+        else if (config is not null && members.MaxBy(m => m.Status?.DatabaseBytes) is { Status: { } status } member && status.DatabaseBytes >= config.EtcdQuotaBytes * StoreRoom.Warning)
         {
-            yield return $"store member {member.Name} has used {member.Status!.DatabaseBytes >> 20} of its {config!.EtcdQuotaBytes >> 20} MiB";
+            yield return $"store member {member.Name} has used {status.DatabaseBytes >> 20} of its {config.EtcdQuotaBytes >> 20} MiB, and from {StoreRoom.Usable(config.EtcdQuotaBytes) >> 20} on writes are refused: "
+                + "'kubectl get events --field-selector reason=StoreNearlyFull' says what fills it; delete some of that, or raise etcdQuota in config.yaml of every server";
         }
     }
 

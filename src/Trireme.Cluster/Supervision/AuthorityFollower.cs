@@ -72,6 +72,11 @@ internal sealed class AuthorityFollower(
         }
 
         var current = config();
+        if (current.IsNode)
+        {
+            await TrustTokensAsync(plan.Authorities[PkiDirectory.ClusterCa].Trusted, current.IsServer, cancellationToken);
+        }
+
         await new CertificateRenewal(directory, current, time, logger).RunAsync(cancellationToken);
         if (current.IsServer)
         {
@@ -125,6 +130,21 @@ internal sealed class AuthorityFollower(
             }
 
             new PemKeyPair(trust.Bundle, key).Save(path, durable: true);
+        }
+    }
+
+    // API servers verify by the public keys, and kubelets renew what the first has not signed.
+    private async Task TrustTokensAsync(IReadOnlyList<TrustedAuthority> trusted, bool signs, CancellationToken cancellationToken)
+    {
+        if (trusted.Any(t => t.TokenKey is null))
+        {
+            return;
+        }
+
+        PrivateFile.Write(_pki.PathOf(ServiceAccountKeys.PublicFile), string.Concat(trusted.Select(t => t.TokenKey)), durable: true);
+        if (signs && ServiceAccountKeys.Read(_pki.Root).Public != trusted[0].TokenKey)
+        {
+            PrivateFile.Write(_pki.PathOf(ServiceAccountKeys.PrivateFileName), await channel.GetKeyAsync(trusted[0].TokenKeyName, cancellationToken), durable: true);
         }
     }
 

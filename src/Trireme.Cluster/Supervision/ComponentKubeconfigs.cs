@@ -1,5 +1,6 @@
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
+using Trireme.Component.Certificates;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -33,7 +34,7 @@ internal static class ComponentKubeconfigs
             yield break;
         }
 
-        yield return (directory.ControllerManagerKubeconfig, "system:kube-controller-manager", ServerCertificates.ControllerManager);
+        yield return (directory.ControllerManagerKubeconfig, ClusterIdentities.ControllerManager, ServerCertificates.ControllerManager);
         yield return (directory.SchedulerKubeconfig, "system:kube-scheduler", ServerCertificates.Scheduler);
         yield return (directory.ProxyKubeconfig, "system:kube-proxy", ServerCertificates.Proxy);
     }

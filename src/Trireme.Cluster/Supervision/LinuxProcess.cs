@@ -21,6 +21,15 @@ internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
     /// <summary>This process, as text. It stays the same when it executes another program.</summary>
     public static string Current => Find(Environment.ProcessId)?.ToString() ?? "";
 
+    /// <summary>Gives all threads of this process a priority (nice(2)), where the kernel allows it; those that come later inherit it.</summary>
+    public static void SetOwnNice(int nice)
+    {
+        foreach (var thread in Directory.EnumerateDirectories("/proc/self/task"))
+        {
+            _ = SetPriority(0, int.Parse(Path.GetFileName(thread), CultureInfo.InvariantCulture), nice);
+        }
+    }
+
     /// <summary>Whether this very process still runs (or is stopped).</summary>
     public bool IsAlive => Find(Pid) == this;
 
@@ -125,6 +134,10 @@ internal readonly partial record struct LinuxProcess(int Pid, long StartTime)
         public short Events;
         public short Returned;
     }
+
+    [LibraryImport("libc", EntryPoint = "setpriority")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int SetPriority(int which, int who, int nice);
 
     [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]

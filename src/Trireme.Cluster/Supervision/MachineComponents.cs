@@ -22,8 +22,14 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     /// <summary>Stands for the proxy's <c>--node-local-dns</c>: during an upgrade or a rollback it may be of a version that would refuse the flag.</summary>
     public const string NodeLocalDnsVariable = "TRIREME_NODE_LOCAL_DNS";
 
+    /// <summary>Stands for the kubelet's <c>--secrets-key-file</c>, for the same reason.</summary>
+    public const string SecretsKeyVariable = "TRIREME_SECRETS_KEY_FILE";
+
+    /// <summary>Stands for the kubelet's <c>--service-account-key-file</c>, for the same reason.</summary>
+    public const string TokenKeysVariable = "TRIREME_SERVICE_ACCOUNT_KEY_FILE";
+
     // The starts of many pods at once can take all processors of a machine. The others must not take it for dead meanwhile.
-    private const int Urgent = -10;
+    internal const int Urgent = -10;
     private const int Important = -5;
 
     /// <summary>All names, in the order in which they are started; they are stopped in the reverse one.</summary>
@@ -86,8 +92,14 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             // An API server takes two seconds to be left by its clients, and gives requests ten more.
             StopTimeout = TimeSpan.FromSeconds(15),
 
-            // Settings come by flags; watching for settings files that never change costs a descriptor per directory.
-            Environment = new Dictionary<string, string> { ["DOTNET_HOSTBUILDER__RELOADCONFIGONCHANGE"] = "false", [NodeLocalDnsVariable] = config.NodeLocalDns ? config.ClusterDomain : "" },
+            Environment = new Dictionary<string, string>
+            {
+                // Settings come by flags; watching for settings files that never change costs a descriptor per directory.
+                ["DOTNET_HOSTBUILDER__RELOADCONFIGONCHANGE"] = "false",
+                [NodeLocalDnsVariable] = config.NodeLocalDns ? config.ClusterDomain : "",
+                [SecretsKeyVariable] = config.KeepsPodSecrets ? Pki(PkiDirectory.PodSecretsKey) : "",
+                [TokenKeysVariable] = Pki(ServiceAccountKeys.PublicFile),
+            },
         };
     }
 
@@ -141,6 +153,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         return
         [
             "--etcd-servers", string.Join(',', others.Prepend(own)), "--etcd-follow-members",
+            "--etcd-max-bytes", $"{StoreRoom.Usable(config.EtcdQuotaBytes)}",
             "--etcd-cafile", Pki("etcd/ca.crt"),
             "--etcd-certfile", Pki("apiserver-etcd-client.crt"),
             "--etcd-keyfile", Pki("apiserver-etcd-client.key"),
@@ -162,8 +175,8 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--kubelet-client-certificate", Pki("apiserver-kubelet-client.crt"),
         "--kubelet-client-key", Pki("apiserver-kubelet-client.key"),
         "--kubelet-certificate-authority", Pki("ca.crt"),
-        "--service-account-key-file", Pki("sa.pub"),
-        "--service-account-signing-key-file", Pki("sa.key"),
+        "--service-account-key-file", Pki(ServiceAccountKeys.PublicFile),
+        "--service-account-signing-key-file", Pki(ServiceAccountKeys.PrivateFileName),
         "--service-account-issuer", $"https://kubernetes.default.svc.{config.ClusterDomain}",
         "--service-cluster-ip-range", config.ServiceCidr,
         "--namespace-max-bytes", (config.EtcdQuotaBytes / 8).ToString(System.Globalization.CultureInfo.InvariantCulture),

@@ -9,18 +9,45 @@ using Trireme.Storage.Etcd.Membership;
 namespace Trireme.Cluster.Supervision;
 
 /// <summary>
-/// Looks now and then whether this machine's store member still holds what the others hold, see <see cref="StoreComparison"/>. One that does not leaves, and comes back with what they know:
-/// they can do without it, for it is their majority that says so.
+/// Lets this machine's store member begin anew when its data are damaged: when it does not start for that reason (<see cref="MemberDamage"/>), or holds something else than the
+/// others (<see cref="StoreComparison"/>). Only while they have a quorum without it.
 /// </summary>
 internal sealed class MemberHealing(
-    MachineDirectory directory, EndpointBook endpoints, Func<MachineConfig> config, Func<IReadOnlyList<string>> program, IEventRecorder events, TimeProvider time, ILogger logger)
+    MachineDirectory directory, EndpointBook endpoints, Func<MachineConfig> config, Func<IReadOnlyList<string>> program, IEventRecorder? events, TimeProvider time, ILogger logger)
 {
     // Each look reads the files of all members.
     private static readonly TimeSpan s_interval = TimeSpan.FromHours(6);
     private static readonly TimeSpan s_first = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan s_secondLook = TimeSpan.FromSeconds(30);
 
-    public async Task RunAsync(CancellationToken cancellationToken)
+    // Longer than the pause between two starts of a component that fails.
+    private static readonly TimeSpan s_starts = RestartBackoff.Maximum * 1.5;
+
+    // A disk that damages one copy after the other is not sent the whole store without end.
+    private static readonly TimeSpan s_afterHealing = TimeSpan.FromHours(1);
+    private static readonly TimeSpan s_afterFailure = TimeSpan.FromMinutes(1);
+
+    /// <summary>Watches the member's starts, until cancelled.</summary>
+    /// <param name="member">Its state; null while the machine has none.</param>
+    /// <param name="cancellationToken">Ends it.</param>
+    public async Task WatchStartsAsync(Func<ComponentStatus?> member, CancellationToken cancellationToken)
+    {
+        var log = directory.LogOf(MachineComponents.Etcd);
+        while (true)
+        {
+            var (before, end) = (member(), MemberDamage.EndOf(log));
+            await Task.Delay(s_starts, time, cancellationToken);
+            var sign = member() is { State: ComponentStatus.BackOff } now && now.Restarts > before?.Restarts ? MemberDamage.SignIn(log, end) : null;
+            if (sign is not null || MemberData.IsRejoinInterrupted(directory))
+            {
+                var healed = await HealAsync(sign is null ? "was interrupted when it began anew" : $"does not start, for its data are damaged ({sign})", cancellationToken);
+                await Task.Delay(healed ? s_afterHealing : s_afterFailure, time, cancellationToken);
+            }
+        }
+    }
+
+    /// <summary>Compares the member with the others now and then, until cancelled.</summary>
+    public async Task CompareAsync(CancellationToken cancellationToken)
     {
         await Task.Delay(s_first, time, cancellationToken);
         while (true)
@@ -35,11 +62,11 @@ internal sealed class MemberHealing(
     {
         try
         {
-            var agreement = await CompareAsync(cancellationToken);
+            var agreement = await AgreementAsync(cancellationToken);
             if (agreement != StoreAgreement.Agrees)
             {
                 await Task.Delay(s_secondLook, time, cancellationToken);
-                agreement = await CompareAsync(cancellationToken);
+                agreement = await AgreementAsync(cancellationToken);
             }
 
             if (agreement == StoreAgreement.Disputed)
@@ -48,7 +75,7 @@ internal sealed class MemberHealing(
             }
             else if (agreement == StoreAgreement.Damaged)
             {
-                await HealAsync(cancellationToken);
+                await HealAsync("holds something else than the others", cancellationToken);
             }
         }
         catch (Exception e) when (e is StoreUnavailableException or EtcdRefusedException or IOException or System.Security.Cryptography.CryptographicException)
@@ -57,35 +84,30 @@ internal sealed class MemberHealing(
         }
     }
 
-    private async Task<StoreAgreement> CompareAsync(CancellationToken cancellationToken)
+    private async Task<StoreAgreement> AgreementAsync(CancellationToken cancellationToken)
     {
-        using var client = Connect();
+        using var client = EtcdMembers.CreateClient(directory, endpoints.Known.Members(config().AdvertiseAddress), time);
         return await StoreComparison.LookAsync(client, EtcdAddresses.ClientUrl(config().AdvertiseAddress), cancellationToken);
     }
 
-    private async Task HealAsync(CancellationToken cancellationToken)
+    private async Task<bool> HealAsync(string what, CancellationToken cancellationToken)
     {
-        Say("this machine's store member holds something else than the others: look at its disk and memory. It joins the store anew");
-        using (var client = Connect())
-        {
-            await client.RemoveAsync((await client.StatusAsync(EtcdAddresses.ClientUrl(config().AdvertiseAddress), cancellationToken)).Id, cancellationToken);
-        }
-
+        Say($"this machine's store member {what}: look at its disk and memory. It joins the store anew");
         try
         {
-            logger.LogWarning("{Output}", (await OwnCommand.RunAsync(program(), directory, ["phase", "etcd-join"], cancellationToken)).ReplaceLineEndings("; "));
+            logger.LogWarning("{Output}", (await OwnCommand.RunAsync(program(), directory, ["phase", "etcd-rejoin"], cancellationToken)).ReplaceLineEndings("; "));
+            return true;
         }
         catch (Exception e) when (e is PhaseException or Win32Exception)
         {
-            Say($"the store member could not join anew, and 'trireme phase etcd-join' tries it again: {e.Message}");
+            Say($"the store member could not join anew, and 'trireme phase etcd-rejoin' tries it again: {e.Message}");
+            return false;
         }
     }
-
-    private EtcdClusterClient Connect() => EtcdMembers.CreateClient(directory, endpoints.Known.Members(config().AdvertiseAddress), time);
 
     private void Say(string text)
     {
         logger.LogError("{Text}", text);
-        events.OfNode(config().Name, "Warning", "StoreDamaged", text);
+        events?.OfNode(config().Name, "Warning", "StoreDamaged", text);
     }
 }

@@ -17,8 +17,9 @@ namespace Trireme.Cluster.Supervision;
 /// Takes the taint away when the node is ready again.
 /// </summary>
 /// <remarks>
-/// Each server that has a program does it, one machine at a time; to switch off twice does no harm. It acts on confirmed reads alone, so that the smaller side of a partition never does. A
-/// machine whose store member answers is left on, and so are all when most nodes, or most of several workers, are silent: then the way to them has failed.
+/// Of the servers that have a program, the one does it that first says so at the Node: a second one might switch off what a person has switched on again by then.
+/// That takes a write, so that the smaller side of a partition never does. A machine whose store member answers is left on, and so are all when most nodes, or most of
+/// several workers, are silent: then the way to them has failed.
 /// </remarks>
 internal sealed class NodeFencing(
     MachineConfig config, IApiClient client, Func<CancellationToken, Task<IReadOnlyList<EtcdMember>>> members, IEventRecorder events, TimeProvider time, ILogger logger)
@@ -26,10 +27,14 @@ internal sealed class NodeFencing(
     // Tells our taint from a person's, which stays.
     private const string Fenced = "fenced";
 
+    // Who is at it, and a number of that attempt.
+    private const string Claim = "trireme.dev/fencing";
+
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_programPatience = TimeSpan.FromMinutes(2);
 
     private Dictionary<string, long> _silentSince = [];
+    private Dictionary<string, long> _claimSeenAt = [];
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -54,7 +59,7 @@ internal sealed class NodeFencing(
 
             if (await ChooseAsync(nodes, cancellationToken) is { } name)
             {
-                await FenceAsync(name, cancellationToken);
+                await FenceAsync(nodes.First(n => n.Metadata.Name == name), cancellationToken);
             }
         }
         catch (Exception e) when (ExpectedFailure.Is(e))
@@ -74,26 +79,45 @@ internal sealed class NodeFencing(
         // Whoever has cordoned a machine is at work on it.
         _silentSince = silent.Where(n => areFew && Mark(n) is null && n.Spec?.Unschedulable != true).Select(n => n.Metadata.Name!).Except([config.Name])
             .ToDictionary(name => name, name => _silentSince.GetValueOrDefault(name, time.GetTimestamp()));
-        var due = _silentSince.Where(s => time.GetElapsedTime(s.Value) >= config.FencePatience).OrderBy(s => s.Value).Select(s => s.Key).ToList();
+
+        // Another's claim is timed by this machine's clock: one that outlasts the program is that of a server that has died.
+        var claimed = silent.Where(n => ClaimOn(n) is { } claim && !claim.StartsWith(config.Name + " ", StringComparison.Ordinal)).ToList();
+        _claimSeenAt = claimed.Select(n => ClaimOn(n)!).Distinct().ToDictionary(claim => claim, claim => _claimSeenAt.GetValueOrDefault(claim, time.GetTimestamp()));
+        var taken = claimed.Where(n => time.GetElapsedTime(_claimSeenAt[ClaimOn(n)!]) <= s_programPatience + s_interval).Select(n => n.Metadata.Name!);
+        var due = _silentSince.Where(s => time.GetElapsedTime(s.Value) >= config.FencePatience).OrderBy(s => s.Value).Select(s => s.Key).Except(taken).ToList();
         var store = due.Count == 0 ? [] : await members(cancellationToken);
         return store.Count > 0 && !Quorum.Of(store).IsHeld ? null : due.Find(name => !store.Any(m => m.IsHealthy && m.Describe() == name));
     }
 
-    private async Task FenceAsync(string name, CancellationToken cancellationToken)
+    private async Task FenceAsync(Node silent, CancellationToken cancellationToken)
     {
-        if (await WhyNotOffAsync(name, cancellationToken) is { } reason)
+        var name = silent.Metadata.Name!;
+        (silent.Metadata.Annotations ??= [])[Claim] = $"{config.Name} {Guid.NewGuid()}";
+        await client.UpdateAsync(silent, cancellationToken);
+        var reason = await WhyNotOffAsync(name, cancellationToken);
+        if (reason is not null)
         {
             _silentSince.Remove(name);
             logger.LogWarning("Machine {Name} was not switched off: {Reason}", name, reason);
             events.OfNode(name, "Warning", "FencingFailed", $"{config.FenceProgram} on {config.Name} did not switch the machine off, and is tried again: {reason}");
+        }
+
+        if (await client.Confirmed().FindAsync<Node>(null, name, cancellationToken) is not { } node || ClaimOn(node) != ClaimOn(silent))
+        {
             return;
         }
 
         // One that was heard of in its last moment is off all the same. It is switched off once more when its silence shows, for only that proves that nobody has switched it on since.
-        if (await client.Confirmed().FindAsync<Node>(null, name, cancellationToken) is { } node && node.Readiness() == "Unknown" && Mark(node) is null)
+        var isOff = reason is null && node.Readiness() == "Unknown" && Mark(node) is null;
+        if (isOff)
         {
             ((node.Spec ??= new()).Taints ??= []).Add(new Taint { Key = WellKnownTaints.OutOfService, Value = Fenced, Effect = TaintEffect.NoExecute, TimeAdded = time.GetUtcNow() });
-            await client.UpdateAsync(node, cancellationToken);
+        }
+
+        node.Metadata.Annotations!.Remove(Claim);
+        await client.UpdateAsync(node, cancellationToken);
+        if (isOff)
+        {
             logger.LogWarning("Machine {Name} was silent, and is switched off", name);
             events.OfNode(name, "Warning", "Fenced", $"{config.Name} has switched the machine off: its pods start elsewhere");
         }
@@ -114,6 +138,8 @@ internal sealed class NodeFencing(
             return e is Win32Exception ? e.Message : $"it took more than {s_programPatience.TotalMinutes:0} minutes";
         }
     }
+
+    private static string? ClaimOn(Node node) => node.Metadata.Annotations?.GetValueOrDefault(Claim);
 
     private static Taint? Mark(Node node) => node.Spec?.Taints?.Find(t => t.Key == WellKnownTaints.OutOfService);
 }

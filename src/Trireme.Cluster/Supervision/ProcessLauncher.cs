@@ -13,7 +13,7 @@ internal static class ProcessLauncher
 {
     private const string Shell = "/bin/sh";
 
-    // A shell that only prepares and then becomes the program (same process id). Its built-ins do nearly everything: hardly ever is another process made.
+    // A shell that only prepares and then becomes the program (same process id). Its built-ins do all but the priority, which is never the supervisor's by accident.
     // The pid file is written here too, so that a supervisor that dies right after the start still finds what it started; appended, because
     // truncating would leave a moment in which the file says nothing. The last line counts. Neither file may keep the program from its start: where the
     // disk takes no new log, it runs without one.
@@ -22,7 +22,7 @@ internal static class ProcessLauncher
         read -r _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ _ started _ </proc/$$/stat
         { echo "$$ $started" >>"$1"; } 2>/dev/null
         { [ "$3" = 0 ] || echo "$3" >/proc/self/oom_score_adj; } 2>/dev/null
-        { [ "$4" = 0 ] || renice -n "$4" -p $$; } >/dev/null 2>&1
+        renice --priority "$4" -p $$ >/dev/null 2>&1
         log=$2
         { true >>"$log"; } 2>/dev/null || log=/dev/null
         exec </dev/null >>"$log" 2>&1

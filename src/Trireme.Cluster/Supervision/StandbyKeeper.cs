@@ -8,7 +8,7 @@ namespace Trireme.Cluster.Supervision;
 
 /// <summary>
 /// For servers beyond <see cref="Quorum.EnoughVoters"/>. One that stands by gives up a member that stays away, and takes a place that is free or better in its zone. One whose
-/// place another has taken stands by.
+/// place another has taken stands by. The leader's machine finishes an exchange that was interrupted with one vote too many.
 /// </summary>
 internal sealed class StandbyKeeper(
     MachineDirectory directory, Func<MachineConfig> config, Func<IReadOnlyList<string>> program, EtcdMemberWatch watch, IApiClient admin, IEventRecorder events, TimeProvider time, ILogger logger)
@@ -17,6 +17,8 @@ internal sealed class StandbyKeeper(
     private static readonly TimeSpan s_afterFailure = TimeSpan.FromMinutes(1);
 
     private readonly SilentMembers _silent = new(time);
+    private IReadOnlyList<EtcdMember>? _counted;
+    private Uri? _savedBefore;
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -49,6 +51,15 @@ internal sealed class StandbyKeeper(
     private async Task LookAsync(MachineConfig current, CancellationToken cancellationToken)
     {
         var machine = MachineRecord.Of(directory, current);
+        if (watch.Members is { } seen && seen != _counted && Quorum.Of(seen).Healthy > Quorum.EnoughVoters && seen.Any(m => machine.Owns(m) && m.Status?.IsLeader == true))
+        {
+            _counted = seen;
+            if (await SurplusAsync(seen, cancellationToken) is not null)
+            {
+                await RemoveSurplusAsync(current, cancellationToken);
+            }
+        }
+
         if (!current.StandsBy && (current.EtcdMember.Length == 0 || watch.Members is not { } known || MembershipPlanner.HasPlace(known, machine)))
         {
             return;
@@ -57,9 +68,16 @@ internal sealed class StandbyKeeper(
         using var members = EtcdMembers.Connect(directory, current.AdvertiseAddress, time);
         var list = await members.ListAsync(cancellationToken);
         _silent.VoterPatience = current.VoterPatience;
-        if (_silent.Note(list) is [var lost, ..] && current.StandsBy)
+        var away = _silent.Note(list);
+        _savedBefore = away.Count == 0 ? null : _savedBefore;
+        if (away is [var lost, ..] && current.StandsBy)
         {
-            if (await new MembershipExecutor(members, time, logger).StepAsync(list, [lost], cancellationToken) is MembershipStep.Remove removed)
+            // That takes its time: the member is removed at the next look, if it is still away.
+            if (_savedBefore != lost.PeerUrl)
+            {
+                await SaveAsync(lost, cancellationToken);
+            }
+            else if (await new MembershipExecutor(members, time, logger).StepAsync(list, [lost], cancellationToken) is MembershipStep.Remove removed)
             {
                 Say("Warning", "StoreMemberGivenUp", $"the store member of {removed.Member.Describe()} stayed away, and is given up");
             }
@@ -73,6 +91,41 @@ internal sealed class StandbyKeeper(
             }
         }
     }
+
+    private async Task SaveAsync(MachineRecord lost, CancellationToken cancellationToken)
+    {
+        _savedBefore = lost.PeerUrl;
+        try
+        {
+            await OwnCommand.RunAsync(program(), directory, ["snapshot", "save", "--for", "before a lost member is given up"], cancellationToken);
+        }
+        catch (PhaseException e)
+        {
+            // A place that is out of reach must not keep the store without its reserve.
+            logger.LogWarning("No snapshot could be taken before a lost member is given up: {Reason}", e.Message);
+        }
+    }
+
+    // In the queue of those who join: an exchange that is under way has the same one vote too many, and ends first.
+    private async Task RemoveSurplusAsync(MachineConfig current, CancellationToken cancellationToken)
+    {
+        using var members = EtcdMembers.Connect(directory, current.AdvertiseAddress, time);
+        await using var store = EtcdMembers.OpenStore(directory, current.AdvertiseAddress, time);
+        await new JoinQueue(store, time).InTurnAsync(current.EtcdMember, static _ => { }, RemoveAsync, cancellationToken);
+
+        async Task RemoveAsync()
+        {
+            var list = await members.ListAsync(cancellationToken);
+            if (await SurplusAsync(list, cancellationToken) is { } surplus
+                && await new MembershipExecutor(members, time, logger).StepAsync(list, [MachineRecord.Leaving(surplus)], cancellationToken) is MembershipStep.Remove)
+            {
+                Say("Normal", "StorePlaceChanged", $"the store had one vote too many: {surplus.Describe()} stands by");
+            }
+        }
+    }
+
+    private async Task<EtcdMember?> SurplusAsync(IReadOnlyList<EtcdMember> list, CancellationToken cancellationToken) =>
+        VoterZones.Surplus(list, await VoterZones.ReadAsync(admin, list, cancellationToken));
 
     private async Task<bool> IsWantedAsync(IReadOnlyList<EtcdMember> list, MachineRecord machine, CancellationToken cancellationToken) => MembershipPlanner.HasPlace(list, machine)
         || VoterZones.Crowded(list, await VoterZones.ReadAsync(admin, list, cancellationToken), config().Zone) is not null;

@@ -13,7 +13,11 @@ internal sealed class StoreUpkeep(MachineDirectory directory, EndpointBook endpo
     // A store that is full stands still until the next look.
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
 
+    // Events are kept for an hour.
+    private static readonly TimeSpan s_repetition = TimeSpan.FromMinutes(30);
+
     private string? _said;
+    private long _saidAt;
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -40,8 +44,9 @@ internal sealed class StoreUpkeep(MachineDirectory directory, EndpointBook endpo
 
     private void Say(MachineConfig current, string? warning)
     {
-        if (warning is not null && warning != _said)
+        if (warning is not null && (warning != _said || time.GetElapsedTime(_saidAt) > s_repetition))
         {
+            _saidAt = time.GetTimestamp();
             logger.LogError("{Warning}", warning);
             events.OfNode(current.Name, "Warning", "StoreNearlyFull", warning);
         }

@@ -8,6 +8,7 @@ using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.VirtualIp;
+using Trireme.Component.Lifetime;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
@@ -166,8 +167,15 @@ public sealed partial class SupervisorHost
         await WithEventsAsync((events, stop) => new SnapshotKeeper(_directory, () => _config, () => _programs.Trireme, client, events, _time, _logger).RunAsync(stop), cancellationToken);
     }
 
-    private Task CompareStoreAsync(CancellationToken cancellationToken) => WithEventsAsync(
-        (events, stop) => new MemberHealing(_directory, _endpoints, () => _config, () => _programs.Trireme, events, _time, _logger).RunAsync(stop), cancellationToken);
+    // A witness is no node, and has its log only.
+    private Task HealMemberAsync(CancellationToken cancellationToken) =>
+        _config.IsNode ? WithEventsAsync(HealMemberAsync, cancellationToken) : HealMemberAsync(null, cancellationToken);
+
+    private Task HealMemberAsync(IEventRecorder? events, CancellationToken cancellationToken)
+    {
+        var healing = new MemberHealing(_directory, _endpoints, () => _config, () => _programs.Trireme, events, _time, _logger);
+        return Loops.RunTogetherAsync(cancellationToken, healing.CompareAsync, stop => healing.WatchStartsAsync(() => _units.GetValueOrDefault(MachineComponents.Etcd).Unit?.Status(), stop));
+    }
 
     private UpgradeKeeper Upgrades(BackendPool pool) => new(_directory, () => _config, _chosen, _endpoints, pool, CreateClient, this, _time, _logger);
 

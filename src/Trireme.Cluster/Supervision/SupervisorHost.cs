@@ -59,6 +59,12 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         (_engines, _programs) = FindPrograms();
     }
 
+    /// <summary>Lets this process go before what its machine is busy with: it passes on every request, and the virtual address leaves a machine whose supervisor is late.</summary>
+    public static void TakePrecedence() => LinuxProcess.SetOwnNice(MachineComponents.Urgent);
+
+    /// <summary>Ends that, before this process becomes another program: one of an earlier version would pass it on to containerd and all pods.</summary>
+    public static void GiveUpPrecedence() => LinuxProcess.SetOwnNice(0);
+
     /// <summary>Runs the supervisor of a machine until it is told to end.</summary>
     /// <returns>Path of the program that this process is to become, as a supervisor of the same machine; null when the supervisor was to end.</returns>
     /// <exception cref="ConfigurationException">The machine is not set up, or another supervisor runs for it.</exception>
@@ -132,6 +138,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         if (_config.HoldsStore)
         {
             loops.Add(_loops.KeepAsync("store member watch", members.RunAsync, leave));
+            loops.Add(_loops.KeepAsync("store member healing", HealMemberAsync, leave));
         }
 
         if (_config.Role != MachineRole.Worker)
@@ -143,7 +150,6 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         {
             loops.Add(_loops.KeepAsync("store upkeep", TendStoreAsync, leave));
             loops.Add(_loops.KeepAsync("snapshots", KeepSnapshotsAsync, leave));
-            loops.Add(_loops.KeepAsync("store comparison", CompareStoreAsync, leave));
         }
 
         if (_config.IsServer)

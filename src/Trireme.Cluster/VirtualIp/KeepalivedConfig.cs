@@ -130,8 +130,9 @@ internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig
 
     private string Check() => $"""
         #!/bin/sh
-        # Healthy while the balancer of this machine writes.
-        [ $(( $(date +%s) - $(stat -c %Y '{BeatPath}') )) -le {BeatMaxAgeSeconds} ]
+        # Healthy while the balancer of this machine writes. A beat far ahead is from before the clock was set back.
+        age=$(( $(date +%s) - $(stat -c %Y '{BeatPath}') ))
+        [ $age -le {BeatMaxAgeSeconds} ] && [ $age -ge -5 ]
 
         """;
 }

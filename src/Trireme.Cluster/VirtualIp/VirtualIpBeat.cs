@@ -4,10 +4,10 @@ namespace Trireme.Cluster.VirtualIp;
 
 /// <summary>Decides, twice a second, how far this machine may answer to the virtual address.</summary>
 /// <remarks>
-/// While an API server is ready, keepalived may hold the address; it reads this from a file. When none is, keepalived lets go, for on the other side of
-/// a partition there may be one. If there is not, the address is still worth something: servers without a quorum answer reads, and services behind node
-/// ports need no API server at all. So the machine answers to the address in silence: clients whose holder is gone find it by asking twice, and clients of a holder
-/// that lives stay with it.
+/// While no other machine can serve better, keepalived may hold the address; it reads this from a file. When no API server is ready and one is out of reach, keepalived
+/// lets go, for that one may be ready on the other side of a partition. If it is not, the address is still worth something: servers without a quorum answer reads, and
+/// services behind node ports need no API server at all. So the machine answers to the address in silence: clients whose holder is gone find it by asking twice,
+/// and clients of a holder that lives stay with it.
 /// </remarks>
 internal sealed class VirtualIpBeat(string path, BackendPool pool, SilentAddress silent, Func<bool> hasSuccessor, TimeProvider time)
 {
@@ -26,7 +26,7 @@ internal sealed class VirtualIpBeat(string path, BackendPool pool, SilentAddress
         await silent.RemoveAsync(cancellationToken);
         while (!cancellationToken.IsCancellationRequested)
         {
-            var ready = pool.HasReady;
+            var ready = pool.IsAsGoodAsAny;
             if (!ready && time.GetElapsedTime(start) < s_takeover)
             {
                 await Task.Delay(s_interval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

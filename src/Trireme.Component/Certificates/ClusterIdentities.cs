@@ -9,6 +9,9 @@ public static class ClusterIdentities
     /// <summary>User as whom API servers ask kubelets.</summary>
     public const string KubeletClient = "kube-apiserver-kubelet-client";
 
+    /// <summary>User as whom the controllers act.</summary>
+    public const string ControllerManager = "system:kube-controller-manager";
+
     /// <summary>Group of the people who administer the cluster, by <c>admin.conf</c>.</summary>
     public const string Administrators = "trireme:cluster-admins";
 

@@ -1,10 +1,11 @@
 namespace Trireme.Kubelet.Checkpoints;
 
 /// <summary>
-/// Small files that let the kubelet go on without the API, also after its own restart: written whole or not at all, readable by root only. Those of Secrets
-/// and tokens are in a directory of memory, so that no copy of a disk has them.
+/// Small files that let the kubelet go on without the API, also after its own restart: written whole or not at all, readable by root only.
 /// </summary>
-internal sealed class CheckpointStore(string directory)
+/// <param name="directory">Where they are.</param>
+/// <param name="key">Encrypts their contents; null leaves them plain.</param>
+internal sealed class CheckpointStore(string directory, CheckpointKey? key = null)
 {
     private const UnixFileMode FileMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode DirectoryMode = FileMode | UnixFileMode.UserExecute;
@@ -25,7 +26,7 @@ internal sealed class CheckpointStore(string directory)
             UnixCreateMode = FileMode,
         }))
         {
-            file.Write(content);
+            file.Write(key is null ? content : key.Seal(name, content));
             file.Flush(flushToDisk: true);
         }
 
@@ -46,10 +47,11 @@ internal sealed class CheckpointStore(string directory)
         }
     }
 
-    /// <summary>The content, or null when there is no such file.</summary>
+    /// <summary>The content, or null when there is no such file, or the key does not open it.</summary>
     public byte[]? Load(string name)
     {
-        return PathOf(name) is { } path && File.Exists(path) ? File.ReadAllBytes(path) : null;
+        var content = PathOf(name) is { } path && File.Exists(path) ? File.ReadAllBytes(path) : null;
+        return key is null || content is null ? content : key.Open(name, content);
     }
 
     public void Delete(string name)
@@ -76,6 +78,11 @@ internal sealed class CheckpointStore(string directory)
             ? [.. Directory.EnumerateFiles(path).Select(p => Path.GetFileName(p)).Where(n => !n.EndsWith(".tmp", StringComparison.Ordinal))]
             : [];
     }
+
+    /// <summary>Whole names of the files anywhere below a directory.</summary>
+    public IReadOnlyList<string> ListBelow(string name) => PathOf(name) is { } path && Directory.Exists(path)
+        ? [.. Directory.EnumerateFiles(path, "*", SearchOption.AllDirectories).Select(p => Path.GetRelativePath(directory, p))]
+        : [];
 
     /// <summary>Names of claims, Secrets and ConfigMaps are what pods say: one that leads to another pod's checkpoint, or out of here, has none.</summary>
     private string? PathOf(string name) =>

@@ -1,11 +1,13 @@
 using System.Buffers;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
 using Trireme.Kubelet.Checkpoints;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Objects;
 
@@ -14,6 +16,7 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
 {
     private const string ServicesFile = "services.jsonl";
     private static readonly TimeSpan s_servicesPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_keyInterval = TimeSpan.FromSeconds(2);
 
     private readonly IApiClient _client;
     private readonly CheckpointStore _checkpoints;
@@ -33,7 +36,7 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
     /// <param name="client">The API.</param>
     /// <param name="informers">Follow the services.</param>
     /// <param name="checkpoints">On the disk.</param>
-    /// <param name="secrets">In memory, for Secrets and tokens.</param>
+    /// <param name="secrets">For Secrets and tokens: encrypted, or in memory.</param>
     /// <param name="time">Clock.</param>
     /// <param name="loggers">Receives what happens.</param>
     public PodObjects(
@@ -52,6 +55,9 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
 
     /// <summary>Called with the uid of a pod when something it refers to has changed.</summary>
     public Action<string>? Changed { get; set; }
+
+    /// <summary>See <see cref="KubeletOptions.ServiceAccountKeyFile"/>.</summary>
+    public string? TokenKeyFile { get; init; }
 
     public Task<ConfigMap?> FindConfigMapAsync(Pod pod, string name, CancellationToken cancellationToken) =>
         FindAsync<ConfigMap>(pod, name, static m => m.Immutable == true, cancellationToken);
@@ -111,6 +117,21 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
         }
     }
 
+    /// <summary>Removes the Secrets that no pod refers to: <see cref="Release"/> knows only those that this process has read, and a pod may go while none runs.</summary>
+    /// <param name="pods">All pods of the node.</param>
+    public void Sweep(IEnumerable<Pod> pods)
+    {
+        var needed = pods.SelectMany(pod => PodReferences.Of(ApiDocument.Parse(ModelJson.ToUtf8(pod))))
+            .Where(r => r.Resource == Secret.Resource.Plural).Select(r => WatchedObject<Secret>.FileOf(r.Namespace, r.Name));
+        var unneeded = _secrets.ListBelow(WatchedObject<Secret>.Folder).Except(needed).ToList();
+        lock (_lock)
+        {
+            // What begins with the name of a watched one may be its next version, half written.
+            unneeded.RemoveAll(file => _watched.Values.Any(entry => file.StartsWith(entry.File, StringComparison.Ordinal)));
+            unneeded.ForEach(_secrets.Delete);
+        }
+    }
+
     /// <summary>Removes the Secrets and tokens that earlier versions kept on the disk.</summary>
     public static void RemoveOldSecrets(CheckpointStore checkpoints)
     {
@@ -138,6 +159,29 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
             // Stopping.
+        }
+    }
+
+    /// <summary>Has tokens renewed when another key signs, until cancelled: the former one may be dropped in a moment.</summary>
+    public async Task FollowTokenKeyAsync(CancellationToken cancellationToken)
+    {
+        var pauses = new Backoff(s_keyInterval, TimeSpan.FromMinutes(5));
+        var due = DateTimeOffset.MinValue;
+        using var timer = new PeriodicTimer(s_keyInterval, _time);
+        while (TokenKeyFile is { } file && await timer.WaitForNextTickAsync(cancellationToken))
+        {
+            if (TokenKeyId.OfFirstIn(file) is var key && key != _tokens.SigningKey)
+            {
+                (_tokens.SigningKey, due) = (key, DateTimeOffset.MinValue);
+                pauses.Reset();
+            }
+
+            // The server that is asked may not have taken the key up yet. Ever more rarely: it may be this node that is behind.
+            if (_time.GetUtcNow() >= due && _tokens.PodsOfFormerKey() is { Count: > 0 } pods)
+            {
+                pods.ForEach(uid => Changed?.Invoke(uid));
+                due = _time.GetUtcNow() + pauses.Next();
+            }
         }
     }
 

@@ -7,12 +7,13 @@ using Trireme.Api.Models.Authentication.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Kubelet.Checkpoints;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Objects;
 
 /// <summary>Tokens of service accounts bound to pods, asked for through TokenRequest and kept for the next process.</summary>
 /// <remarks>
-/// A token is renewed when 80 % of its life or 24 h are over (KEP-1205). When the API is away the last token is handed out, even past its
+/// A token is renewed when 80 % of its life or 24 h are over (KEP-1205), and when another key signs. When the API is away the last token is handed out, even past its
 /// time: its pod could not use a better one either, and is not restarted for it.
 /// </remarks>
 internal sealed class ServiceAccountTokens(
@@ -24,6 +25,18 @@ internal sealed class ServiceAccountTokens(
     // Guards the tokens; requests are made outside of it.
     private readonly Lock _lock = new();
     private readonly Dictionary<(string PodUid, string Key), TokenRequest> _tokens = [];
+
+    /// <summary>Id of the key that signs the cluster's tokens; null when it is not known.</summary>
+    public string? SigningKey { get; set; }
+
+    /// <summary>Uids of the pods that have a token of another key.</summary>
+    public List<string> PodsOfFormerKey()
+    {
+        lock (_lock)
+        {
+            return [.. _tokens.Where(t => IsOfFormerKey(t.Value)).Select(t => t.Key.PodUid).Distinct()];
+        }
+    }
 
     /// <exception cref="ApiUnavailableException">The API is away and there never was a token.</exception>
     /// <exception cref="ApiException">The API refuses one and there never was one.</exception>
@@ -57,10 +70,10 @@ internal sealed class ServiceAccountTokens(
                 _tokens[(pod.Uid(), key)] = answer;
             }
 
-            checkpoints.Save(file, ModelJson.ToUtf8(answer));
+            checkpoints.TrySave(file, ModelJson.ToUtf8(answer));
             return answer.Status!.Token!;
         }
-        catch (Exception e) when (e is ApiException or ApiUnavailableException or IOException && current is not null)
+        catch (Exception e) when (e is ApiException or ApiUnavailableException && current is not null)
         {
             logger.LogWarning("Token of service account {Account} for pod {Pod} was not renewed: {Error}", account, pod.Describe(), e.Message);
             return current.Status!.Token!;
@@ -90,8 +103,10 @@ internal sealed class ServiceAccountTokens(
         var life = TimeSpan.FromSeconds(token.Spec?.ExpirationSeconds ?? 3600);
         var issued = expires - life;
         var age = time.GetUtcNow() - issued;
-        return age > life * 0.8 || age > s_maxAge;
+        return age > life * 0.8 || age > s_maxAge || IsOfFormerKey(token);
     }
+
+    private bool IsOfFormerKey(TokenRequest token) => SigningKey is { } signing && TokenKeyId.OfToken(token.Status!.Token!) != signing;
 
     private TokenRequest? Find(string podUid, string key, string file)
     {

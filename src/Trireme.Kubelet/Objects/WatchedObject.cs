@@ -47,7 +47,7 @@ internal sealed class WatchedObject<T>
     {
         (_client, _checkpoints, _time, _logger, _namespace, _name) = (client, checkpoints, time, logger, @namespace, name);
         (_isImmutable, _changed) = (isImmutable, changed);
-        _file = Path.Combine(Folder, @namespace, name + ".json");
+        _file = FileOf(@namespace, name);
 
         // The loop ends by its own token and throws nothing: nobody has to wait for it.
         _ = Task.Run(RunAsync, CancellationToken.None);
@@ -58,6 +58,9 @@ internal sealed class WatchedObject<T>
 
     /// <summary>Where the object is kept in the checkpoint store.</summary>
     public string File => _file;
+
+    /// <summary>Where an object of this kind is kept in the checkpoint store.</summary>
+    public static string FileOf(string @namespace, string name) => Path.Combine(Folder, @namespace, name + ".json");
 
     /// <summary>The object as last seen, null when it does not exist.</summary>
     public async Task<T?> GetAsync(CancellationToken cancellationToken)

@@ -130,7 +130,10 @@ public sealed class EtcdClusterClient : IDisposable
             new Revision(status.Header.Revision),
             status.DbSize,
             status.DbSizeInUse,
-            [.. status.Errors]);
+            [.. status.Errors])
+        {
+            StorageVersion = status.StorageVersion,
+        };
     }
 
     /// <summary>Whether a member serves linearizable reads, which it can only with a leader and a quorum.</summary>
@@ -185,6 +188,13 @@ public sealed class EtcdClusterClient : IDisposable
         static (channel, options) => channel.Maintenance.DefragmentAsync(new DefragmentRequest(), options),
         s_longCall,
         cancellationToken);
+
+    /// <summary>Has all members bring their data into the form of the minor version before theirs, so that each may be restarted in that one. From etcd 3.6 on.</summary>
+    public Task DowngradeAsync(Version target, CancellationToken cancellationToken = default)
+    {
+        var request = new DowngradeRequest { Action = DowngradeRequest.Types.DowngradeAction.Enable, Version = $"{target.Major}.{target.Minor}.0" };
+        return ChangeAsync((channel, options) => channel.Maintenance.DowngradeAsync(request, options), cancellationToken);
+    }
 
     /// <summary>Hashes all that a member holds at a revision. It reads its whole file for it.</summary>
     /// <param name="endpoint">The member.</param>
@@ -282,6 +292,35 @@ public sealed class EtcdClusterClient : IDisposable
 
             request.Key = Google.Protobuf.ByteString.CopyFrom([.. page.Kvs[^1].Key.Span, 0]);
         }
+    }
+
+    /// <summary>Bytes that the newest versions of a member's objects take, by resource and namespace (null for none). It reads them all, a few at a time.</summary>
+    public async Task<IReadOnlyDictionary<(string Resource, string? Namespace), long>> SizesAsync(Uri endpoint, CancellationToken cancellationToken = default)
+    {
+        // Keys first: etcd counts all that a range has, whatever the limit, so that small pages of an open range would take for ever.
+        const int KeysPerPage = 10_000;
+        const int ValuesPerPage = 32;
+        var sizes = new Dictionary<(string, string?), long>();
+        for (var from = Keys.First; ;)
+        {
+            var keys = await RangeAsync(new RangeRequest { Key = from, RangeEnd = Keys.First, Limit = KeysPerPage, KeysOnly = true, Serializable = true });
+            foreach (var some in keys.Kvs.Chunk(ValuesPerPage))
+            {
+                from = Google.Protobuf.ByteString.CopyFrom([.. some[^1].Key.Span, 0]);
+                foreach (var entry in (await RangeAsync(new RangeRequest { Key = some[0].Key, RangeEnd = from, Serializable = true })).Kvs)
+                {
+                    var place = StoreContents.PlaceOf(entry.Key.ToStringUtf8());
+                    sizes[place] = sizes.GetValueOrDefault(place) + entry.Key.Length + entry.Value.Length;
+                }
+            }
+
+            if (!keys.More)
+            {
+                return sizes;
+            }
+        }
+
+        Task<RangeResponse> RangeAsync(RangeRequest request) => OneAsync(endpoint, (channel, options) => channel.Kv.RangeAsync(request, options), s_longCall, cancellationToken);
     }
 
     /// <inheritdoc/>

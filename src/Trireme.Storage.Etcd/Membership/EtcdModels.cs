@@ -52,6 +52,9 @@ public sealed record EtcdStatus(
 {
     /// <summary>Whether the member that answered leads.</summary>
     public bool IsLeader => Leader == Id;
+
+    /// <summary>The version of etcd in whose form its data are, such as 3.5.0; empty before 3.6, which does not say.</summary>
+    public string StorageVersion { get; init; } = "";
 }
 
 /// <summary>What an alarm is about.</summary>

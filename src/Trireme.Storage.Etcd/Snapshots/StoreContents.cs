@@ -73,21 +73,21 @@ public sealed record StoreContents(Revision Revision, IReadOnlyDictionary<string
         return file.LastKey("key") is { Length: >= 8 } last ? new Revision(BinaryPrimitives.ReadInt64BigEndian(last.Span)) : Revision.None;
     }
 
-    /// <summary>The resource of a key.</summary>
-    internal static string ResourceOf(string key)
+    /// <summary>The resource of a key, and its namespace if it has one.</summary>
+    internal static (string Resource, string? Namespace) PlaceOf(string key)
     {
         if (!key.StartsWith(Root, StringComparison.Ordinal))
         {
-            return Internal;
+            return (Internal, null);
         }
 
         // RESOURCE/[NAMESPACE/]NAME, or a group before it. Groups without a dot have resources in namespaces only.
         var parts = key[Root.Length..].Split('/');
         return parts switch
         {
-            [_] => Internal,
-            [var group, var resource, _, ..] when parts.Length == 4 || group.Contains('.', StringComparison.Ordinal) => $"{resource}.{group}",
-            _ => parts[0],
+            [_] => (Internal, null),
+            [var group, var resource, _, ..] when parts.Length == 4 || group.Contains('.', StringComparison.Ordinal) => ($"{resource}.{group}", parts.Length == 4 ? parts[2] : null),
+            _ => (parts[0], parts.Length == 3 ? parts[1] : null),
         };
     }
 
@@ -108,7 +108,7 @@ public sealed record StoreContents(Revision Revision, IReadOnlyDictionary<string
                 return; // no key of anybody's: a restored store marks its first revision so
             }
 
-            var resource = ResourceOf(Encoding.UTF8.GetString(entry.Key.Span));
+            var resource = PlaceOf(Encoding.UTF8.GetString(entry.Key.Span)).Resource;
             if (!_numbers.TryGetValue(resource, out var number))
             {
                 _numbers[resource] = number = _resources.Count;

@@ -81,6 +81,11 @@ internal static class ApiServerCommand
     private static readonly Option<string[]> s_admissionPlugins = ComponentFlags.List(
         "--enable-admission-plugins", "Admission plugins to run besides those that always do: DenyServiceExternalIPs");
 
+    private static readonly Option<long> s_etcdBytes = new("--etcd-max-bytes")
+    {
+        Description = "Bytes in use in etcd from which on only deletes, leases and the cluster's own notes are written: somewhat less than its quota; 0 for no bound",
+    };
+
     private static readonly Option<long> s_namespaceBytes = new("--namespace-max-bytes")
     {
         Description = "Bytes that all objects of one namespace may take together, but for the cluster's own namespaces; 0 for no bound",
@@ -133,7 +138,7 @@ internal static class ApiServerCommand
     {
         var command = new Command("apiserver", "Serves the Kubernetes API; servers over one store are all active")
         {
-            s_store, s_dataDirectory, s_etcdServers, s_etcdFollowMembers, s_etcdCaFile, s_etcdCertFile, s_etcdKeyFile, s_encryptionKey,
+            s_store, s_dataDirectory, s_etcdServers, s_etcdFollowMembers, s_etcdCaFile, s_etcdCertFile, s_etcdKeyFile, s_etcdBytes, s_encryptionKey,
             s_encryptionConfig, s_advertiseAddress, s_bindAddresses, s_securePort, s_tlsCertFile, s_tlsKeyFile,
             s_clientCaFile, s_tokenAuthFile, s_anonymousAuth, s_serviceAccountKeyFiles, s_signingKeyFile, s_issuers, s_audiences, s_maxTokenExpiration, s_serviceRange,
             s_nodePortRange, s_admissionPlugins, s_namespaceBytes, s_kubeletCert, s_kubeletKey, s_kubeletCa, s_kubeletAddressTypes, s_requestHeaderCa, s_requestHeaderNames, s_requestHeaderUsers,
@@ -148,8 +153,9 @@ internal static class ApiServerCommand
         var time = TimeProvider.System;
         using var loggers = ComponentFlags.CreateLoggers(result, s_verbosity, time);
         var options = Options(result);
+        var plain = OpenStore(result, time, loggers);
         await using var store = EncryptingStore.Open(
-            OpenStore(result, time, loggers),
+            plain,
             new EncryptionOptions
             {
                 Roots = result.GetValue(s_encryptionKey) is { } keyFile ? new EncryptionKeyFile(Path.GetFullPath(keyFile)) : null,
@@ -159,7 +165,8 @@ internal static class ApiServerCommand
             },
             time,
             loggers);
-        await ApiServerProcess.CreateHost(options, store, loggers, time).RunAsync(cancellationToken);
+        var space = plain is EtcdStore etcd && result.GetValue(s_etcdBytes) is > 0 and var bytes ? new StoreSpace(bytes, etcd.BytesInUseAsync) : null;
+        await ApiServerProcess.CreateHost(options, store, loggers, time, space).RunAsync(cancellationToken);
         return ExitCode.Done;
     }
 

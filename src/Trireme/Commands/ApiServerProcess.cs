@@ -16,7 +16,7 @@ internal static class ApiServerProcess
 {
     /// <summary>A host over the store, with its resources.</summary>
     /// <exception cref="UsageException">A range in the options is none, or a name is not known.</exception>
-    public static ApiServerHost CreateHost(ApiServerOptions options, IRevisionedStore store, ILoggerFactory loggers, TimeProvider time)
+    public static ApiServerHost CreateHost(ApiServerOptions options, IRevisionedStore store, ILoggerFactory loggers, TimeProvider time, StoreSpace? space = null)
     {
         var (min, max) = ParsePortRange(options.ServiceNodePortRange);
         var registryOptions = new ResourceRegistryOptions
@@ -26,6 +26,7 @@ internal static class ApiServerProcess
             NodePortMax = max,
             AdmissionPlugins = options.EnabledAdmissionPlugins,
             NamespaceBytesMax = options.NamespaceBytesMax,
+            StoreSpace = space,
         };
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);

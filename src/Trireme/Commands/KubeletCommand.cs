@@ -4,6 +4,7 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
 using Trireme.Kubelet;
 using Trireme.Kubelet.Containers;
@@ -68,6 +69,18 @@ internal static class KubeletCommand
 
     private static readonly Option<string?> s_clientCa = new("--client-ca-file") { Description = "CA of the clients that are let in" };
 
+    private static readonly Option<string?> s_secretsKey = new("--secrets-key-file")
+    {
+        Description = "Key by which Secrets and tokens of pods are kept on the disk, made when missing; without it they are kept in memory",
+        DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.SecretsKeyVariable),
+    };
+
+    private static readonly Option<string?> s_tokenKeys = new("--service-account-key-file")
+    {
+        Description = "Public keys of the cluster's tokens; those that the first has not signed are renewed",
+        DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.TokenKeysVariable),
+    };
+
     private static readonly Option<string[]> s_unsafeSysctls =
         ComponentFlags.List("--allowed-unsafe-sysctls", "Kernel settings that pods may have beyond the safe ones; 'net.core.*' allows all that begin so");
 
@@ -114,7 +127,7 @@ internal static class KubeletCommand
     public static Command Create() => new Command("kubelet", "Run the pods of a node")
     {
         s_kubeconfigFlag, s_name, s_nodeIP, s_nodeLabels, s_taints, s_runtime, s_root, s_logDir, s_containerLogDir,
-        s_manifests, s_clusterDns, s_clusterDomain, s_resolvConf, s_tlsCert, s_tlsKey, s_clientCa,
+        s_manifests, s_clusterDns, s_clusterDomain, s_resolvConf, s_tlsCert, s_tlsKey, s_clientCa, s_secretsKey, s_tokenKeys,
         s_unsafeSysctls, s_seccompDefault, s_podMaxPids, s_evictionHard, s_evictionSoft, s_evictionSoftGrace,
         s_evictionReclaim, s_evictionGrace, s_evictionTransition, s_shutdownGrace, s_shutdownCritical, s_shutdownByPriority, s_maxPods, s_cgroupRoot, s_address, s_port, s_healthzPort, s_verbosity,
     }.RunsComponent(s_kubeconfigFlag, s_verbosity, (parsed, process, stop) =>
@@ -143,6 +156,8 @@ internal static class KubeletCommand
             TlsCertFile = parsed.GetValue(s_tlsCert),
             TlsPrivateKeyFile = parsed.GetValue(s_tlsKey),
             ClientCaFile = parsed.GetValue(s_clientCa),
+            SecretsKeyFile = parsed.GetValue(s_secretsKey) is { Length: > 0 } key ? key : null,
+            ServiceAccountKeyFile = parsed.GetValue(s_tokenKeys),
             AllowedUnsafeSysctls = SysctlsOf(parsed.GetRequiredValue(s_unsafeSysctls)),
             PodMaxPids = parsed.GetValue(s_podMaxPids),
             SeccompDefault = parsed.GetValue(s_seccompDefault),

@@ -38,7 +38,8 @@ internal static class ServerCommand
 
     private static readonly Option<string[]> s_bindAddresses = ComponentFlags.List("--bind-address", "Address to listen on; may be repeated; 127.0.0.1 by default");
 
-    private static readonly Option<int> s_securePort = MachineOptions.Port(new Option<int>("--secure-port") { Description = "Port to listen on; 0 picks a free one", DefaultValueFactory = _ => Ports.ApiServer });
+    private static readonly Option<int> s_securePort =
+        MachineOptions.Port(new Option<int>("--secure-port") { Description = "Port to listen on; 0 picks a free one", DefaultValueFactory = _ => Ports.ApiServer });
 
     private static readonly Option<string> s_serviceRange = new("--service-cluster-ip-range") { Description = "Range of cluster IPs", DefaultValueFactory = _ => ClusterDefaults.ServiceRange };
 

@@ -15,6 +15,7 @@ internal static class SupervisorCommand
         var verbosity = ComponentFlags.Verbosity();
         return new Command("supervisor", "Keep this machine's components running") { dataDirectory, verbosity }.Runs(async (parsed, cancellationToken) =>
         {
+            SupervisorHost.TakePrecedence();
             string? successor;
             using (var loggers = ComponentFlags.CreateLoggers(parsed, verbosity, TimeProvider.System))
             {
@@ -24,6 +25,7 @@ internal static class SupervisorCommand
 
             if (successor is not null)
             {
+                SupervisorHost.GiveUpPrecedence();
                 ProgramImage.Become(successor, Environment.GetCommandLineArgs()[1..]);
             }
 

@@ -122,6 +122,6 @@ public sealed class JwtTests : IAsyncDisposable
     {
         using var key = RSA.Create(2048);
         File.WriteAllText(_directory["key"], key.ExportPkcs8PrivateKeyPem());
-        return ServiceAccountKeys.Load([], _directory["key"]);
+        return new ServiceAccountKeys([], _directory["key"], TimeProvider.System, NullLogger.Instance);
     }
 }

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.ApiServer.Authn;
@@ -25,7 +26,7 @@ public sealed class TokenRequestTests : IDisposable
         var path = Path.Combine(_directory, "sa.key");
         File.WriteAllText(path, key.ExportPkcs8PrivateKeyPem());
         _requests = new TokenRequests(
-            new TokenIssuer(ServiceAccountKeys.Load([], path), "https://issuer", TimeProvider.System), ["https://issuer"], TimeSpan.FromHours(1), reader, TimeProvider.System);
+            new TokenIssuer(new ServiceAccountKeys([], path, TimeProvider.System, NullLogger.Instance), "https://issuer", TimeProvider.System), ["https://issuer"], TimeSpan.FromHours(1), reader, TimeProvider.System);
     }
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
@@ -78,11 +79,35 @@ public sealed class TokenTests : IDisposable
         using var rsa = RSA.Create(2048);
         var path = Path.Combine(_directory, "rsa.key");
         await File.WriteAllTextAsync(path, rsa.ExportPkcs8PrivateKeyPem());
-        var keys = ServiceAccountKeys.Load([Path.Combine(_directory, "sa.key")], path);
+        var keys = new ServiceAccountKeys([Path.Combine(_directory, "sa.key")], path, _time, NullLogger.Instance);
         Assert.Equal(["RS256", "ES256"], keys.Algorithms);
         Assert.NotNull((await Authenticator(keys).AuthenticateAsync(Issue(keys), [], CancellationToken.None)).User);
         Assert.NotNull((await Authenticator(keys).AuthenticateAsync(Issue(), [], CancellationToken.None)).User);
         Assert.Contains("\"crv\":\"P-256\"", Encoding.UTF8.GetString(keys.ToJsonWebKeySet()), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_key_is_replaced_while_the_server_runs_and_the_former_is_good_until_it_is_taken_out()
+    {
+        var (signing, trusted) = (Path.Combine(_directory, "sa.key"), Path.Combine(_directory, "trusted"));
+        File.Copy(signing, trusted);
+        var keys = new ServiceAccountKeys([trusted], signing, _time, NullLogger.Instance);
+        var former = Issue(keys);
+
+        MakeKeys("sa");
+        _time.Advance(TimeSpan.FromSeconds(1));
+        var next = Issue(keys);
+        Assert.Equal((true, true), (await IsGoodAsync(former), await IsGoodAsync(next)));
+
+        await File.WriteAllTextAsync(trusted, "half written");
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.True(await IsGoodAsync(former));
+
+        File.Copy(signing, trusted, overwrite: true);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.Equal((false, true), (await IsGoodAsync(former), await IsGoodAsync(next)));
+
+        async Task<bool> IsGoodAsync(string token) => (await Authenticator(keys).AuthenticateAsync(token, [], CancellationToken.None)).User is not null;
     }
 
     [Fact]
@@ -137,6 +162,6 @@ public sealed class TokenTests : IDisposable
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var path = Path.Combine(_directory, name + ".key");
         File.WriteAllText(path, key.ExportPkcs8PrivateKeyPem());
-        return ServiceAccountKeys.Load([], path);
+        return new ServiceAccountKeys([], path, _time, NullLogger.Instance);
     }
 }

@@ -1,6 +1,8 @@
+using System.Buffers.Text;
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
@@ -42,6 +44,14 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         second.Pki.EnsureLeaves(ServerCertificates.Of(second.Config));
         var former = CertificateInspection.PublicKeyHash(first.Pki.PathOf("ca.crt"));
         var (authority, recovery) = (File.ReadAllText(first.Pki.PathOf("ca.crt")), RecoveryKey.Of(first.Pki));
+        var formerTokens = ServiceAccountKeys.Read(first.Pki.Root).Public;
+        var header = Base64Url.EncodeToString(Encoding.UTF8.GetBytes($$"""{"kid":"{{TokenKeyId.OfPem(formerTokens)}}"}"""));
+        _api.Seed(new Secret
+        {
+            Metadata = new ObjectMeta { Namespace = "default", Name = "robot", Annotations = new() { ["kubernetes.io/service-account.name"] = "robot" } },
+            Type = "kubernetes.io/service-account-token",
+            Data = new() { ["token"] = Encoding.UTF8.GetBytes($"{header}.e30.x") },
+        });
         var replacement = new AuthorityReplacement(_api, first.Pki, null, _time);
         await replacement.BeginAsync([PkiDirectory.ClusterCa, PkiDirectory.FrontProxyCa], keepsFormer: true, Token);
         var conductor = new AuthorityConductor(_api, first.Pki, null, NullLogger.Instance);
@@ -53,7 +63,10 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         Assert.Equal(former, CertificateInspection.PublicKeyHash(first.Pki.PathOf("ca.crt")));
 
         await FollowAsync(second);
+        Assert.Equal(formerTokens, ServiceAccountKeys.Read(second.Pki.Root).Public);
+        var verifying = File.ReadAllText(second.Pki.PathOf(ServiceAccountKeys.PublicFile));
         await conductor.StepAsync(Token); // the new one signs
+        Assert.Contains("token", _api.Peek<Secret>("default", "robot")!.Data!);
         await FollowAsync(first);
         await FollowAsync(second);
         var made = CertificateInspection.PublicKeyHash(first.Pki.PathOf("ca.crt"));
@@ -66,6 +79,12 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         Assert.Equal(recovery.Id, RecoveryKey.Of(second.Pki).For(recovery.Id).Id);
         Assert.NotEqual(recovery.Id, RecoveryKey.Of(second.Pki).Id);
 
+        // The key of tokens was trusted before it signed, and Secrets are left to be filled by it.
+        var tokens = ServiceAccountKeys.Read(second.Pki.Root).Public;
+        Assert.Equal((formerTokens + tokens, tokens), (verifying, ServiceAccountKeys.Read(first.Pki.Root).Public));
+        await conductor.StepAsync(Token);
+        Assert.Empty(_api.Peek<Secret>("default", "robot")!.Data ?? []);
+
         await Assert.ThrowsAsync<PhaseException>(() => replacement.BeginAsync([PkiDirectory.ClusterCa], keepsFormer: true, Token));
         await replacement.DropFormerAsync(Token);
         await conductor.StepAsync(Token);
@@ -73,6 +92,7 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         await FollowAsync(second);
         await conductor.StepAsync(Token);
         Assert.All(CertificateInventory.Read(second.Directory, second.Config, _time.GetUtcNow()).Entries.Where(e => e.Name != "etcd/ca"), e => Assert.NotEqual("kubernetes", e.Issuer));
+        Assert.Equal(tokens, File.ReadAllText(first.Pki.PathOf(ServiceAccountKeys.PublicFile)));
         Assert.Null(_api.Peek<Secret>("kube-system", "trireme-authorities"));
         await Assert.ThrowsAsync<PhaseException>(() => replacement.AbortAsync(Token));
     }

@@ -47,7 +47,7 @@ public sealed class StoreRoomTests
     }
 
     [Fact]
-    public async Task A_store_that_is_full_of_objects_is_reported_with_the_remedy()
+    public async Task A_store_that_is_full_of_objects_is_reported_with_what_fills_it_and_the_remedy()
     {
         var stop = TestContext.Current.CancellationToken;
         await using var cluster = await EtcdCluster.StartAsync(1, extraArguments: ["--quota-backend-bytes", $"{Quota}"]);
@@ -56,7 +56,7 @@ public sealed class StoreRoomTests
         using var client = new EtcdClusterClient(options, TimeProvider.System);
         for (var i = 0; i < 14; i++)
         {
-            await store.CommitAsync(Transaction.Create($"/{i}", new byte[1_000_000]), stop);
+            await store.CommitAsync(Transaction.Create($"/registry/{(i < 11 ? "configmaps/greedy" : "example.org/widgets")}/{i}", new byte[1_000_000]), stop);
         }
 
         // The file grows a moment after the writes.
@@ -64,6 +64,7 @@ public sealed class StoreRoomTests
         string? said = null;
         await Eventually.HoldsAsync(async () => (said = await room.TendAsync(client, cluster.Endpoints[0], stop)) is not null, "a warning");
         Assert.Contains("etcdQuota", said, StringComparison.Ordinal);
+        Assert.Contains("configmaps of namespace greedy (10 MiB), widgets.example.org (2 MiB)", said, StringComparison.Ordinal);
     }
 
     [Fact]

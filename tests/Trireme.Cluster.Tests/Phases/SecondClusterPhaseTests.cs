@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Pki;
 using Trireme.TestKit;
+using Trireme.TestKit.Network;
 
 namespace Trireme.Cluster.Tests.Phases;
 
@@ -31,5 +32,29 @@ public class SecondClusterPhaseTests
         {
             await run;
         }
+    }
+
+    [Theory]
+    [InlineData("api.example.org:6443", "10.9.0.1")]
+    [InlineData("another.example.org:6443", null)]
+    public async Task Of_two_that_make_the_same_cluster_at_once_the_lower_address_goes_on_and_who_comes_late_stands_back(string entrance, string? winner)
+    {
+        using NetworkNamespace low = new(), high = new();
+        low.Connect("10.9.0.1/24", high, "10.9.0.2/24");
+        using var first = Claim(low, "10.9.0.1", "api.example.org:6443");
+        using var second = Claim(high, "10.9.0.2", entrance);
+        using var shortly = new CancellationTokenSource(TimeSpan.FromSeconds(1));
+        using var deadline = Eventually.Deadline();
+
+        Assert.Equal(winner, (await second.HearAsync(winner is null ? shortly.Token : deadline.Token))?.ToString());
+        Assert.Null(await first.HearAsync(shortly.Token));
+
+        // The higher one has begun when the lower comes.
+        using var begun = Claim(high, "10.9.0.2", "late.example.org:6443");
+        await begun.HearAsync(new CancellationToken(canceled: true));
+        using var late = Claim(low, "10.9.0.1", "late.example.org:6443");
+        Assert.Equal("10.9.0.2", (await late.HearAsync(deadline.Token))?.ToString());
+
+        static FoundingClaim Claim(NetworkNamespace machine, string address, string entrance) => machine.Within(() => new FoundingClaim(IPAddress.Parse(address), entrance, TimeProvider.System));
     }
 }

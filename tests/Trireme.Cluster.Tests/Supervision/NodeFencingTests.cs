@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Supervision;
 using Trireme.TestKit;
@@ -70,11 +71,46 @@ public sealed class NodeFencingTests : IAsyncDisposable
         Assert.Empty(_events);
     }
 
-    private async Task<NodeFencing> WaitAsync(string program)
+    [Fact]
+    public async Task A_machine_that_another_server_is_switching_off_is_left_to_it_for_as_long_as_that_may_take()
+    {
+        Silent("c");
+        var fencing = Fencing("/bin/true");
+        await fencing.LookAsync(TestContext.Current.CancellationToken);
+        _time.Halt(TimeSpan.FromHours(1));
+        var node = _api.Peek<Node>(null, "c")!;
+        node.Metadata.Annotations = new() { ["trireme.dev/fencing"] = "b 1" };
+        _api.Seed(node);
+
+        await fencing.LookAsync(TestContext.Current.CancellationToken);
+        Assert.Equal("", Tainted());
+
+        _time.Halt(TimeSpan.FromMinutes(3));
+        await fencing.LookAsync(TestContext.Current.CancellationToken);
+        Assert.Equal("c", Tainted());
+        Assert.Empty(_api.Peek<Node>(null, "c")!.Metadata.Annotations ?? []);
+    }
+
+    [Fact]
+    public async Task Of_two_servers_that_decide_at_once_the_second_runs_no_program()
+    {
+        Silent("c");
+        _api.Intercept = call => call is { Verb: "update", Resource: "nodes" } ? ApiException.From(HttpStatusCode.Conflict, "modified"u8) : null;
+        await WaitAsync("/bin/false");
+
+        Assert.Empty(_events);
+    }
+
+    private NodeFencing Fencing(string program)
     {
         var config = new MachineConfig { Name = "a", AdvertiseAddress = IPAddress.Loopback, FenceProgram = program, FenceAfter = "1h" };
         IReadOnlyList<EtcdMember> members = [.. "abc".Select(name => new EtcdMember(name, $"{name}", [], false, _answering.Contains(name, StringComparison.Ordinal)))];
-        var fencing = new NodeFencing(config, _api, _ => Task.FromResult(members), _events, _time, NullLogger.Instance);
+        return new NodeFencing(config, _api, _ => Task.FromResult(members), _events, _time, NullLogger.Instance);
+    }
+
+    private async Task<NodeFencing> WaitAsync(string program)
+    {
+        var fencing = Fencing(program);
         await fencing.LookAsync(TestContext.Current.CancellationToken);
         Assert.Empty(_events);
         _time.Halt(TimeSpan.FromHours(1));

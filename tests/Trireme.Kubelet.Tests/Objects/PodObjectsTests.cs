@@ -111,6 +111,60 @@ public sealed class PodObjectsTests : IAsyncDisposable
         Assert.Equal(renewed, tokens.NeedsRefresh(token));
     }
 
+    [Fact]
+    public async Task Pods_are_woken_to_renew_their_tokens_when_another_key_signs()
+    {
+        var time = new FakeTimeProvider(TimeProvider.System.GetUtcNow());
+        var pod = Pods.Make("a");
+        _api.Seed(new ServiceAccount { Metadata = new() { Name = "default", Namespace = "default" } });
+        _api.Seed(pod);
+        await using var objects = new PodObjects(
+            _api, new InformerFactory(_api, NullLoggerFactory.Instance, time), new CheckpointStore(_directory["disk"]), new CheckpointStore(_directory["memory"]), time, NullLoggerFactory.Instance)
+        {
+            TokenKeyFile = _directory["sa.pub"],
+        };
+        var told = new System.Collections.Concurrent.ConcurrentQueue<string>();
+        objects.Changed = told.Enqueue;
+        using var stop = new CancellationTokenSource();
+        var following = objects.FollowTokenKeyAsync(stop.Token);
+        var first = await objects.GetTokenAsync(pod, null, 3600, stop.Token);
+        Assert.Equal(first, await objects.GetTokenAsync(pod, null, 3600, stop.Token));
+
+        using var key = System.Security.Cryptography.ECDsa.Create();
+        await File.WriteAllTextAsync(_directory["sa.pub"], key.ExportSubjectPublicKeyInfoPem(), stop.Token);
+        await Eventually.HoldsAsync(
+            () =>
+            {
+                time.Advance(TimeSpan.FromMilliseconds(200));
+                return told.Count >= 2;
+            },
+            "the pod is woken, and again while it has no token of that key");
+
+        Assert.NotEqual(first, await objects.GetTokenAsync(pod, null, 3600, stop.Token));
+        await stop.CancelAsync();
+        await Task.WhenAny(following);
+    }
+
+    [Fact]
+    public async Task The_Secret_of_a_pod_that_went_while_no_kubelet_ran_does_not_stay()
+    {
+        var pod = Pods.Make("a");
+        pod.Spec!.Containers![0].EnvFrom = [new() { SecretRef = new() { Name = "needed" } }];
+        await using (var before = Make())
+        {
+            foreach (var name in (string[])["needed", "forgotten"])
+            {
+                _api.Seed(new Secret { Metadata = new() { Name = name, Namespace = "default" } });
+                await before.FindSecretAsync(pod, name, default);
+            }
+        }
+
+        await using var after = Make();
+        after.Sweep([pod]);
+
+        Assert.Equal(["needed.json"], Directory.GetFiles(_directory["memory"], "*", SearchOption.AllDirectories).Select(Path.GetFileName));
+    }
+
     private void Seed(string value) =>
         _api.Seed(new ConfigMap { Metadata = new() { Name = "settings", Namespace = "default" }, Data = new() { ["a"] = value } });
 

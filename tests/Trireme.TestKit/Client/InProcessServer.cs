@@ -69,8 +69,8 @@ internal sealed class InProcessServer : IAsyncDisposable
             new DiscoveryHandler(() => _registry.Definitions, "localhost", []),
             new ServerHealth(new StoreProbe(store, _metrics, _time, NullLogger<StoreProbe>.Instance), [], NullLogger<ServerHealth>.Instance),
             _metrics,
-            [],
-            []);
+            () => [],
+            () => []);
         _connections = Accept();
         _running = _registry.RunAsync(_stop.Token);
     }
@@ -126,7 +126,7 @@ internal sealed class InProcessServer : IAsyncDisposable
         using var directory = new TempDirectory();
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         File.WriteAllText(directory["sa.key"], key.ExportPkcs8PrivateKeyPem());
-        return ServiceAccountKeys.Load([], directory["sa.key"]);
+        return new ServiceAccountKeys([], directory["sa.key"], TimeProvider.System, NullLogger.Instance);
     }
 
     private sealed record Connections(CancellationTokenSource Draining, CancellationTokenSource Cut, RequestDelegate Pipeline);

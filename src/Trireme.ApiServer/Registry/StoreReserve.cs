@@ -1,0 +1,71 @@
+using Trireme.Api;
+using Trireme.Api.Schema;
+using Trireme.ApiServer.Requests;
+using Trireme.Component.Certificates;
+using Trireme.Storage;
+
+namespace Trireme.ApiServer.Registry;
+
+/// <summary>How much of a store may be used by ordinary writes.</summary>
+/// <param name="MaxBytes">From here on the rest is kept for what the cluster lives by.</param>
+/// <param name="BytesInUseAsync">Asks how much is in use, history included; throws <see cref="StoreUnavailableException"/> when nobody says.</param>
+public sealed record StoreSpace(long MaxBytes, Func<CancellationToken, Task<long>> BytesInUseAsync);
+
+/// <summary>
+/// Keeps the last part of the store for deletes, leases and the cluster's own notes. A store that reaches its quota takes no write at all: no leader is elected, nodes look
+/// dead, and an object with a finalizer or a grace period cannot even be deleted.
+/// </summary>
+/// <remarks>The store is asked once a second; what this server has let through since is added. Thread-safe.</remarks>
+internal sealed class StoreReserve(StoreSpace? space, TimeProvider time)
+{
+    // Far more than a Lease needs, unless it is used to store something else.
+    private const int LeaseBytesMax = 4096;
+
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
+    private static readonly GroupResource s_leases = new("coordination.k8s.io", "leases");
+    private static readonly GroupResource s_nodes = new("", "nodes");
+
+    private long _used;
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        while (space is not null)
+        {
+            try
+            {
+                Volatile.Write(ref _used, await space.BytesInUseAsync(cancellationToken));
+            }
+            catch (StoreUnavailableException)
+            {
+                // Nothing is written meanwhile either.
+            }
+
+            await Task.Delay(s_interval, time, cancellationToken);
+        }
+    }
+
+    /// <summary>Demands room for a version of an object. The one before stays as history: only what halves it at least counts as making room.</summary>
+    /// <exception cref="ApiStatusException">403: only the reserve is left.</exception>
+    public void Demand(WriteRequest request, string name, long bytes, long bytesBefore)
+    {
+        if (space is null)
+        {
+            return;
+        }
+
+        if (Volatile.Read(ref _used) >= space.MaxBytes && bytes > bytesBefore / 2 && !MayUse(request, bytes))
+        {
+            throw new ApiStatusException(ApiStatus.Forbidden(
+                request.Resource.Definition.GroupResource,
+                name,
+                "exceeded quota: the cluster's store is full, and what is left is kept for deletes and leases; 'trireme status' on a server says what helps"));
+        }
+
+        Interlocked.Add(ref _used, bytes);
+    }
+
+    // A machine may die meanwhile too: it is tainted, fenced and drained, and its pods leave their Services and start elsewhere.
+    private static bool MayUse(WriteRequest request, long bytes) =>
+        request.IsForTheCluster || request.User.NodeName is not null || request.User.Name == ClusterIdentities.ControllerManager
+        || request.Resource.Definition.GroupResource == s_nodes || (request.Resource.Definition.GroupResource == s_leases && bytes <= LeaseBytesMax);
+}

@@ -1,0 +1,39 @@
+using Trireme.ApiServer.Registry;
+using Trireme.ApiServer.Requests;
+
+namespace Trireme.ApiServer.Tests.Registry;
+
+public sealed class StoreReserveTests
+{
+    private const string ConfigMaps = "/api/v1/namespaces/default/configmaps";
+    private const string Leases = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
+
+    [Fact]
+    public async Task The_last_of_the_store_is_kept_for_deletes_and_leases()
+    {
+        // A store that says nothing: what fills it here is what the server has counted itself.
+        var space = new StoreSpace(50_000, stop => new TaskCompletionSource<long>().Task.WaitAsync(stop));
+        await using var api = await new RegistryHarness(options: new ResourceRegistryOptions { StoreSpace = space }).WithNamespaceAsync();
+        api.User = new UserInfo("tenant", UserInfo.AllAuthenticated);
+        (await api.PostAsync(ConfigMaps, """{"metadata":{"name":"held","finalizers":["example.org/a","example.org/b"]}}""")).Demand(201);
+        (await api.PostAsync(ConfigMaps, Large("large", 'x', 60_000))).Demand(201);
+
+        Assert.Contains("kept for deletes and leases", (await api.PostAsync(ConfigMaps, Large("more", 'x', 1))).Demand(403).Message, StringComparison.Ordinal);
+        (await api.PutAsync(ConfigMaps + "/large", Large("large", 'y', 60_000))).Demand(403);
+        (await api.PostAsync(Leases, $$$$"""{"metadata":{"name":"loophole","annotations":{"x":"{{{{new string('x', 10_000)}}}}"}}}""")).Demand(403);
+
+        (await api.PostAsync(Leases, """{"metadata":{"name":"operator"}}""")).Demand(201);
+        (await api.MergeAsync(Leases + "/operator", """{"spec":{"holderIdentity":"me"}}""")).Demand(200);
+        (await api.PutAsync(ConfigMaps + "/large", Large("large", 'x', 10))).Demand(200);
+        (await api.DeleteAsync(ConfigMaps + "/held")).Demand(200);
+        (await api.MergeAsync(ConfigMaps + "/held", """{"metadata":{"finalizers":["example.org/b"],"annotations":{"cleaned-up-by":"an operator that notes what it has done"}}}""")).Demand(200);
+
+        // What a fail-over writes.
+        (await api.PostAsync("/api/v1/nodes", """{"metadata":{"name":"n"}}""")).Demand(201);
+        (await api.MergeAsync("/api/v1/nodes/n", """{"spec":{"unschedulable":true}}""")).Demand(200);
+        api.User = new UserInfo("system:kube-controller-manager", UserInfo.AllAuthenticated);
+        (await api.PostAsync("/api/v1/namespaces/default/endpoints", """{"metadata":{"name":"web"}}""")).Demand(201);
+    }
+
+    private static string Large(string name, char filler, int bytes) => $$$"""{"metadata":{"name":"{{{name}}}"},"data":{"x":"{{{new string(filler, bytes)}}}"}}""";
+}

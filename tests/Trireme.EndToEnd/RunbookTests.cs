@@ -1,0 +1,147 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text.RegularExpressions;
+
+namespace Trireme.EndToEnd;
+
+/// <summary>The steps of docs/operations.md that no other scenario takes, one after the other on one small cluster.</summary>
+public class RunbookTests
+{
+    private const string Server = "server-1";
+    private const string Worker = "worker-1";
+
+    [Fact]
+    public async Task A_full_store_a_year_of_sleep_lost_rights_a_rotation_that_is_taken_back_and_a_wiped_first_server()
+    {
+        await using var lab = await OwnLab.UpAsync("e2e-runbook", "--servers", "1", "--workers", "1");
+        await SleepAsync(lab);
+        await FillAsync(lab);
+        await LoseRightsAsync(lab);
+        await AbortAsync(lab);
+        await WipeAsync(lab);
+    }
+
+    private static async Task SleepAsync(OwnLab lab)
+    {
+        var before = await File.ReadAllTextAsync(lab.PathOn(Server, "pki/apiserver.crt"));
+        await lab.RunAsync(Server, "certs", "renew", "apiserver");
+        Assert.NotEqual(before, await File.ReadAllTextAsync(lab.PathOn(Server, "pki/apiserver.crt")));
+
+        await Task.WhenAll(lab.LabAsync("poweroff", Server), lab.LabAsync("poweroff", Worker));
+        Age(lab, Server);
+        Age(lab, Worker);
+
+        // The store is to be small from this start on.
+        var config = lab.PathOn(Server, "config.yaml");
+        await File.WriteAllTextAsync(config, (await File.ReadAllTextAsync(config)).Replace("etcdQuota: 8Gi", "etcdQuota: 64Mi", StringComparison.Ordinal));
+        await Task.WhenAll(lab.LabAsync("poweron", Server), lab.LabAsync("poweron", Worker));
+        await lab.AwaitAsync(voters: 1, servers: 1);
+        await lab.RunAsync(Server, "certs", "check");
+        Assert.Equal(1, (await lab.TryAsync(Worker, "certs", "check")).ExitCode);
+
+        await lab.RunAsync(Worker, "certs", "renew", "--token", (await lab.RunAsync(Server, "token", "create")).Trim());
+        await lab.RunAsync(Worker, "certs", "check");
+        await lab.KubectlAsync("run", "awake", "--image=localhost/trireme:dev", $$$"""--overrides={"spec":{"nodeName":"{{{Worker}}}"}}""", "--", "demo");
+        await lab.KubectlAsync("wait", "pod/awake", "--for=condition=Ready", "--timeout=180s");
+    }
+
+    /// <summary>Makes of each certificate of a machine the same one, a year later.</summary>
+    private static void Age(OwnLab lab, string machine)
+    {
+        var authorities = ((string[])["ca", "etcd/ca", "front-proxy-ca"])
+            .Select(name => X509Certificate2.CreateFromPemFile(lab.PathOn(Server, $"pki/{name}.crt"), lab.PathOn(Server, $"pki/{name}.key"))).ToList();
+        foreach (var file in Directory.GetFiles(lab.PathOn(machine, "pki"), "*.crt", SearchOption.AllDirectories).Where(f => !f.EndsWith("ca.crt", StringComparison.Ordinal)))
+        {
+            using var leaf = X509Certificate2.CreateFromPem(File.ReadAllText(file));
+            var authority = authorities.Single(a => a.Subject == leaf.Issuer);
+            var request = new CertificateRequest(leaf.SubjectName, leaf.PublicKey, HashAlgorithmName.SHA256);
+            leaf.Extensions.ToList().ForEach(request.CertificateExtensions.Add);
+            var now = TimeProvider.System.GetUtcNow();
+            using var aged = request.Create(authority.SubjectName, X509SignatureGenerator.CreateForECDsa(authority.GetECDsaPrivateKey()!), now.AddDays(-400), now.AddDays(-35), [1, 2, 3]);
+            File.WriteAllText(file, aged.ExportCertificatePem() + "\n");
+        }
+    }
+
+    private static async Task FillAsync(OwnLab lab)
+    {
+        // No namespace may take more than an eighth.
+        string[] spaces = [.. Enumerable.Range(0, 12).Select(i => $"greedy-{i}")];
+        await CreateAsync(lab, $$"""{"apiVersion":"v1","kind":"List","items":[{{string.Join(',', spaces.Select(s => $$$"""{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"{{{s}}}"}}"""))}}]}""");
+        await lab.KubectlAsync("patch", "pod", "awake", "-p", """{"metadata":{"finalizers":["example.org/slow"]}}""");
+        ShellResult written;
+        var count = 0;
+        do
+        {
+            written = await CreateAsync(lab, Large(spaces[count++ / 7]));
+        }
+        while (written.ExitCode == 0);
+
+        Assert.Contains("kept for deletes and leases", written.Errors);
+        await LabFixture.EventuallyAsync("an event says what fills the store", TimeSpan.FromMinutes(2), async () =>
+        {
+            var events = await lab.KubectlAsync("get", "events", "--field-selector", "reason=StoreNearlyFull");
+            return (events.Contains("configmaps of namespace greedy-", StringComparison.Ordinal), events);
+        });
+        Assert.Contains("says what fills it", await lab.RunAsync(Server, "status", "-o", "json"));
+
+        (await CreateAsync(lab, """{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"operator"}}""")).Succeeded("a lease");
+        await lab.KubectlAsync("delete", "pod", "awake", "--wait=false");
+        await lab.KubectlAsync("patch", "pod", "awake", "-p", """{"metadata":{"finalizers":null}}""");
+        await lab.KubectlAsync(["delete", "namespace", .. spaces]);
+        await LabFixture.EventuallyAsync("writes are taken again", TimeSpan.FromMinutes(3), async () =>
+        {
+            written = await CreateAsync(lab, Large("default"));
+            return (written.ExitCode == 0, written.Errors);
+        });
+
+        static string Large(string space) => $$$"""{"apiVersion":"v1","kind":"ConfigMap","metadata":{"generateName":"large-","namespace":"{{{space}}}"},"data":{"x":"{{{new string('x', 1_000_000)}}}"}}""";
+    }
+
+    private static async Task LoseRightsAsync(OwnLab lab)
+    {
+        await lab.RunAsync(Server, "phase", "super-admin");
+        await lab.KubectlAsync(
+            "patch", "clusterrolebinding", "trireme:cluster-admins", "-p", """{"metadata":{"annotations":{"rbac.authorization.kubernetes.io/autoupdate":"false"}},"subjects":[]}""");
+        await LabFixture.EventuallyAsync("admin.conf opens nothing", TimeSpan.FromMinutes(1), async () =>
+        {
+            var read = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "get", "secrets"]);
+            return (read.Errors.Contains("Forbidden", StringComparison.Ordinal), read.ToString());
+        });
+        await Shell.RunAsync(
+            "kubectl",
+            ["--kubeconfig", lab.PathOn(Server, "super-admin.conf"), "patch", "clusterrolebinding", "trireme:cluster-admins", "-p", """{"subjects":[{"kind":"Group","name":"trireme:cluster-admins"}]}"""]);
+        await lab.AwaitAsync(voters: 1, servers: 1);
+    }
+
+    private static async Task AbortAsync(OwnLab lab)
+    {
+        string[] files = ["pki/ca.crt", "pki/ca.key", "pki/sa.key", "pki/sa.pub"];
+        var before = files.Select(f => File.ReadAllText(lab.PathOn(Server, f)).Trim()).ToList();
+        await lab.LabAsync("stop", Worker);
+        var rotation = lab.TryAsync(Server, "certs", "rotate-ca", "--authority", "cluster");
+        await LabFixture.EventuallyAsync("it waits for the machine that hangs", TimeSpan.FromMinutes(1), async () =>
+        {
+            var status = await lab.TryAsync(Server, "certs", "rotate-ca", "--status");
+            return (status.Output.Contains(Worker, StringComparison.Ordinal) && File.ReadAllText(lab.PathOn(Server, files[0])).Trim() != before[0], status.ToString());
+        });
+
+        var abort = lab.RunAsync(Server, "certs", "rotate-ca", "--abort");
+        await LabFixture.EventuallyAsync("the server has what it had", TimeSpan.FromMinutes(2), () =>
+            Task.FromResult((files.Select(f => File.ReadAllText(lab.PathOn(Server, f)).Trim()).SequenceEqual(before), "")));
+        await lab.LabAsync("cont", Worker);
+        await Task.WhenAll(abort, rotation);
+    }
+
+    private static async Task WipeAsync(OwnLab lab)
+    {
+        var ways = Regex.Matches(await lab.RunAsync(Server, "token", "create", "--print-join-command"), @"--(server|ca-cert-hash) \S+").SelectMany(m => m.Value.Split(' '));
+        var secrets = (await lab.RunAsync(Server, "phase", "upload-certs")).Trim().Split('\n')[^1].Split(' ');
+        await lab.RunAsync(Worker, ["join", "--control-plane", "--no-service", "--no-install", .. ways, .. secrets]);
+        File.Delete(lab.PathOn(Server, "../set-up"));
+        await lab.RunAsync(Server, "reset", "--force", "--keep-membership");
+
+        await lab.RefusedAsync($"A store member at {lab.AddressOf(Worker)} calls for this machine", Server, "init", "--no-service", "--no-install", "--advertise-address", lab.AddressOf(Server));
+    }
+
+    private static Task<ShellResult> CreateAsync(OwnLab lab, string manifest) => Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "create", "-f", "-"], input: manifest);
+}
