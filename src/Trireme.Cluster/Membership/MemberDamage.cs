@@ -16,7 +16,7 @@ internal static class MemberDamage
 
         // Its database.
         "invalid database", "checksum error", "failed to find database snapshot file", "freepages: failed to get all reachable pages", "invalid page type", "invalid freelist page",
-        "Page expected to be", "failed to unmarshal mvccpb.KeyValue", "file size too small",
+        "Page expected to be", "failed to unmarshal mvccpb.KeyValue", "file size too small", "unexpected fault address",
 
         // Both against the others'.
         "found data inconsistency with peers",
