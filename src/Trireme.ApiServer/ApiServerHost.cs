@@ -17,7 +17,6 @@ using Trireme.ApiServer.Discovery;
 using Trireme.ApiServer.FlowControl;
 using Trireme.ApiServer.Health;
 using Trireme.ApiServer.Pipeline;
-using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Requests;
 using Trireme.ApiServer.ResourceMetrics;
 using Trireme.ApiServer.Settings;

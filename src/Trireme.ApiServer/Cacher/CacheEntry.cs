@@ -5,17 +5,16 @@ using Trireme.Storage;
 namespace Trireme.ApiServer.Cacher;
 
 /// <summary>
-/// One version of an object as it is sent to clients: finished UTF-8 JSON, with what selectors ask for beside it. Immutable.
+/// One version of an object as it is sent to clients: finished UTF-8 JSON, with what selectors ask for beside it. Immutable but for what is derived from it.
 /// </summary>
 public sealed class CacheEntry
 {
     private readonly int _versionStart;
-    private readonly int _versionLength;
     private readonly int _metadataStart;
     private readonly int _metadataLength;
 
     internal CacheEntry(
-        string key, string? @namespace, string name, Revision revision, byte[] utf8, int versionStart, int versionLength,
+        string key, string? @namespace, string name, Revision revision, byte[] utf8, int versionStart,
         int metadataStart, int metadataLength, LabelPairs labels, string[] fields)
     {
         Key = key;
@@ -24,7 +23,6 @@ public sealed class CacheEntry
         Revision = revision;
         Utf8 = utf8;
         _versionStart = versionStart;
-        _versionLength = versionLength;
         _metadataStart = metadataStart;
         _metadataLength = metadataLength;
         Labels = labels;
@@ -54,18 +52,22 @@ public sealed class CacheEntry
     /// <summary>Values of the resource's selectable fields, in the order of <see cref="ObjectIndexer.FieldPaths"/>.</summary>
     internal string[] Fields { get; }
 
+    /// <summary>Bytes of the object's Protobuf message, once a list has counted them: a list says its length first. Zero before.</summary>
+    internal int ProtobufLength { get; set; }
+
     /// <summary>The same object under another resourceVersion, as the last thing a watch says of a deleted one.</summary>
     internal CacheEntry WithRevision(Revision revision)
     {
         Span<byte> digits = stackalloc byte[20];
         Utf8Formatter.TryFormat(revision.Value, digits, out var length);
-        var grown = length - _versionLength;
+        var versionLength = Utf8.AsSpan(_versionStart).IndexOf((byte)'"');
+        var grown = length - versionLength;
         var utf8 = new byte[Utf8.Length + grown];
         Utf8.AsSpan(0, _versionStart).CopyTo(utf8);
         digits[..length].CopyTo(utf8.AsSpan(_versionStart));
-        Utf8.AsSpan(_versionStart + _versionLength).CopyTo(utf8.AsSpan(_versionStart + length));
+        Utf8.AsSpan(_versionStart + versionLength).CopyTo(utf8.AsSpan(_versionStart + length));
         return new CacheEntry(
-            Key, Namespace, Name, revision, utf8, _versionStart, length, _metadataStart, _metadataLength + grown, Labels, Fields);
+            Key, Namespace, Name, revision, utf8, _versionStart, _metadataStart, _metadataLength + grown, Labels, Fields);
     }
 
     public override string ToString() => Encoding.UTF8.GetString(Utf8);

@@ -32,6 +32,12 @@ public sealed class CachedResource
     /// <summary>In place of <see cref="Transform"/> where somebody has to be asked, who may take long or fail (<see cref="ConvertingFeed"/>).</summary>
     public Func<IEnumerable<ReadOnlyMemory<byte>>, CancellationToken, Task<IReadOnlyList<byte[]>>>? Convert { get; init; }
 
+    /// <summary>
+    /// Whether an object has been met that Protobuf cannot express, such as one with a field of a later version. Watches are in JSON from then on
+    /// for all who take it: one in Protobuf would end at that object again.
+    /// </summary>
+    internal bool HadObjectWithoutMessage { get; set; }
+
     /// <summary>Beginning of the keys of a resource: <c>/registry/pods/</c>, <c>/registry/apps/deployments/</c>.</summary>
     public static string PrefixOf(string root, ResourceDefinition definition)
     {

@@ -10,9 +10,15 @@ internal sealed class GetHandler(CacheReads reads, TimeProvider time)
     public async Task HandleAsync(HttpContext http, WatchCache cache, RequestInfo info, TableWriter tables)
     {
         var options = ReadOptions.Parse(http.Request.Query, watch: false);
-        var shape = ResponseFormat.Negotiate(http.Request.Headers.Accept.ToString());
+        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom);
         var entry = await reads.FindAsync(http, cache, info, options.Match, options.Revision, http.RequestAborted);
-        using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time);
+        if (ProtobufShape.For(format, cache.Resource)?.Encode(entry) is { } encoded)
+        {
+            await ProtobufAnswer.WriteAsync(http, encoded);
+            return;
+        }
+
+        using var writer = new ShapeWriter(format.Json(), cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time);
         http.Response.ContentType = JsonAnswer.ContentType;
         var length = writer.LengthOf(entry);
         var compress = Compression.Begin(http, length ?? 0);

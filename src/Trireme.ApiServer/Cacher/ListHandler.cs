@@ -8,6 +8,7 @@ namespace Trireme.ApiServer.Cacher;
 
 /// <summary>
 /// Answers lists by copying the cached bytes of the objects that match: nothing is parsed and nothing is allocated per object.
+/// Who wants Protobuf is left to <see cref="ProtobufShape"/>.
 /// </summary>
 internal sealed class ListHandler(CacheReads reads, TimeProvider time)
 {
@@ -15,21 +16,25 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
     {
         var options = ReadOptions.Parse(http.Request.Query, watch: false);
         var filter = ObjectFilter.Create(cache.Resource, info);
-        var shape = ResponseFormat.Negotiate(http.Request.Headers.Accept.ToString());
+        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom);
         var (snapshot, revision, start) = await SelectAsync(http, cache, options);
         CacheReads.WarnOfUnreadable(http, cache, info.Namespace);
 
         var range = snapshot.Range(cache.Resource.PrefixOf(info.Namespace), start);
-        using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time, isList: true);
-        var page = Page.Measure(range, filter, options.Limit, writer);
-        string? next = null;
-        if (page.More)
+        if (ProtobufShape.For(format, cache.Resource) is { } protobuf)
         {
-            next = new ContinueToken(revision, page.LastKey![cache.Resource.Prefix.Length..] + '\0').Encode();
-            cache.Pin(revision, snapshot);
+            var counted = Page.Measure(range, filter, options.Limit, null);
+            var token = ContinueAfter(counted, cache, snapshot, revision);
+            if (await protobuf.TryWriteListAsync(http, Matching(range, filter).Take(counted.Count), revision, token, filter.MatchesAll ? counted.Remaining : null))
+            {
+                return;
+            }
         }
 
-        var head = writer.ListHead(revision, next, filter.MatchesAll ? page.Remaining : null);
+        var shape = format.Json();
+        using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time, isList: true);
+        var page = Page.Measure(range, filter, options.Limit, writer);
+        var head = writer.ListHead(revision, ContinueAfter(page, cache, snapshot, revision), filter.MatchesAll ? page.Remaining : null);
         var length = page.Utf8Length + head.Length + Math.Max(page.Count - 1, 0) + ShapeWriter.ListTail.Length;
         var compress = Compression.Begin(http, shape == ResponseShape.Table ? page.Count * 512L : length);
         http.Response.ContentType = JsonAnswer.ContentType;
@@ -39,6 +44,29 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         }
 
         await WriteAsync(http, range, filter, page.Count, head, writer, compress);
+    }
+
+    /// <summary>The token of the next page, for which the state is kept; null after the last.</summary>
+    private static string? ContinueAfter(Page page, WatchCache cache, ObjectSnapshot snapshot, Revision revision)
+    {
+        if (!page.More)
+        {
+            return null;
+        }
+
+        cache.Pin(revision, snapshot);
+        return new ContinueToken(revision, page.LastKey![cache.Resource.Prefix.Length..] + '\0').Encode();
+    }
+
+    private static IEnumerable<CacheEntry> Matching(ObjectRange range, ObjectFilter filter)
+    {
+        foreach (var entry in range)
+        {
+            if (filter.Matches(entry))
+            {
+                yield return entry;
+            }
+        }
     }
 
     /// <summary>The state to list, and the key to start from when the list is a continuation.</summary>
@@ -142,7 +170,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
     /// <summary>How much of a range an answer holds.</summary>
     private readonly record struct Page(int Count, long Utf8Length, bool More, long Remaining, string? LastKey)
     {
-        public static Page Measure(ObjectRange range, ObjectFilter filter, int limit, ShapeWriter writer)
+        public static Page Measure(ObjectRange range, ObjectFilter filter, int limit, ShapeWriter? writer)
         {
             var count = 0;
             long bytes = 0;
@@ -161,7 +189,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
                 }
 
                 count++;
-                bytes += writer.LengthOf(entry) ?? 0;
+                bytes += writer?.LengthOf(entry) ?? 0;
                 last = entry.Key;
             }
 

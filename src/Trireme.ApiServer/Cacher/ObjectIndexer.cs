@@ -71,7 +71,7 @@ public sealed class ObjectIndexer
         (scan.MetadataIsEmpty ? "\""u8 : "\","u8).CopyTo(utf8.AsSpan(versionStart + digitCount));
         value[at..].CopyTo(utf8.AsSpan(at + inserted));
         return new CacheEntry(
-            key, @namespace, name, revision, utf8, versionStart, digitCount, scan.MetadataStart, scan.MetadataLength + inserted,
+            key, @namespace, name, revision, utf8, versionStart, scan.MetadataStart, scan.MetadataLength + inserted,
             scan.Labels is null ? LabelPairs.None : new LabelPairs([.. scan.Labels]), scan.Fields);
     }
 

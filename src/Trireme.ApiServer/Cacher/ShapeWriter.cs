@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using Trireme.Api.Documents;
 using Trireme.Api.Tables;
+using Trireme.ApiServer.Requests;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Cacher;
@@ -61,18 +62,8 @@ internal sealed class ShapeWriter : IDisposable
         };
         var head = new StringBuilder();
         head.Append("{\"kind\":\"").Append(kind).Append("\",\"apiVersion\":\"").Append(version)
-            .Append("\",\"metadata\":{\"resourceVersion\":\"").Append(revision.Value).Append('"');
-        if (continueToken is not null || (_resource.Definition.IsCustom && _shape == ResponseShape.Object))
-        {
-            head.Append(",\"continue\":\"").Append(continueToken).Append('"');
-        }
-
-        if (remaining is > 0)
-        {
-            head.Append(",\"remainingItemCount\":").Append(remaining.Value);
-        }
-
-        head.Append("},");
+            .Append("\",\"metadata\":")
+            .Append(ListMetadata(revision, continueToken ?? (_resource.Definition.IsCustom && _shape == ResponseShape.Object ? "" : null), remaining)).Append(',');
         if (_shape != ResponseShape.Table)
         {
             return Encoding.UTF8.GetBytes(head.Append("\"items\":[").ToString());
@@ -84,6 +75,14 @@ internal sealed class ShapeWriter : IDisposable
         _buffer.Write(",\"rows\":["u8);
         return _buffer.WrittenSpan.ToArray();
     }
+
+    /// <summary>The metadata of a list, as JSON.</summary>
+    public static string ListMetadata(Revision revision, string? continueToken, long? remaining) =>
+        $"{{\"resourceVersion\":\"{revision.Value}\"{(continueToken is null ? "" : $",\"continue\":\"{continueToken}\"")}{(remaining is > 0 ? $",\"remainingItemCount\":{remaining}" : "")}}}";
+
+    /// <summary>The metadata of a bookmark's object, as JSON.</summary>
+    public static string BookmarkMetadata(Revision revision, bool initialEventsEnd) =>
+        $"{{\"resourceVersion\":\"{revision.Value}\"{(initialEventsEnd ? ",\"annotations\":{\"k8s.io/initial-events-end\":\"true\"}" : "")}}}";
 
     public void Dispose() => _json?.Dispose();
 
@@ -132,9 +131,8 @@ internal sealed class ShapeWriter : IDisposable
     /// <summary>Writes the object of a bookmark.</summary>
     public void WriteBookmark(ResponseBody body, Revision revision, bool initialEventsEnd)
     {
-        var annotations = initialEventsEnd ? ",\"annotations\":{\"k8s.io/initial-events-end\":\"true\"}" : "";
         var (kind, version) = _shape == ResponseShape.Object ? (_resource.Definition.Kind, _resource.Definition.ApiVersion) : ("PartialObjectMetadata", "meta.k8s.io/v1");
-        var obj = $"{{\"kind\":\"{kind}\",\"apiVersion\":\"{version}\",\"metadata\":{{\"resourceVersion\":\"{revision.Value}\"{annotations}}}}}";
+        var obj = $"{{\"kind\":\"{kind}\",\"apiVersion\":\"{version}\",\"metadata\":{BookmarkMetadata(revision, initialEventsEnd)}}}";
         if (_shape != ResponseShape.Table)
         {
             body.Write(Encoding.UTF8.GetBytes(obj));

@@ -16,6 +16,7 @@ public sealed class WatchCacheEvent
 {
     // Made for the watchers that are told now; the many events that are only remembered hold no second copy of their object.
     private WeakReference<CacheEntry>? _goneForm;
+    private WeakReference<byte[]>?[]? _encoded;
 
     internal WatchCacheEvent(CacheEntry? current, CacheEntry? previous, Revision revision)
     {
@@ -52,6 +53,26 @@ public sealed class WatchCacheEvent
 
             var made = Previous!.WithRevision(Revision);
             _goneForm = new WeakReference<CacheEntry>(made);
+            return made;
+        }
+    }
+
+    /// <summary>The object in Protobuf, encoded by the first watcher that is told for all that are told with it; null when it has no message.</summary>
+    /// <param name="shape">Whole, or the metadata.</param>
+    /// <param name="entry"><see cref="Current"/> or <see cref="GoneForm"/>.</param>
+    internal byte[]? Encoded(ProtobufShape shape, CacheEntry entry)
+    {
+        var forms = LazyInitializer.EnsureInitialized(ref _encoded, static () => new WeakReference<byte[]>?[4]);
+        ref var form = ref forms[(shape.IsMetadata ? 2 : 0) + (entry == Current ? 0 : 1)];
+        lock (forms)
+        {
+            if (form?.TryGetTarget(out var known) == true)
+            {
+                return known;
+            }
+
+            var made = shape.Encode(entry);
+            form = made is null ? null : new WeakReference<byte[]>(made);
             return made;
         }
     }

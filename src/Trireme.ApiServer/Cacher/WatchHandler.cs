@@ -21,11 +21,13 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
         var context = RequestContext.Of(http);
         var options = ReadOptions.Parse(http.Request.Query, watch: true);
         var filter = ObjectFilter.Create(cache.Resource, info);
-        var shape = ResponseFormat.Negotiate(http.Request.Headers.Accept.ToString(), isStream: true);
-        using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time);
+        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom, isStream: true);
+        var protobuf = cache.Resource.HadObjectWithoutMessage && format.TakesJson ? null : ProtobufShape.For(format, cache.Resource);
+        using var writer = protobuf is null ? new ShapeWriter(format.Json(), cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time) : null;
+        IWatchFrames frames = protobuf is null ? new JsonFrames(writer!) : new ProtobufFrames(protobuf);
         await WaitForStartAsync(http, cache, options);
 
-        http.Response.ContentType = JsonAnswer.ContentType;
+        http.Response.ContentType = frames.ContentType;
         http.Features.Get<Microsoft.AspNetCore.Server.Kestrel.Core.Features.IHttpMinResponseDataRateFeature>()?.MinDataRate = null;
         await using var body = new ResponseBody(http.Response.BodyWriter, compress: false, http.RequestAborted) { Time = time, Stalled = http.Abort };
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, context.Draining);
@@ -34,7 +36,7 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
 
         if (Open(cache, filter, options, out var snapshot, out var revision) is not { } watcher)
         {
-            WriteTooOld(body, options.Revision, cache.Read().Revision);
+            frames.WriteError(body, ApiStatus.TooOldResourceVersion(options.Revision.Value, cache.Read().Revision.Value));
             await body.FlushAsync(http.RequestAborted);
             return;
         }
@@ -45,14 +47,14 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
         await using (timeout.Token.UnsafeRegister(static state => ((CacheWatcher)state!).Stop(), watcher))
         {
             if (snapshot is not null
-                && !await WriteInitialAsync(http, body, writer, snapshot.Range(cache.Resource.PrefixOf(info.Namespace)), filter))
+                && !await WriteInitialAsync(http, body, frames, snapshot.Range(cache.Resource.PrefixOf(info.Namespace)), filter))
             {
                 return;
             }
 
             if (options is { SendInitialEvents: true, AllowWatchBookmarks: true })
             {
-                WriteBookmark(body, writer, revision, initialEventsEnd: true);
+                frames.WriteBookmark(body, revision, initialEventsEnd: true);
             }
 
             // Also without a first event the client must learn now that its watch stands.
@@ -62,7 +64,7 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
                 cache.Pace.Enter();
                 try
                 {
-                    await StreamAsync(http, body, writer, watcher, cache.Pace);
+                    await StreamAsync(http, body, frames, watcher, cache.Pace);
                 }
                 finally
                 {
@@ -107,7 +109,7 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
     }
 
     private static async Task<bool> WriteInitialAsync(
-        HttpContext http, ResponseBody body, ShapeWriter writer, ObjectRange range, ObjectFilter filter)
+        HttpContext http, ResponseBody body, IWatchFrames frames, ObjectRange range, ObjectFilter filter)
     {
         foreach (var entry in range)
         {
@@ -116,8 +118,7 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
                 continue;
             }
 
-            WriteEvent(body, writer, WatchEventType.Added, entry);
-            if (!await body.FlushIfDueAsync(http.RequestAborted))
+            if (!frames.TryWriteEvent(body, WatchEventType.Added, entry, change: null) || !await body.FlushIfDueAsync(http.RequestAborted))
             {
                 return false;
             }
@@ -126,7 +127,7 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
         return true;
     }
 
-    private static async Task StreamAsync(HttpContext http, ResponseBody body, ShapeWriter writer, CacheWatcher watcher, WatchPace pace)
+    private static async Task StreamAsync(HttpContext http, ResponseBody body, IWatchFrames frames, CacheWatcher watcher, WatchPace pace)
     {
         do
         {
@@ -136,11 +137,11 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
             {
                 if (next.Type == WatchEventType.Bookmark)
                 {
-                    WriteBookmark(body, writer, next.Revision, initialEventsEnd: false);
+                    frames.WriteBookmark(body, next.Revision, initialEventsEnd: false);
                 }
-                else
+                else if (!frames.TryWriteEvent(body, next.Type, next.Object, next.Event))
                 {
-                    WriteEvent(body, writer, next.Type, next.Object);
+                    return;
                 }
 
                 wrote = true;
@@ -156,31 +157,5 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
             }
         }
         while (await watcher.WaitAsync());
-    }
-
-    private static void WriteEvent(ResponseBody body, ShapeWriter writer, WatchEventType type, CacheEntry entry)
-    {
-        body.Write(type switch
-        {
-            WatchEventType.Added => "{\"type\":\"ADDED\",\"object\":"u8,
-            WatchEventType.Modified => "{\"type\":\"MODIFIED\",\"object\":"u8,
-            _ => "{\"type\":\"DELETED\",\"object\":"u8,
-        });
-        writer.WriteSingle(body, entry);
-        body.Write("}\n"u8);
-    }
-
-    private static void WriteBookmark(ResponseBody body, ShapeWriter writer, Revision revision, bool initialEventsEnd)
-    {
-        body.Write("{\"type\":\"BOOKMARK\",\"object\":"u8);
-        writer.WriteBookmark(body, revision, initialEventsEnd);
-        body.Write("}\n"u8);
-    }
-
-    private static void WriteTooOld(ResponseBody body, Revision asked, Revision current)
-    {
-        body.Write("{\"type\":\"ERROR\",\"object\":"u8);
-        body.Write(ApiStatus.TooOldResourceVersion(asked.Value, current.Value).ToUtf8());
-        body.Write("}\n"u8);
     }
 }

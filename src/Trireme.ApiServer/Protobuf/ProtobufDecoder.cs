@@ -7,17 +7,20 @@ namespace Trireme.ApiServer.Protobuf;
 
 /// <summary>
 /// Turns objects in Kubernetes' protobuf encoding into the JSON that the same Go type would be written as. Clients of Go send it (<c>kubectl create</c>
-/// does); answers are always JSON, which all of them read.
+/// does). <see cref="ProtobufEncoder"/> goes the other way.
 /// </summary>
 /// <remarks>The encoding is four magic bytes and a <c>runtime.Unknown</c>: https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding</remarks>
 internal static class ProtobufDecoder
 {
     public const string MediaType = "application/vnd.kubernetes.protobuf";
 
-    private const int MaxDepth = 100;
-    private const string JsonSchemaProps = "apiextensions.v1.JSONSchemaProps";
+    /// <summary>The media type of a watch.</summary>
+    public const string StreamMediaType = MediaType + ";stream=watch";
 
-    private static ReadOnlySpan<byte> Magic => "k8s\0"u8;
+    private const int MaxDepth = 100;
+
+    /// <summary>How every envelope begins.</summary>
+    public static ReadOnlySpan<byte> Magic => "k8s\0"u8;
 
     /// <summary>Decodes a whole object.</summary>
     /// <exception cref="FormatException">The bytes are no such object, or of a kind that is not built in.</exception>
@@ -367,7 +370,7 @@ internal static class ProtobufDecoder
 
         if (hasSchema)
         {
-            WriteMessage(json, ProtobufTypes.Find(JsonSchemaProps)!, schema, depth + 1);
+            WriteMessage(json, ProtobufTypes.Find(ProtobufTypes.JsonSchemaProps)!, schema, depth + 1);
         }
         else if (type == "JSONSchemaPropsOrBool")
         {
@@ -385,7 +388,7 @@ internal static class ProtobufDecoder
             {
                 if (items.Number == 2)
                 {
-                    WriteMessage(json, ProtobufTypes.Find(JsonSchemaProps)!, items.Bytes, depth + 1);
+                    WriteMessage(json, ProtobufTypes.Find(ProtobufTypes.JsonSchemaProps)!, items.Bytes, depth + 1);
                 }
             }
 

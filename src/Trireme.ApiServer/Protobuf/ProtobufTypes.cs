@@ -7,6 +7,9 @@ namespace Trireme.ApiServer.Protobuf;
 /// <summary>The message types of the built-in API: field numbers and shapes, read from the API facts when the first protobuf request comes.</summary>
 internal static class ProtobufTypes
 {
+    /// <summary>The type of a schema in a CustomResourceDefinition.</summary>
+    public const string JsonSchemaProps = "apiextensions.v1.JSONSchemaProps";
+
     private static readonly ConcurrentDictionary<string, ProtobufType?> s_types = new(StringComparer.Ordinal);
 
     /// <summary>The type of an object by its apiVersion and kind; null when it is not built in.</summary>

@@ -22,7 +22,7 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
         ObjectRules.CheckSchema(request, obj, duplicates);
         RequestBody.CheckNamespace(request, obj);
         var created = await store.CreateAsync(request, obj);
-        await ObjectResponse.WriteAsync(request.Http, created, StatusCodes.Status201Created);
+        await ObjectResponse.WriteAsync(request.Http, created, StatusCodes.Status201Created, request.Resource.Definition.IsCustom);
     }
 
     /// <summary>Answers updates and patches, which differ only in how they say what they want.</summary>
@@ -30,7 +30,7 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
     {
         var change = await _changes.ReadAsync(request);
         var (obj, created) = await store.UpdateAsync(request, request.Info.Name, change);
-        await ObjectResponse.WriteAsync(request.Http, obj, created ? StatusCodes.Status201Created : StatusCodes.Status200OK);
+        await ObjectResponse.WriteAsync(request.Http, obj, created ? StatusCodes.Status201Created : StatusCodes.Status200OK, request.Resource.Definition.IsCustom);
     }
 
     public async Task DeleteAsync(WriteRequest request)
@@ -49,7 +49,7 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
             return;
         }
 
-        await ObjectResponse.WriteAsync(request.Http, obj, StatusCodes.Status200OK);
+        await ObjectResponse.WriteAsync(request.Http, obj, StatusCodes.Status200OK, request.Resource.Definition.IsCustom);
     }
 
     public async Task DeleteCollectionAsync(WriteRequest request)
@@ -87,7 +87,13 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
     private async Task WriteDeletedAsync(WriteRequest request, List<CacheEntry> deleted, Revision revision)
     {
         var http = request.Http;
-        var shape = ResponseFormat.Negotiate(http.Request.Headers.Accept.ToString());
+        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !request.Resource.Definition.IsCustom);
+        if (ProtobufShape.For(format, request.Resource.Cache.Resource) is { } protobuf && await protobuf.TryWriteListAsync(http, deleted, revision, continueToken: null, remaining: null))
+        {
+            return;
+        }
+
+        var shape = format.Json();
         using var writer = new ShapeWriter(shape, request.Resource.Cache.Resource, request.Resource.Tables, http.Request.Query["includeObject"].ToString(), time, isList: true);
         http.Response.ContentType = JsonAnswer.ContentType;
         await using var body = new ResponseBody(http.Response.BodyWriter, compress: false, request.Cancelled);

@@ -85,7 +85,7 @@ internal sealed class WriteRequest
         CheckManager(query, options, isApply);
 
         // What cannot be answered must not be done.
-        ResponseFormat.Negotiate(http.Request.Headers.Accept.ToString());
+        ResponseFormat.Negotiate(http.Request, hasMessage: !resource.Definition.IsCustom || info.Subresource == "scale");
         return new WriteRequest
         {
             Http = http,

@@ -12,9 +12,9 @@ public static class JsonAnswer
     /// <summary>The largest body that is read: what Kubernetes allows for a request.</summary>
     public const int MaxBodyBytes = 3 * 1024 * 1024;
 
-    /// <summary>Answers with a model, with the status code that is set.</summary>
+    /// <summary>Answers with a model, with the status code that is set; in Protobuf for a client that likes that best.</summary>
     public static Task WriteAsync<T>(HttpContext http, T value)
-        where T : IModel<T> => WriteAsync(http, ModelJson.ToUtf8(value));
+        where T : IModel<T> => ProtobufAnswer.WriteIfPreferredAsync(http, ModelJson.ToUtf8(value));
 
     /// <summary>Answers with JSON, with the status code that is set.</summary>
     public static async Task WriteAsync(HttpContext http, ReadOnlyMemory<byte> utf8)

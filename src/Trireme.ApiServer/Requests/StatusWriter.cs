@@ -19,6 +19,6 @@ public static class StatusWriter
         }
 
         http.Response.StatusCode = status.Code;
-        return JsonAnswer.WriteAsync(http, status.ToUtf8());
+        return ProtobufAnswer.WriteIfPreferredAsync(http, status.ToUtf8());
     }
 }

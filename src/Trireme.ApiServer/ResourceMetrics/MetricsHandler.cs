@@ -44,7 +44,7 @@ internal sealed class MetricsHandler(IResourceReader reader, UsageCollector coll
             throw new ApiStatusException(ApiStatus.NotFoundPath());
         }
 
-        var shape = ResponseFormat.Negotiate(http.Request.Headers.Accept.ToString());
+        var shape = ResponseFormat.Negotiate(http.Request, hasMessage: false).Json();
         var items = definition.Namespaced ? await PodsAsync(definition, info, http.RequestAborted) : await NodesAsync(definition, info, http.RequestAborted);
         if (info.IsNamed && items.Count == 0)
         {

@@ -1,8 +1,9 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
+using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Requests;
 
-namespace Trireme.ApiServer.Protobuf;
+namespace Trireme.ApiServer.Pipeline;
 
 /// <summary>Lets every handler see JSON only: a body in protobuf is decoded before they are asked.</summary>
 internal sealed class ProtobufBodyStage(RequestHandler next)
