@@ -204,12 +204,12 @@ public sealed class ListTests
     }
 
     [Fact]
-    public async Task A_client_that_accepts_no_json_is_refused()
+    public async Task A_client_that_accepts_nothing_that_is_served_is_refused()
     {
         await using var cache = new CacheHarness();
-        var refused = await Assert.ThrowsAsync<ApiStatusException>(() => cache.ListAsync(accept: "application/vnd.kubernetes.protobuf"));
+        var refused = await Assert.ThrowsAsync<ApiStatusException>(() => cache.ListAsync(accept: "application/cbor"));
         Assert.Equal(406, refused.Status.Code);
-        var (_, list) = await cache.ListAsync(accept: "application/vnd.kubernetes.protobuf,application/json");
+        var (_, list) = await cache.ListAsync(accept: "application/cbor,application/json");
         Assert.Equal("PodList", list.GetProperty("kind").GetString());
     }
 

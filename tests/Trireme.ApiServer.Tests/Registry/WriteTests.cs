@@ -244,7 +244,7 @@ public sealed class WriteTests
     public async Task What_cannot_be_answered_is_not_done()
     {
         await using var api = await new RegistryHarness().WithNamespaceAsync();
-        api.Accept = "application/vnd.kubernetes.protobuf";
+        api.Accept = "application/cbor";
         (await api.PostAsync(ConfigMaps, """{"metadata":{"name":"a"}}""")).Demand(406);
         api.Accept = null;
         (await api.GetAsync(ConfigMaps + "/a")).Demand(404);

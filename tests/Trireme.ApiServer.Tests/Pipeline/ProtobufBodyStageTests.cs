@@ -1,10 +1,11 @@
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
 using Trireme.ApiServer.Authz;
+using Trireme.ApiServer.Pipeline;
 using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Requests;
 
-namespace Trireme.ApiServer.Tests.Protobuf;
+namespace Trireme.ApiServer.Tests.Pipeline;
 
 public sealed class ProtobufBodyStageTests
 {
