@@ -9,4 +9,8 @@ namespace Trireme.Api.Discovery;
 /// <param name="VersionPriority">Of a group's versions the one with the greatest is preferred.</param>
 /// <param name="Resources">What the server told last, subresources included; empty when it has never answered.</param>
 /// <param name="IsCurrent">Whether it still answers.</param>
-public sealed record ExtensionVersion(GroupVersion GroupVersion, int GroupPriority, int VersionPriority, IReadOnlyList<APIResource> Resources, bool IsCurrent);
+public sealed record ExtensionVersion(GroupVersion GroupVersion, int GroupPriority, int VersionPriority, IReadOnlyList<APIResource> Resources, bool IsCurrent)
+{
+    /// <summary>Whether the server has an OpenAPI v3 document of this version.</summary>
+    public bool HasOpenApi { get; init; }
+}

@@ -22,17 +22,20 @@ public static class OpenApiDocuments
     /// <summary>The document at a path below <c>/openapi</c>; null when nothing is there.</summary>
     /// <param name="path"><c>/openapi/v2</c>, <c>/openapi/v3</c>, <c>/openapi/v3/api/v1</c>, <c>/openapi/v3/apis/GROUP/VERSION</c>.</param>
     /// <param name="resources">Everything that is served.</param>
-    public static byte[]? Find(string path, IReadOnlyList<ResourceDefinition> resources) => path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
+    /// <param name="extensions">What other servers serve.</param>
+    public static byte[]? Find(string path, IReadOnlyList<ResourceDefinition> resources, IReadOnlyList<ExtensionVersion>? extensions = null) =>
+        path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
     {
         ["openapi", "v2"] => Version2(resources),
-        ["openapi", "v3"] => Index(resources),
+        ["openapi", "v3"] => Index(resources, extensions),
         ["openapi", "v3", "api", var version] => Version3(new GroupVersion("", version), resources),
         ["openapi", "v3", "apis", var group, var version] => Version3(new GroupVersion(group, version), resources),
         _ => null,
     };
 
     /// <summary><c>/openapi/v3</c>: where the documents are, each with a hash of its content, so that clients keep what has not changed.</summary>
-    public static byte[] Index(IReadOnlyList<ResourceDefinition> resources)
+    /// <remarks>Those of other servers have no hash, since their replicas may differ; and are named only while they answer, since clients fail on one that is named and missing.</remarks>
+    public static byte[] Index(IReadOnlyList<ResourceDefinition> resources, IReadOnlyList<ExtensionVersion>? extensions = null)
     {
         var paths = new ApiObject();
         foreach (var version in resources.Select(r => r.GroupVersion).Distinct()
@@ -41,6 +44,11 @@ public static class OpenApiDocuments
             var hash = Convert.ToHexString(SHA256.HashData(Version3(version, resources)!));
             var path = version.Group.Length == 0 ? $"api/{version.Version}" : $"apis/{version}";
             paths.Set(path, new ApiObject { { "serverRelativeURL", $"{Root}/{path}?hash={hash}" } });
+        }
+
+        foreach (var version in (extensions ?? []).Where(e => e is { IsCurrent: true, HasOpenApi: true }).Select(e => e.GroupVersion.ToString()).Order(StringComparer.Ordinal))
+        {
+            paths.Set($"apis/{version}", new ApiObject { { "serverRelativeURL", $"{Root}/apis/{version}" } });
         }
 
         return new ApiObject { { "paths", paths } }.ToUtf8();

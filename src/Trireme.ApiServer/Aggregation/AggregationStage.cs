@@ -15,12 +15,16 @@ internal sealed class AggregationStage(ApiServices services, FrontProxy proxy, I
 
     /// <exception cref="ApiStatusException">503: no replica answers.</exception>
     public Task InvokeAsync(HttpContext http, RequestContext context) =>
-        VersionOf(context.Info) is { } version && services.Find(version) is { } server ? PassAsync(http, context, server) : next(http, context);
+        ServerOf(context.Info) is { } server ? PassAsync(http, context, server) : next(http, context);
 
-    private static GroupVersion? VersionOf(RequestInfo info) =>
-        info.IsResourceRequest ? new GroupVersion(info.Group, info.Version)
-        : info.Path.Split('/', StringSplitOptions.RemoveEmptyEntries) is ["apis", var group, var version] ? new GroupVersion(group, version)
-        : null;
+    private ExtensionServer? ServerOf(RequestInfo info) => info.IsResourceRequest
+        ? services.Find(new GroupVersion(info.Group, info.Version))
+        : info.Path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
+        {
+            ["apis", var group, var version] => services.Find(new GroupVersion(group, version)),
+            ["openapi", "v3", "apis", var group, var version] when info.Verb == "get" && services.Find(new GroupVersion(group, version)) is { Version.HasOpenApi: true } server => server,
+            _ => null,
+        };
 
     private async Task PassAsync(HttpContext http, RequestContext context, ExtensionServer server)
     {

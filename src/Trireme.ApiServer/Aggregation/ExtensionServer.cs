@@ -23,10 +23,12 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
     private const int MaxDiscoveryBytes = 16 << 20;
 
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_openApiInterval = TimeSpan.FromMinutes(1);
     private static readonly UserInfo s_asker = new("system:kube-aggregator", UserInfo.SystemMasters);
 
     private readonly TaskCompletionSource _asked = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private byte[] _told = [];
+    private (Task<bool?> Answer, long At)? _openApi;
 
     /// <summary>Completes when the replicas were asked once, or never will be.</summary>
     public Task Asked => _asked.Task;
@@ -62,8 +64,39 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
             Version = Version with { IsCurrent = Replicas.Count > 0 };
         }
 
+        FollowOpenApi(cancellationToken);
         _asked.TrySetResult();
         return missing ?? (answer is null ? new(false, "FailedDiscoveryCheck", answers[0].Failure!) : new(true, "Passed", "all checks passed"));
+    }
+
+    /// <summary>Asks now and then whether there is an OpenAPI document. The answer is picked up by a later look: availability neither waits for it nor depends on it.</summary>
+    private void FollowOpenApi(CancellationToken cancellationToken)
+    {
+        if (_openApi is { Answer: { IsCompletedSuccessfully: true, Result: { } hasOpenApi } } && hasOpenApi != Version.HasOpenApi)
+        {
+            Version = Version with { HasOpenApi = hasOpenApi };
+        }
+
+        // The document of a built-in version stays ours, whoever serves it at the moment.
+        var isDue = _openApi is not { } last || time.GetElapsedTime(last.At) > (last.Answer is { IsCompletedSuccessfully: true, Result: null } ? s_patience : s_openApiInterval);
+        if (isDue && Replicas.Count > 0 && !BuiltInResources.All.Any(r => r.GroupVersion == Version.GroupVersion))
+        {
+            _openApi = (HasOpenApiAsync(Replicas[0], $"apis/{Version.GroupVersion}", cancellationToken), time.GetTimestamp());
+        }
+    }
+
+    /// <returns>Null when the replica does not tell.</returns>
+    private async Task<bool?> HasOpenApiAsync(ConnectTarget replica, string path, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var (code, bytes) = await GetAsync(replica.At(["openapi", "v3"], ""), cancellationToken);
+            return bytes is null ? (code == HttpStatusCode.NotFound ? false : null) : JsonElement.Parse(bytes).TryGetProperty("paths", out var paths) && paths.TryGetProperty(path, out _);
+        }
+        catch (Exception e) when (e is HttpRequestException or IOException or JsonException or InvalidOperationException or OperationCanceledException)
+        {
+            return null;
+        }
     }
 
     /// <returns>Why there are none; null when there are.</returns>
@@ -95,20 +128,14 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
     private async Task<Answer> AskAsync(ConnectTarget replica, CancellationToken cancellationToken)
     {
         var url = replica.At(["apis", Version.GroupVersion.Group, Version.GroupVersion.Version], "");
-        using var patience = new CancellationTokenSource(s_patience, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, patience.Token);
         try
         {
-            using var request = new HttpRequestMessage(HttpMethod.Get, url);
-            proxy.Introduce(request.Headers, s_asker);
-            using var response = await (Connections ??= proxy.Connect(spec)).SendAsync(request, either.Token);
-            if (!response.IsSuccessStatusCode)
+            var (code, bytes) = await GetAsync(url, cancellationToken);
+            if (bytes is null)
             {
-                return Failed($"bad status from {url}: {(int)response.StatusCode}");
+                return Failed($"bad status from {url}: {(int)code}");
             }
 
-            await response.Content.LoadIntoBufferAsync(MaxDiscoveryBytes, either.Token);
-            var bytes = await response.Content.ReadAsByteArrayAsync(either.Token);
             return new Answer(bytes, bytes.Length > 0 && bytes.SequenceEqual(_told) ? null : ModelJson.Read<APIResourceList>(bytes).Resources ?? [], null);
         }
         catch (Exception e) when (e is HttpRequestException or IOException or JsonException or ConfigurationException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
@@ -117,6 +144,23 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
         }
 
         Answer Failed(string why) => new([], null, $"failing or missing response from {url}: {why}");
+    }
+
+    /// <returns>The body of a success only.</returns>
+    private async Task<(HttpStatusCode Code, byte[]? Body)> GetAsync(Uri url, CancellationToken cancellationToken)
+    {
+        using var patience = new CancellationTokenSource(s_patience, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, patience.Token);
+        using var request = new HttpRequestMessage(HttpMethod.Get, url);
+        proxy.Introduce(request.Headers, s_asker);
+        using var response = await (Connections ??= proxy.Connect(spec)).SendAsync(request, either.Token);
+        if (!response.IsSuccessStatusCode)
+        {
+            return (response.StatusCode, null);
+        }
+
+        await response.Content.LoadIntoBufferAsync(MaxDiscoveryBytes, either.Token);
+        return (response.StatusCode, await response.Content.ReadAsByteArrayAsync(either.Token));
     }
 
     // Without resources when they are those of the last time.

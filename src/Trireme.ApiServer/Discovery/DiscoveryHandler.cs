@@ -83,7 +83,7 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
         ["apis"] => DiscoveryDocuments.ApiGroupList(resources, extensions),
         ["api", var version] => DiscoveryDocuments.ApiResourceList(new GroupVersion("", version), resources),
         ["apis", var group] => DiscoveryDocuments.ApiGroup(group, resources, extensions),
-        ["openapi", ..] => OpenApiDocuments.Find(path, resources),
+        ["openapi", ..] => OpenApiDocuments.Find(path, resources, extensions),
         ["apis", var group, var version] => DiscoveryDocuments.ApiResourceList(new GroupVersion(group, version), resources),
         _ => null,
     };

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json;
+using Trireme.Api;
 using Trireme.Api.Models;
 
 namespace Trireme.ApiServer.Protobuf;
@@ -344,7 +345,25 @@ internal static class ProtobufDecoder
         }
         else
         {
-            json.WriteRawValue(raw);
+            DemandJson(raw);
+            json.WriteRawValue(raw, skipInputValidation: true);
+        }
+    }
+
+    // The writer's own check ends at 64 levels, and objects may have more.
+    private static void DemandJson(ReadOnlySpan<byte> raw)
+    {
+        try
+        {
+            var reader = new Utf8JsonReader(raw, new JsonReaderOptions { MaxDepth = JsonDepth.Read });
+            while (reader.Read())
+            {
+                reader.Skip();
+            }
+        }
+        catch (JsonException e)
+        {
+            throw new FormatException($"Protobuf message holds no JSON where it must: {e.Message}", e);
         }
     }
 

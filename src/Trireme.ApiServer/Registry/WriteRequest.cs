@@ -3,7 +3,6 @@ using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Validation;
 using Trireme.ApiServer.Admission;
-using Trireme.ApiServer.Cacher;
 using Trireme.ApiServer.Requests;
 using Trireme.Component.Http;
 

@@ -11,7 +11,6 @@ using Trireme.Api.Models.Metrics.V1beta1;
 using Trireme.Api.Schema;
 using Trireme.Api.Selectors;
 using Trireme.Api.Tables;
-using Trireme.ApiServer.Cacher;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.ResourceMetrics;

@@ -80,6 +80,18 @@ public sealed class ProtobufEncoderTests
         Assert.False(ProtobufEncoder.TryWriteFields(wire, MessageLayout.Of(type), Encoding.UTF8.GetBytes(json)));
     }
 
+    /// <summary>The audit log reads answers back.</summary>
+    [Fact]
+    public void Deep_json_in_a_message_comes_back_and_broken_json_is_refused()
+    {
+        var json = $$"""{"kind":"ControllerRevision","apiVersion":"apps/v1","data":{{new string('[', 200)}}{{new string(']', 200)}}}""";
+        var encoded = ProtobufAnswer.Encode(Encoding.UTF8.GetBytes(json))!;
+
+        Assert.Equal(json, Encoding.UTF8.GetString(ProtobufDecoder.ToJson(encoded)));
+        encoded[^1] = (byte)'}';
+        Assert.Throws<FormatException>(() => ProtobufDecoder.ToJson(encoded));
+    }
+
     [Fact]
     public void A_kind_of_another_group_is_not_taken_for_a_built_in_one() => Assert.Null(ProtobufAnswer.Encode("""{"apiVersion":"example.com/v1","kind":"Status"}"""u8));
 
