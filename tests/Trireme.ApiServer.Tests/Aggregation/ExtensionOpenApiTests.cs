@@ -71,7 +71,8 @@ public sealed class ExtensionOpenApiTests
     {
         using var body = new MemoryStream();
         var http = new DefaultHttpContext { Request = { Method = "GET", Path = path, Protocol = "HTTP/1.1" }, Response = { Body = body } };
-        await stage.InvokeAsync(http, new RequestContext { Info = RequestInfoFactory.Create(http), Authorizer = new UnionAuthorizer([]), Draining = CancellationToken.None, AuditId = "" });
+        http.Features.Set(new RequestContext { Info = RequestInfoFactory.Create(http), Authorizer = new UnionAuthorizer([]), Draining = CancellationToken.None, AuditId = "" });
+        await stage.InvokeAsync(http, RequestContext.Of(http));
         return Encoding.UTF8.GetString(body.ToArray());
     }
 }
