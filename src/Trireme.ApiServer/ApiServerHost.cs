@@ -20,6 +20,7 @@ using Trireme.ApiServer.Pipeline;
 using Trireme.ApiServer.Requests;
 using Trireme.ApiServer.ResourceMetrics;
 using Trireme.ApiServer.Settings;
+using Trireme.ApiServer.Tracing;
 using Trireme.Component.Certificates;
 using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
@@ -36,7 +37,7 @@ namespace Trireme.ApiServer;
 /// <remarks>
 /// The pipeline, in order:
 /// <code>
-/// render -> recover -> balance -> authenticate -> audit -> deadline -> impersonate -> flow control -> authorize -> aggregate -> decode -> dispatch -> resources | connect | reviews | discovery
+/// render -> recover -> balance -> authenticate -> trace -> audit -> deadline -> impersonate -> flow control -> authorize -> aggregate -> decode -> dispatch -> resources | connect | reviews | discovery
 /// </code>
 /// Shutdown, once <see cref="RunAsync"/> is cancelled:
 /// <list type="number">
@@ -112,11 +113,12 @@ public sealed class ApiServerHost
         var keys = new ServiceAccountKeys(_options.ServiceAccountKeyFiles, _options.ServiceAccountSigningKeyFile, _time, Log<ServiceAccountKeys>());
         var audiences = _options.ApiAudiences.Count > 0 ? _options.ApiAudiences : _options.ServiceAccountIssuers;
 
-        // Authorization: everything from memory, kept current by the caches.
+        // Authorization: Node and RBAC from memory, kept current by the caches; webhooks where a file names them.
         var policy = BootstrapPolicy.Embedded;
         using var rbac = new RbacIndex(_registry, Log<RbacIndex>());
         using var graph = new NodeGraph(_registry, Log<NodeGraph>());
-        var authorizer = new UnionAuthorizer([new NodeAuthorizer(graph, policy.NodeRules), new RbacAuthorizer(rbac)]);
+        var authorizer = new ConfiguredAuthorizer(
+            _options.AuthorizationConfigFile, new NodeAuthorizer(graph, policy.NodeRules), new RbacAuthorizer(rbac), _metrics, _time, Log<ConfiguredAuthorizer>());
         using var flows = new FlowController(_options.MaxRequestsInflight, policy.FlowSchemas, policy.PriorityLevels, _registry, Log<FlowController>());
 
         // Authentication: certificate, then token.
@@ -133,7 +135,10 @@ public sealed class ApiServerHost
             tokenKinds.Insert(0, new ApiTokenAuthenticator(new StaticTokenAuthenticator(await File.ReadAllLinesAsync(tokenFile, stopping)), audiences));
         }
 
-        var tokens = new BearerTokenAuthenticator(tokenKinds, _time);
+        var tokens = new BearerTokenAuthenticator(tokenKinds, _time)
+        {
+            Outside = _options.TokenWebhook is { } tokenWebhook ? new WebhookTokenAuthenticator(tokenWebhook, audiences, _metrics, _time, Log<WebhookTokenAuthenticator>()) : null,
+        };
         List<IAuthenticator> authenticators = clientAuthorities is null ? [tokens] : [new ClientCertificateAuthenticator(clientAuthorities, _time), tokens];
 
         // Other servers that serve a part of the API.
@@ -159,6 +164,7 @@ public sealed class ApiServerHost
         var kubeletClient = ClientCertificate(_options.KubeletClientCertificateFile, _options.KubeletClientKeyFile);
         using var transport = new KubeletTransport(kubeletClient, Authorities(_options.KubeletCertificateAuthorityFile));
         await using var audit = _options.AuditLog is { } auditLog ? new AuditLog(auditLog, _metrics, Log<AuditLog>()) : null;
+        await using var auditWebhook = _options.AuditWebhook is { } receiver ? new AuditWebhook(receiver, _metrics, _time, Log<AuditWebhook>()) : null;
         using var halts = new HaltWatch(_time);
         using var halted = new HaltedConnections(halts);
         await using var app = Build(certificate, halted);
@@ -169,6 +175,8 @@ public sealed class ApiServerHost
 
         var issuer = _options.ServiceAccountIssuers[0];
         var address = PublicAddress(_options.SecurePort);
+        string[] paths =
+            [.. health.Paths, "/metrics", ServerHealth.IndicatorsPath, StatusPages.StatusPath, StatusPages.FlagsPath, "/version", OpenIdDocuments.ConfigurationPath, OpenIdDocuments.KeysPath];
         var dispatch = new DispatchStage(
             _registry,
             connect,
@@ -176,7 +184,7 @@ public sealed class ApiServerHost
             new AccessReviews(authorizer),
             new IdentityReviews(tokens, audiences, _time),
             new TokenRequests(new TokenIssuer(keys, issuer, _time), audiences, _options.ServiceAccountMaxTokenExpiration, _registry, _time),
-            new DiscoveryHandler(() => _registry.Definitions, address, [.. health.Paths, "/metrics", "/version", OpenIdDocuments.ConfigurationPath, OpenIdDocuments.KeysPath])
+            new DiscoveryHandler(() => _registry.Definitions, address, paths)
             {
                 Extensions = extensions.Versions,
             },
@@ -184,7 +192,10 @@ public sealed class ApiServerHost
             _metrics,
             () => OpenIdDocuments.Configuration(issuer, address, keys),
             keys.ToJsonWebKeySet,
-            Page?.Invoke((path, stop) => GetAsync(loopback, health, path, stop)));
+            Page?.Invoke((path, stop) => GetAsync(loopback, health, path, stop)))
+        {
+            StatusPages = new(_options.Flags, paths, _time),
+        };
 
         // The pipeline, from its end.
         var aggregation = new AggregationStage(extensions, frontProxy, forwarder, new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync);
@@ -192,9 +203,11 @@ public sealed class ApiServerHost
         var flowControl = new FlowControlStage(flows, _metrics, _time, authorization.InvokeAsync);
         var impersonation = new ImpersonationStage(authorizer, flowControl.InvokeAsync);
         var deadline = new DeadlineStage(_time, impersonation.InvokeAsync);
-        var auditing = new AuditStage(audit, new(_options.AuditPolicyFile, AuditRules.Schema, file => new(file), _time, Log<AuditRules>()), _time, deadline.InvokeAsync);
+        var auditing = new AuditStage(audit, auditWebhook, new(_options.AuditPolicyFile, AuditRules.Schema, file => new(file), _time, Log<AuditRules>()), _time, deadline.InvokeAsync);
+        var spans = new SpanExporter(new(_options.TracingConfigFile, TracingConfiguration.Schema, file => new(file), _time, Log<TracingConfiguration>()), _metrics, _time, Log<SpanExporter>());
+        var tracing = new TracingStage(spans, _time, auditing.InvokeAsync);
         var authentication = new AuthenticationStage(
-            authenticators, path => _options.AnonymousAuth && configured.Current?.AdmitsStrangers(path) != false, Log<AuthenticationStage>(), auditing.InvokeAsync);
+            authenticators, path => _options.AnonymousAuth && configured.Current?.AdmitsStrangers(path) != false, Log<AuthenticationStage>(), tracing.InvokeAsync);
         var balance = new ConnectionBalanceStage(_options.GoawayChance, _random, authentication.InvokeAsync, draining.Token);
         var recovery = new PanicRecoveryStage(authorizer, new RequestMetrics(_metrics, () => _registry.Definitions), _time, Log<PanicRecoveryStage>(), balance.InvokeAsync, draining.Token);
         app.Run(new RenderingStage(recovery.InvokeAsync).InvokeAsync);
@@ -210,6 +223,7 @@ public sealed class ApiServerHost
         List<Task> background =
         [
             probe.RunAsync(loops.Token), extensions.RunAsync(loops.Token), hooks.RunAsync(stopping), AnnounceWhenReadyAsync(health, stopping),
+            spans.RunAsync(loops.Token),
         ];
         var leases = LeasesAsync(loopback, health, port, stopping);
 

@@ -1,6 +1,7 @@
 using System.Net;
 using Trireme.Api;
 using Trireme.ApiServer.Audit;
+using Trireme.ApiServer.Authn;
 
 namespace Trireme.ApiServer;
 
@@ -29,6 +30,21 @@ public sealed record ApiServerOptions
 
     /// <summary>Kubernetes' <c>AuthenticationConfiguration</c>; followed while the server runs, and need not be there.</summary>
     public string? AuthenticationConfigFile { get; init; }
+
+    /// <summary>Who is asked about tokens of no kind that this server knows; null for nobody.</summary>
+    public TokenWebhookOptions? TokenWebhook { get; init; }
+
+    /// <summary>Kubernetes' <c>AuthorizationConfiguration</c>; followed while the server runs. While it is not there, Node and RBAC decide.</summary>
+    public string? AuthorizationConfigFile { get; init; }
+
+    /// <summary>Who is sent audit events; null for nobody.</summary>
+    public AuditWebhookOptions? AuditWebhook { get; init; }
+
+    /// <summary>Kubernetes' <c>TracingConfiguration</c>; followed while the server runs, and need not be there.</summary>
+    public string? TracingConfigFile { get; init; }
+
+    /// <summary>What <c>/flagz</c> shows: the flags that these options were made of, by their names without dashes.</summary>
+    public IReadOnlyDictionary<string, string> Flags { get; init; } = new Dictionary<string, string>();
 
     /// <summary>A <c>Policy</c> of audit.k8s.io; followed while the server runs, and need not be there.</summary>
     public string? AuditPolicyFile { get; init; }

@@ -25,6 +25,27 @@ public sealed record MachineDirectory(string Root)
     /// <summary>What a server's audit log holds, as a <c>Policy</c> of audit.k8s.io; need not be there.</summary>
     public string AuditPolicy => Path.Combine(Root, "audit-policy.yaml");
 
+    /// <summary>Who decides what users may do, as Kubernetes' <c>AuthorizationConfiguration</c>; without the file, Node and RBAC.</summary>
+    public string AuthorizationConfig => Path.Combine(Root, "authorization.yaml");
+
+    /// <summary>Where a server sends spans of requests, as Kubernetes' <c>TracingConfiguration</c>; need not be there.</summary>
+    public string TracingConfig => Path.Combine(Root, "tracing.yaml");
+
+    /// <summary>Kubeconfigs of a server's webhooks, and the files that they name; need not be there.</summary>
+    public string Webhooks => Path.Combine(Root, "webhooks");
+
+    /// <summary>Kubeconfig of the webhook that is asked about tokens; need not be there.</summary>
+    public string TokenWebhook => Path.Combine(Webhooks, "authentication.conf");
+
+    /// <summary>Kubeconfig of the webhook that is sent audit events; need not be there.</summary>
+    public string AuditWebhook => Path.Combine(Webhooks, "audit.conf");
+
+    /// <summary>The files that are in <see cref="Webhooks"/> now. They hold credentials.</summary>
+    public string[] WebhookFiles() => Directory.Exists(Webhooks) ? Directory.GetFiles(Webhooks) : [];
+
+    /// <summary>What people have written for this machine's API server, as far as it is there: a server made from a snapshot must not be more open than this one.</summary>
+    public IEnumerable<string> ApiServerSettings() => new[] { EncryptionConfig, AuthenticationConfig, AuthorizationConfig, AuditPolicy, TracingConfig }.Concat(WebhookFiles()).Where(File.Exists);
+
     /// <summary>Data of this machine's etcd member.</summary>
     public string Etcd => Path.Combine(Root, "etcd");
 

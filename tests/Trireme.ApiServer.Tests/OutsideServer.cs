@@ -29,6 +29,8 @@ internal sealed class OutsideServer : IAsyncDisposable
         _app.StartAsync().GetAwaiter().GetResult();
     }
 
+    public static X509Certificate2 Serving => s_certificate;
+
     public static string Authority { get; } = s_certificate.ExportCertificatePem();
 
     public static string Bundle { get; } = Convert.ToBase64String(Encoding.UTF8.GetBytes(Authority));

@@ -25,11 +25,11 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
     public string Name => "CertificateApproval,CertificateSigning,CertificateSubjectRestriction";
 
     /// <inheritdoc/>
-    public ValueTask ValidateAsync(AdmissionRequest request, CancellationToken cancellationToken)
+    public async ValueTask ValidateAsync(AdmissionRequest request, CancellationToken cancellationToken)
     {
         if (request.Resource is not { Group: Group, Plural: "certificatesigningrequests" } || request.Object is not { } obj)
         {
-            return ValueTask.CompletedTask;
+            return;
         }
 
         switch (request.Operation, request.Subresource)
@@ -38,14 +38,12 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
                 CheckSubject(request, obj.Spec);
                 break;
             case (AdmissionOperation.Update, "approval"):
-                Demand(request, "approve");
+                await DemandAsync(request, "approve", cancellationToken);
                 break;
             case (AdmissionOperation.Update, "status") when !ApiNode.DeepEquals(obj.Status, request.OldObject?.Status):
-                Demand(request, "sign");
+                await DemandAsync(request, "sign", cancellationToken);
                 break;
         }
-
-        return ValueTask.CompletedTask;
     }
 
     private static void CheckSubject(AdmissionRequest request, ApiObject? spec)
@@ -83,18 +81,18 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
     }
 
     /// <summary>Asks for the right to a verb on the signer, by its name or by that of all signers of its domain.</summary>
-    private static void Demand(AdmissionRequest request, string verb)
+    private static async ValueTask DemandAsync(AdmissionRequest request, string verb, CancellationToken cancellationToken)
     {
         var signer = request.OldObject?.Spec?.GetString("signerName") ?? "";
         var slash = signer.IndexOf('/', StringComparison.Ordinal);
-        if (request.Authorizer is { } authorizer && !May(authorizer, request.User, verb, signer)
-            && !(slash > 0 && May(authorizer, request.User, verb, signer[..slash] + "/*")))
+        if (request.Authorizer is { } authorizer && !(await authorizer.AuthorizeAsync(Question(request.User, verb, signer), cancellationToken)).IsAllowed
+            && !(slash > 0 && (await authorizer.AuthorizeAsync(Question(request.User, verb, signer[..slash] + "/*"), cancellationToken)).IsAllowed))
         {
             throw Forbidden(request, $"user not permitted to {verb} requests with signerName \"{signer}\"");
         }
     }
 
-    private static bool May(IAuthorizer authorizer, UserInfo user, string verb, string signer) => authorizer.Authorize(new AuthorizationAttributes
+    private static AuthorizationAttributes Question(UserInfo user, string verb, string signer) => new()
     {
         User = user,
         Verb = verb,
@@ -103,7 +101,7 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
         Version = "*",
         Resource = "signers",
         Name = signer,
-    }).IsAllowed;
+    };
 
     private static ApiStatusException Forbidden(AdmissionRequest request, string reason) =>
         new(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, reason));

@@ -42,7 +42,7 @@ internal sealed class RbacEscalation(ResourceLookup lookup, IResourceReader read
             }
 
             var gathers = obj["aggregationRule"] is not null || request.OldObject?["aggregationRule"] is not null;
-            Demand(request, authorizer, "escalate", plural, request.Name, gathers ? s_everything : Read<ClusterRole>(obj).Rules ?? [], @namespace);
+            await DemandAsync(request, authorizer, "escalate", plural, request.Name, gathers ? s_everything : Read<ClusterRole>(obj).Rules ?? [], @namespace, cancellationToken);
             return;
         }
 
@@ -57,7 +57,7 @@ internal sealed class RbacEscalation(ResourceLookup lookup, IResourceReader read
 
         // Nothing is known of the rules of a role to come: only an explicit right to bind helps.
         var rules = role is null ? s_everything : isCluster ? await RulesOfAsync(Read<ClusterRole>(role), cancellationToken) : Read<Role>(role).Rules ?? [];
-        Demand(request, authorizer, "bind", isCluster ? "clusterroles" : "roles", name, rules, @namespace);
+        await DemandAsync(request, authorizer, "bind", isCluster ? "clusterroles" : "roles", name, rules, @namespace, cancellationToken);
     }
 
     /// <summary>The rules that the authorizer will grant to whom the role is bound: those of an aggregating role are what it gathers now, not what is stored in it.</summary>
@@ -72,10 +72,10 @@ internal sealed class RbacEscalation(ResourceLookup lookup, IResourceReader read
         return RoleAggregation.RulesOf(role, reader.List(Group, "clusterroles").Select(r => ModelJson.Read<ClusterRole>(r.Json.Span)));
     }
 
-    private static void Demand(
-        AdmissionRequest request, IAuthorizer authorizer, string verb, string resource, string name, IReadOnlyList<PolicyRule> rules, string @namespace)
+    private static async ValueTask DemandAsync(
+        AdmissionRequest request, IAuthorizer authorizer, string verb, string resource, string name, IReadOnlyList<PolicyRule> rules, string @namespace, CancellationToken cancellationToken)
     {
-        var allowed = authorizer.Authorize(new AuthorizationAttributes
+        var question = new AuthorizationAttributes
         {
             User = request.User,
             Verb = verb,
@@ -85,8 +85,8 @@ internal sealed class RbacEscalation(ResourceLookup lookup, IResourceReader read
             Resource = resource,
             Namespace = @namespace,
             Name = name,
-        });
-        if (allowed.IsAllowed)
+        };
+        if ((await authorizer.AuthorizeAsync(question, cancellationToken)).IsAllowed)
         {
             return;
         }

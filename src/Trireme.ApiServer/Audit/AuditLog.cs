@@ -35,7 +35,7 @@ public sealed class AuditLog : IAsyncDisposable
     {
         _options = options;
         _file = Open(options.Path);
-        _errors = metrics.Counter("apiserver_audit_error_total", "Counter of audit events that failed to be audited properly.").With();
+        _errors = Errors(metrics, "log");
         _log = log;
         _writer = WriteAsync();
     }
@@ -56,6 +56,10 @@ public sealed class AuditLog : IAsyncDisposable
         await _writer;
         await _file.DisposeAsync();
     }
+
+    /// <summary>Counts the events that one backend has lost.</summary>
+    internal static Counter Errors(MetricsRegistry metrics, string plugin) =>
+        metrics.Counter("apiserver_audit_error_total", "Counter of audit events that failed to be audited properly.", "plugin").With(plugin);
 
     private async Task WriteAsync()
     {

@@ -8,12 +8,13 @@ using Trireme.ApiServer.Settings;
 namespace Trireme.ApiServer.Audit;
 
 /// <summary>Writes who did what, when and with which outcome, once a request has ended.</summary>
-internal sealed class AuditStage(AuditLog? log, SettingsFile<AuditRules> rules, TimeProvider time, RequestHandler next)
+internal sealed class AuditStage(AuditLog? log, AuditWebhook? webhook, SettingsFile<AuditRules> rules, TimeProvider time, RequestHandler next)
 {
     private static readonly string[] s_early = ["RequestReceived", "ResponseStarted"];
 
     public Task InvokeAsync(HttpContext http, RequestContext context) =>
-        log is not null && (rules.Current?.For(context.Info, context.User) ?? new(AuditPolicy.LevelOf(context.Info, context.User), s_early)) is { Level: not AuditLevel.None } order
+        (log is not null || webhook is { IsConfigured: true })
+        && (rules.Current?.For(context.Info, context.User) ?? new(AuditPolicy.LevelOf(context.Info, context.User), s_early)) is { Level: not AuditLevel.None } order
             ? AuditedAsync(http, context, order)
             : next(http, context);
 
@@ -53,7 +54,12 @@ internal sealed class AuditStage(AuditLog? log, SettingsFile<AuditRules> rules, 
         {
             if (!order.OmittedStages.Contains(stage))
             {
-                log!.Write(ToJson(http, context, user, (order.Level, stage, status), received, time.GetUtcNow()));
+                var json = ToJson(http, context, user, (order.Level, stage, status), received, time.GetUtcNow());
+                log?.Write(json);
+                if (webhook is { IsConfigured: true })
+                {
+                    webhook.Write(json);
+                }
             }
         }
     }
@@ -76,6 +82,13 @@ internal sealed class AuditStage(AuditLog? log, SettingsFile<AuditRules> rules, 
             if (context.Impersonator is not null)
             {
                 WriteUser(json, "impersonatedUser", context.User);
+            }
+
+            if (context.ImpersonationConstraint is { } constraint)
+            {
+                json.WriteStartObject("authenticationMetadata"u8);
+                json.WriteString("impersonationConstraint"u8, constraint);
+                json.WriteEndObject();
             }
 
             json.WriteStartArray("sourceIPs"u8);
@@ -109,7 +122,7 @@ internal sealed class AuditStage(AuditLog? log, SettingsFile<AuditRules> rules, 
         }
 
         json.WriteStartObject("annotations"u8);
-        json.WriteString("authorization.k8s.io/decision"u8, code == StatusCodes.Status403Forbidden && context.AuthorizationReason is null ? "forbid" : "allow");
+        json.WriteString("authorization.k8s.io/decision"u8, context.IsRefused || (code == StatusCodes.Status403Forbidden && context.AuthorizationReason is null) ? "forbid" : "allow");
         json.WriteString("authorization.k8s.io/reason"u8, context.AuthorizationReason ?? "");
         foreach (var (key, value) in context.AuditAnnotations?.Where(a => !a.Key.StartsWith("authorization.k8s.io/", StringComparison.Ordinal)) ?? [])
         {

@@ -22,6 +22,12 @@ public sealed class BearerTokenAuthenticator(IReadOnlyList<ITokenAuthenticator> 
     // Of this process alone: who sees its memory cannot try tokens against the hashes elsewhere.
     private readonly byte[] _secret = RandomNumberGenerator.GetBytes(32);
 
+    /// <summary>
+    /// Asked last, and only about tokens that none of the others has recognized: one of the cluster's own that is refused here (it is for another audience, say)
+    /// is still a secret, and is not sent away.
+    /// </summary>
+    public ITokenAuthenticator? Outside { get; init; }
+
     public ValueTask<AuthenticationResult> AuthenticateAsync(HttpContext http, CancellationToken cancellationToken)
     {
         if (!BearerCredentials.TryRead(http.Request, out var token, out var problem))
@@ -58,6 +64,12 @@ public sealed class BearerTokenAuthenticator(IReadOnlyList<ITokenAuthenticator> 
             }
 
             failure ??= result.Failure;
+        }
+
+        // What it says is not remembered here: it knows for how long that holds.
+        if (failure is null && Outside is not null && await Outside.AuthenticateAsync(token, audiences, cancellationToken) is var outside && outside != AuthenticationResult.NoOpinion)
+        {
+            return outside;
         }
 
         return AuthenticationResult.Failed(failure ?? "The token is of no kind that this server knows");

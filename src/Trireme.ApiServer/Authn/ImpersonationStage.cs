@@ -1,12 +1,11 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
-using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Authn;
 
 /// <summary>
-/// <c>Impersonate-User</c>, <c>-Group</c>, <c>-Uid</c> and <c>-Extra-*</c>: the request goes on as that user if the real one may impersonate each part of it.
+/// <c>Impersonate-User</c>, <c>-Group</c>, <c>-Uid</c> and <c>-Extra-*</c>: the request goes on as that user if the real one has the <see cref="ImpersonationRights"/>.
 /// </summary>
 internal sealed class ImpersonationStage(IAuthorizer authorizer, RequestHandler next)
 {
@@ -14,7 +13,6 @@ internal sealed class ImpersonationStage(IAuthorizer authorizer, RequestHandler 
     private const string GroupHeader = "Impersonate-Group";
     private const string UidHeader = "Impersonate-Uid";
     private const string ExtraPrefix = "Impersonate-Extra-";
-    private const string AuthenticationGroup = "authentication.k8s.io";
 
     public Task InvokeAsync(HttpContext http, RequestContext context)
     {
@@ -31,84 +29,25 @@ internal sealed class ImpersonationStage(IAuthorizer authorizer, RequestHandler 
             return next(http, context);
         }
 
-        var real = context.User;
-        var groups = headers[GroupHeader].Where(g => !string.IsNullOrEmpty(g)).Select(g => g!).ToList();
-        var uid = headers[UidHeader].ToString();
-        DemandUser(real, name);
-        groups.ForEach(group => Demand(real, "", "groups", group));
-        if (uid.Length > 0)
-        {
-            Demand(real, AuthenticationGroup, "uids", uid);
-        }
-
         var extra = new Dictionary<string, IReadOnlyList<string>>(StringComparer.Ordinal);
         foreach (var (header, values) in extras)
         {
-            var key = Uri.UnescapeDataString(header[ExtraPrefix.Length..]).ToLowerInvariant();
-            foreach (var value in values)
-            {
-                Demand(real, AuthenticationGroup, "userextras", value ?? "", key);
-            }
-
-            extra[key] = [.. values.Select(v => v ?? "")];
+            extra[Uri.UnescapeDataString(header[ExtraPrefix.Length..]).ToLowerInvariant()] = [.. values.Select(v => v ?? "")];
         }
 
-        context.Impersonator = real;
-        context.User = new UserInfo(name, uid, WithImpliedGroups(name, groups), extra);
-        foreach (var header in headers.Keys.Where(k => k.StartsWith("Impersonate-", StringComparison.OrdinalIgnoreCase)).ToList())
-        {
-            headers.Remove(header);
-        }
-
-        return next(http, context);
+        return ImpersonateAsync(http, context, new(name, headers[UidHeader].ToString(), [.. headers[GroupHeader].Where(g => !string.IsNullOrEmpty(g)).Select(g => g!)], extra));
     }
 
-    private static List<string> WithImpliedGroups(string name, List<string> groups)
+    private async Task ImpersonateAsync(HttpContext http, RequestContext context, UserInfo wanted)
     {
-        if (groups.Count == 0 && ServiceAccountName.TryParse(name, out var account))
+        context.IsRefused = true; // until it is not
+        var (user, constraint) = await new ImpersonationRights(authorizer, context.User, wanted, http.RequestAborted).DemandAsync(context.Info);
+        (context.Impersonator, context.User, context.ImpersonationConstraint, context.IsRefused) = (context.User, user, constraint, false);
+        foreach (var header in http.Request.Headers.Keys.Where(k => k.StartsWith("Impersonate-", StringComparison.OrdinalIgnoreCase)).ToList())
         {
-            groups = [UserInfo.AllServiceAccounts, $"{UserInfo.AllServiceAccounts}:{account.Namespace}"];
+            http.Request.Headers.Remove(header);
         }
 
-        var implied = name == UserInfo.Anonymous ? UserInfo.AllUnauthenticated : UserInfo.AllAuthenticated;
-        if (!groups.Contains(implied) && !groups.Contains(UserInfo.AllUnauthenticated))
-        {
-            groups.Add(implied);
-        }
-
-        return groups;
-    }
-
-    private void DemandUser(UserInfo real, string name)
-    {
-        if (ServiceAccountName.TryParse(name, out var account))
-        {
-            Demand(real, "", "serviceaccounts", account.Name, @namespace: account.Namespace);
-        }
-        else
-        {
-            Demand(real, "", "users", name);
-        }
-    }
-
-    private void Demand(UserInfo real, string group, string resource, string name, string subresource = "", string @namespace = "")
-    {
-        var question = new AuthorizationAttributes
-        {
-            User = real,
-            Verb = "impersonate",
-            IsResourceRequest = true,
-            Group = group,
-            Version = "v1",
-            Resource = resource,
-            Subresource = subresource,
-            Name = name,
-            Namespace = @namespace,
-        };
-        var answer = authorizer.Authorize(question);
-        if (!answer.IsAllowed)
-        {
-            throw ForbiddenStatus.Create(question, answer.Reason);
-        }
+        await next(http, context);
     }
 }

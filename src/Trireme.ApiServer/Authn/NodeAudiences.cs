@@ -13,7 +13,7 @@ internal sealed class NodeAudiences(IResourceReader reader)
 {
     /// <summary>Checks the audiences that a node asks for; none means the API server.</summary>
     /// <exception cref="ApiStatusException">403: the pod asks for no such token, and no role lets the node <c>request-serviceaccounts-token-audience</c>.</exception>
-    public void Demand(HttpContext http, RequestInfo info, UserInfo user, string pod, IReadOnlyList<string> audiences)
+    public async ValueTask DemandAsync(HttpContext http, RequestInfo info, UserInfo user, string pod, IReadOnlyList<string> audiences)
     {
         if (audiences.Count > 1)
         {
@@ -26,7 +26,7 @@ internal sealed class NodeAudiences(IResourceReader reader)
             return;
         }
 
-        var isGranted = RequestContext.Of(http).Authorizer.Authorize(new AuthorizationAttributes
+        var question = new AuthorizationAttributes
         {
             User = user,
             Verb = "request-serviceaccounts-token-audience",
@@ -35,8 +35,8 @@ internal sealed class NodeAudiences(IResourceReader reader)
             Version = "v1",
             Resource = audience,
             Name = info.Name,
-        }).IsAllowed;
-        if (!isGranted)
+        };
+        if (!(await RequestContext.Of(http).Authorizer.AuthorizeAsync(question, http.RequestAborted)).IsAllowed)
         {
             throw Forbidden(info, $"audience \"{audience}\" not found in pod spec volume, {user.Name} is not authorized to request tokens for this audience");
         }

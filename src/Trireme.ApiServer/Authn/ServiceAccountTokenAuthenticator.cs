@@ -14,6 +14,9 @@ namespace Trireme.ApiServer.Authn;
 public sealed class ServiceAccountTokenAuthenticator(
     ServiceAccountKeys keys, IReadOnlyList<string> issuers, IReadOnlyList<string> apiAudiences, IResourceReader reader, TimeProvider time) : ITokenAuthenticator
 {
+    /// <summary>The extra of a user that names the node on which the pod of its token runs.</summary>
+    public const string NodeNameKey = "authentication.kubernetes.io/node-name";
+
     /// <summary>How long an object that is being deleted still vouches for its tokens: its processes may be saying good-bye.</summary>
     private static readonly TimeSpan s_deletionLeeway = TimeSpan.FromSeconds(60);
 
@@ -105,7 +108,7 @@ public sealed class ServiceAccountTokenAuthenticator(
 
         if (bound.Node is { } node)
         {
-            extra["authentication.kubernetes.io/node-name"] = [node.Name];
+            extra[NodeNameKey] = [node.Name];
             if (node.Uid.Length > 0)
             {
                 extra["authentication.kubernetes.io/node-uid"] = [node.Uid];

@@ -59,7 +59,7 @@ internal sealed class TokenRequests(TokenIssuer issuer, IReadOnlyList<string> ap
 
         if (user.NodeName is not null)
         {
-            _audiences.Demand(http, info, user, claims.Pod!.Name, asked);
+            await _audiences.DemandAsync(http, info, user, claims.Pod!.Name, asked);
         }
 
         var lifetime = TimeSpan.FromSeconds(Math.Min(seconds, longest.TotalSeconds));

@@ -28,12 +28,12 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
                 break;
             case "subjectaccessreviews":
                 var review = JsonAnswer.Read<SubjectAccessReview>(body);
-                review.Status = Decide(review.Spec!);
+                review.Status = await DecideAsync(review.Spec!, http.RequestAborted);
                 await JsonAnswer.WriteAsync(http, review);
                 break;
             case "localsubjectaccessreviews":
                 var local = JsonAnswer.Read<LocalSubjectAccessReview>(body);
-                local.Status = Decide(local.Spec!);
+                local.Status = await DecideAsync(local.Spec!, http.RequestAborted);
                 await JsonAnswer.WriteAsync(http, local);
                 break;
             default:
@@ -42,10 +42,10 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
         }
     }
 
-    private Task AnswerAsync(HttpContext http, SelfSubjectAccessReview review, UserInfo user)
+    private async Task AnswerAsync(HttpContext http, SelfSubjectAccessReview review, UserInfo user)
     {
-        review.Status = Decide(user, review.Spec!.ResourceAttributes, review.Spec.NonResourceAttributes);
-        return JsonAnswer.WriteAsync(http, review);
+        review.Status = await DecideAsync(user, review.Spec!.ResourceAttributes, review.Spec.NonResourceAttributes, http.RequestAborted);
+        await JsonAnswer.WriteAsync(http, review);
     }
 
     private Task AnswerAsync(HttpContext http, SelfSubjectRulesReview review, UserInfo user)
@@ -73,14 +73,14 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
         return JsonAnswer.WriteAsync(http, review);
     }
 
-    private SubjectAccessReviewStatus Decide(SubjectAccessReviewSpec spec)
+    private Task<SubjectAccessReviewStatus> DecideAsync(SubjectAccessReviewSpec spec, CancellationToken cancellationToken)
     {
-        var extra = (spec.Extra ?? []).ToDictionary(e => e.Key, e => (IReadOnlyList<string>)e.Value, StringComparer.Ordinal);
+        var extra = (spec.Extra ?? []).ToDictionary(e => e.Key, e => (IReadOnlyList<string>)(e.Value ?? []), StringComparer.Ordinal);
         var user = new UserInfo(spec.User ?? "", spec.Uid ?? "", spec.Groups ?? [], extra);
-        return Decide(user, spec.ResourceAttributes, spec.NonResourceAttributes);
+        return DecideAsync(user, spec.ResourceAttributes, spec.NonResourceAttributes, cancellationToken);
     }
 
-    private SubjectAccessReviewStatus Decide(UserInfo user, ResourceAttributes? resource, NonResourceAttributes? path)
+    private async Task<SubjectAccessReviewStatus> DecideAsync(UserInfo user, ResourceAttributes? resource, NonResourceAttributes? path, CancellationToken cancellationToken)
     {
         var attributes = resource is not null
             ? new AuthorizationAttributes
@@ -94,16 +94,17 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
                 Resource = resource.Resource ?? "",
                 Subresource = resource.Subresource ?? "",
                 Name = resource.Name ?? "",
-                LabelSelector = resource.LabelSelector?.RawSelector ?? "",
-                FieldSelector = resource.FieldSelector?.RawSelector ?? "",
+                LabelSelector = AccessReviewSpec.TextOf(resource.LabelSelector),
+                FieldSelector = AccessReviewSpec.TextOf(resource.FieldSelector),
             }
             : new AuthorizationAttributes { User = user, Verb = path!.Verb ?? "", Path = path.Path ?? "" };
-        var answer = authorizer.Authorize(attributes);
+        var answer = await authorizer.AuthorizeAsync(attributes, cancellationToken);
         return new SubjectAccessReviewStatus
         {
             Allowed = answer.IsAllowed,
             Denied = answer.Decision == AuthorizationDecision.Deny,
             Reason = answer.Reason.Length > 0 ? answer.Reason : null,
+            EvaluationError = answer.Error,
         };
     }
 

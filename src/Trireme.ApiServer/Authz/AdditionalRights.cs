@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Http;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Authz;
@@ -7,13 +8,13 @@ internal static class AdditionalRights
 {
     /// <summary>Asks whether the user may make the request that <paramref name="info"/> amounts to.</summary>
     /// <exception cref="ApiStatusException">403: no.</exception>
-    public static void Demand(IAuthorizer authorizer, RequestInfo info, UserInfo user)
+    public static async ValueTask DemandAsync(HttpContext http, RequestInfo info, UserInfo user)
     {
         var attributes = AuthorizationAttributes.Of(info, user);
-        var answer = authorizer.Authorize(attributes);
+        var answer = await RequestContext.Of(http).Authorizer.AuthorizeAsync(attributes, http.RequestAborted);
         if (!answer.IsAllowed)
         {
-            throw ForbiddenStatus.Create(attributes, answer.Reason);
+            throw ForbiddenStatus.Create(attributes, answer);
         }
     }
 }

@@ -20,13 +20,23 @@ internal sealed class AuthorizationStage(IAuthorizer authorizer, Func<bool> isRe
         }
 
         var attributes = AuthorizationAttributes.Of(context.Info, context.User);
-        var answer = authorizer.Authorize(attributes);
+        var pending = authorizer.AuthorizeAsync(attributes, http.RequestAborted);
+        return pending.IsCompletedSuccessfully ? GoOnAsync(http, context, attributes, pending.Result) : AwaitAsync(http, context, attributes, pending);
+    }
+
+    // Apart, so that only requests that wait for a webhook pay for waiting.
+    private async Task AwaitAsync(HttpContext http, RequestContext context, AuthorizationAttributes attributes, ValueTask<Authorization> pending) =>
+        await GoOnAsync(http, context, attributes, await pending);
+
+    private Task GoOnAsync(HttpContext http, RequestContext context, AuthorizationAttributes attributes, Authorization answer)
+    {
         if (answer.IsAllowed)
         {
             context.AuthorizationReason = answer.Reason;
             return next(http, context);
         }
 
-        throw ForbiddenStatus.Create(attributes, answer.Reason);
+        context.IsRefused = true;
+        throw ForbiddenStatus.Create(attributes, answer);
     }
 }

@@ -7,6 +7,10 @@ namespace Trireme.ApiServer.Authz;
 /// <summary>The 403 answer, in the words that users of Kubernetes search for.</summary>
 public static class ForbiddenStatus
 {
+    /// <summary>What a client is told of an answer that does not allow: 403, or 500 when an authorizer failed, since trying again may help then.</summary>
+    public static ApiStatusException Create(AuthorizationAttributes attributes, Authorization answer) =>
+        answer.Error is { } error ? new(ApiStatus.InternalError(error)) : Create(attributes, answer.Reason);
+
     /// <summary>A refusal of <paramref name="attributes"/>.</summary>
     public static ApiStatusException Create(AuthorizationAttributes attributes, string reason)
     {

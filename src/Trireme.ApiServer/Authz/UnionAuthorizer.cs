@@ -1,3 +1,4 @@
+using Trireme.Api.Models.Rbac.V1;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Authz;
@@ -7,35 +8,40 @@ public sealed class UnionAuthorizer(IReadOnlyList<IAuthorizer> authorizers) : IA
 {
     public Authorization Authorize(AuthorizationAttributes attributes)
     {
-        if (attributes.User.IsIn(UserInfo.SystemMasters))
+        var answer = Privilege(attributes.User);
+        for (var i = 0; i < authorizers.Count && answer.Decision == AuthorizationDecision.NoOpinion; i++)
         {
-            return new Authorization(AuthorizationDecision.Allow);
+            answer = Then(answer, authorizers[i].Authorize(attributes));
         }
 
-        var reason = "";
-        foreach (var authorizer in authorizers)
-        {
-            var answer = authorizer.Authorize(attributes);
-            if (answer.Decision != AuthorizationDecision.NoOpinion)
-            {
-                return answer;
-            }
+        return answer;
+    }
 
-            if (answer.Reason.Length > 0)
-            {
-                reason = reason.Length == 0 ? answer.Reason : $"{reason}, {answer.Reason}";
-            }
+    /// <inheritdoc/>
+    public async ValueTask<Authorization> AuthorizeAsync(AuthorizationAttributes attributes, CancellationToken cancellationToken)
+    {
+        var answer = Privilege(attributes.User);
+        for (var i = 0; i < authorizers.Count && answer.Decision == AuthorizationDecision.NoOpinion; i++)
+        {
+            answer = Then(answer, await authorizers[i].AuthorizeAsync(attributes, cancellationToken));
         }
 
-        return Authorization.NoOpinion(reason);
+        return answer;
     }
 
     public UserRules RulesFor(UserInfo user, string @namespace)
     {
         var all = authorizers.Select(a => a.RulesFor(user, @namespace)).ToList();
-        List<Api.Models.Rbac.V1.PolicyRule> everything = user.IsIn(UserInfo.SystemMasters)
-            ? [new() { Verbs = ["*"], ApiGroups = ["*"], Resources = ["*"] }, new() { Verbs = ["*"], NonResourceURLs = ["*"] }]
-            : [];
-        return new UserRules([.. everything, .. all.SelectMany(r => r.Rules)], [.. all.SelectMany(r => r.Errors)]);
+        return new UserRules([.. user.IsIn(UserInfo.SystemMasters) ? Everything() : [], .. all.SelectMany(r => r.Rules)], [.. all.SelectMany(r => r.Errors)]);
     }
+
+    internal static List<PolicyRule> Everything() => [new() { Verbs = ["*"], ApiGroups = ["*"], Resources = ["*"] }, new() { Verbs = ["*"], NonResourceURLs = ["*"] }];
+
+    private static Authorization Privilege(UserInfo user) => new(user.IsIn(UserInfo.SystemMasters) ? AuthorizationDecision.Allow : AuthorizationDecision.NoOpinion);
+
+    private static Authorization Then(Authorization before, Authorization next) => next.Decision != AuthorizationDecision.NoOpinion ? next : next with
+    {
+        Reason = before.Reason.Length == 0 ? next.Reason : next.Reason.Length == 0 ? before.Reason : $"{before.Reason}, {next.Reason}",
+        Error = before.Error ?? next.Error,
+    };
 }

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Trireme.ApiServer.Requests;
 using Trireme.Component.Health;
+using Trireme.Component.Metrics;
 
 namespace Trireme.ApiServer.Health;
 
@@ -11,6 +12,8 @@ namespace Trireme.ApiServer.Health;
 /// </summary>
 internal sealed class ServerHealth(StoreProbe store, IReadOnlyList<HealthCheck> readiness, ILogger<ServerHealth> log)
 {
+    public const string IndicatorsPath = "/metrics/slis";
+
     private static readonly string[] s_endpoints = ["/healthz", "/livez", "/readyz"];
 
     private readonly List<HealthCheck> _live = [HealthCheck.Ping];
@@ -19,13 +22,18 @@ internal sealed class ServerHealth(StoreProbe store, IReadOnlyList<HealthCheck> 
     /// <summary>Whether all checks of readiness hold now.</summary>
     public bool IsReady => _ready.TrueForAll(c => c.Check() is null);
 
+    /// <summary>What each check said when a client last asked for its endpoint, and how often (KEP-3466): few series, for who scrapes often.</summary>
+    public MetricsRegistry Indicators { get; } = new();
+
     /// <summary>The paths that are answered here.</summary>
     public IEnumerable<string> Paths => s_endpoints.SelectMany(e => _ready.Select(c => $"{e}/{c.Name}").Prepend(e));
 
     public async Task HandleAsync(HttpContext http, RequestInfo info)
     {
         // A single check is answered below each endpoint, also where it does not count.
-        var checks = info.Path.TrimEnd('/') == "/livez" ? _live : _ready;
+        var path = info.Path.TrimEnd('/');
+        var checks = path == "/livez" ? _live : _ready;
+        checks = s_endpoints.Contains(path) ? checks.ConvertAll(check => Counted(check, path[1..])) : checks;
         if (HealthEndpoint.TryRun(http.Request, checks) is not { } report)
         {
             await PageNotFound.WriteAsync(http);
@@ -39,4 +47,13 @@ internal sealed class ServerHealth(StoreProbe store, IReadOnlyList<HealthCheck> 
 
         await HealthEndpoint.WriteAsync(http.Response, report);
     }
+
+    private HealthCheck Counted(HealthCheck check, string endpoint) => new(check.Name, () =>
+    {
+        var why = check.Check();
+        Indicators.Gauge("kubernetes_healthcheck", "Whether a check of health held when it was last asked for.", "name", "type").With(check.Name, endpoint).Set(why is null ? 1 : 0);
+        Indicators.Counter("kubernetes_healthchecks_total", "How often a check of health held and failed.", "name", "status", "type")
+            .With(check.Name, why is null ? "success" : "error", endpoint).Increment();
+        return why;
+    });
 }

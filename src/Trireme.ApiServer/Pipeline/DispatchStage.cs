@@ -36,6 +36,9 @@ internal sealed class DispatchStage(
         ["endpoints"] = "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice",
     };
 
+    /// <summary>Null serves neither <c>/statusz</c> nor <c>/flagz</c>.</summary>
+    public StatusPages? StatusPages { get; init; }
+
     public Task InvokeAsync(HttpContext http, RequestContext context)
     {
         var (info, user) = (context.Info, context.User);
@@ -86,7 +89,7 @@ internal sealed class DispatchStage(
         if (info.Verb == "get" && (info.Subresource is "exec" or "attach" or "portforward" || (info.Resource == "nodes" && http.Features.Get<IHttpUpgradeFeature>()?.IsUpgradableRequest == true)))
         {
             // A WebSocket begins with GET, but what runs in the pod then is no reading; nor is it when the way leads through the kubelet's own exec.
-            AdditionalRights.Demand(RequestContext.Of(http).Authorizer, info with { Verb = "create" }, user);
+            await AdditionalRights.DemandAsync(http, info with { Verb = "create" }, user);
         }
 
         if (info.Subresource != "log")
@@ -112,7 +115,11 @@ internal sealed class DispatchStage(
             case "/version":
                 return JsonAnswer.WriteAsync(http, ServerVersion.Document);
             case "/metrics":
-                return MetricsAsync(http);
+                return MetricsAsync(http, metrics);
+            case ServerHealth.IndicatorsPath:
+                return MetricsAsync(http, health.Indicators);
+            case StatusPages.StatusPath or StatusPages.FlagsPath when StatusPages is not null:
+                return StatusPages.HandleAsync(http, path);
             case OpenIdDocuments.ConfigurationPath:
                 return JsonAnswer.WriteAsync(http, openIdConfiguration());
             case OpenIdDocuments.KeysPath:
@@ -134,10 +141,10 @@ internal sealed class DispatchStage(
         }
     }
 
-    private async Task MetricsAsync(HttpContext http)
+    private static async Task MetricsAsync(HttpContext http, MetricsRegistry shown)
     {
         var buffer = new ArrayBufferWriter<byte>(64 * 1024);
-        metrics.WriteTo(buffer);
+        shown.WriteTo(buffer);
         http.Response.ContentType = MetricsRegistry.ContentType;
         await JsonAnswer.WriteAsync(http, buffer.WrittenMemory);
     }

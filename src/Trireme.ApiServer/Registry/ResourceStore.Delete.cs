@@ -64,7 +64,7 @@ internal sealed partial class ResourceStore
     {
         var definition = request.Resource.Definition;
         var key = request.Resource.Stored.Key(request.Namespace, name);
-        AdditionalRights.Demand(RequestContext.Of(request.Http).Authorizer, request.Info with { Verb = "unsafe-delete-ignore-read-errors" }, request.User);
+        await AdditionalRights.DemandAsync(request.Http, request.Info with { Verb = "unsafe-delete-ignore-read-errors" }, request.User);
         while (true)
         {
             var entry = (await store.GetAsync(key, null, request.Cancelled)).Entry ?? throw new ApiStatusException(ApiStatus.NotFound(definition.GroupResource, name));

@@ -171,7 +171,7 @@ internal sealed partial class ResourceStore(
             }
 
             // The right to change what is there is no right to make what is not.
-            AdditionalRights.Demand(RequestContext.Of(request.Http).Authorizer, request.Info with { Verb = "create" }, request.User);
+            await AdditionalRights.DemandAsync(request.Http, request.Info with { Verb = "create" }, request.User);
             (obj.Metadata.Name, obj.Metadata.ResourceVersion) = (name, null);
             Initialize(request, obj);
 

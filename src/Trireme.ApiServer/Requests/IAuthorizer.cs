@@ -1,10 +1,14 @@
 namespace Trireme.ApiServer.Requests;
 
-/// <summary>Decides whether a user may do something. Answers from memory; never waits for the store.</summary>
+/// <summary>Decides whether a user may do something. Never waits for the store.</summary>
 public interface IAuthorizer
 {
     /// <summary>The decision, and the reason that a client may see.</summary>
+    /// <remarks>Holds the thread where a webhook must be asked: for those who cannot await, as an expression.</remarks>
     Authorization Authorize(AuthorizationAttributes attributes);
+
+    /// <summary>The same decision; it is there at once unless a webhook must be asked.</summary>
+    ValueTask<Authorization> AuthorizeAsync(AuthorizationAttributes attributes, CancellationToken cancellationToken) => new(Authorize(attributes));
 
     /// <summary>Every rule that applies to the user in a namespace (empty: cluster-wide rules only); the ground for escalation checks.</summary>
     /// <remarks>A role reference that leads nowhere is left out and reported in <see cref="UserRules.Errors"/>.</remarks>
@@ -23,6 +27,9 @@ public enum AuthorizationDecision
 /// <summary>A decision and why.</summary>
 public readonly record struct Authorization(AuthorizationDecision Decision, string Reason = "")
 {
+    /// <summary>Which authorizer could not be asked, in words that a client may see; null when all have answered.</summary>
+    public string? Error { get; init; }
+
     public bool IsAllowed => Decision == AuthorizationDecision.Allow;
 
     public static Authorization NoOpinion(string reason = "") => new(AuthorizationDecision.NoOpinion, reason);

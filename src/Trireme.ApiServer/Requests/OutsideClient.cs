@@ -8,14 +8,16 @@ internal static class OutsideClient
     private const int MaxAnswerBytes = 64 << 20;
 
     // Nobody disposes it: calls may be under way when a configuration changes, and its connections end when they are idle.
-    public static HttpClient Trusting(string? authorities) => new(new SocketsHttpHandler
+    public static HttpClient Trusting(string? authorities, Action<SocketsHttpHandler>? adjust = null)
     {
-        UseProxy = false,
-        UseCookies = false,
-        AllowAutoRedirect = false,
-        SslOptions = { CertificateChainPolicy = authorities is null or "" ? null : OfflineChain.Trusting(PemCertificates.Read("the bundle of authorities", authorities)) },
-    })
-    {
-        MaxResponseContentBufferSize = MaxAnswerBytes,
-    };
+        var handler = new SocketsHttpHandler
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            SslOptions = { CertificateChainPolicy = authorities is null or "" ? null : OfflineChain.Trusting(PemCertificates.Read("the bundle of authorities", authorities)) },
+        };
+        adjust?.Invoke(handler);
+        return new(handler) { MaxResponseContentBufferSize = MaxAnswerBytes };
+    }
 }

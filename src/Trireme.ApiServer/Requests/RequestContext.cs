@@ -16,6 +16,9 @@ public sealed class RequestContext
     /// <summary>Who really asks, when the request impersonates another user.</summary>
     public UserInfo? Impersonator { get; set; }
 
+    /// <summary>The verb that allowed a constrained impersonation, for the audit log; null for any other.</summary>
+    public string? ImpersonationConstraint { get; set; }
+
     /// <summary>The authorizer, for handlers and admission that must ask about more than the request itself (escalate, bind, signers).</summary>
     public required IAuthorizer Authorizer { get; init; }
 
@@ -27,6 +30,9 @@ public sealed class RequestContext
 
     /// <summary>Why the request was allowed, for the audit log.</summary>
     public string? AuthorizationReason { get; set; }
+
+    /// <summary>Whether authorization has stopped the request, be it because an authorizer failed; for the audit log.</summary>
+    public bool IsRefused { get; set; }
 
     /// <summary>What admission wants in the audit log; null for nothing.</summary>
     public Dictionary<string, string>? AuditAnnotations { get; private set; }

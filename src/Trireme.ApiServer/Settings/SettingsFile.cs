@@ -15,6 +15,7 @@ internal sealed class SettingsFile<T>
     private readonly string _schema;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
+    private readonly bool _holdsSecrets;
     private readonly Lock _lock = new();
     private long _checkedAt;
     private string? _text;
@@ -22,9 +23,9 @@ internal sealed class SettingsFile<T>
 
     /// <summary>The schema is OpenAPI in YAML. What it cannot say, <paramref name="read"/> says by a <see cref="FormatException"/>.</summary>
     /// <exception cref="ConfigurationException">The file is wrong.</exception>
-    public SettingsFile(string? path, string schema, Func<ApiObject, T> read, TimeProvider time, ILogger log)
+    public SettingsFile(string? path, string schema, Func<ApiObject, T> read, TimeProvider time, ILogger log, bool holdsSecrets = false)
     {
-        (_path, _schema, _read, _time, _log) = (path, schema, read, time, log);
+        (_path, _schema, _read, _time, _log, _holdsSecrets) = (path, schema, read, time, log, holdsSecrets);
         Load();
     }
 
@@ -65,9 +66,22 @@ internal sealed class SettingsFile<T>
         }
     }
 
+    private ApiObject Yaml(string text)
+    {
+        try
+        {
+            return YamlDocuments.Parse(text).Root;
+        }
+        catch (FormatException) when (_holdsSecrets)
+        {
+            // The parser quotes what it stumbles over.
+            throw new FormatException("it is not one object in YAML");
+        }
+    }
+
     private T Parse(string text)
     {
-        var (settings, schema) = (YamlDocuments.Parse(text).Root, ResourceSchema.FromOpenApi(YamlDocuments.Parse(_schema).Root).Root);
+        var (settings, schema) = (Yaml(text), ResourceSchema.FromOpenApi(YamlDocuments.Parse(_schema).Root).Root);
         string[] problems =
         [
             .. ObjectDecoder.Decode(settings, schema, isCustom: true).UnknownFields.Select(field => $"unknown field \"{field}\""),

@@ -71,7 +71,7 @@ internal static class DemotePhases
             string[] files =
             [
                 .. Directory.GetFiles(directory.Pki, "*", SearchOption.AllDirectories).Except(s_workerFiles.Select(context.Pki.PathOf)),
-                directory.EncryptionConfig, Path.Combine(directory.Root, S3Target.CredentialsFile),
+                directory.EncryptionConfig, Path.Combine(directory.Root, S3Target.CredentialsFile), .. directory.WebhookFiles(),
                 directory.AdminKubeconfig, directory.SuperAdminKubeconfig, directory.ControllerManagerKubeconfig, directory.SchedulerKubeconfig,
             ];
             Array.ForEach(files, File.Delete);

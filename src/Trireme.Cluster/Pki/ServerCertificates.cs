@@ -44,8 +44,8 @@ public static class ServerCertificates
             new(ApiServerKubeletClient, PkiDirectory.ClusterCa, Client(ClusterIdentities.KubeletClient)),
             new(FrontProxyClient, PkiDirectory.FrontProxyCa, Client("front-proxy-client")),
             new(ControllerManager, PkiDirectory.ClusterCa, Client(ClusterIdentities.ControllerManager)),
-            new(Scheduler, PkiDirectory.ClusterCa, Client("system:kube-scheduler")),
-            new(Proxy, PkiDirectory.ClusterCa, Client("system:kube-proxy")),
+            new(Scheduler, PkiDirectory.ClusterCa, Client(ClusterIdentities.Scheduler)),
+            new(Proxy, PkiDirectory.ClusterCa, Client(ClusterIdentities.Proxy)),
             new(Admin, PkiDirectory.ClusterCa, Client("kubernetes-admin", ClusterIdentities.Administrators)),
             new(Supervisor, PkiDirectory.ClusterCa, Client("trireme-supervisor:" + names.Name, ClusterIdentities.Supervisors)),
         };

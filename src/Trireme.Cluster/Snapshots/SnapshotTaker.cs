@@ -101,7 +101,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
     }
 
     private Dictionary<string, byte[]> Files(PkiDirectory pki) => PkiDirectory.SharedFiles.Append(PkiDirectory.EncryptionKey).Select(pki.PathOf)
-        .Concat([directory.EncryptionConfig, directory.AuthenticationConfig, directory.AuditPolicy, Path.Combine(directory.Root, S3Target.CredentialsFile)])
+        .Concat(directory.ApiServerSettings()).Append(Path.Combine(directory.Root, S3Target.CredentialsFile))
         .Where(File.Exists).ToDictionary(f => Path.GetRelativePath(directory.Root, f), File.ReadAllBytes);
 }
 

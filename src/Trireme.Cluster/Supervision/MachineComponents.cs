@@ -189,6 +189,10 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--requestheader-extra-headers-prefix", "X-Remote-Extra-",
 
         "--authentication-config", directory.AuthenticationConfig,
+        "--authentication-token-webhook-config-file", directory.TokenWebhook, "--authentication-token-webhook-version", "v1",
+        "--authorization-config", directory.AuthorizationConfig,
+        "--tracing-config-file", directory.TracingConfig,
+        "--audit-webhook-config-file", directory.AuditWebhook,
         "--audit-policy-file", directory.AuditPolicy,
         "--audit-log-path", Path.Combine(directory.Logs, "audit.log"), "--audit-log-maxsize", "32", "--audit-log-maxbackup", "4",
 

@@ -12,6 +12,15 @@ public static class ClusterIdentities
     /// <summary>User as whom the controllers act.</summary>
     public const string ControllerManager = "system:kube-controller-manager";
 
+    /// <summary>User as whom the scheduler acts.</summary>
+    public const string Scheduler = "system:kube-scheduler";
+
+    /// <summary>User as whom the proxies of servers act.</summary>
+    public const string Proxy = "system:kube-proxy";
+
+    /// <summary>User as whom the replicas of cluster DNS read; they alone have a service account's token and no certificate.</summary>
+    public const string Dns = "system:serviceaccount:kube-system:coredns";
+
     /// <summary>Group of the people who administer the cluster, by <c>admin.conf</c>.</summary>
     public const string Administrators = "trireme:cluster-admins";
 

@@ -57,6 +57,8 @@ internal static class ApiServerCommand
 
     private static readonly Option<string?> s_auditPolicy = FilePath("--audit-policy-file", "What the audit log holds; in force whenever the file is there");
 
+    private static readonly Option<string?> s_tracingConfig = FilePath("--tracing-config-file", "TracingConfiguration: where spans of requests go; in force whenever the file is there");
+
     private static readonly Option<bool> s_anonymousAuth = new("--anonymous-auth")
     {
         Description = "Let requests without credentials be system:anonymous",
@@ -143,8 +145,9 @@ internal static class ApiServerCommand
             s_clientCaFile, s_tokenAuthFile, s_anonymousAuth, s_serviceAccountKeyFiles, s_signingKeyFile, s_issuers, s_audiences, s_maxTokenExpiration, s_serviceRange,
             s_nodePortRange, s_admissionPlugins, s_namespaceBytes, s_kubeletCert, s_kubeletKey, s_kubeletCa, s_kubeletAddressTypes, s_requestHeaderCa, s_requestHeaderNames, s_requestHeaderUsers,
             s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_goawayChance,
-            s_maxReads, s_maxWrites, s_authenticationConfig, s_auditPolicy, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_verbosity,
+            s_maxReads, s_maxWrites, s_authenticationConfig, s_auditPolicy, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_tracingConfig, s_verbosity,
         };
+        WebhookFlags.AddTo(command);
         return command.Runs(RunAsync);
     }
 
@@ -219,6 +222,11 @@ internal static class ApiServerCommand
             ClientCaFile = result.GetValue(s_clientCaFile),
             TokenAuthFile = result.GetValue(s_tokenAuthFile),
             AuthenticationConfigFile = result.GetValue(s_authenticationConfig),
+            TokenWebhook = WebhookFlags.Tokens(result),
+            AuthorizationConfigFile = WebhookFlags.Authorization(result),
+            AuditWebhook = WebhookFlags.Audit(result),
+            TracingConfigFile = result.GetValue(s_tracingConfig),
+            Flags = FlagValues.Of(result),
             AuditPolicyFile = result.GetValue(s_auditPolicy),
             AnonymousAuth = result.GetValue(s_anonymousAuth),
             ServiceAccountKeyFiles = result.GetValue(s_serviceAccountKeyFiles)!,

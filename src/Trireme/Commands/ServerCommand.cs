@@ -185,6 +185,7 @@ internal static class ServerCommand
         ProxyClientKeyFile = pki.PathOf(ServerCertificates.FrontProxyClient + ".key"),
         RequestHeader = new RequestHeaderOptions { ClientCaFile = pki.PathOf(PkiDirectory.FrontProxyCa + ".crt") },
         ShutdownGrace = TimeSpan.FromSeconds(5),
+        Flags = FlagValues.Of(result),
     };
 
     private static PkiDirectory EnsurePki(string directory, IReadOnlyList<IPAddress> addresses, string serviceRange, TimeProvider time, ILoggerFactory loggers)

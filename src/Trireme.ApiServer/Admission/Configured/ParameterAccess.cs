@@ -18,7 +18,7 @@ internal sealed class ParameterAccess(ResourceLookup lookup, IServedVersions ver
             return;
         }
 
-        if (spec["paramKind"] is { } kind && IsNew("paramKind") && !May(request, "get", kind, "*", "*"))
+        if (spec["paramKind"] is { } kind && IsNew("paramKind") && !await MayAsync(request, "get", kind, "*", "*", cancellationToken))
         {
             throw Refusal("paramKind", $"must have \"get\" permission on all objects of the referenced paramKind (kind={kind["kind"]?.AsString()}, apiVersion={kind["apiVersion"]?.AsString()})");
         }
@@ -29,7 +29,7 @@ internal sealed class ParameterAccess(ResourceLookup lookup, IServedVersions ver
             var policy = await lookup.FindAsync(ConfiguredAdmission.Group, policies, null, spec.GetString("policyName") ?? "", cancellationToken);
             var name = reference.GetString("name") ?? "";
             var verb = name.Length > 0 ? "get" : "list";
-            if (!May(request, verb, policy?.Spec?["paramKind"], reference.GetString("namespace") ?? "", name))
+            if (!await MayAsync(request, verb, policy?.Spec?["paramKind"], reference.GetString("namespace") ?? "", name, cancellationToken))
             {
                 throw Refusal("paramRef", $"does not have \"{verb}\" permission " + (policy is null ? "for all groups, versions and resources" : "on the object referenced by paramRef"));
             }
@@ -42,10 +42,10 @@ internal sealed class ParameterAccess(ResourceLookup lookup, IServedVersions ver
     }
 
     // What is not known yet may become anything.
-    private bool May(AdmissionRequest request, string verb, ApiNode? paramKind, string @namespace, string name)
+    private async ValueTask<bool> MayAsync(AdmissionRequest request, string verb, ApiNode? paramKind, string @namespace, string name, CancellationToken cancellationToken)
     {
         var kind = GroupVersionKind.Of(paramKind?["apiVersion"]?.AsString() ?? "*/*", paramKind?["kind"]?.AsString() ?? "");
-        return request.Authorizer is null || request.Authorizer.Authorize(new AuthorizationAttributes
+        var question = new AuthorizationAttributes
         {
             User = request.User,
             Verb = verb,
@@ -55,6 +55,7 @@ internal sealed class ParameterAccess(ResourceLookup lookup, IServedVersions ver
             Resource = versions.Definitions.FirstOrDefault(d => d.GroupVersionKind == kind)?.Plural ?? "*",
             Namespace = @namespace,
             Name = name,
-        }).IsAllowed;
+        };
+        return request.Authorizer is null || (await request.Authorizer.AuthorizeAsync(question, cancellationToken)).IsAllowed;
     }
 }
