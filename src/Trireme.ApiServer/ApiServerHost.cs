@@ -37,7 +37,8 @@ namespace Trireme.ApiServer;
 /// <remarks>
 /// The pipeline, in order:
 /// <code>
-/// render -> recover -> balance -> authenticate -> trace -> audit -> deadline -> impersonate -> flow control -> authorize -> aggregate -> decode -> dispatch -> resources | connect | reviews | discovery
+/// render -> recover -> balance -> authenticate -> trace -> audit -> deadline -> impersonate -> flow control -> authorize
+///   -> aggregate -> decode -> dispatch -> resources | connect | reviews | discovery
 /// </code>
 /// Shutdown, once <see cref="RunAsync"/> is cancelled:
 /// <list type="number">
