@@ -182,7 +182,7 @@ public sealed class ApiServerHost
             _registry,
             connect,
             new MetricsHandler(_registry, usage, _time),
-            new AccessReviews(authorizer),
+            new AccessReviews(authorizer, _time),
             new IdentityReviews(tokens, audiences, _time),
             new TokenRequests(new TokenIssuer(keys, issuer, _time), audiences, _options.ServiceAccountMaxTokenExpiration, _registry, _time),
             new DiscoveryHandler(() => _registry.Definitions, address, paths)
@@ -225,6 +225,7 @@ public sealed class ApiServerHost
         [
             probe.RunAsync(loops.Token), extensions.RunAsync(loops.Token), hooks.RunAsync(stopping), AnnounceWhenReadyAsync(health, stopping),
             spans.RunAsync(loops.Token),
+            new FlowSchemaConditions(_registry, loopback, _time, Log<FlowSchemaConditions>()).RunAsync(loops.Token),
         ];
         var leases = LeasesAsync(loopback, health, port, stopping);
 

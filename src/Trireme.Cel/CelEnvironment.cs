@@ -45,6 +45,11 @@ public sealed record CelEnvironment(Library Library, params IReadOnlyList<(strin
 
     private static string Locate(string source, CelException error)
     {
+        if (source.Length == 0)
+        {
+            return $"ERROR: <input>:1:0: {error.Message}";
+        }
+
         var lines = source[..error.Offset].Split('\n');
         var column = lines[^1].EnumerateRunes().Count();
         return $"ERROR: <input>:{lines.Length}:{column + 1}: {error.Message}\n | {source.Split('\n')[lines.Length - 1].Replace('\t', ' ')}\n | {new string('.', column)}^";

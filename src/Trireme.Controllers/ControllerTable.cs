@@ -1,3 +1,4 @@
+using Trireme.Controllers.AdmissionPolicies;
 using Trireme.Controllers.BootstrapTokens;
 using Trireme.Controllers.CertificateSigning;
 using Trireme.Controllers.ClusterDns;
@@ -55,11 +56,13 @@ public static class ControllerTable
         ("persistentvolume-binder-controller", c => new PersistentVolumeController(c)),
         ("persistentvolumeclaim-protection-controller", c => new ClaimProtectionController(c)),
         ("persistentvolume-protection-controller", c => new VolumeProtectionController(c)),
+        ("volumeattributesclass-protection-controller", c => new AttributesClassProtectionController(c)),
         ("ephemeral-volume-controller", c => new EphemeralVolumeController(c)),
         ("pod-garbage-collector-controller", c => new PodGcController(c)),
         ("certificatesigningrequest-signing-controller", c => c.Options is { ClusterSigningCertFile: not null, ClusterSigningKeyFile: not null } ? new CertificateSigningController(c) : null),
         ("token-cleaner-controller", c => new TokenCleaner(c)),
         ("clusterrole-aggregation-controller", c => new ClusterRoleAggregationController(c)),
+        ("validatingadmissionpolicy-status-controller", c => new PolicyStatusController(c)),
         ("cluster-dns-autoscaler-controller", c => new ClusterDnsController(c)),
         ("cluster-dns-spread-controller", c => new DnsSpreadController(c)),
         ("unattended-objects-controller", c => new UnattendedController(c)),

@@ -79,7 +79,7 @@ public static class ServerSideApply
         try
         {
             var entries = ManagedFields.Read(obj);
-            var set = Everything(obj, resource);
+            var set = Everything(HasOwnedDrops(obj.Root) ? new ApiDocument((ApiObject)AsGiven(obj.Root.Clone())) : obj, resource);
 
             var own = new FieldManagerEntry(manager, FieldManagerEntry.Update, resource.ApiVersion, "", ManagedFields.Format(now), set);
             ManagedFields.Write(obj, [.. entries.Where(e => e.Identity != own.Identity), own]);
@@ -152,7 +152,7 @@ public static class ServerSideApply
         var schema = resource.Schema.Root;
         var walker = new FieldWalker(resource.Schema.IsCustom);
         KeepOwnPart(applied, resource, subresource);
-        var wanted = Managed(walker.ToSet(applied.Root, schema));
+        var wanted = Managed(walker.ToSet(applied.Root, schema), schema);
         var own = new FieldManagerEntry(manager, FieldManagerEntry.Apply, resource.ApiVersion, subresource ?? "", ManagedFields.Format(now), wanted);
         if (live is null)
         {
@@ -267,12 +267,18 @@ public static class ServerSideApply
             Array.ForEach([comparison.Added, comparison.Modified, comparison.Removed], set => set.Remove("f:status"));
         }
 
-        return new FieldComparison(Managed(comparison.Added), Managed(comparison.Modified), Managed(comparison.Removed));
+        return new FieldComparison(Managed(comparison.Added, schema), Managed(comparison.Modified, schema), Managed(comparison.Removed, schema));
     }
 
     /// <summary>Without what identifies the object or what the server alone writes.</summary>
-    private static FieldSet Managed(FieldSet set)
+    private static FieldSet Managed(FieldSet set, SchemaNode schema)
     {
+        // What was asked for is put back at every change: there is nothing to own.
+        if (schema.TypeName == "certificates.v1.CertificateSigningRequest")
+        {
+            set.Remove("f:spec");
+        }
+
         set.Remove("f:apiVersion");
         set.Remove("f:kind");
         if (set.Child("f:metadata") is { } metadata)
@@ -306,6 +312,29 @@ public static class ServerSideApply
         var lines = conflicts.GroupBy(c => c.Entry.ToString()).OrderBy(g => g.Key, StringComparer.Ordinal)
             .SelectMany(g => g.SelectMany(c => c.Fields.Paths()).Select(p => "- " + p).Prepend($"conflicts with {g.Key}:"));
         return ApiStatus.ApplyConflict($"Apply failed with {causes.Count} conflicts: {string.Join('\n', lines)}", causes);
+    }
+
+    private static bool HasOwnedDrops(ApiNode value) => value switch
+    {
+        ApiObject fields => fields.Dropped?.Any(field => field.IsOwned) == true || fields.Any(field => HasOwnedDrops(field.Value)),
+        ApiArray items => items.Any(HasOwnedDrops),
+        _ => false,
+    };
+
+    /// <summary>Gives a copy back what was dropped from it and has an owner nonetheless.</summary>
+    private static ApiNode AsGiven(ApiNode copy)
+    {
+        foreach (var field in copy.AsObject()?.Dropped?.Where(field => field.IsOwned) ?? [])
+        {
+            copy.AsObject()![field.Name] ??= field.Value.DeepClone();
+        }
+
+        foreach (var part in copy.AsObject()?.Select(field => field.Value) ?? copy.AsArray() ?? [])
+        {
+            AsGiven(part);
+        }
+
+        return copy;
     }
 
     /// <summary>All in which an object differs from an empty one of its kind.</summary>

@@ -57,7 +57,6 @@ internal static class CoreDefaults
     /// <summary>A node's range stands in two fields, as one and as the first of a list: the one wins.</summary>
     private static void NodeSpec(ApiObject spec)
     {
-        spec.Remove("configSource");
         var first = spec.GetArray("podCIDRs") is { Count: > 0 } ranges ? ranges[0].AsString() : null;
         if (spec.GetString("podCIDR") is not { Length: > 0 } range)
         {

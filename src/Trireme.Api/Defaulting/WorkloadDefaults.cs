@@ -151,9 +151,12 @@ internal static class WorkloadDefaults
         var up = behavior.GetOrAddObject("scaleUp");
         up.Default("stabilizationWindowSeconds", 0);
         up.Default("selectPolicy", "Max");
-        up.Default("policies", ApiNode.Parse("""[{"type":"Pods","value":4,"periodSeconds":15},{"type":"Percent","value":100,"periodSeconds":15}]"""));
+        Policies(up, """[{"type":"Pods","value":4,"periodSeconds":15},{"type":"Percent","value":100,"periodSeconds":15}]""");
         var down = behavior.GetOrAddObject("scaleDown");
         down.Default("selectPolicy", "Max");
-        down.Default("policies", ApiNode.Parse("""[{"type":"Percent","value":100,"periodSeconds":15}]"""));
+        Policies(down, """[{"type":"Percent","value":100,"periodSeconds":15}]""");
+
+        // Who asks for none is refused, not given the usual ones.
+        static void Policies(ApiObject rules, string usual) => rules["policies"] ??= rules.WasEmpty("policies") ? null : ApiNode.Parse(usual);
     }
 }

@@ -62,10 +62,12 @@ public sealed class ApiDocument
     /// <param name="utf8">JSON.</param>
     /// <param name="duplicateFields">Takes the path of each field that is given twice, for <c>fieldValidation</c>.</param>
     /// <exception cref="ApiDocumentException">The bytes are no JSON object; the message says where.</exception>
-    public static ApiDocument Parse(ReadOnlySpan<byte> utf8, ICollection<string>? duplicateFields = null) =>
-        DocumentReader.Read(utf8, duplicateFields) is ApiObject root
-            ? new ApiDocument(root)
-            : throw new ApiDocumentException("couldn't get version/kind; json parse error: expected an object");
+    public static ApiDocument Parse(ReadOnlySpan<byte> utf8, ICollection<string>? duplicateFields = null) => DocumentReader.Read(utf8, duplicateFields) switch
+    {
+        ApiObject root => new ApiDocument(root),
+        var other => throw new ApiDocumentException($"couldn't get version/kind; json parse error: json: cannot unmarshal {other.GoKind} into Go value of type "
+            + """struct { APIVersion string "json:\"apiVersion,omitempty\""; Kind string "json:\"kind,omitempty\"" }"""),
+    };
 
     /// <summary>Reads a JSON object from text.</summary>
     /// <exception cref="ApiDocumentException">The text is no JSON object.</exception>

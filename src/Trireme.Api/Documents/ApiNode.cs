@@ -22,6 +22,17 @@ public abstract class ApiNode
     /// <summary>What JSON calls this value.</summary>
     public abstract JsonValueKind Kind { get; }
 
+    /// <summary>Its kind, as errors of decoding name it.</summary>
+    internal string GoKind => Kind switch
+    {
+        JsonValueKind.String => "string",
+        JsonValueKind.Number => "number",
+        JsonValueKind.True or JsonValueKind.False => "bool",
+        JsonValueKind.Array => "array",
+        JsonValueKind.Object => "object",
+        _ => "null",
+    };
+
     /// <summary>The field's value; null where this is no object, the field is missing or its value is JSON null.</summary>
     public ApiNode? this[string name] =>
         this is ApiObject o && o.TryGetValue(name, out var value) && value.Kind != JsonValueKind.Null ? value : null;

@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 
@@ -145,6 +146,23 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
         _index = null;
     }
 
+    /// <summary>Fields that were given and that decoding has dropped, which some rules, messages and owners tell from missing ones. No part of the JSON.</summary>
+    internal ImmutableStack<DroppedField>? Dropped { get; set; }
+
+    /// <summary>Whether a field is missing because it was given as an empty list or map.</summary>
+    internal bool WasEmpty(string name)
+    {
+        foreach (var field in Dropped ?? ImmutableStack<DroppedField>.Empty)
+        {
+            if (field.IsEmpty && field.Name == name)
+            {
+                return this[name] is null;
+            }
+        }
+
+        return false;
+    }
+
     public ApiObject? GetObject(string name) => this[name] as ApiObject;
 
     public ApiArray? GetArray(string name) => this[name] as ApiArray;
@@ -189,7 +207,7 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
     /// <summary>A copy that shares nothing that can change.</summary>
     public ApiObject Clone()
     {
-        var copy = new ApiObject(_count);
+        var copy = new ApiObject(_count) { Dropped = Dropped };
         for (var i = 0; i < _count; i++)
         {
             copy._names[i] = _names[i];

@@ -53,7 +53,8 @@ public static partial class YamlDocuments
     public static IReadOnlyList<ApiNode> ParseValues(string yaml) => ParseValues(yaml, duplicates: null, asWritten: false, repairs: 100);
 
     private static List<ApiObject> ParseRoots(string yaml, ICollection<string>? duplicates, bool asWritten) =>
-        ParseValues(yaml, duplicates, asWritten, repairs: 3).ConvertAll(node => node as ApiObject ?? throw new ApiDocumentException("error converting YAML to JSON: document is not an object"));
+        ParseValues(yaml, duplicates, asWritten, repairs: 3).ConvertAll(node => node as ApiObject
+            ?? throw new ApiDocumentException($"error unmarshaling JSON: while decoding JSON: json: cannot unmarshal {node.GoKind} into Go value of type map[string]interface {{}}"));
 
     private static List<ApiNode> ParseValues(string yaml, ICollection<string>? duplicates, bool asWritten, int repairs)
     {

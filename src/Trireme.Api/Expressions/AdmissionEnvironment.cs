@@ -1,3 +1,4 @@
+using Trireme.Api.Schema;
 using Trireme.Cel;
 using Trireme.Cel.Values;
 
@@ -28,6 +29,12 @@ public sealed class AdmissionEnvironment(bool hasParameters, bool mutates)
 
     private readonly OrderedDictionary<string, CelProgram> _variables = [];
 
+    /// <summary>What <c>object</c> and <c>oldObject</c> are checked against; null for a program that is to run, which takes any.</summary>
+    public SchemaNode? ObjectSchema { get; init; }
+
+    /// <summary>The same for <c>params</c>.</summary>
+    public SchemaNode? ParameterSchema { get; init; }
+
     /// <summary>The policy's own, in their order.</summary>
     public IReadOnlyList<KeyValuePair<string, CelProgram>> Variables => _variables;
 
@@ -46,12 +53,14 @@ public sealed class AdmissionEnvironment(bool hasParameters, bool mutates)
     /// <param name="expression">Its text.</param>
     /// <param name="isMessage">Messages may not ask the authorizer.</param>
     public CelProgram Compile(string expression, bool isMessage = false) => new CelEnvironment(
-        KubernetesLibrary.Functions, ("object", CelType.Dyn), ("oldObject", CelType.Dyn), ("request", s_request), ("namespaceObject", s_namespace), (hasParameters ? "params" : "", CelType.Dyn),
-        ("variables", CelType.Object("kubernetes.variables", name => _variables.GetValueOrDefault(name)?.Type)),
+        KubernetesLibrary.Functions, ("object", TypeOf(ObjectSchema)), ("oldObject", TypeOf(ObjectSchema)), ("request", s_request), ("namespaceObject", s_namespace),
+        (hasParameters ? "params" : "", TypeOf(ParameterSchema)), ("variables", CelType.Object("kubernetes.variables", name => _variables.GetValueOrDefault(name)?.Type)),
         (isMessage ? "" : "authorizer", AccessCheck.Authorizer), (isMessage ? "" : "authorizer.requestResource", AccessCheck.OfResource))
     {
         Objects = name => !mutates ? null : name == s_patch.Name ? s_patch : name.Split('.')[0] == "Object" ? CelType.Object(name, _ => CelType.Dyn) : null,
     }.Compile(expression);
+
+    private static CelType TypeOf(SchemaNode? schema) => schema is null ? CelType.Dyn : DocumentShape.Of(schema).PublishedType;
 
     private static CelType Object(string name, string texts, params (string Name, CelType Type)[] others) =>
         CelType.Object(name, field => texts.Split(' ').Contains(field) ? CelType.String : Array.Find(others, f => f.Name == field).Type);

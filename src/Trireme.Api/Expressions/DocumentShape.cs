@@ -41,6 +41,16 @@ public sealed class DocumentShape : Shape
         _ => CelType.Dyn,
     };
 
+    /// <summary>As OpenAPI publishes it, built-in types and all of the metadata included: what the expressions of admission policies are held against.</summary>
+    internal CelType PublishedType => field ??= _schema.Kind switch
+    {
+        SchemaKind.Object or SchemaKind.Map when _schema.PreserveUnknownFields => CelType.Dyn,
+        SchemaKind.Object => CelType.Object("object", name => Fields.GetValueOrDefault(name).Shape?.PublishedType),
+        SchemaKind.List => CelType.List(Items.PublishedType),
+        SchemaKind.Map => CelType.Map(CelType.String, Items.PublishedType),
+        _ => Type,
+    };
+
     public override Func<Value, Value>? Identity => _schema.ListType switch
     {
         ListType.Set => item => item,

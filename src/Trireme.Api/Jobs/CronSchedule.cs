@@ -247,7 +247,7 @@ public sealed class CronSchedule
         {
             if (!int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
             {
-                throw new FormatException($"failed to parse int from {range}: strconv.Atoi: parsing \"{text}\": invalid syntax");
+                throw new FormatException($"failed to parse int from {text}: strconv.Atoi: parsing \"{text}\": invalid syntax");
             }
 
             return number >= 0 ? number : throw new FormatException($"negative number ({number}) not allowed: {range}");

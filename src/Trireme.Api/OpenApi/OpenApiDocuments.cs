@@ -79,7 +79,7 @@ public static class OpenApiDocuments
         var output = new ArrayBufferWriter<byte>(64 * 1024);
         using (var writer = new Utf8JsonWriter(output, DocumentWriter.Options))
         {
-            var schemas = new OpenApiSchemaWriter(writer, isVersion3);
+            var schemas = new OpenApiSchemaWriter(writer, isVersion3, resources);
             writer.WriteStartObject();
             writer.WriteString(isVersion3 ? "openapi" : "swagger", isVersion3 ? "3.0.0" : "2.0");
             writer.WriteStartObject("info");
@@ -88,11 +88,8 @@ public static class OpenApiDocuments
             writer.WriteEndObject();
             writer.WriteStartObject("paths");
             var paths = new OpenApiPathWriter(writer, schemas, isVersion3);
-            foreach (var resource in resources)
-            {
-                paths.Write(resource);
-            }
-
+            resources.Where(r => !r.IsCustom).DistinctBy(r => r.GroupVersion).ToList().ForEach(paths.WriteDiscovery);
+            resources.ForEach(paths.Write);
             writer.WriteEndObject();
             if (isVersion3)
             {
@@ -104,8 +101,10 @@ public static class OpenApiDocuments
                 writer.WriteStartObject("definitions");
             }
 
-            WriteTypes(schemas, writer, resources);
+            schemas.WriteReferred();
             writer.WriteEndObject();
+            writer.WritePropertyName(isVersion3 ? "securitySchemes" : "securityDefinitions");
+            new ApiObject { ["BearerToken"] = new ApiObject { ["type"] = "apiKey", ["name"] = "authorization", ["in"] = "header" } }.Write(writer);
             if (isVersion3)
             {
                 writer.WriteEndObject();
@@ -115,34 +114,5 @@ public static class OpenApiDocuments
         }
 
         return output.WrittenSpan.ToArray();
-    }
-
-    private static void WriteTypes(OpenApiSchemaWriter schemas, Utf8JsonWriter writer, List<ResourceDefinition> resources)
-    {
-        foreach (var resource in resources)
-        {
-            schemas.WriteKind(resource);
-            foreach (var kind in resource.Subresources.Values.Select(s => s.Kind).OfType<GroupVersionKind>())
-            {
-                if (SchemaCatalog.TypePrefix(kind.Group) is { } prefix && SchemaCatalog.Find($"{prefix}.{kind.Version}.{kind.Kind}") is { TypeName: { } type } node)
-                {
-                    schemas.AddKind(OpenApiNames.OfType(type), kind);
-                    schemas.Require(node);
-                }
-            }
-        }
-
-        foreach (var type in (ReadOnlySpan<string>)["Status", "DeleteOptions"])
-        {
-            var node = SchemaCatalog.Find("meta.v1." + type)!;
-            schemas.AddKind(OpenApiNames.Meta + type, new GroupVersionKind("", "v1", type));
-            schemas.Require(node);
-        }
-
-        writer.WriteStartObject(OpenApiNames.Meta + "Patch");
-        writer.WriteString("description", "Patch is a change to an object, in the format that the content type names.");
-        writer.WriteString("type", "object");
-        writer.WriteEndObject();
-        schemas.WritePending();
     }
 }

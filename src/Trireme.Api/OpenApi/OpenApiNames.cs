@@ -9,6 +9,7 @@ internal static class OpenApiNames
     public const string IntOrString = "io.k8s.apimachinery.pkg.util.intstr.IntOrString";
     public const string Time = "io.k8s.apimachinery.pkg.apis.meta.v1.Time";
     public const string MicroTime = "io.k8s.apimachinery.pkg.apis.meta.v1.MicroTime";
+    public const string RawExtension = "io.k8s.apimachinery.pkg.runtime.RawExtension";
     public const string Meta = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 
     private static readonly Dictionary<string, string> s_prefixes = ApiFacts.Root.GetProperty("openapiPrefix").EnumerateObject()

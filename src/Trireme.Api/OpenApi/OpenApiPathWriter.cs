@@ -1,269 +1,252 @@
 using System.Text.Json;
+using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 
 namespace Trireme.Api.OpenApi;
 
 /// <summary>
 /// Writes the paths of resources with their operations. Clients look here for what a server can do: kubectl asks whether PATCH of a kind takes
-/// <c>fieldValidation</c> and <c>dryRun</c>.
+/// <c>fieldValidation</c> and <c>dryRun</c>, and generators name their methods after the operations.
 /// </summary>
 internal sealed class OpenApiPathWriter(Utf8JsonWriter writer, OpenApiSchemaWriter schemas, bool isVersion3)
 {
-    private static readonly string[] s_builtInPatchTypes =
-    [
-        "application/json-patch+json", "application/merge-patch+json", "application/strategic-merge-patch+json", "application/apply-patch+yaml",
-    ];
+    private const string Protobuf = "application/vnd.kubernetes.protobuf";
+    private const string Strategic = "application/strategic-merge-patch+json";
 
-    /// <summary>Without strategic merge patch: from here kubectl apply knows what a kind takes.</summary>
-    private static readonly string[] s_customPatchTypes = ["application/json-patch+json", "application/merge-patch+json", "application/apply-patch+yaml"];
+    private static readonly string[] s_patchTypes = ["application/apply-patch+yaml", "application/json-patch+json", "application/merge-patch+json", Strategic];
+    private static readonly string[] s_itemVerbs = ["get", "create", "update", "delete", "patch"];
+
+    private static readonly Dictionary<string, string> s_parameters = new()
+    {
+        ["name"] = "name of the object",
+        ["namespace"] = "namespace of the object",
+        ["pretty"] = "true: indent the answer",
+        ["dryRun"] = "All: run every stage of the request, store nothing",
+        ["fieldManager"] = "name of the actor that makes the change",
+        ["fieldValidation"] = "what happens to unknown and duplicate fields: Ignore, Warn or Strict",
+        ["force"] = "whether apply takes fields over from other managers",
+        ["gracePeriodSeconds"] = "seconds until the object is removed",
+        ["propagationPolicy"] = "what happens to dependents: Orphan, Background or Foreground",
+        ["labelSelector"] = "restricts by labels",
+        ["fieldSelector"] = "restricts by fields",
+        ["limit"] = "most items in one answer",
+        ["continue"] = "token of the answer before",
+        ["resourceVersion"] = "how fresh the answer must be",
+        ["resourceVersionMatch"] = "how resourceVersion is meant: NotOlderThan or Exact",
+        ["timeoutSeconds"] = "most seconds to answer",
+        ["watch"] = "whether to stream changes",
+        ["allowWatchBookmarks"] = "whether the stream may hold bookmarks",
+        ["sendInitialEvents"] = "whether the stream begins with what is there",
+    };
+
+    /// <summary>Writes the path that lists the resources of the group version of a built-in resource.</summary>
+    public void WriteDiscovery(ResourceDefinition resource)
+    {
+        var get = new Operation("get", "get", "APIResources") { Answer = OpenApiNames.Meta + "APIResourceList" };
+        WritePath(resource, resource.ApiPath + "/", [get]);
+    }
 
     /// <summary>Writes every path of a resource.</summary>
     public void Write(ResourceDefinition resource)
     {
-        var kind = OpenApiNames.OfKind(resource);
-        var scope = resource.Namespaced ? resource.ApiPath + "/namespaces/{namespace}" : resource.ApiPath;
-        var collection = $"{scope}/{resource.Plural}";
-        var list = resource.Supports("list") ? OpenApiNames.OfList(resource) : kind;
-        BeginPath(collection, resource.Namespaced, hasName: false);
-        Operation(resource, "get", "list", list, resource.GroupVersionKind, kind, null, resource.Supports("list"));
-        Operation(resource, "post", "create", kind, resource.GroupVersionKind, kind, null, resource.Supports("create"));
-        Operation(resource, "delete", "deletecollection", OpenApiNames.Meta + "Status", resource.GroupVersionKind, kind, null, resource.Supports("deletecollection"));
-        writer.WriteEndObject();
-
-        if (resource.Verbs.Any(v => v is "get" or "update" or "patch" or "delete"))
-        {
-            BeginPath(collection + "/{name}", resource.Namespaced, hasName: true);
-            WriteItemOperations(resource, resource.Verbs, kind, resource.GroupVersionKind, null);
-            writer.WriteEndObject();
-        }
-
+        var (scope, subject) = resource.Namespaced ? ($"/namespaces/{{namespace}}/{resource.Plural}", "Namespaced" + resource.Kind) : ("/" + resource.Plural, resource.Kind);
+        var (path, type, kind) = (resource.ApiPath + scope, OpenApiNames.OfKind(resource), resource.GroupVersionKind);
+        WritePath(resource, path, resource.Verbs.Intersect(["list", "create", "deletecollection"]).Select(verb => Of(resource, verb, subject, type, kind)));
+        WritePath(resource, path + "/{name}", s_itemVerbs.Where(verb => verb != "create" && resource.Supports(verb)).Select(verb => Of(resource, verb, subject, type, kind)));
         foreach (var subresource in resource.Subresources.Values.OrderBy(s => s.Name, StringComparer.Ordinal))
         {
-            BeginPath($"{collection}/{{name}}/{subresource.Name}", resource.Namespaced, hasName: true);
-            WriteItemOperations(
-                resource, subresource.Verbs, OpenApiNames.OfSubresource(resource, subresource), subresource.Kind ?? resource.GroupVersionKind, subresource.Name);
-            writer.WriteEndObject();
+            WriteSubresource(resource, subresource, $"{path}/{{name}}/{subresource.Name}", subject + Pascal(subresource.Name));
         }
 
         if (resource.Namespaced && resource.Supports("list"))
         {
-            BeginPath($"{resource.ApiPath}/{resource.Plural}", isNamespaced: false, hasName: false);
-            Operation(resource, "get", "list", list, resource.GroupVersionKind, kind, "ForAllNamespaces", isServed: true);
-            writer.WriteEndObject();
+            WritePath(resource, $"{resource.ApiPath}/{resource.Plural}", [Of(resource, "list", resource.Kind + "ForAllNamespaces", type, kind)]);
         }
-    }
 
-    private void WriteItemOperations(ResourceDefinition resource, IReadOnlyList<string> verbs, string type, GroupVersionKind kind, string? subresource)
-    {
-        Operation(resource, "get", "get", type, kind, type, subresource, verbs.Contains("get"));
-        Operation(resource, "post", "create", type, kind, type, subresource, verbs.Contains("create"));
-        Operation(resource, "put", "update", type, kind, type, subresource, verbs.Contains("update"));
-        Operation(resource, "patch", "patch", type, kind, type, subresource, verbs.Contains("patch"));
-        Operation(resource, "delete", "delete", subresource is null ? OpenApiNames.Meta + "Status" : type, kind, type, subresource, verbs.Contains("delete"));
-    }
-
-    private void BeginPath(string path, bool isNamespaced, bool hasName)
-    {
-        writer.WriteStartObject(path);
-        writer.WriteStartArray("parameters");
-        if (hasName)
+        // These are deprecated, and would double the version 2 document, which clients read whole.
+        if (isVersion3 && !resource.IsCustom && resource.Supports("watch"))
         {
-            Parameter("name", "path", "string", "name of the object");
+            WritePath(resource, $"{resource.ApiPath}/watch{scope}", [Of(resource, "watchlist", subject + "List", type, kind)]);
+            WritePath(resource, $"{resource.ApiPath}/watch{scope}/{{name}}", [Of(resource, "watch", subject, type, kind)]);
+            WritePath(resource, $"{resource.ApiPath}/watch/{resource.Plural}", resource.Namespaced ? [Of(resource, "watchlist", resource.Kind + "ListForAllNamespaces", type, kind)] : []);
         }
-
-        if (isNamespaced)
-        {
-            Parameter("namespace", "path", "string", "namespace of the object");
-        }
-
-        writer.WriteEndArray();
     }
 
-    private void Operation(
-        ResourceDefinition resource, string method, string verb, string answer, GroupVersionKind kind, string body, string? suffix, bool isServed)
+    private static Operation Of(ResourceDefinition resource, string verb, string subject, string type, GroupVersionKind kind)
     {
-        if (!isServed)
+        const string Meta = OpenApiNames.Meta;
+        Operation operation = verb switch
+        {
+            "get" => new("get", "read", subject) { Answer = type },
+            "list" => new("get", "list", subject) { Answer = OpenApiNames.OfList(resource), Query = Options("meta.v1.ListOptions"), Streams = true },
+            "watch" or "watchlist" => new("get", "watch", subject) { Answer = Meta + "WatchEvent", Query = Options("meta.v1.ListOptions"), Streams = true },
+            "create" => new("post", "create", subject) { Answer = type, Body = type, Query = Options("meta.v1.CreateOptions"), Codes = ["200", "201", "202"] },
+            "update" => new("put", "replace", subject) { Answer = type, Body = type, Query = Options("meta.v1.UpdateOptions"), Codes = ["200", "201"] },
+            "patch" => new("patch", "patch", subject) { Answer = type, Body = Meta + "Patch", Query = Options("meta.v1.PatchOptions"), Codes = ["200", "201"] },
+            "delete" => new("delete", "delete", subject)
+            {
+                Answer = resource.ReturnsDeletedObject ? type : Meta + "Status", Body = Meta + "DeleteOptions", Query = Options("meta.v1.DeleteOptions"), Codes = ["200", "202"],
+            },
+            _ => new("delete", "delete", "Collection" + subject)
+            {
+                Answer = Meta + "Status",
+                Body = Meta + "DeleteOptions",
+                Query = [.. Options("meta.v1.DeleteOptions"), .. Options("meta.v1.ListOptions").Where(p => p.Name is not ("watch" or "allowWatchBookmarks"))],
+            },
+        };
+        return operation with { Action = verb switch { "create" => "post", "update" => "put", _ => verb }, Kind = kind, Query = [.. operation.Query, new("pretty", "query", "string")] };
+    }
+
+    /// <summary>The fields of a type of options that a query can hold.</summary>
+    private static Parameter[] Options(string type) =>
+    [
+        .. SchemaCatalog.Find(type)!.Fields.Where(f => f is { Name: not ("kind" or "apiVersion"), Schema.Kind: not (SchemaKind.Object or SchemaKind.Time) })
+            .Select(f => new Parameter(f.Name, "query", (f.Schema.Items ?? f.Schema).Kind switch { SchemaKind.Boolean => "boolean", SchemaKind.String => "string", _ => "integer" })),
+    ];
+
+    private static string Pascal(string text) => string.Concat(text.Split('.', '-').Where(p => p.Length > 0).Select(p => char.ToUpperInvariant(p[0]) + p[1..]));
+
+    private void WriteSubresource(ResourceDefinition resource, SubresourceDefinition subresource, string path, string subject)
+    {
+        var kind = subresource.Kind ?? resource.GroupVersionKind;
+        if (subresource.Kind is null || !kind.Kind.EndsWith("Options", StringComparison.Ordinal))
+        {
+            var operations = s_itemVerbs.Intersect(subresource.Verbs).Select(verb => Of(resource, verb, subject, OpenApiNames.OfSubresource(resource, subresource), kind));
+            WritePath(resource, path, subresource.Name == "log" ? operations.Select(o => o with { Answer = null, Query = [.. o.Query, .. Options("core.v1.PodLogOptions")] }) : operations);
+            return;
+        }
+
+        // A connection: its kind is that of its options.
+        var (isProxy, query) = (subresource.Name == "proxy", Options("core.v1." + kind.Kind));
+        string[] methods = isProxy ? ["get", "put", "post", "delete", "options", "head", "patch"] : ["get", "post"];
+        var connections = Array.ConvertAll(methods, method => new Operation(method, "connect", Pascal(method) + subject) { Action = "connect", Kind = kind, Query = query });
+        WritePath(resource, path, connections);
+        WritePath(resource, path + "/{path}", isProxy ? connections.Select(o => o with { Subject = o.Subject + "WithPath" }) : []);
+    }
+
+    /// <summary>Parameters that all its operations take stand at the path. One without operations is left out.</summary>
+    private void WritePath(ResourceDefinition resource, string path, IEnumerable<Operation> served)
+    {
+        if (served.ToList() is not [var first, ..] operations)
         {
             return;
         }
 
-        writer.WriteStartObject(method);
-        writer.WriteString("description", $"{verb} {resource.Kind}{(suffix is null ? "" : " " + suffix)}");
-        writer.WriteString(
-            "operationId", $"{verb}{Pascal(resource.Group)}{Pascal(resource.Version)}{(resource.Namespaced && suffix != "ForAllNamespaces" ? "Namespaced" : "")}{resource.Kind}{Pascal(suffix ?? "")}");
-        writer.WriteStartArray("tags");
-        writer.WriteStringValue(resource.Group.Length == 0 ? "core_" + resource.Version : $"{resource.Group.Split('.')[0]}_{resource.Version}");
-        writer.WriteEndArray();
-        writer.WriteStartArray("parameters");
-        if (!isVersion3 && method is "post" or "put" or "patch")
-        {
-            writer.WriteStartObject();
-            writer.WriteString("name", "body");
-            writer.WriteString("in", "body");
-            writer.WriteBoolean("required", true);
-            writer.WritePropertyName("schema");
-            WriteBodySchema(method, body);
-            writer.WriteEndObject();
-        }
-
-        WriteQueryParameters(method, verb);
-        writer.WriteEndArray();
-        if (!isVersion3 && method == "patch")
-        {
-            writer.WriteStartArray("consumes");
-            foreach (var type in PatchTypesOf(resource))
-            {
-                writer.WriteStringValue(type);
-            }
-
-            writer.WriteEndArray();
-        }
-
-        if (isVersion3 && method is "post" or "put" or "patch")
-        {
-            writer.WriteStartObject("requestBody");
-            writer.WriteBoolean("required", true);
-            WriteContent(method == "patch" ? PatchTypesOf(resource) : ["*/*"], () => WriteBodySchema(method, body));
-            writer.WriteEndObject();
-        }
-
-        WriteResponses(method, answer);
-        writer.WriteString("x-kubernetes-action", verb switch { "create" => "post", "update" => "put", _ => verb });
-        writer.WriteStartObject("x-kubernetes-group-version-kind");
-        writer.WriteString("group", kind.Group);
-        writer.WriteString("kind", kind.Kind);
-        writer.WriteString("version", kind.Version);
-        writer.WriteEndObject();
-        writer.WriteEndObject();
+        var shared = first.Query.Where(p => operations.TrueForAll(o => o.Query.Contains(p))).ToList();
+        var item = new ApiObject();
+        operations.ForEach(operation => item[operation.Method] = Describe(resource, operation, Parameters(operation.Query.Except(shared))));
+        item["parameters"] = Parameters(path.Split('/').Where(part => part.StartsWith('{')).Select(part => new Parameter(part[1..^1], "path", "string")).Concat(shared));
+        writer.WritePropertyName(path);
+        item.Write(writer);
     }
 
-    private static string[] PatchTypesOf(ResourceDefinition resource) => resource.IsCustom ? s_customPatchTypes : s_builtInPatchTypes;
-
-    private void WriteQueryParameters(string method, string verb)
+    private ApiObject Describe(ResourceDefinition resource, Operation operation, ApiArray? parameters)
     {
-        if (method is "post" or "put" or "patch" or "delete")
+        var group = resource.Group.Length == 0 ? "Core" : Pascal(resource.Group.Replace(".k8s.io", "", StringComparison.Ordinal));
+        var described = new ApiObject
         {
-            Parameter("dryRun", "query", "string", "All: run every stage of the request, store nothing");
-        }
-
-        if (method is "post" or "put" or "patch")
+            ["tags"] = ApiArray.OfStrings([$"{char.ToLowerInvariant(group[0])}{group[1..]}_{resource.Version}"]),
+            ["description"] = $"{operation.Verb} {operation.Subject}",
+            ["operationId"] = operation.Verb + group + Pascal(resource.Version) + operation.Subject,
+            ["parameters"] = parameters,
+        };
+        if (operation.Body is { } body)
         {
-            Parameter("fieldManager", "query", "string", "name of the actor that makes the change");
-            Parameter("fieldValidation", "query", "string", "what happens to unknown and duplicate fields: Ignore, Warn or Strict");
-        }
-
-        if (method == "patch")
-        {
-            Parameter("force", "query", "boolean", "whether apply takes fields over from other managers");
-        }
-
-        if (method == "delete")
-        {
-            Parameter("gracePeriodSeconds", "query", "integer", "seconds until the object is removed");
-            Parameter("propagationPolicy", "query", "string", "what happens to dependents: Orphan, Background or Foreground");
-        }
-
-        if (verb is "list" or "deletecollection")
-        {
-            Parameter("labelSelector", "query", "string", "restricts by labels");
-            Parameter("fieldSelector", "query", "string", "restricts by fields");
-            Parameter("limit", "query", "integer", "most items in one answer");
-            Parameter("continue", "query", "string", "token of the answer before");
-            Parameter("resourceVersion", "query", "string", "how fresh the answer must be");
-            Parameter("resourceVersionMatch", "query", "string", "how resourceVersion is meant: NotOlderThan or Exact");
-            Parameter("timeoutSeconds", "query", "integer", "most seconds to answer");
-        }
-
-        if (verb == "list")
-        {
-            Parameter("watch", "query", "boolean", "whether to stream changes");
-            Parameter("allowWatchBookmarks", "query", "boolean", "whether the stream may hold bookmarks");
-            Parameter("sendInitialEvents", "query", "boolean", "whether the stream begins with what is there");
-        }
-    }
-
-    private void WriteBodySchema(string method, string body)
-    {
-        if (method == "patch")
-        {
-            schemas.WriteReference(OpenApiNames.Meta + "Patch");
-        }
-        else
-        {
-            schemas.WriteReference(body);
-        }
-    }
-
-    private void WriteResponses(string method, string answer)
-    {
-        writer.WriteStartObject("responses");
-        foreach (var code in method switch
-        {
-            "post" => (string[])["200", "201", "202"],
-            "put" or "patch" => ["200", "201"],
-            "delete" => ["200", "202"],
-            _ => ["200"],
-        })
-        {
-            writer.WriteStartObject(code);
-            writer.WriteString("description", code switch { "200" => "OK", "201" => "Created", _ => "Accepted" });
+            // From here kubectl apply knows that a custom resource takes no strategic merge patch.
+            var types = operation.Method == "patch" ? s_patchTypes.Where(type => !resource.IsCustom || type != Strategic) : ["*/*"];
+            ApiNode? required = operation.Method == "delete" ? null : ApiScalar.True;
             if (isVersion3)
             {
-                WriteContent(["application/json"], () => schemas.WriteReference(answer));
+                described["requestBody"] = new ApiObject { ["content"] = Content(types, schemas.Reference(body)), ["required"] = required };
             }
             else
             {
-                writer.WritePropertyName("schema");
-                schemas.WriteReference(answer);
+                described["consumes"] = ApiArray.OfStrings(types);
+                described.GetOrAddArray("parameters").Insert(0, new ApiObject { ["name"] = "body", ["in"] = "body", ["required"] = required, ["schema"] = schemas.Reference(body) });
             }
-
-            writer.WriteEndObject();
         }
 
-        writer.WriteEndObject();
+        described["responses"] = Responses(resource, operation);
+        if (operation.Kind is { } kind)
+        {
+            (described["x-kubernetes-action"], described["x-kubernetes-group-version-kind"]) = (operation.Action, OpenApiSchemaWriter.Describe(kind));
+        }
+
+        return described;
     }
 
-    private void WriteContent(string[] mediaTypes, Action writeSchema)
+    private ApiObject Responses(ResourceDefinition resource, Operation operation)
     {
-        writer.WriteStartObject("content");
+        var answer = operation.Answer is null ? new ApiObject { ["type"] = "string" } : schemas.Reference(operation.Answer);
+        string[] types = operation switch
+        {
+            { Verb: "connect" } => ["*/*"],
+            _ when resource.IsCustom => ["application/json", "application/yaml"],
+            { Streams: true } => ["application/json", "application/json;stream=watch", Protobuf, Protobuf + ";stream=watch", "application/yaml"],
+            { Answer: null } => ["application/json", Protobuf, "application/yaml", "text/plain"],
+            _ => ["application/json", Protobuf, "application/yaml"],
+        };
+        var responses = new ApiObject();
+        foreach (var code in operation.Codes)
+        {
+            responses[code] = new ApiObject
+            {
+                ["description"] = code switch { "200" => "OK", "201" => "Created", _ => "Accepted" },
+                [isVersion3 ? "content" : "schema"] = isVersion3 ? Content(types, answer) : answer,
+            };
+        }
+
+        responses["401"] = new ApiObject { ["description"] = "Unauthorized" };
+        return responses;
+    }
+
+    private static ApiObject Content(IEnumerable<string> mediaTypes, ApiObject schema)
+    {
+        var content = new ApiObject();
         foreach (var type in mediaTypes)
         {
-            writer.WriteStartObject(type);
-            writer.WritePropertyName("schema");
-            writeSchema();
-            writer.WriteEndObject();
+            content[type] = new ApiObject { ["schema"] = schema };
         }
 
-        writer.WriteEndObject();
+        return content;
     }
 
-    private void Parameter(string name, string place, string type, string description)
+    private ApiArray? Parameters(IEnumerable<Parameter> parameters)
     {
-        writer.WriteStartObject();
-        writer.WriteString("name", name);
-        writer.WriteString("in", place);
-        writer.WriteString("description", description);
-        if (place == "path")
+        var all = new ApiArray();
+        foreach (var (name, place, type) in parameters.OrderBy(p => p.Name, StringComparer.Ordinal))
         {
-            writer.WriteBoolean("required", true);
+            var described = new ApiObject { ["name"] = name, ["in"] = place, ["required"] = place == "path" ? ApiScalar.True : null };
+            described.SetOrRemove("description", s_parameters.GetValueOrDefault(name));
+            var value = isVersion3 ? described.GetOrAddObject("schema") : described;
+            (value["type"], value["uniqueItems"]) = (type, true);
+            all.Add(described);
         }
 
-        if (isVersion3)
-        {
-            writer.WriteStartObject("schema");
-            writer.WriteString("type", type);
-            writer.WriteBoolean("uniqueItems", true);
-            writer.WriteEndObject();
-        }
-        else
-        {
-            writer.WriteString("type", type);
-            writer.WriteBoolean("uniqueItems", true);
-        }
-
-        writer.WriteEndObject();
+        return all.Count == 0 ? null : all;
     }
 
-    private static string Pascal(string text) =>
-        string.Concat(text.Split('.', '-').Where(p => p.Length > 0).Select(p => char.ToUpperInvariant(p[0]) + p[1..]));
+    private sealed record Parameter(string Name, string Place, string Type);
+
+    /// <param name="Method">Of HTTP.</param>
+    /// <param name="Verb">What its name begins with.</param>
+    /// <param name="Subject">What its name ends with.</param>
+    private sealed record Operation(string Method, string Verb, string Subject)
+    {
+        public string Action { get; init; } = "";
+
+        public GroupVersionKind? Kind { get; init; }
+
+        /// <summary>Name of its schema; null for none.</summary>
+        public string? Body { get; init; }
+
+        /// <summary>Name of its schema; null for text.</summary>
+        public string? Answer { get; init; }
+
+        public Parameter[] Query { get; init; } = [];
+
+        public string[] Codes { get; init; } = ["200"];
+
+        public bool Streams { get; init; }
+    }
 }

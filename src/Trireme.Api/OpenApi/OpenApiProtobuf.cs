@@ -120,6 +120,8 @@ internal static class OpenApiProtobuf
         ["put"] = new(Shape.Message, [3], () => s_operation),
         ["post"] = new(Shape.Message, [4], () => s_operation),
         ["delete"] = new(Shape.Message, [5], () => s_operation),
+        ["options"] = new(Shape.Message, [6], () => s_operation),
+        ["head"] = new(Shape.Message, [7], () => s_operation),
         ["patch"] = new(Shape.Message, [8], () => s_operation),
         ["parameters"] = new(Shape.Parameter, [9, 1]),
     });

@@ -1,398 +1,201 @@
 using System.Text.Json;
+using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 
 namespace Trireme.Api.OpenApi;
 
-/// <summary>Writes schemas as OpenAPI, version 3 or 2, with Kubernetes' extensions, and collects the types they refer to.</summary>
-internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3)
+/// <summary>Collects the types that are referred to, and writes their facts as OpenAPI, version 3 or 2, with Kubernetes' extensions.</summary>
+/// <param name="writer">Gets them.</param>
+/// <param name="isVersion3">Version 2 has no defaults, and no choice of types.</param>
+/// <param name="resources">Those of the document.</param>
+internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3, IReadOnlyList<ResourceDefinition> resources)
 {
-    private readonly SortedDictionary<string, SchemaNode> _pending = new(StringComparer.Ordinal);
-    private readonly HashSet<string> _written = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, List<GroupVersionKind>> _kinds = new(StringComparer.Ordinal);
+    private const string Kinds = "x-kubernetes-group-version-kind";
+    private const string Definitions = "apiextensions.v1.";
+
+    private static readonly Dictionary<string, JsonProperty> s_facts = ApiFacts.Root.GetProperty("types").EnumerateObject().ToDictionary(type => OpenApiNames.OfType(type.Name));
+
+    private static readonly (string Fact, string Extension)[] s_extensions =
+    [
+        ("keys", "x-kubernetes-list-map-keys"), ("list", "x-kubernetes-list-type"), ("map", "x-kubernetes-map-type"), ("struct", "x-kubernetes-map-type"),
+        ("patchMergeKey", "x-kubernetes-patch-merge-key"), ("patchStrategy", "x-kubernetes-patch-strategy"),
+    ];
+
+    private readonly Queue<string> _pending = [];
+    private readonly HashSet<string> _known = [];
 
     private string ReferencePrefix => isVersion3 ? "#/components/schemas/" : "#/definitions/";
 
-    /// <summary>Says that a type is the body of a kind.</summary>
-    public void AddKind(string name, GroupVersionKind kind)
+    /// <summary>A kind as the extension names it.</summary>
+    public static ApiObject Describe(GroupVersionKind kind) => new() { ["group"] = kind.Group, ["kind"] = kind.Kind, ["version"] = kind.Version };
+
+    /// <summary>A reference to a named schema, which <see cref="WriteReferred"/> will write.</summary>
+    public ApiObject Reference(string name)
     {
-        if (!_kinds.TryGetValue(name, out var kinds))
+        if (_known.Add(name))
         {
-            _kinds[name] = kinds = [];
+            _pending.Enqueue(name);
         }
 
-        if (!kinds.Contains(kind))
-        {
-            kinds.Add(kind);
-        }
-    }
-
-    /// <summary>Asks for a built-in type to be written by <see cref="WritePending"/>.</summary>
-    public void Require(SchemaNode type) => _pending.TryAdd(OpenApiNames.OfType(type.TypeName!), type);
-
-    /// <summary>Writes a kind that has no built-in type, and the list of any kind.</summary>
-    public void WriteKind(ResourceDefinition resource)
-    {
-        var name = OpenApiNames.OfKind(resource);
-        AddKind(name, resource.GroupVersionKind);
-        if (resource.Schema.Root.TypeName is not null)
-        {
-            Require(resource.Schema.Root);
-        }
-        else if (_written.Add(name))
-        {
-            writer.WritePropertyName(name);
-            Require(SchemaCatalog.Find("meta.v1.ObjectMeta")!);
-            PublishedSchema.Of(resource, isVersion3, ReferencePrefix).Write(writer);
-        }
-
-        if (resource.Supports("list") && _written.Add(OpenApiNames.OfList(resource)))
-        {
-            WriteList(resource, name);
-        }
+        return new() { ["$ref"] = ReferencePrefix + name };
     }
 
     /// <summary>Writes the types that were referred to, and those that they refer to in turn.</summary>
-    public void WritePending()
+    public void WriteReferred()
     {
-        while (_pending.Count > 0)
+        var (kinds, lists) = (resources.ToLookup(OpenApiNames.OfKind), resources.ToLookup(OpenApiNames.OfList));
+        while (_pending.TryDequeue(out var name))
         {
-            var (name, type) = _pending.First();
-            _pending.Remove(name);
-            if (_written.Add(name))
-            {
-                writer.WritePropertyName(name);
-                WriteNode(type, inlineType: true, TypeDescriptions.Of(type.TypeName!), _kinds.GetValueOrDefault(name));
-            }
-        }
-
-        WriteCommonTypes();
-    }
-
-    /// <summary>A reference to a named schema.</summary>
-    public void WriteReference(string name)
-    {
-        writer.WriteStartObject();
-        writer.WriteString("$ref", ReferencePrefix + name);
-        writer.WriteEndObject();
-    }
-
-    private void WriteList(ResourceDefinition resource, string item)
-    {
-        writer.WriteStartObject(OpenApiNames.OfList(resource));
-        writer.WriteString("description", $"{resource.ListKind} is a list of {resource.Kind}.");
-        writer.WriteString("type", "object");
-        writer.WriteStartArray("required");
-        writer.WriteStringValue("items");
-        writer.WriteEndArray();
-        writer.WriteStartObject("properties");
-        WriteTextField("apiVersion", TypeDescriptions.Of(null, "apiVersion"));
-        writer.WriteStartObject("items");
-        writer.WriteString("type", "array");
-        writer.WritePropertyName("items");
-        WriteReference(item);
-        writer.WriteEndObject();
-        WriteTextField("kind", TypeDescriptions.Of(null, "kind"));
-        writer.WritePropertyName("metadata");
-        WriteNode(SchemaCatalog.Find("meta.v1.ListMeta")!, inlineType: false);
-        writer.WriteEndObject();
-        WriteKinds([resource.GroupVersionKind with { Kind = resource.ListKind }]);
-        writer.WriteEndObject();
-    }
-
-    private void WriteTextField(string name, string description)
-    {
-        writer.WriteStartObject(name);
-        writer.WriteString("description", description);
-        writer.WriteString("type", "string");
-        writer.WriteEndObject();
-    }
-
-    private void WriteKinds(IEnumerable<GroupVersionKind>? kinds)
-    {
-        if (kinds is null)
-        {
-            return;
-        }
-
-        writer.WriteStartArray("x-kubernetes-group-version-kind");
-        foreach (var kind in kinds)
-        {
-            writer.WriteStartObject();
-            writer.WriteString("group", kind.Group);
-            writer.WriteString("kind", kind.Kind);
-            writer.WriteString("version", kind.Version);
-            writer.WriteEndObject();
-        }
-
-        writer.WriteEndArray();
-    }
-
-    private void WriteNode(
-        SchemaNode node, bool inlineType, string description = "", IReadOnlyList<GroupVersionKind>? kinds = null, SchemaField? field = null)
-    {
-        if (!inlineType && ReferenceOf(node) is { } reference)
-        {
-            if (node.Kind == SchemaKind.Object && node.TypeName is not null)
-            {
-                Require(SchemaCatalog.Find(node.TypeName) ?? node);
-            }
-
-            // A reference may not have siblings in version 3: the default and description stand around it.
-            writer.WriteStartObject();
-            if (description.Length > 0)
-            {
-                writer.WriteString("description", description);
-            }
-
-            var hasDefault = field is { Default: not null } or { IsPointer: false, Schema.Kind: SchemaKind.Object };
-            if (isVersion3 && (hasDefault || description.Length > 0))
-            {
-                writer.WriteStartArray("allOf");
-                WriteReference(reference);
-                writer.WriteEndArray();
-                if (hasDefault)
-                {
-                    WriteDefault(field!);
-                }
-            }
-            else
-            {
-                writer.WriteString("$ref", ReferencePrefix + reference);
-            }
-
-            WritePatchStrategy(node);
-            writer.WriteEndObject();
-            return;
-        }
-
-        writer.WriteStartObject();
-        if (description.Length > 0)
-        {
-            writer.WriteString("description", description);
-        }
-
-        WriteType(node);
-        if (field?.Default is { } fieldDefault && node.Kind != SchemaKind.Object)
-        {
-            writer.WritePropertyName("default");
-            fieldDefault.Write(writer);
-        }
-
-        if (node.Enum is { } values)
-        {
-            writer.WriteStartArray("enum");
-            foreach (var value in values)
-            {
-                value.Write(writer);
-            }
-
-            writer.WriteEndArray();
-        }
-
-        WriteChildren(node);
-        WriteExtensions(node);
-        WriteKinds(kinds);
-        writer.WriteEndObject();
-    }
-
-    private void WriteDefault(SchemaField field)
-    {
-        writer.WritePropertyName("default");
-        if (field.Default is { } value)
-        {
-            value.Write(writer);
-        }
-        else
-        {
-            writer.WriteStartObject();
-            writer.WriteEndObject();
+            var schema = s_facts.TryGetValue(name, out var type) ? BuiltIn(type.Name, ApiNode.Parse(type.Value.GetRawText()))
+                : kinds[name].FirstOrDefault() is { } custom ? Custom(custom)
+                : lists[name].FirstOrDefault() is { } listed ? ListOf(listed)
+                : WithoutFields(name);
+            writer.WritePropertyName(name);
+            schema.Write(writer);
         }
     }
 
-    private void WriteType(SchemaNode node)
+    private static string Capital(string name) => char.ToUpperInvariant(name[0]) + name[1..];
+
+    private static ApiArray? Unions(ApiNode? union)
     {
-        var (type, format) = node.Kind switch
+        if (union?["members"]?.AsArray()?.Objects.FirstOrDefault(members => members.GetString("kind") == "union") is not { } one)
         {
-            SchemaKind.Object or SchemaKind.Map => ("object", null),
-            SchemaKind.List => ("array", null),
-            SchemaKind.Boolean => ("boolean", null),
-            SchemaKind.Int32 => ("integer", "int32"),
-            SchemaKind.Int64 => ("integer", "int64"),
-            SchemaKind.Integer => ("integer", null),
-            SchemaKind.Number => ("number", node.TypeName is null ? "double" : null),
-            SchemaKind.Bytes => ("string", "byte"),
-            SchemaKind.Any => (null, null),
-            SchemaKind.IntOrString => (isVersion3 ? null : "string", "int-or-string"),
-            _ => ("string", (string?)null),
-        };
-        if (type is not null)
-        {
-            writer.WriteString("type", type);
+            return null;
         }
 
-        if (format is not null)
-        {
-            writer.WriteString("format", format);
-        }
+        var fields = new ApiObject();
+        one.GetArray("fields")!.Strings.ToList().ForEach(field => fields[field] = Capital(field));
+        return [new ApiObject { ["discriminator"] = union["discriminator"], ["fields-to-discriminateBy"] = fields }];
     }
 
-    private void WriteChildren(SchemaNode node)
+    private ApiObject Custom(ResourceDefinition resource)
     {
-        switch (node.Kind)
-        {
-            case SchemaKind.List:
-                writer.WritePropertyName("items");
-                WriteNode(node.Items ?? SchemaNode.AnyValue, inlineType: false);
-                break;
-            case SchemaKind.Map:
-                writer.WritePropertyName("additionalProperties");
-                WriteNode(node.Items ?? SchemaNode.AnyValue, inlineType: false);
-                break;
-            case SchemaKind.Object when node.Fields.Count > 0:
-                WriteFields(node);
-                break;
-        }
+        Reference(OpenApiNames.Meta + "ObjectMeta");
+        return PublishedSchema.Of(resource, isVersion3, ReferencePrefix);
     }
 
-    private void WriteFields(SchemaNode node)
+    private ApiObject ListOf(ResourceDefinition resource) => new()
     {
-        if (node.Fields.Any(f => f.Required))
+        ["description"] = $"{resource.ListKind} is a list of {resource.Kind}.",
+        ["type"] = "object",
+        ["required"] = ApiArray.OfStrings(["items"]),
+        ["properties"] = new ApiObject
         {
-            writer.WriteStartArray("required");
-            foreach (var field in node.Fields.Where(f => f.Required))
-            {
-                writer.WriteStringValue(field.Name);
-            }
-
-            writer.WriteEndArray();
-        }
-
-        writer.WriteStartObject("properties");
-        foreach (var field in node.Fields.OrderBy(f => f.Name, StringComparer.Ordinal))
-        {
-            writer.WritePropertyName(field.Name);
-            var description = DescriptionOf(node, field);
-            WriteNode(field.Schema, inlineType: false, description, field: field);
-        }
-
-        writer.WriteEndObject();
-    }
-
-    private static string DescriptionOf(SchemaNode node, SchemaField field)
-    {
-        var text = TypeDescriptions.Of(node.TypeName, field.Name);
-        return (field.Deprecated, text.Length) switch
-        {
-            (true, 0) => "Deprecated.",
-            (true, _) => $"Deprecated: {text}",
-            _ => text,
-        };
-    }
-
-    private void WriteExtensions(SchemaNode node)
-    {
-        if (node.Kind == SchemaKind.List && (node.ListType != ListType.Atomic || node.PatchMergeKey is null))
-        {
-            writer.WriteString("x-kubernetes-list-type", node.ListType switch
-            {
-                ListType.Map => "map",
-                ListType.Set => "set",
-                _ => "atomic",
-            });
-        }
-
-        if (node.ListKeys.Count > 0)
-        {
-            writer.WriteStartArray("x-kubernetes-list-map-keys");
-            foreach (var key in node.ListKeys)
-            {
-                writer.WriteStringValue(key);
-            }
-
-            writer.WriteEndArray();
-        }
-
-        if (node.IsAtomic)
-        {
-            writer.WriteString("x-kubernetes-map-type", "atomic");
-        }
-
-        // Also for a value of any kind: kubectl explain stumbles over a schema that says nothing.
-        if (node.TypeName is null && node is { PreserveUnknownFields: true, Kind: SchemaKind.Object or SchemaKind.Map or SchemaKind.Any })
-        {
-            writer.WriteBoolean("x-kubernetes-preserve-unknown-fields", true);
-        }
-
-        if (node.Kind == SchemaKind.IntOrString)
-        {
-            writer.WriteBoolean("x-kubernetes-int-or-string", true);
-        }
-
-        WritePatchStrategy(node);
-    }
-
-    private void WritePatchStrategy(SchemaNode node)
-    {
-        if (node.PatchMergeKey is not null)
-        {
-            writer.WriteString("x-kubernetes-patch-merge-key", node.PatchMergeKey);
-        }
-
-        if (node.PatchStrategies != PatchStrategies.None)
-        {
-            writer.WriteString("x-kubernetes-patch-strategy", node.PatchStrategies switch
-            {
-                PatchStrategies.Merge => "merge",
-                PatchStrategies.RetainKeys => "retainKeys",
-                _ => "merge,retainKeys",
-            });
-        }
-    }
-
-    private static string? ReferenceOf(SchemaNode node) => node.Kind switch
-    {
-        SchemaKind.Object => node.TypeName is { } type ? OpenApiNames.OfType(type) : null,
-        SchemaKind.Quantity => OpenApiNames.Quantity,
-        SchemaKind.Time => OpenApiNames.Time,
-        SchemaKind.MicroTime => OpenApiNames.MicroTime,
-        SchemaKind.IntOrString => OpenApiNames.IntOrString,
-        _ => null,
+            ["apiVersion"] = Field("", "apiVersion", new() { ["type"] = "string", ["omit"] = "e" }),
+            ["items"] = new ApiObject { ["type"] = "array", ["items"] = Reference(OpenApiNames.OfKind(resource)) },
+            ["kind"] = Field("", "kind", new() { ["type"] = "string", ["omit"] = "e" }),
+            ["metadata"] = Field("", "metadata", new() { ["type"] = "meta.v1.ListMeta", ["ptr"] = true }),
+        },
+        [Kinds] = new ApiArray { Describe(resource.GroupVersionKind with { Kind = resource.ListKind }) },
     };
 
-    private void WriteCommonTypes()
+    private ApiObject BuiltIn(string type, ApiNode facts)
     {
-        WriteScalarType(OpenApiNames.Quantity, "Quantity is an amount with a suffix, such as 500m or 1Gi.", null, ["string", "number"]);
-        WriteScalarType(OpenApiNames.IntOrString, "IntOrString is a number or a text.", "int-or-string", ["integer", "string"]);
-        WriteScalarType(OpenApiNames.Time, "Time is a time in RFC 3339, in seconds.", "date-time", ["string"]);
-        WriteScalarType(OpenApiNames.MicroTime, "MicroTime is a time in RFC 3339, in microseconds.", "date-time", ["string"]);
-    }
-
-    private void WriteScalarType(string name, string description, string? format, string[] types)
-    {
-        writer.WriteStartObject(name);
-        writer.WriteString("description", description);
-        if (format is not null)
+        var (fields, schema) = (facts["fields"]!.AsObject()!, new ApiObject());
+        foreach (var implied in facts["gvk"] is null ? [] : (string[])["apiVersion", "kind"])
         {
-            writer.WriteString("format", format);
+            fields[implied] ??= new ApiObject { ["type"] = "string", ["omit"] = "e" };
         }
 
-        if (types.Length == 1 || !isVersion3)
+        schema.SetOrRemove("description", TypeDescriptions.Of(type));
+        schema["type"] = "object";
+        schema["required"] = fields.Where(f => f.Value["required"] is not null).Select(f => f.Key).ToList() is [_, ..] required ? ApiArray.OfStrings(required) : null;
+        foreach (var (name, field) in fields.OrderBy(f => f.Key, StringComparer.Ordinal))
         {
-            writer.WriteString("type", name == OpenApiNames.IntOrString ? "string" : types[0]);
+            schema.GetOrAddObject("properties")[name] = Field(type, name, field.AsObject()!);
+        }
+
+        schema[Kinds] = KindsOf(type, facts["gvk"]?.AsArray()?.Strings.ToList()) is [_, ..] kinds ? new ApiArray(kinds.Select(Describe)) : null;
+        (schema["x-kubernetes-map-type"], schema["x-kubernetes-unions"]) = (facts["struct"], Unions(facts["union"]));
+        return schema;
+    }
+
+    // Options of a deletion and events of a watch are kinds of every group.
+    private List<GroupVersionKind> KindsOf(string type, List<string>? own) => (type.Split('.'), own) switch
+    {
+        (["meta", _, ("DeleteOptions" or "WatchEvent") and var kind], _) =>
+            [.. resources.Where(r => !r.IsCustom).Select(r => new GroupVersionKind(r.Group, r.Version, kind)).Prepend(new("", "v1", kind)).Distinct()],
+        (["meta", _, ("Status" or "APIResourceList") and var kind], _) => [new("", "v1", kind)],
+        (_, [var group, var version, var kind]) => [new(group, version, kind)],
+        _ => [],
+    };
+
+    private ApiObject Field(string owner, string name, ApiObject facts)
+    {
+        var (type, text) = (facts.GetString("type")!, TypeDescriptions.Of(owner, name));
+        var schema = Value(type, owner, facts.GetArray("enum"));
+        if (isVersion3)
+        {
+            // A reference may not have siblings in version 3: the default and description stand around it.
+            schema = schema.ContainsKey("$ref") ? new() { ["allOf"] = new ApiArray { schema } } : schema;
+            schema["default"] = facts["default"] ?? (facts["ptr"] is null ? Zero(type, isOptional: facts["omit"] is not null) : null);
+        }
+
+        schema.SetOrRemove("description", facts["deprecated"] is null ? text : text.Length == 0 ? "Deprecated." : $"Deprecated: {text}");
+        foreach (var (fact, extension) in s_extensions)
+        {
+            schema[extension] ??= facts[fact];
+        }
+
+        return schema;
+    }
+
+    /// <summary>What a field that is no pointer reads as when it is not given.</summary>
+    private static ApiNode? Zero(string type, bool isOptional) => (type, isOptional) switch
+    {
+        ("string", false) => ApiScalar.EmptyString,
+        ("boolean", false) => ApiScalar.False,
+        ("int32" or "int64", false) => ApiScalar.Number(0),
+        _ => SchemaCatalog.Find(type) is null ? null : new ApiObject(),
+    };
+
+    private ApiObject Value(string type, string owner, ApiArray? values) => type switch
+    {
+        ['[', ']', .. var item] => new() { ["type"] = "array", ["items"] = Value(item, owner, values) },
+        ['m', 'a', 'p', ':', .. var item] => new() { ["type"] = "object", ["additionalProperties"] = Value(item, owner, values) },
+        "string" or "duration" => new() { ["type"] = "string", ["enum"] = values is null ? null : ApiArray.OfStrings(values.Strings.Order(StringComparer.Ordinal)) },
+        "boolean" => new() { ["type"] = type },
+        "int32" or "int64" => new() { ["type"] = "integer", ["format"] = type },
+        "double" => new() { ["type"] = "number", ["format"] = type },
+        "bytes" => new() { ["type"] = "string", ["format"] = "byte" },
+        _ => Reference(type switch
+        {
+            "quantity" => OpenApiNames.Quantity,
+            "int-or-string" => OpenApiNames.IntOrString,
+            "time" => OpenApiNames.Time,
+            "microtime" => OpenApiNames.MicroTime,
+            "any" when owner == "meta.v1.ManagedFieldsEntry" => OpenApiNames.Meta + "FieldsV1",
+            "any" => owner.StartsWith(Definitions, StringComparison.Ordinal) ? OpenApiNames.OfType(Definitions + "JSON") : OpenApiNames.RawExtension,
+            _ => OpenApiNames.OfType(type.Contains('.', StringComparison.Ordinal) ? type : Definitions + type),
+        }),
+    };
+
+    private ApiObject WithoutFields(string name) => name switch
+    {
+        OpenApiNames.Quantity => Plain("Quantity is an amount with a suffix, such as 500m or 1Gi.", null, "string", "number"),
+        OpenApiNames.IntOrString => Plain("IntOrString is a number or a text.", "int-or-string", "integer", "string"),
+        OpenApiNames.Time => Plain("Time is a time in RFC 3339, in seconds.", "date-time", "string"),
+        OpenApiNames.MicroTime => Plain("MicroTime is a time in RFC 3339, in microseconds.", "date-time", "string"),
+        OpenApiNames.RawExtension => Plain("RawExtension is an object of any kind.", null, "object"),
+        OpenApiNames.Meta + "FieldsV1" => Plain("FieldsV1 is a set of fields, as a tree of their names.", null, "object"),
+        OpenApiNames.Meta + "Patch" => Plain("Patch is a change to an object, in the format that the content type names.", null, "object"),
+        _ => new() { ["description"] = "A value that can have several types." },
+    };
+
+    private ApiObject Plain(string description, string? format, params string[] types)
+    {
+        var schema = new ApiObject { ["description"] = description };
+        schema.SetOrRemove("format", format);
+        if (types.Length > 1 && isVersion3)
+        {
+            schema["oneOf"] = new ApiArray(types.Select(type => new ApiObject { ["type"] = type }));
         }
         else
         {
-            writer.WriteStartArray("oneOf");
-            foreach (var type in types)
-            {
-                writer.WriteStartObject();
-                writer.WriteString("type", type);
-                writer.WriteEndObject();
-            }
-
-            writer.WriteEndArray();
+            schema["type"] = types is [var one] ? one : "string";
         }
 
-        writer.WriteEndObject();
+        return schema;
     }
 }

@@ -117,15 +117,21 @@ public static class ObjectDecoder
                 }
 
                 _path.Add((_path.Count == 0 ? name : "." + name, field));
+                var hadSignal = field.Schema.TypeName == "core.v1.Lifecycle" && child["stopSignal"] is not null;
                 var decoded = DecodeValue(child, field.Schema, schema);
                 _path.RemoveAt(_path.Count - 1);
                 if (IsCustom(schema))
                 {
                     value.Set(name, decoded);
                 }
-                else if (!isPartial && (field.IsOff || IsLeftOut(decoded, field) || (field.IsNullWhenUnset && decoded is ApiArray { Count: 0 })))
+                else if (!isPartial && (field.IsOff || (hadSignal && decoded is ApiObject { Count: 0 })))
                 {
-                    value.Remove(name);
+                    // Hooks that were there only for a signal go with it.
+                    Drop(value, new(name, decoded, IsEmpty: false, IsOwned: !IsLeftOut(decoded, field)));
+                }
+                else if (!isPartial && (IsLeftOut(decoded, field) || (field.IsNullWhenUnset && decoded is ApiArray { Count: 0 })))
+                {
+                    Drop(value, new(name, decoded, IsEmpty: field.Schema.Kind is SchemaKind.List or SchemaKind.Map, IsOwned: field.IsNullWhenUnset));
                 }
                 else
                 {
@@ -147,6 +153,12 @@ public static class ObjectDecoder
 
                 value.OrderBy(name => schema.TryGetField(name, out var field) ? field.Order : int.MaxValue);
             }
+        }
+
+        private static void Drop(ApiObject value, DroppedField field)
+        {
+            value.Remove(field.Name);
+            value.Dropped = field.IsEmpty || field.IsOwned ? (value.Dropped ?? []).Push(field) : value.Dropped;
         }
 
         private void DecodeMap(ApiObject value, SchemaNode items, SchemaNode owner)
@@ -344,6 +356,12 @@ public static class ObjectDecoder
                 throw new DecodeException($"parsing time \"{value.Text}\" as \"{layout}\": cannot parse \"{value.Text}\" as \"2006\"");
             }
 
+            // Go reads exactly six digits here, and a server that took others would hide from an author what fails elsewhere.
+            if (schema.Kind == SchemaKind.MicroTime && value.Text[19..] is var rest && (rest[0] != '.' || rest.AsSpan(1).IndexOfAnyExceptInRange('0', '9') != 6))
+            {
+                throw new DecodeException($"parsing time \"{value.Text}\" as \"2006-01-02T15:04:05.000000Z07:00\": cannot parse \"{rest}\" as \".000000\"");
+            }
+
             var text = schema.Kind == SchemaKind.Time ? KubernetesTime.Format(time) : KubernetesTime.FormatMicro(time);
             return text == value.Text ? value : ApiScalar.String(text);
         }
@@ -406,14 +424,7 @@ public static class ObjectDecoder
                 return Untyped(value);
             }
 
-            var found = value.Kind switch
-            {
-                JsonValueKind.String => "string",
-                JsonValueKind.Number => schema.Kind is SchemaKind.Int32 or SchemaKind.Int64 or SchemaKind.IntOrString ? $"number {value}" : "number",
-                JsonValueKind.True or JsonValueKind.False => "bool",
-                JsonValueKind.Array => "array",
-                _ => "object",
-            };
+            var found = value.Kind == JsonValueKind.Number && schema.Kind is SchemaKind.Int32 or SchemaKind.Int64 or SchemaKind.IntOrString ? $"number {value}" : value.GoKind;
             var type = owner.TypeName?[(owner.TypeName.LastIndexOf('.') + 1)..] ?? "";
             var field = string.Concat(_path.Where(p => p.Field is not null).Skip(isCustom ? 1 : 0).Select(p => $"{p.Field!.Embedding}.{p.Field.Name}"));
             throw new DecodeException($"json: cannot unmarshal {found} into Go struct field {type}{field} of type {GoType(schema)}");

@@ -108,6 +108,10 @@ public sealed record ResourceDefinition
     /// <summary><c>/api/v1</c> or <c>/apis/apps/v1</c>.</summary>
     public string ApiPath => Group.Length == 0 ? $"/api/{Version}" : $"/apis/{Group}/{Version}";
 
+    /// <summary>Whether the answer to a deletion is the object instead of a Status.</summary>
+    public bool ReturnsDeletedObject => !IsCustom && (Group, Plural) is ("storage.k8s.io", not "csistoragecapacities") or ("resource.k8s.io", _)
+        or ("", "pods" or "podtemplates" or "services" or "serviceaccounts" or "resourcequotas" or "persistentvolumes" or "persistentvolumeclaims");
+
     /// <summary>Whether status is written through its own subresource.</summary>
     public bool HasStatus => Subresources.ContainsKey("status");
 

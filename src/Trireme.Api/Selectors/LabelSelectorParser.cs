@@ -139,7 +139,7 @@ internal sealed class LabelSelectorParser
                 if (!long.TryParse(bound, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _))
                 {
                     throw new FormatException(
-                        $"values[0][{key}]: Invalid value: \"{bound}\": for 'Gt', 'Lt' operators, the value must be an integer");
+                        $"unable to parse requirement: values[0]: Invalid value: \"{bound}\": for 'Gt', 'Lt' operators, the value must be an integer");
                 }
 
                 return new LabelRequirement(key, sign == ">" ? LabelOperator.GreaterThan : LabelOperator.LessThan, [bound]);
@@ -222,7 +222,7 @@ internal sealed class LabelSelectorParser
     {
         if (NameRules.QualifiedName(key) is { Count: > 0 } problems)
         {
-            throw new FormatException($"unable to parse requirement: key: Invalid value: \"{key}\": {string.Join("; ", problems)}");
+            throw new FormatException($"unable to parse requirement: <nil>: Invalid value: \"{key}\": {string.Join("; ", problems)}");
         }
     }
 

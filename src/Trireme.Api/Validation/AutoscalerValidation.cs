@@ -49,7 +49,8 @@ internal static class AutoscalerValidation
     {
         var (type, given) = (metric["type"], metric.Given(s_sources));
         type.Require("must specify a metric source type");
-        var wanted = type.OneOf("ContainerResource", "External", "Object", "Pods", "Resource") ? Array.Find(s_sources, s => s.Equals(type.Text, StringComparison.OrdinalIgnoreCase)) : null;
+        type.Twice(t => t.OneOf("ContainerResource", "External", "Object", "Pods", "Resource"));
+        var wanted = Array.Find(s_sources, s => char.ToUpperInvariant(s[0]) + s[1..] == type.Text);
         _ = wanted is null || metric[wanted].Require("must populate information for the given metric source");
         given.ForEach(source => metric[source].Forbid("must populate the given metric source only", given.Count > 1 && source != wanted));
         if (given is [var first, ..])
@@ -91,6 +92,7 @@ internal static class AutoscalerValidation
         window.NotNegative("must be greater than or equal to zero");
         window.InvalidIf(window.Number > 3600, "must be less than or equal to 3600");
         rules["selectPolicy"].OneOf("Disabled", "Max", "Min");
+        rules["policies"].RequiredIf(rules["policies"].WasEmpty, "must specify at least one Policy");
         rules["tolerance"].NotNegative();
         foreach (var policy in rules["policies"].Items)
         {

@@ -17,6 +17,23 @@ internal static class Checks
         }
     }
 
+    /// <summary>Applies a rule that Kubernetes applies twice: its findings are causes twice, and once in the message.</summary>
+    public static void Twice(this Place place, Action<Place> rule)
+    {
+        var before = place.Errors.Count;
+        rule(place);
+        place.Errors[before..].ForEach(error => place.Add(error));
+    }
+
+    /// <summary>Applies a rule for all objects once more, as Kubernetes does for the changes of some kinds. Where nothing was found it would find nothing.</summary>
+    public static void Again(this Place place, Action<Place> rule)
+    {
+        if (place.Errors.Count > 0)
+        {
+            rule(place);
+        }
+    }
+
     public static void NoneNegative(this Place owner, params ReadOnlySpan<string> fields) => owner.Each(fields, static field => field.NotNegative());
 
     /// <summary>An IP address; one <paramref name="forTraffic"/> may not lead back into the machine that sends to it.</summary>

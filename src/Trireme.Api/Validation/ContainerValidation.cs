@@ -11,10 +11,11 @@ internal sealed class ContainerValidation(Place pod, Dictionary<string, Place> v
     public void Validate()
     {
         pod["containers"].Require();
+        Claims(pod["resources"]["claims"]);
         foreach (var container in pod["containers"].Items)
         {
             Common(container);
-            Restart(container);
+            Restart(container, isInit: false);
             Hooks(container);
         }
 
@@ -23,7 +24,7 @@ internal sealed class ContainerValidation(Place pod, Dictionary<string, Place> v
             // They run one at a time.
             _hostPorts.Clear();
             Common(container);
-            Restart(container);
+            Restart(container, isInit: true);
             if (container["restartPolicy"].Text == "Always")
             {
                 Hooks(container);
@@ -158,12 +159,16 @@ internal sealed class ContainerValidation(Place pod, Dictionary<string, Place> v
         }
     }
 
-    /// <summary>KEP-5307.</summary>
-    private static void Restart(Place container)
+    /// <summary>KEP-5307. The rules of an init container without a policy are not looked at.</summary>
+    private static void Restart(Place container, bool isInit)
     {
         var (policy, rules) = (container["restartPolicy"], container["restartPolicyRules"]);
         policy.OneOf("Always", "Never", "OnFailure");
-        policy.RequiredIf(rules.IsSet && !policy.IsSet, "must specify restartPolicy when restart rules are used");
+        if (!policy.RequiredIf(rules.IsSet && !policy.IsSet, "must specify restartPolicy when restart rules are used") && isInit)
+        {
+            return;
+        }
+
         rules.MaxItems(20);
         foreach (var rule in rules.Items)
         {

@@ -80,7 +80,7 @@ internal static class DeviceValidation
         pool["resourceSliceCount"].Positive();
         pool["generation"].NotNegative("must be greater than or equal to zero");
         Nodes(spec, OnePlace, OnePlace + Several);
-        spec.With("").InvalidIf(spec["sharedCounters"].IsSet && spec["devices"].IsSet, "only one of `sharedCounters` or `devices` is allowed");
+        spec.With("").InvalidIf(spec["sharedCounters"] is { IsSet: true } or { WasEmpty: true } && spec["devices"] is { IsSet: true } or { WasEmpty: true }, "only one of `sharedCounters` or `devices` is allowed");
         Named(spec["sharedCounters"], 8).ForEach(Counters);
         Named(spec["devices"], 128).ForEach(device => Device(device, spec["perDeviceNodeSelection"].IsTrue));
     }

@@ -1,5 +1,7 @@
 using System.Text.RegularExpressions;
+using Trireme.Api.Documents;
 using Trireme.Api.Jobs;
+using Trireme.Api.Selectors;
 
 namespace Trireme.Api.Validation;
 
@@ -13,12 +15,7 @@ internal static partial class JobValidation
     public static void Job(Place job)
     {
         var (spec, name) = (job["spec"], job["metadata"]["name"]);
-        Spec(spec);
-        if (spec["selector"].IsSet || spec["manualSelector"].IsTrue)
-        {
-            spec["selector"].Require();
-            WorkloadValidation.Selector(spec, null);
-        }
+        SpecAndSelector(spec);
 
         // Pods of an Indexed Job are called by their index.
         if (IsIndexed(spec) && spec["completions"].Number > 0 && $"{name.Text}-{spec["completions"].Number - 1}" is var host)
@@ -27,10 +24,27 @@ internal static partial class JobValidation
         }
     }
 
+    /// <summary>Unless its author takes the risk, a job selects by nothing but the labels that the server gives its pods.</summary>
+    public static void Create(Place job)
+    {
+        var (selector, metadata) = (job["spec"]["selector"], job["metadata"]);
+        if (!job["spec"]["manualSelector"].IsTrue && selector.Value is ApiObject given && (selector with { Errors = [] }).LabelSelector())
+        {
+            var generated = new ApiObject();
+            foreach (var prefix in (string[])["", "batch.kubernetes.io/"])
+            {
+                (generated[prefix + "controller-uid"], generated[prefix + "job-name"]) = (metadata["uid"].Text, metadata["name"].Text);
+            }
+
+            selector.InvalidIf(!LabelRequirements.Of(given).Matches(generated), "`selector` not auto-generated");
+        }
+    }
+
     public static void Update(Place job, Place stored)
     {
         var (spec, old, status) = (job["spec"], stored["spec"], stored["status"]);
         var completions = spec["completions"];
+        spec.Again(SpecAndSelector);
         spec.Keep(old, "selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy");
         if (completions.Differs(old["completions"]) && completions.InvalidIf(!IsIndexed(spec), Checks.Immutable))
         {
@@ -87,6 +101,16 @@ internal static partial class JobValidation
         : zone.Split('/').All(p => p is not ("." or "..") && ZonePart().IsMatch(p)) && TimeZoneInfo.TryFindSystemTimeZoneById(zone, out _) ? [] : [$"unknown time zone {zone}"];
 
     private static bool IsIndexed(Place spec) => spec["completionMode"].Text == "Indexed";
+
+    private static void SpecAndSelector(Place spec)
+    {
+        Spec(spec);
+        if (spec["selector"].IsSet || spec["manualSelector"].IsTrue)
+        {
+            spec["selector"].Require();
+            WorkloadValidation.Selector(spec, null);
+        }
+    }
 
     private static void Spec(Place spec)
     {

@@ -28,6 +28,7 @@ internal static class MetadataValidation
     public static void Content(Place metadata)
     {
         var (finalizers, owners) = (metadata["finalizers"], metadata["ownerReferences"]);
+        metadata["generation"].NotNegative();
         metadata["labels"].Labels();
         metadata["annotations"].Annotations();
         finalizers.Items.ForEach(finalizer => finalizer.At(finalizers).Check(NameRules.QualifiedName));

@@ -104,7 +104,7 @@ public static class ObjectValidator
             })?.Invoke(root, old);
         }
 
-        MetadataValidation.Update(root["metadata"], old["metadata"]);
+        root["metadata"].Twice(metadata => MetadataValidation.Update(metadata, old["metadata"]));
         if (resource.IsCustom)
         {
             Custom(root, existing, resource, warn);

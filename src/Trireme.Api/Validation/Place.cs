@@ -34,6 +34,9 @@ internal readonly struct Place
 
     public SchemaNode? Schema => _name is null ? _schema : _schema?.Field(_name);
 
+    /// <summary>Whether it is missing because it was given as an empty list or map.</summary>
+    public bool WasEmpty { get; private init; }
+
     public bool IsSet => Value is not null;
 
     /// <summary>Whether it is missing, or a text or a list with nothing in it.</summary>
@@ -61,15 +64,16 @@ internal readonly struct Place
     public IEnumerable<(Place Key, Place Value)> Entries => Value is ApiObject map ? EntriesOf(map, this) : [];
 
     /// <summary>The value as messages print it.</summary>
-    public ApiNode Shown => PrintedValue.Show(Value, Schema, _name is not null && _schema?.TryGetField(_name, out var known) == true && known.IsPointer);
+    public ApiNode Shown => PrintedValue.Show(WasEmpty ? PrintedValue.Empty(Schema) : Value, Schema, _name is not null && _schema?.TryGetField(_name, out var known) == true && known.IsPointer);
 
-    public Place this[string field] =>
-        Value?[field] is var value && value is ApiObject or ApiArray ? new(value, Path.Child(field), Schema?.Field(field), Errors) : new(value, Path, Schema, Errors, field);
+    public Place this[string field] => Value?[field] is var value && value is ApiObject or ApiArray
+        ? new(value, Path.Child(field), Schema?.Field(field), Errors)
+        : new(value, Path, Schema, Errors, field) { WasEmpty = Value?.AsObject()?.WasEmpty(field) == true };
 
     public Place Key(string key) => new(Value?[key], Path.Key(key), Schema?.Items, Errors);
 
     /// <summary>This value under another path: Kubernetes names some fields otherwise than they are written.</summary>
-    public Place At(Place other) => new(Value, other.Path, Schema, Errors);
+    public Place At(Place other) => new(Value, other.Path, Schema, Errors) { WasEmpty = WasEmpty };
 
     /// <summary>Another value, printed as it is, under this path.</summary>
     public Place With(ApiNode? value) => new(value, _path, null, Errors, _name);

@@ -20,6 +20,7 @@ internal static class PodUpdateValidation
             return;
         }
 
+        Pairs(spec, old).ToList().ForEach(pair => pair.Now["image"].Require());
         var deadline = spec["activeDeadlineSeconds"];
         deadline.InvalidIf(deadline.Number > old["activeDeadlineSeconds"].Number, "must be less than or equal to previous value");
         deadline.InvalidIf(!deadline.IsSet && old["activeDeadlineSeconds"].IsSet, "must not update from a positive integer to nil value");

@@ -1,10 +1,13 @@
+using System.Text.RegularExpressions;
 using Trireme.Api.Pods;
 
 namespace Trireme.Api.Validation;
 
 /// <summary>Pods, and the templates of everything that makes them.</summary>
-internal static class PodValidation
+internal static partial class PodValidation
 {
+    private const string SearchFormat = @"_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*";
+
     /// <summary>Of all three lists.</summary>
     public static List<Place> Containers(Place spec) => [.. spec["initContainers"].Items, .. spec["containers"].Items, .. spec["ephemeralContainers"].Items];
 
@@ -31,12 +34,17 @@ internal static class PodValidation
 
     public static void Template(Place template)
     {
+        TemplateMetadata(template);
+        Spec(template["spec"]);
+        template["spec"]["ephemeralContainers"].Forbid("ephemeral containers not allowed in pod template");
+    }
+
+    public static void TemplateMetadata(Place template)
+    {
         var annotations = template["metadata"]["annotations"].At(template["annotations"]);
         template["metadata"]["labels"].At(template["labels"]).Labels();
         annotations.Annotations();
         Annotations(annotations, template["spec"]);
-        Spec(template["spec"]);
-        template["spec"]["ephemeralContainers"].Forbid("ephemeral containers not allowed in pod template");
     }
 
     private static void Annotations(Place annotations, Place spec)
@@ -109,7 +117,15 @@ internal static class PodValidation
         searches.InvalidIf(string.Join(' ', searches.Texts).Length > 2048, "must not have more than 2048 characters (including spaces) in the search list");
 
         // Underscores and the root are allowed here (KEP-4427).
-        searches.Items.ForEach(search => search.Check(name => name == "." ? [] : NameRules.Dns1123Subdomain(name.TrimEnd('.').Replace('_', 'a'))));
+        searches.Items.ForEach(search => _ = search.Text == "." || search.With(search.Text.TrimEnd('.')).Check(Search));
         config["options"].Items.ForEach(option => option.RequiredIf(option["name"].IsEmpty, "must not be empty"));
     }
+
+    private static string[] Search(string name) => name.Length > NameRules.SubdomainMaxLength ? [NameRules.MaxLength(NameRules.SubdomainMaxLength)]
+        : SearchName().IsMatch(name) ? []
+        : ["a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or '.', and must start and end with an alphanumeric character"
+            + $" (e.g. 'example.com', regex used for validation is '{SearchFormat}')"];
+
+    [GeneratedRegex("^" + SearchFormat + @"\z")]
+    private static partial Regex SearchName();
 }

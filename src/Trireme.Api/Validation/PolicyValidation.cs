@@ -16,22 +16,18 @@ internal static class PolicyValidation
 
     public static void Node(Place node)
     {
-        // Taints were an annotation once, and are still named so.
-        var (taints, ranges) = (node["spec"]["taints"].At(node["metadata"]["taints"]), node["spec"]["podCIDRs"]);
-        foreach (var taint in taints.Items)
-        {
-            taint["key"].Check(NameRules.QualifiedName);
-            taint["value"].Check(NameRules.LabelValue);
-            _ = taint["effect"].Require() && SchedulingValidation.Effect(taint["effect"]);
-        }
-
-        taints.Repeated(t => (t["key"].Text, t["effect"].Text)).ForEach(t => t.Add(FieldError.Duplicate(t.Path, t.Shown, "taints must be unique by key and effect pair")));
+        var ranges = node["spec"]["podCIDRs"];
+        Taints(node);
         ranges.Items.ForEach(range => range.Range());
         ranges.InvalidIf(Checks.RepeatsFamily(ranges.Texts), "may specify no more than one CIDR for each IP family");
     }
 
-    public static void UpdateNode(Place node, Place old) => old["spec"].Given("podCIDRs", "providerID").ForEach(field =>
-        node["spec"][field].ForbiddenIf(node["spec"][field].Differs(old["spec"][field]), $"node updates may not change {field.TrimEnd('s')} except from \"\" to valid"));
+    public static void UpdateNode(Place node, Place old)
+    {
+        node.Again(Taints);
+        old["spec"].Given("podCIDRs", "providerID").ForEach(field =>
+            node["spec"][field].ForbiddenIf(node["spec"][field].Differs(old["spec"][field]), $"node updates may not change {field.TrimEnd('s')} except from \"\" to valid"));
+    }
 
     public static void DisruptionBudget(Place budget)
     {
@@ -67,5 +63,19 @@ internal static class PolicyValidation
     {
         lease["spec"]["leaseDurationSeconds"].Positive("must be greater than 0");
         lease["spec"]["leaseTransitions"].NotNegative();
+    }
+
+    private static void Taints(Place node)
+    {
+        // Taints were an annotation once, and are still named so.
+        var taints = node["spec"]["taints"].At(node["metadata"]["taints"]);
+        foreach (var taint in taints.Items)
+        {
+            taint["key"].Check(NameRules.QualifiedName);
+            taint["value"].Check(NameRules.LabelValue);
+            _ = taint["effect"].Require() && SchedulingValidation.Effect(taint["effect"]);
+        }
+
+        taints.Repeated(t => (t["key"].Text, t["effect"].Text)).ForEach(t => t.Add(FieldError.Duplicate(t.Path, t.Shown, "taints must be unique by key and effect pair")));
     }
 }

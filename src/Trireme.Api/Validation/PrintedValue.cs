@@ -19,6 +19,9 @@ internal static class PrintedValue
 
     public static ApiNode Show(ApiNode? value, SchemaNode? schema, bool isPointer) => IsLarge(value) ? value! : Of(value, schema, isPointer);
 
+    /// <summary>A list or map with nothing in it.</summary>
+    public static ApiNode Empty(SchemaNode? schema) => schema?.Kind == SchemaKind.List ? new ApiArray() : new ApiObject();
+
     /// <summary>With every field that it lacks, a value can be fifty times as long.</summary>
     private static bool IsLarge(ApiNode? value) => value is ApiObject or ApiArray && value.ToUtf8().Length > 64 << 10;
 
@@ -80,7 +83,8 @@ internal static class PrintedValue
         foreach (var names in (listed.Any() ? listed : schema.Fields.Select(f => f.Name).Except(["metadata"])).Select(name => name.Split('=')))
         {
             var field = schema.Fields.FirstOrDefault(f => f.Name.Equals(names[^1], StringComparison.OrdinalIgnoreCase));
-            result.Set(char.ToUpperInvariant(names[0][0]) + names[0][1..], field is null ? ApiScalar.Null : Of(value?[field.Name], field.Schema, field.IsPointer));
+            var shown = field is null ? ApiScalar.Null : value?.AsObject()?.WasEmpty(field.Name) == true ? Empty(field.Schema) : Of(value?[field.Name], field.Schema, field.IsPointer);
+            result.Set(char.ToUpperInvariant(names[0][0]) + names[0][1..], shown);
         }
 
         // The one place where the server's type has another shape.

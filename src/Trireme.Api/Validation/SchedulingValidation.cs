@@ -30,7 +30,9 @@ internal static class SchedulingValidation
         how.InvalidIf(toleration["key"].IsEmpty && how.Text != "Exists", "operator must be Exists when `key` is empty, which means \"match all values and all keys\"");
         toleration["effect"].InvalidIf(toleration["tolerationSeconds"].IsSet && toleration["effect"].Text != "NoExecute", "effect must be 'NoExecute' when `tolerationSeconds` is set");
         Effect(toleration["effect"]);
-        if (how.OneOf("Equal", "Exists") && value.IsSet)
+
+        // Kubernetes names the two that compare numbers also while they are switched off.
+        if (how.UnsupportedIf(how.Text is "Lt" or "Gt", "Equal", "Exists", "Lt", "Gt") && how.OneOf("Equal", "Exists") && value.IsSet)
         {
             _ = value.At(how).InvalidIf(how.Text == "Exists", "value must be empty when `operator` is 'Exists'") && value.At(how).Check(NameRules.LabelValue);
         }

@@ -81,6 +81,7 @@ internal static class StorageValidation
     {
         var (spec, old) = (volume["spec"].At(volume), stored["spec"]);
         var (source, before) = (Source(spec), Source(old));
+        volume.Again(Volume);
         if (!before["csi"]["controllerExpandSecretRef"].IsSet)
         {
             PodUpdateValidation.Undo(source["csi"], before["csi"], "controllerExpandSecretRef");
@@ -161,6 +162,16 @@ internal static class StorageValidation
             driver["nodeID"].Require(id => id.Length > 256 ? ["must be 256 characters or less"] : []);
             driver["allocatable"]["count"].NotNegative();
             driver["topologyKeys"].Items.ForEach(key => key.At(driver).Require(NameRules.QualifiedName));
+        }
+    }
+
+    /// <summary>Of a driver that stays only the number of its volumes may change.</summary>
+    public static void UpdateDriversOfNode(Place root, Place stored)
+    {
+        var (drivers, before) = (root["spec"]["drivers"], stored["spec"]["drivers"].Items.ToLookup(driver => driver["name"].Text));
+        foreach (var driver in drivers.Items)
+        {
+            driver.At(drivers).InvalidIf(before[driver["name"].Text].Any(old => driver.Without("allocatable").Differs(old.Without("allocatable"))), Checks.Immutable);
         }
     }
 

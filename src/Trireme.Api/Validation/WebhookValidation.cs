@@ -119,7 +119,8 @@ internal static class WebhookValidation
     /// <summary>An expression must be there, compile, and have one of some types, if any are given.</summary>
     public static void Expression(Place expression, string missing, Func<string, CelProgram> compile, params string[] types)
     {
-        if (expression.RequiredIf(string.IsNullOrWhiteSpace(expression.Text), missing) && compile(expression.Text) is var program
+        expression = expression.With(expression.Text.Trim());
+        if (expression.RequiredIf(expression.IsEmpty, missing) && compile(expression.Text) is var program
             && expression.InvalidIf(program.Error is not null, "compilation failed: " + program.Error))
         {
             expression.InvalidIf(

@@ -70,6 +70,7 @@ internal static class WorkloadValidation
         if (spec["selector"].InvalidIf(!Selector(spec, "statefulset"), ""))
         {
             Template(AsPodsWillBe(spec), "StatefulSet");
+            spec["template"].Again(PodValidation.TemplateMetadata);
         }
     }
 

@@ -26,6 +26,9 @@ public static class VolumeClaims
     /// <summary>Finalizer of a volume that a claim may be bound to.</summary>
     public const string VolumeProtection = "kubernetes.io/pv-protection";
 
+    /// <summary>Finalizer that keeps a VolumeAttributesClass while claims or volumes name it.</summary>
+    public const string AttributesClassProtection = "kubernetes.io/vac-protection";
+
     private const string NoProvisioner = "kubernetes.io/no-provisioner";
 
     /// <summary>Whether the claim has its volume for good.</summary>

@@ -44,6 +44,11 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
         var name = spec.GetString("serviceAccountName") is { Length: > 0 } given ? given
             : spec.GetString("serviceAccount") is { Length: > 0 } old ? old : "default";
         spec.Set("serviceAccountName", name);
+        if (NameRules.PathSegmentName(name) is [_, ..] problems)
+        {
+            throw Forbidden(request, $"error looking up service account {request.Namespace}/{name}: invalid resource name \"{name}\": [{string.Join(' ', problems)}]");
+        }
+
         var account = await FindAsync(request, name, cancellationToken)
             ?? throw Forbidden(request, $"error looking up service account {request.Namespace}/{name}: serviceaccount \"{name}\" not found");
 

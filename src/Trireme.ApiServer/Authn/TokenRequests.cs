@@ -5,6 +5,7 @@ using Trireme.Api.Models.Authentication.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Schema;
+using Trireme.Api.Validation;
 using Trireme.ApiServer.Requests;
 using UserInfo = Trireme.ApiServer.Requests.UserInfo;
 
@@ -40,8 +41,7 @@ internal sealed class TokenRequests(TokenIssuer issuer, IReadOnlyList<string> ap
         if (seconds is < MinSeconds or > MaxSeconds)
         {
             var problem = seconds < MinSeconds ? "may not specify a duration less than 10 minutes" : "may not specify a duration larger than 2^32 seconds";
-            throw ApiStatusException.Create(
-                422, "Invalid", $"TokenRequest.authentication.k8s.io \"{info.Name}\" is invalid: spec.expirationSeconds: Invalid value: {seconds}: {problem}");
+            throw new ApiStatusException(ApiStatus.Invalid(new("authentication.k8s.io", "TokenRequest"), "", [FieldError.Invalid(FieldPath.Of("spec", "expirationSeconds"), seconds, problem)]));
         }
 
         var account = await DemandAsync<ServiceAccount>("serviceaccounts", info.Namespace, info.Name, null, http.RequestAborted);
@@ -66,7 +66,7 @@ internal sealed class TokenRequests(TokenIssuer issuer, IReadOnlyList<string> ap
         var (token, expires) = issuer.Issue(claims, spec.Audiences, lifetime);
         request.Kind = "TokenRequest";
         request.ApiVersion = "authentication.k8s.io/v1";
-        request.Metadata = new ObjectMeta { Name = info.Name, Namespace = info.Namespace, CreationTimestamp = time.GetUtcNow() };
+        request.Metadata = new ObjectMeta { Name = info.Name, Namespace = info.Namespace, Uid = account.Metadata.Uid, CreationTimestamp = time.GetUtcNow() };
         request.Status = new TokenRequestStatus { Token = token, ExpirationTimestamp = expires };
         http.Response.StatusCode = StatusCodes.Status201Created;
         await JsonAnswer.WriteAsync(http, request);
@@ -102,7 +102,8 @@ internal sealed class TokenRequests(TokenIssuer issuer, IReadOnlyList<string> ap
                 return claims with { Node = new BoundObject(node.Metadata.Name!, node.Metadata.Uid ?? "") };
 
             default:
-                throw new ApiStatusException(ApiStatus.BadRequest($"cannot bind token to object of type {reference.ApiVersion}, Kind={reference.Kind}"));
+                var version = reference.ApiVersion?.Contains('/', StringComparison.Ordinal) == true ? reference.ApiVersion : "/" + reference.ApiVersion;
+                throw new ApiStatusException(ApiStatus.BadRequest($"cannot bind token to object of type {version}, Kind={reference.Kind}"));
         }
     }
 

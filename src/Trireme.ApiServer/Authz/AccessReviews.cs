@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
+using Trireme.Api.Apply;
 using Trireme.Api.Documents;
 using Trireme.Api.Models.Authorization.V1;
 using Trireme.Api.Schema;
@@ -9,7 +10,7 @@ using Trireme.ApiServer.Requests;
 namespace Trireme.ApiServer.Authz;
 
 /// <summary>The reviews of <c>authorization.k8s.io</c>: questions about what somebody may do, which are answered and not stored.</summary>
-internal sealed class AccessReviews(IAuthorizer authorizer)
+internal sealed class AccessReviews(IAuthorizer authorizer, TimeProvider time)
 {
     /// <summary>Answers a review.</summary>
     public async Task HandleAsync(HttpContext http, RequestInfo info, UserInfo user)
@@ -109,7 +110,7 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
     }
 
     /// <summary>A review is decoded and validated as objects are, though never stored.</summary>
-    private static async Task<byte[]> ReadAsync(HttpContext http, RequestInfo info)
+    private async Task<byte[]> ReadAsync(HttpContext http, RequestInfo info)
     {
         var definition = BuiltInResources.Find(info.Group, info.Version, info.Resource)!;
         if (!ApiDocument.TryParse(await JsonAnswer.ReadBodyAsync(http), out var review, out var problem))
@@ -125,6 +126,7 @@ internal sealed class AccessReviews(IAuthorizer authorizer)
 
         findings.UnknownFields.ToList().ForEach(field => warnings.Add($"unknown field \"{field}\""));
         review.Metadata.Namespace = definition.Namespaced ? info.Namespace : null;
+        ServerSideApply.TrackCreate(review, definition, FieldManagers.Of(http), time.GetUtcNow());
         return ObjectValidator.ValidateReview(review, definition) is [_, ..] errors ? throw new ApiStatusException(ApiStatus.Invalid(new(info.Group, ""), "", errors)) : review.ToUtf8();
     }
 }

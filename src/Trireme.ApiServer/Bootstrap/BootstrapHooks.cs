@@ -1,6 +1,7 @@
 using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Documents;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.ApiServer.Requests;
@@ -88,9 +89,13 @@ internal sealed class BootstrapHooks
         }
     }
 
-    private Task EnsureFlowControlAsync(CancellationToken cancellationToken) => Task.WhenAll(
-        _objects.EnsureAsync(BootstrapPolicy.Embedded.PriorityLevels, null, cancellationToken),
-        _objects.EnsureAsync(BootstrapPolicy.Embedded.FlowSchemas, null, cancellationToken));
+    private async Task EnsureFlowControlAsync(CancellationToken cancellationToken)
+    {
+        // Levels first, so that no schema dangles for a moment.
+        var objects = new ObjectReconciler(_loopback, _registry, "api-priority-and-fairness-config-producer-v1");
+        await objects.EnsureAsync(BootstrapPolicy.Embedded.PriorityLevels, null, cancellationToken);
+        await objects.EnsureAsync(BootstrapPolicy.Embedded.FlowSchemas, null, cancellationToken);
+    }
 
     private async Task EnsureServiceAsync(CancellationToken cancellationToken)
     {
@@ -98,9 +103,25 @@ internal sealed class BootstrapHooks
         await _objects.EnsureAsync([ServiceRange.KubernetesService(range, _options.SecurePort)], null, cancellationToken);
         var cidr = $$$"""{"apiVersion":"networking.k8s.io/v1","kind":"ServiceCIDR","metadata":{"name":"kubernetes"},"spec":{"cidrs":["{{{range}}}"]}}""";
         var answer = await _loopback.SendAsync("POST", "/apis/networking.k8s.io/v1/servicecidrs", Encoding.UTF8.GetBytes(cidr), null, cancellationToken);
-        if (answer.Code != StatusCodes.Status409Conflict)
+        if (answer.Code == StatusCodes.Status409Conflict)
         {
-            answer.Demand();
+            answer = await _loopback.SendAsync("GET", "/apis/networking.k8s.io/v1/servicecidrs/kubernetes", default, null, cancellationToken);
+        }
+
+        // Addresses come from this range alone: no other is said to be ready.
+        var stored = ApiDocument.Parse(answer.Demand().Body);
+        if (stored.Spec?.GetArray("cidrs")?.Strings.Contains($"{range}") == true)
+        {
+            var ready = new ApiObject { ["type"] = "Ready", ["status"] = "True", ["message"] = "Kubernetes default Service CIDR is ready" };
+            try
+            {
+                await _loopback.ReportAsync(stored, "kubernetes-service-cidr-controller", ready, _time.GetUtcNow(), cancellationToken);
+            }
+            catch (ApiStatusException e)
+            {
+                // A policy that refuses this must not keep the server from getting ready.
+                _log.LogWarning("ServiceCIDR kubernetes is not marked as ready: {Cause}", e.Message);
+            }
         }
     }
 

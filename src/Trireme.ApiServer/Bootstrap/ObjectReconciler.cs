@@ -5,7 +5,10 @@ using Trireme.ApiServer.Requests;
 namespace Trireme.ApiServer.Bootstrap;
 
 /// <summary>Makes objects be there, and hold at least what they should; safe for many servers at once.</summary>
-internal sealed class ObjectReconciler(Loopback loopback, IResourceReader reader)
+/// <param name="loopback">The way to the registry.</param>
+/// <param name="reader">What is there.</param>
+/// <param name="manager">Who owns the fields of what is made; without one the server as such.</param>
+internal sealed class ObjectReconciler(Loopback loopback, IResourceReader reader, string manager = "")
 {
     private const int Parallelism = 16;
 
@@ -29,7 +32,7 @@ internal sealed class ObjectReconciler(Loopback loopback, IResourceReader reader
         var existing = cached is null ? null : ModelJson.Read<T>(cached.Json.Span);
         if (existing is null)
         {
-            var created = await loopback.CreateAsync(wanted, cancellationToken);
+            var created = await loopback.SendAsync("POST", $"{T.Resource.Path(wanted.Metadata.Namespace)}?fieldManager={manager}", ModelJson.ToUtf8(wanted), null, cancellationToken);
             if (created.Code != StatusCodes.Status409Conflict)
             {
                 created.Demand();

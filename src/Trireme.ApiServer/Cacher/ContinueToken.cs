@@ -67,7 +67,7 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start)
         }
         catch (Exception e) when (e is FormatException or JsonException or InvalidOperationException)
         {
-            error = "continue key is not valid: " + e.Message;
+            error = "continue key is not valid: " + (e is FormatException ? "illegal base64 data" : "it holds no token of this server");
             return false;
         }
 

@@ -100,7 +100,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
     {
         if (!ContinueToken.TryDecode(options.Continue, out var token, out var error))
         {
-            throw new ApiStatusException(ApiStatus.BadRequest(error));
+            throw new ApiStatusException(ApiStatus.BadRequest("invalid continue token: " + error));
         }
 
         var start = cache.Resource.Prefix + token.Start;

@@ -61,7 +61,8 @@ internal sealed record ReadOptions
         var limit = ParseNumber(query, "limit");
         if (!long.TryParse(versionText.Length == 0 ? "0" : versionText, NumberStyles.None, CultureInfo.InvariantCulture, out var version))
         {
-            throw Invalid(FieldError.Invalid(s_version, versionText, $"strconv.ParseUint: parsing \"{versionText}\": invalid syntax"));
+            var error = FieldError.Invalid(s_version, versionText, $"strconv.ParseUint: parsing \"{versionText}\": invalid syntax");
+            throw !watch ? new ApiStatusException(ApiStatus.BadRequest($"invalid resource version: {error}")) : Invalid(error);
         }
 
         CheckMatch(versionText, matchText, continueText, sendInitialEvents, watch);
@@ -89,54 +90,41 @@ internal sealed record ReadOptions
 
     private static void CheckMatch(string version, string match, string continueText, bool? sendInitialEvents, bool watch)
     {
-        if (watch)
+        List<FieldError>? errors = null;
+        Forbid(watch && sendInitialEvents is not null && match != "NotOlderThan", "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan");
+        if (match.Length > 0)
         {
-            if (sendInitialEvents is not null && match != "NotOlderThan")
+            Forbid(watch && sendInitialEvents is null, "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
+            Forbid(!watch && version.Length == 0, "resourceVersionMatch is forbidden unless resourceVersion is provided");
+            Forbid(continueText.Length > 0, "resourceVersionMatch is forbidden when continue is provided");
+            Forbid(!watch && match == "Exact" && version == "0", "resourceVersionMatch \"exact\" is forbidden for resourceVersion \"0\"");
+            if (match != "NotOlderThan" && (watch || match != "Exact"))
             {
-                throw Invalid(FieldError.Forbidden(s_match, "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"));
+                (errors ??= []).Add(FieldError.NotSupported(s_match, match, watch ? ["NotOlderThan"] : ["Exact", "NotOlderThan", ""]));
             }
-
-            if (sendInitialEvents is null && match.Length > 0)
-            {
-                throw Invalid(FieldError.Forbidden(s_match, "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided"));
-            }
-
-            return;
         }
 
-        if (sendInitialEvents is not null)
+        if (!watch && sendInitialEvents is not null)
         {
-            throw Invalid(FieldError.Forbidden(FieldPath.Of("sendInitialEvents"), "sendInitialEvents is forbidden for list"));
+            (errors ??= []).Add(FieldError.Forbidden(FieldPath.Of("sendInitialEvents"), "sendInitialEvents is forbidden for list"));
         }
 
-        if (continueText.Length > 0 && version is not ("" or "0"))
+        if (errors is not null)
+        {
+            throw new ApiStatusException(ApiStatus.InvalidOptions("ListOptions", errors));
+        }
+
+        if (!watch && continueText.Length > 0 && version is not ("" or "0"))
         {
             throw new ApiStatusException(ApiStatus.BadRequest("specifying resource version is not allowed when using continue"));
         }
 
-        if (match.Length == 0)
+        void Forbid(bool isWrong, string why)
         {
-            return;
-        }
-
-        if (match is not ("Exact" or "NotOlderThan"))
-        {
-            throw Invalid(FieldError.NotSupported(s_match, match, "Exact", "NotOlderThan", ""));
-        }
-
-        if (version.Length == 0)
-        {
-            throw Invalid(FieldError.Forbidden(s_match, "resourceVersionMatch is forbidden unless resourceVersion is provided"));
-        }
-
-        if (continueText.Length > 0)
-        {
-            throw Invalid(FieldError.Forbidden(s_match, "resourceVersionMatch is forbidden when continue is provided"));
-        }
-
-        if (match == "Exact" && version == "0")
-        {
-            throw Invalid(FieldError.Forbidden(s_match, "resourceVersionMatch \"exact\" is forbidden for resourceVersion \"0\""));
+            if (isWrong)
+            {
+                (errors ??= []).Add(FieldError.Forbidden(s_match, why));
+            }
         }
     }
 

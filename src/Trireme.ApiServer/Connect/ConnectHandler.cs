@@ -61,6 +61,7 @@ internal sealed class ConnectHandler(IHttpForwarder forwarder, IResourceReader r
     private async Task StreamAsync(HttpContext http, RequestInfo info)
     {
         var pod = await FindPodAsync(info, http.RequestAborted);
+        var container = info.Subresource is "exec" or "attach" ? PodContainers.Choose(pod, http.Request.Query["container"]) : "";
         if (string.IsNullOrEmpty(pod.Spec?.NodeName))
         {
             throw new ApiStatusException(ApiStatus.BadRequest($"pod {info.Name} does not have a host assigned"));
@@ -70,8 +71,8 @@ internal sealed class ConnectHandler(IHttpForwarder forwarder, IResourceReader r
         var query = http.Request.Query;
         var target = info.Subresource switch
         {
-            "exec" => kubelet.At(["exec", info.Namespace, info.Name, PodContainers.Choose(pod, query["container"])], ConnectQuery.Streams(query, withCommand: true)),
-            "attach" => kubelet.At(["attach", info.Namespace, info.Name, PodContainers.Choose(pod, query["container"])], ConnectQuery.Streams(query, withCommand: false)),
+            "exec" => kubelet.At(["exec", info.Namespace, info.Name, container], ConnectQuery.Streams(query, withCommand: true)),
+            "attach" => kubelet.At(["attach", info.Namespace, info.Name, container], ConnectQuery.Streams(query, withCommand: false)),
             _ => kubelet.At(["portForward", info.Namespace, info.Name], ConnectQuery.Ports(query)),
         };
         await ProxyAsync(http, target, transport.Invoker());
@@ -81,14 +82,16 @@ internal sealed class ConnectHandler(IHttpForwarder forwarder, IResourceReader r
     {
         var pod = await FindPodAsync(info, http.RequestAborted);
         var query = http.Request.Query;
+        ConnectQuery.CheckLogs(query, info.Name);
         var container = PodContainers.Choose(pod, query["container"]);
-        http.Response.ContentType = "text/plain";
         if (string.IsNullOrEmpty(pod.Spec?.NodeName))
         {
             // A pod without a node has said nothing yet.
+            http.Response.StatusCode = StatusCodes.Status204NoContent;
             return;
         }
 
+        http.Response.ContentType = "text/plain";
         var target = kubelets.Of(pod.Spec.NodeName).At(["containerLogs", info.Namespace, info.Name, container], ConnectQuery.Logs(query));
         using var request = new HttpRequestMessage(HttpMethod.Get, target);
         HttpResponseMessage response;

@@ -1,6 +1,10 @@
+using System.Globalization;
 using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Primitives;
+using Trireme.Api;
+using Trireme.Api.Validation;
+using Trireme.ApiServer.Requests;
 using Trireme.Component.Http;
 
 namespace Trireme.ApiServer.Connect;
@@ -9,6 +13,36 @@ namespace Trireme.ApiServer.Connect;
 internal static class ConnectQuery
 {
     private static readonly string[] s_logs = ["follow", "previous", "sinceSeconds", "sinceTime", "timestamps", "tailLines", "limitBytes", "stream"];
+
+    /// <summary>Checks the options of <c>pods/log</c>, so that the answer is the same wherever the pod is.</summary>
+    /// <exception cref="ApiStatusException">422: they are out of range, or contradict each other.</exception>
+    public static void CheckLogs(IQueryCollection query, string pod)
+    {
+        var errors = new List<FieldError>();
+        AtLeast("tailLines", 0, "must be greater than or equal to 0");
+        AtLeast("limitBytes", 1, "must be greater than 0");
+        if (query.ContainsKey("sinceSeconds") && query.ContainsKey("sinceTime"))
+        {
+            errors.Add(FieldError.Forbidden(FieldPath.Of(""), "at most one of `sinceTime` or `sinceSeconds` may be specified"));
+        }
+        else
+        {
+            AtLeast("sinceSeconds", 1, "must be greater than 0");
+        }
+
+        if (errors.Count > 0)
+        {
+            throw new ApiStatusException(ApiStatus.Invalid(new("", "PodLogOptions"), pod, errors));
+        }
+
+        void AtLeast(string name, long least, string why)
+        {
+            if (long.TryParse(query[name], CultureInfo.InvariantCulture, out var number) && number < least)
+            {
+                errors.Add(FieldError.Invalid(FieldPath.Of(name), number, why));
+            }
+        }
+    }
 
     /// <summary>Options of <c>pods/log</c>, under the same names.</summary>
     public static string Logs(IQueryCollection query) => Build(s_logs.SelectMany(name => query[name].Select(value => (name, value))));

@@ -48,6 +48,11 @@ internal sealed class ChangeReader(TimeProvider time)
         }
 
         var bytes = await JsonAnswer.ReadBodyAsync(request.Http);
+        if (mediaType == Merge && bytes.AsSpan().SequenceEqual("null"u8))
+        {
+            throw new ApiStatusException(ApiStatus.BadRequest("Invalid JSON Patch"));
+        }
+
         try
         {
             var patch = bytes.AsSpan().TrimStart(" \r\n\t"u8) is [(byte)'{' or (byte)'[', ..]
@@ -65,7 +70,8 @@ internal sealed class ChangeReader(TimeProvider time)
                 Merge => old => Document(MergePatch.Apply(old.Root, patch)),
                 _ => old => ApplyStrategic(request, old, patch),
             };
-            return old => Patched(request, old, apply);
+            return old => Patched(
+                request, old, apply, () => mediaType == Strategic ? PatchedText.OfStrategic(patch) : PatchedText.OfResult(apply(old!), patch, request.Resource.Definition));
         }
         catch (ApiDocumentException e)
         {
@@ -137,7 +143,7 @@ internal sealed class ChangeReader(TimeProvider time)
         return projected;
     }
 
-    private static ApiDocument Patched(WriteRequest request, ApiDocument? old, Func<ApiDocument, ApiDocument> apply)
+    private static ApiDocument Patched(WriteRequest request, ApiDocument? old, Func<ApiDocument, ApiDocument> apply, Func<string> shown)
     {
         if (old is null)
         {
@@ -145,12 +151,13 @@ internal sealed class ChangeReader(TimeProvider time)
         }
 
         var obj = apply(old);
+        RequestBody.CheckCustomKind(request, obj);
         if (obj.Kind != old.Kind || obj.ApiVersion != old.ApiVersion)
         {
-            throw new ApiStatusException(ApiStatus.BadRequest("a patch may not change kind or apiVersion"));
+            throw ObjectRules.Refused(request.Resource.Definition, "a patch may not change kind or apiVersion", shown);
         }
 
-        ObjectRules.CheckSchema(request, obj, [], () => apply(old).Root.ToString());
+        ObjectRules.CheckSchema(request, obj, [], shown);
         RequestBody.CheckIdentity(request, obj);
         return Project(request, old, obj);
     }

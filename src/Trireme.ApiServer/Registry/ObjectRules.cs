@@ -91,7 +91,8 @@ internal static class ObjectRules
         }
     }
 
-    private static ApiStatusException Refused(ResourceDefinition definition, string error, Func<string>? patched) => new(patched is null
+    /// <summary>The answer to an object that cannot be decoded; see <see cref="CheckSchema"/>.</summary>
+    public static ApiStatusException Refused(ResourceDefinition definition, string error, Func<string>? patched) => new(patched is null
         ? ApiStatus.CannotDecode(definition.GroupVersionKind, error)
         : ApiStatus.Invalid(new GroupKind("", ""), "", [FieldError.Invalid(FieldPath.Of("patch"), patched(), error)]));
 }

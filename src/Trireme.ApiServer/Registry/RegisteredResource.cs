@@ -38,6 +38,10 @@ internal sealed class RegisteredResource(WatchCache cache, ResourceStrategy stra
     /// <summary>A stored object in the served version.</summary>
     public ValueTask<ApiDocument> ToServedAsync(ApiDocument stored, CancellationToken cancellationToken) => Converter?.ToServedAsync(stored, cancellationToken) ?? new(stored);
 
+    /// <summary>What was written, as it will be read: without what the stored version of a custom resource has no place for. A webhook is not asked again.</summary>
+    public ApiDocument AsRead(ApiDocument written, byte[] stored) =>
+        Converter is CustomConverter { HasWebhook: false } custom && Definition.Version != Definition.StorageKind.Version ? ApiDocument.Parse(custom.ToServed(stored).Span) : written;
+
     /// <summary>If not, an update that changes nothing writes it anew: that is how a custom resource's storage is migrated.</summary>
     public bool IsInStorageVersion(ReadOnlySpan<byte> stored) => !Definition.IsCustom || ObjectScanner.TextEquals(stored, ["apiVersion"], Definition.StorageKind.ApiVersion);
 

@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
+using Trireme.Api.Validation;
 using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Requests;
 
@@ -21,7 +22,13 @@ internal static class RequestBody
     public static (ApiDocument Document, List<string> DuplicateFields) Read(WriteRequest request, byte[] bytes)
     {
         var duplicates = new List<string>();
-        return (Parse(request, bytes, MediaType(request.Http.Request.ContentType), duplicates), duplicates);
+        var obj = Parse(request, bytes, MediaType(request.Http.Request.ContentType), duplicates);
+        if (request.Info.Subresource != "scale")
+        {
+            CheckCustomKind(request, obj);
+        }
+
+        return (obj, duplicates);
     }
 
     /// <summary>Media type without its parameters; JSON when the client gave none.</summary>
@@ -61,6 +68,17 @@ internal static class RequestBody
             var (group, version) = apiVersion.Split('/') is [var name, var number] ? (name.Split('.')[0], number) : ("core", apiVersion);
             throw new ApiStatusException(ApiStatus.BadRequest(
                 $"{obj.Kind} in version \"{version}\" cannot be handled as a {kind}: converting ({version}.{obj.Kind}) to ({group}.{kind}): unknown conversion"));
+        }
+    }
+
+    /// <summary>A custom resource is decoded whatever kind it claims to be: another one is a matter of validation.</summary>
+    /// <exception cref="ApiStatusException">422: it is of another kind.</exception>
+    public static void CheckCustomKind(WriteRequest request, ApiDocument obj)
+    {
+        if (request.Resource.Definition is { IsCustom: true } definition && obj.Kind.Length > 0 && obj.Kind != definition.Kind)
+        {
+            var error = FieldError.Invalid(FieldPath.Of("kind"), obj.Kind, $"must be {definition.Kind}");
+            throw new ApiStatusException(ApiStatus.Invalid(new(definition.Group, obj.Kind), obj.Metadata.Name ?? "", [error]));
         }
     }
 

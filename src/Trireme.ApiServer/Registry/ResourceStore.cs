@@ -113,13 +113,13 @@ internal sealed partial class ResourceStore(
             DemandFits(request, candidate, changes);
             if (request.DryRun)
             {
-                return (await store.GetAsync(key, null, request.Cancelled)).Entry is null ? candidate : null;
+                return (await store.GetAsync(key, null, request.Cancelled)).Entry is null ? resource.Strategy.AsCreated(resource.AsRead(candidate, bytes)) : null;
             }
 
             var outcome = await commits.CommitAsync(request, changes);
             if (outcome.Succeeded)
             {
-                return WithVersion(candidate, outcome.Revision);
+                return WithVersion(resource.Strategy.AsCreated(resource.AsRead(candidate, bytes)), outcome.Revision);
             }
 
             if (outcome.Current[0] is not null)
@@ -181,7 +181,7 @@ internal sealed partial class ResourceStore(
 
         ObjectRules.CheckDepth(obj);
         CheckVersion(request, name, obj, old);
-        KeepMetadata(obj, old);
+        KeepMetadata(request, obj, old);
         ObjectRules.ApplyDefaults(obj, resource.Definition);
         TrackFields(request, obj, old);
         var admitted = Admit(request, AdmissionOperation.Update, obj, old);
@@ -218,7 +218,7 @@ internal sealed partial class ResourceStore(
         if (request.DryRun || (!remove && !entry.IsOutdated && ApiDocument.DeepEquals(obj, old) && request.Resource.IsInStorageVersion(entry.Value.Span)))
         {
             // Nothing would be compared by a commit, so only the store's own version can answer.
-            return fresh ? (WithVersion(obj, entry.ModRevision), false) : null;
+            return fresh ? (WithVersion(request.Resource.AsRead(obj, bytes), entry.ModRevision), false) : null;
         }
 
         var changes = new ChangeSet(root);
@@ -246,7 +246,7 @@ internal sealed partial class ResourceStore(
         var outcome = await commits.CommitAsync(request, changes);
         if (outcome.Succeeded)
         {
-            return (WithVersion(obj, outcome.Revision), false);
+            return (WithVersion(request.Resource.AsRead(obj, bytes), outcome.Revision), false);
         }
 
         if (outcome.Current[0]?.ModRevision == entry.ModRevision)
@@ -349,7 +349,7 @@ internal sealed partial class ResourceStore(
         metadata.DeletionTimestamp = null;
         metadata.DeletionGracePeriodSeconds = null;
         metadata.Node!.Remove("selfLink");
-        metadata.Generation = request.Resource.Definition.TracksGeneration || request.Resource.Definition.IsCustom ? 1 : 0;
+        metadata.Generation = request.Resource.Definition.TracksGeneration || request.Resource.Definition.IsCustom ? 1 : metadata.Generation;
     }
 
     private static void CheckVersion(WriteRequest request, string name, ApiDocument obj, ApiDocument old)
@@ -375,7 +375,7 @@ internal sealed partial class ResourceStore(
         }
     }
 
-    private static void KeepMetadata(ApiDocument obj, ApiDocument old)
+    private static void KeepMetadata(WriteRequest request, ApiDocument obj, ApiDocument old)
     {
         var metadata = obj.Metadata;
         metadata.Name ??= old.Metadata.Name;
@@ -386,8 +386,13 @@ internal sealed partial class ResourceStore(
         metadata.DeletionGracePeriodSeconds = old.Metadata.DeletionGracePeriodSeconds;
         metadata.GenerateName = old.Metadata.GenerateName;
         metadata.Generation = old.Metadata.Generation;
-        metadata.ManagedFields ??= (ApiArray?)old.Metadata.ManagedFields?.DeepClone();
         metadata.Node!.Remove("selfLink");
+
+        // After an apply no owners mean that the last one has given up its last field.
+        if (!request.IsApply)
+        {
+            metadata.ManagedFields ??= (ApiArray?)old.Metadata.ManagedFields?.DeepClone();
+        }
     }
 
     /// <summary>An apply has said already who owns what.</summary>

@@ -22,9 +22,6 @@ internal class ResourceStrategy
     /// <summary>Right for every kind without peculiarities.</summary>
     public static ResourceStrategy Default { get; } = new();
 
-    /// <summary>Whether the answer to a deletion is the object instead of a Status.</summary>
-    public virtual bool ReturnsDeletedObject => false;
-
     /// <summary>Sets what the server owns in a new object, after defaulting and mutating admission, before validation.</summary>
     public virtual void PrepareForCreate(WriteRequest request, ApiDocument obj)
     {
@@ -34,6 +31,9 @@ internal class ResourceStrategy
             obj["status"] = request.Resource.Definition.Schema.Root.Field("status") is { TypeName: not null } status ? ObjectDecoder.Zero(status) : null;
         }
     }
+
+    /// <summary>What its maker is told of a new object.</summary>
+    public virtual ApiDocument AsCreated(ApiDocument obj) => obj;
 
     /// <summary>Takes from the old object what an update of the main resource must not change.</summary>
     public virtual void PrepareForUpdate(WriteRequest request, ApiDocument obj, ApiDocument old)

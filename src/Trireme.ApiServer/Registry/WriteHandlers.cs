@@ -42,7 +42,7 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
             request.Warn("child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this warning");
         }
 
-        if (deleted && !request.Resource.Strategy.ReturnsDeletedObject)
+        if (deleted && !request.Resource.Definition.ReturnsDeletedObject)
         {
             await ObjectResponse.WriteAsync(
                 request.Http, ApiStatus.Deleted(request.Resource.Definition.GroupResource, request.Info.Name, obj.Metadata.Uid));

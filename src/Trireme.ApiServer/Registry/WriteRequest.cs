@@ -99,7 +99,7 @@ internal sealed class WriteRequest
                 "Strict" => FieldValidation.Strict,
                 _ => throw NotSupported(options, "fieldValidation", validation, "", "Ignore", "Strict", "Warn"),
             },
-            FieldManager = query["fieldManager"].ToString() is { Length: > 0 } manager ? manager : DefaultManager(http),
+            FieldManager = FieldManagers.Of(http),
             Force = query["force"].IsSet(),
             IsApply = isApply,
             Term = ParseTerm(http.Request.Headers[LeaseTerm.Header].ToString()),
@@ -123,14 +123,6 @@ internal sealed class WriteRequest
 
     /// <summary>Adds a Warning header, which kubectl shows to its user: once, also when a conflict makes the server compute the change again.</summary>
     public void Warn(string text) => (_warnings ??= new(Http)).Add(text);
-
-    /// <summary>What Kubernetes takes for the name of a client that gives none: its program's name.</summary>
-    private static string DefaultManager(HttpContext http)
-    {
-        var agent = http.Request.Headers.UserAgent.ToString();
-        var slash = agent.IndexOf('/', StringComparison.Ordinal);
-        return slash > 0 ? agent[..slash] : agent.Length > 0 ? agent : "unknown";
-    }
 
     private static string OptionsOf(string verb) => verb switch
     {

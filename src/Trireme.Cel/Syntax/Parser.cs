@@ -60,7 +60,7 @@ internal sealed class Parser(List<Token> tokens)
     {
         var parser = new Parser(source.Length <= MaxLength ? Lexer.Split(source) : throw new CelException($"expression code point size exceeds limit: size: {source.Length}, limit {MaxLength}"));
         var expr = parser.Expression();
-        return parser.Next.Text == Token.End ? expr : throw parser.Mismatch(Token.End);
+        return parser.Next.Text == Token.End ? expr : throw parser.Surplus();
     }
 
     internal static int Deeper(int depth, int offset) => depth < MaxDepth ? depth + 1 : throw new CelException($"expression recursion limit exceeded: {MaxDepth}", offset);
@@ -213,6 +213,9 @@ internal sealed class Parser(List<Token> tokens)
     private T Before<T>(T read, string text) => Take(text) ? read : throw Mismatch($"'{text}'");
 
     private bool Take(string text) => Next.Text == text && ++_next > 0;
+
+    /// <summary>Something follows the end. One word alone is named as one too many.</summary>
+    private CelException Surplus() => tokens[_next + 1].Text == Token.End ? new($"Syntax error: extraneous input '{Next.Text}' expecting {Token.End}", Next.Offset) : Mismatch(Token.End);
 
     private CelException Mismatch(string expected) => new($"Syntax error: mismatched input '{Next.Text}' expecting {expected}", Next.Offset);
 }

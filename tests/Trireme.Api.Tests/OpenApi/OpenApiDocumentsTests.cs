@@ -31,6 +31,15 @@ public sealed class OpenApiDocumentsTests
         Assert.Equal("""{"group":"apps","kind":"Deployment","version":"v1"}""", patch["x-kubernetes-group-version-kind"]!.ToString());
     }
 
+    [Theory]
+    [InlineData("/api/v1/namespaces/{namespace}/pods/{name}", "get", "readCoreV1NamespacedPod")]
+    [InlineData("/api/v1/namespaces/{namespace}/pods", "delete", "deleteCoreV1CollectionNamespacedPod")]
+    [InlineData("/api/v1/namespaces/{namespace}/pods/{name}/status", "put", "replaceCoreV1NamespacedPodStatus")]
+    [InlineData("/api/v1/nodes/{name}/proxy/{path}", "head", "connectCoreV1HeadNodeProxyWithPath")]
+    [InlineData("/api/v1/watch/pods", "get", "watchCoreV1PodListForAllNamespaces")]
+    public void Operations_have_the_names_that_generated_clients_give_their_methods(string path, string method, string name) =>
+        Assert.Equal(name, Document("", "v1").Find("paths", path, method, "operationId")?.AsString());
+
     [Fact]
     public void Schemas_carry_the_extensions_that_clients_merge_by()
     {

@@ -140,7 +140,7 @@ public sealed class ListTests
     [InlineData("resourceVersionMatch=Exact", 422)]
     [InlineData("resourceVersion=0&resourceVersionMatch=Exact", 422)]
     [InlineData("resourceVersion=5&resourceVersionMatch=Newest", 422)]
-    [InlineData("resourceVersion=abc", 422)]
+    [InlineData("resourceVersion=abc", 400)]
     [InlineData("continue=!!!", 400)]
     [InlineData("continue=e30", 400)]
     [InlineData("limit=x", 400)]

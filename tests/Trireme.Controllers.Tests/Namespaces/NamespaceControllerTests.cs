@@ -62,6 +62,7 @@ public sealed class NamespaceControllerTests
                 BackoffLimitPerIndex = 1,
                 BackoffLimit = int.MaxValue,
                 Suspend = true,
+                ManualSelector = true,
                 Selector = new LabelSelector { MatchLabels = new() { ["j"] = "j" } },
                 Template = new PodTemplateSpec
                 {

@@ -1,5 +1,6 @@
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Api.Models.Storage.V1;
 using Trireme.Api.Volumes;
 using Trireme.Controllers.PersistentVolumes;
 
@@ -43,6 +44,31 @@ public sealed class StorageProtectionTests
         await harness.StaysAsync(() => harness.Api.Peek<PersistentVolume>(null, "v") is not null, TimeSpan.FromSeconds(3));
         await harness.Api.DeleteAsync<PersistentVolumeClaim>(Objects.Ns, "c", null, harness.Token);
         await harness.UntilAsync(() => harness.Api.Peek<PersistentVolume>(null, "v") is null);
+    }
+
+    [Fact]
+    public async Task A_deleted_class_of_attributes_stays_until_neither_claim_nor_volume_names_it()
+    {
+        await using var harness = await StartAsync();
+        var (claim, volume) = (Claim("c", "5Gi"), Volume("v"));
+        (claim.Spec!.VolumeAttributesClassName, volume.Spec!.VolumeAttributesClassName) = ("of-claim", "of-volume");
+        (volume.Spec.HostPath, volume.Spec.Csi) = (null, new() { Driver = "d", VolumeHandle = "h" });
+        harness.Api.Seed(claim);
+        harness.Api.Seed(volume);
+        foreach (var name in (string[])["of-claim", "of-volume", "unused"])
+        {
+            harness.Api.Seed(new VolumeAttributesClass { Metadata = new ObjectMeta { Name = name }, DriverName = "d", Parameters = new() { ["iops"] = "1" } });
+            await harness.UntilAsync(() => Class(name)?.Metadata.Finalizers?.Contains(VolumeClaims.AttributesClassProtection) == true);
+            await harness.Api.DeleteAsync<VolumeAttributesClass>(null, name, null, harness.Token);
+        }
+
+        await harness.UntilAsync(() => Class("unused") is null);
+        await harness.StaysAsync(() => Class("of-claim") is not null && Class("of-volume") is not null, TimeSpan.FromSeconds(3));
+        harness.Api.Remove<PersistentVolumeClaim>(Objects.Ns, "c");
+        harness.Api.Remove<PersistentVolume>(null, "v");
+        await harness.UntilAsync(() => Class("of-claim") is null && Class("of-volume") is null);
+
+        VolumeAttributesClass? Class(string name) => harness.Api.Peek<VolumeAttributesClass>(null, name);
     }
 
     [Fact]
@@ -145,6 +171,7 @@ public sealed class StorageProtectionTests
         harness.Add(c => new PersistentVolumeController(c));
         harness.Add(c => new ClaimProtectionController(c));
         harness.Add(c => new VolumeProtectionController(c));
+        harness.Add(c => new AttributesClassProtectionController(c));
         harness.Add(c => new EphemeralVolumeController(c));
         await harness.StartAsync();
         return harness;

@@ -63,7 +63,7 @@ internal sealed class InProcessServer : IAsyncDisposable
             _registry,
             _connect,
             new MetricsHandler(_registry, _usage, _time),
-            new AccessReviews(authorizer),
+            new AccessReviews(authorizer, _time),
             new IdentityReviews(tokens, s_audiences, _time),
             new TokenRequests(new TokenIssuer(s_keys, Issuer, _time), s_audiences, options.ServiceAccountMaxTokenExpiration, _registry, _time),
             new DiscoveryHandler(() => _registry.Definitions, "localhost", []),

@@ -1,3 +1,4 @@
+using Trireme.Api.Apply;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.ApiServer.CustomResources;
@@ -11,8 +12,27 @@ namespace Trireme.ApiServer.Registry.Strategies;
 /// <remarks>A server that has not yet heard of a definition reads consistently before it answers that a resource is unknown.</remarks>
 internal sealed class CustomResourceDefinitionStrategy(IResourceReader reader, TimeProvider time) : ResourceStrategy
 {
+    private const string Server = "kube-apiserver";
+
     /// <inheritdoc/>
-    public override void PrepareForCreate(WriteRequest request, ApiDocument obj) => obj["status"] = Establish(obj, []);
+    public override void PrepareForCreate(WriteRequest request, ApiDocument obj)
+    {
+        var status = Establish(obj, []);
+        obj["status"] = status;
+
+        // Names and conditions are the server's word, not the client's.
+        var unnamed = new ApiObject { ["conditions"] = ApiScalar.Null, ["acceptedNames"] = new ApiObject { ["plural"] = "", ["kind"] = "" }, ["storedVersions"] = status["storedVersions"] };
+        ServerSideApply.TrackUpdate(With(unnamed), With(status), request.Resource.Definition, Server, "status", time.GetUtcNow());
+
+        ApiDocument With(ApiObject part) => new(new ApiObject { ["metadata"] = obj["metadata"], ["status"] = part });
+    }
+
+    /// <summary>Kubernetes accepts the names in a write of its own, a moment later: the answer to a creation has the owners that the client has brought about.</summary>
+    public override ApiDocument AsCreated(ApiDocument obj)
+    {
+        obj.Metadata.ManagedFields?.RemoveAll(entry => (entry["manager"]?.AsString(), entry["subresource"]?.AsString()) is (Server, "status"));
+        return obj;
+    }
 
     public override bool BlocksDeletion(ApiDocument obj) => !obj.Metadata.IsTerminating || base.BlocksDeletion(obj);
 

@@ -5,8 +5,6 @@ namespace Trireme.ApiServer.Registry.Strategies;
 /// <summary>A claim begins as pending; its two fields for a source of data say the same (KEP-1495).</summary>
 internal sealed class PersistentVolumeClaimStrategy : ResourceStrategy
 {
-    public override bool ReturnsDeletedObject => true;
-
     public override void PrepareForCreate(WriteRequest request, ApiDocument obj)
     {
         obj["status"] = new ApiObject { { "phase", "Pending" } };

@@ -8,8 +8,6 @@ internal sealed class PersistentVolumeStrategy(TimeProvider time) : ResourceStra
 {
     private const string Since = "lastPhaseTransitionTime";
 
-    public override bool ReturnsDeletedObject => true;
-
     public override void PrepareForCreate(WriteRequest request, ApiDocument obj) => obj["status"] = new ApiObject { { "phase", "Pending" }, { Since, KubernetesTime.Format(time.GetUtcNow()) } };
 
     public override ApiDocument? Project(WriteRequest request, string subresource, ApiDocument old, ApiDocument incoming)

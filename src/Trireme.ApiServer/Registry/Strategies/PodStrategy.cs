@@ -9,9 +9,6 @@ namespace Trireme.ApiServer.Registry.Strategies;
 internal sealed class PodStrategy(TimeProvider time) : ResourceStrategy
 {
     /// <inheritdoc/>
-    public override bool ReturnsDeletedObject => true;
-
-    /// <inheritdoc/>
     public override void PrepareForCreate(WriteRequest request, ApiDocument obj)
     {
         MirrorServiceAccount(obj);

@@ -17,9 +17,6 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
     private readonly IPNetwork _range = ServiceRange.Parse(options.ServiceClusterIpRange);
 
     /// <inheritdoc/>
-    public override bool ReturnsDeletedObject => true;
-
-    /// <inheritdoc/>
     public override bool Allocates => true;
 
     /// <summary>What only the old type needed goes with it, unless the client has set it anew: that is refused.</summary>
