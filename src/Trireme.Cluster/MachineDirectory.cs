@@ -41,7 +41,7 @@ public sealed record MachineDirectory(string Root)
     public string AuditWebhook => Path.Combine(Webhooks, "audit.conf");
 
     /// <summary>The files that are in <see cref="Webhooks"/> now. They hold credentials.</summary>
-    public string[] WebhookFiles() => Directory.Exists(Webhooks) ? Directory.GetFiles(Webhooks) : [];
+    public string[] WebhookFiles() => Directory.Exists(Webhooks) ? Directory.GetFiles(Webhooks, "*", SearchOption.AllDirectories) : [];
 
     /// <summary>What people have written for this machine's API server, as far as it is there: a server made from a snapshot must not be more open than this one.</summary>
     public IEnumerable<string> ApiServerSettings() => new[] { EncryptionConfig, AuthenticationConfig, AuthorizationConfig, AuditPolicy, TracingConfig }.Concat(WebhookFiles()).Where(File.Exists);

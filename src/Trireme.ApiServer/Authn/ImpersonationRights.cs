@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Requests;
+using Trireme.Component.Certificates;
 
 namespace Trireme.ApiServer.Authn;
 
@@ -18,12 +19,21 @@ internal sealed partial class ImpersonationRights(IAuthorizer authorizer, UserIn
     /// <summary>From so many groups or extras on, one question for all of them is tried first: each may be a call of a webhook.</summary>
     private const int Many = 4;
 
+    // Groups about which no authorization webhook is asked.
+    private static readonly string[] s_beyondWebhooks = [UserInfo.SystemMasters, ClusterIdentities.Administrators, ClusterIdentities.Supervisors];
+
     private string? Node => wanted.Name.StartsWith(UserInfo.NodeUserPrefix, StringComparison.Ordinal) ? wanted.Name[UserInfo.NodeUserPrefix.Length..] : null;
 
     /// <returns>As whom the request goes on, and the verb that allowed it if that was a constrained one.</returns>
     /// <exception cref="ApiStatusException">403: no; 500: an authorizer failed.</exception>
     public async Task<(UserInfo User, string? Constraint)> DemandAsync(RequestInfo info)
     {
+        // This comes before flow control: strangers are not to keep a webhook busy until it fails for others.
+        if (real.IsIn(UserInfo.AllUnauthenticated))
+        {
+            throw ForbiddenStatus.Create(new AuthorizationAttributes { User = real, Verb = "impersonate", IsResourceRequest = true, Resource = "users", Name = wanted.Name }, "");
+        }
+
         ApiStatusException? nearest = null;
         List<(string Mode, ApiStatusException Refusal)> wrongRequest = [];
         foreach (var mode in Modes())
@@ -101,7 +111,7 @@ internal sealed partial class ImpersonationRights(IAuthorizer authorizer, UserIn
     }
 
     private ApiStatusException? NeverConstrained(AuthorizationAttributes groups, AuthorizationAttributes extras) =>
-        wanted.IsIn(UserInfo.SystemMasters) ? ForbiddenStatus.Create(groups with { Name = UserInfo.SystemMasters }, "impersonating the system:masters group is not allowed")
+        Array.Find(s_beyondWebhooks, wanted.IsIn) is { } group ? ForbiddenStatus.Create(groups with { Name = group }, $"impersonating the {group} group is not allowed")
         : wanted.Extra.Keys.FirstOrDefault(key => !DomainPrefixedPath().IsMatch(key)) is { } wrong
             ? ForbiddenStatus.Create(extras, $"impersonating an invalid key in extra is not allowed: \"{wrong}\" must be a domain-prefixed path (such as \"acme.io/foo\")")
         : wanted.Extra.Values.Any(values => values.Contains("")) ? ForbiddenStatus.Create(extras, "impersonating the empty string value in extra is not allowed")

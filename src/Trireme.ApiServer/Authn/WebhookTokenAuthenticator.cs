@@ -14,7 +14,7 @@ public sealed record TokenWebhookOptions(string ConfigFile)
     /// <summary>Of the TokenReview that is sent: <c>v1</c> or <c>v1beta1</c>.</summary>
     public string Version { get; init; } = "v1";
 
-    /// <summary>How long an answer is believed, a yes as well as a no.</summary>
+    /// <summary>How long an answer is believed; a no for ten seconds at most.</summary>
     public TimeSpan CacheTtl { get; init; } = TimeSpan.FromMinutes(2);
 }
 
@@ -22,6 +22,9 @@ public sealed record TokenWebhookOptions(string ConfigFile)
 internal sealed class WebhookTokenAuthenticator : ITokenAuthenticator
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(10);
+
+    // Short, so that a flood of made-up tokens pushes its own answers out of the memory, and not those for people.
+    private static readonly TimeSpan s_refusalTtl = TimeSpan.FromSeconds(10);
 
     private readonly string _apiVersion;
     private readonly IReadOnlyList<string> _apiAudiences;
@@ -35,7 +38,8 @@ internal sealed class WebhookTokenAuthenticator : ITokenAuthenticator
             "trireme_authentication_webhook_duration_seconds", "How long calls of the token webhook took, in seconds, by how they ended.", MetricsRegistry.LatencyBuckets, "result");
         (_apiVersion, _apiAudiences) = ("authentication.k8s.io/" + options.Version, apiAudiences);
         _endpoint = WebhookEndpoint.Follow(options.ConfigFile, mayBePlain: false, time, log);
-        _caller = new(s_timeout, _ => options.CacheTtl, (result, took) => seconds.With(result).Observe(took), time);
+        _caller = new(s_timeout, status => status.GetBoolean("authenticated") == true || options.CacheTtl < s_refusalTtl ? options.CacheTtl : s_refusalTtl,
+            (result, took) => seconds.With(result).Observe(took), time);
     }
 
     public async ValueTask<AuthenticationResult> AuthenticateAsync(string token, IReadOnlyList<string> audiences, CancellationToken cancellationToken)

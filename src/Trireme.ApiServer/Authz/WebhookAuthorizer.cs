@@ -14,6 +14,7 @@ namespace Trireme.ApiServer.Authz;
 internal sealed class WebhookAuthorizer : IAuthorizer
 {
     private const string Type = "Webhook";
+    private const int MaxHeldThreads = 32;
     private static readonly TimeSpan s_complainEvery = TimeSpan.FromSeconds(10);
 
     private readonly string _name, _version, _kubeconfig;
@@ -25,6 +26,7 @@ internal sealed class WebhookAuthorizer : IAuthorizer
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private long _complainedAt;
+    private int _heldThreads;
 
     /// <exception cref="FormatException">The settings cannot work.</exception>
     public WebhookAuthorizer(string name, ApiObject settings, string directory, WebhookAuthorizerMetrics metrics, TimeProvider time, ILogger log)
@@ -53,8 +55,20 @@ internal sealed class WebhookAuthorizer : IAuthorizer
         _endpoint = new(() => WebhookEndpoint.Follow(_kubeconfig, mayBePlain: false, time, log), LazyThreadSafetyMode.PublicationOnly);
     }
 
-    /// <summary>Holds the thread while the webhook is asked.</summary>
-    public Authorization Authorize(AuthorizationAttributes attributes) => AuthorizeAsync(attributes, CancellationToken.None).AsTask().GetAwaiter().GetResult();
+    /// <summary>Holds the thread while the webhook is asked; a webhook that hangs gets only so many.</summary>
+    public Authorization Authorize(AuthorizationAttributes attributes)
+    {
+        try
+        {
+            return Interlocked.Increment(ref _heldThreads) > MaxHeldThreads
+                ? Failed($"{MaxHeldThreads} expressions of admission wait for it already")
+                : AuthorizeAsync(attributes, CancellationToken.None).AsTask().GetAwaiter().GetResult();
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _heldThreads);
+        }
+    }
 
     public async ValueTask<Authorization> AuthorizeAsync(AuthorizationAttributes attributes, CancellationToken cancellationToken)
     {

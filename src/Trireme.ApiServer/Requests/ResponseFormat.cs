@@ -137,7 +137,7 @@ internal readonly struct ResponseFormat
                 "PartialObjectMetadata" or "PartialObjectMetadataList" => ResponseShape.PartialObjectMetadata,
                 _ => null,
             };
-            return shape is null ? null : new Choice(shape.Value, type is ProtobufDecoder.MediaType, quality, isWildcard);
+            return shape is null || (quality <= 0 && type is ProtobufDecoder.MediaType) ? null : new Choice(shape.Value, type is ProtobufDecoder.MediaType, quality, isWildcard);
         }
     }
 }

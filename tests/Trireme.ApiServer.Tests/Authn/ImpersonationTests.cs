@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.ApiServer.Authn;
+using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Tests.Authn;
@@ -38,6 +39,7 @@ public sealed class ImpersonationTests
     [InlineData($"{OnPods}|{Bob}", "User=bob Extra-scopes=c", "invalid key in extra")]
     [InlineData($"{OnPods}|{Bob}{Groups}dev", "User=bob Group=dev Group=ops", "resource \"groups\"")]
     [InlineData($"{OnPods}|{Bob}{Groups}*", "User=bob Group=a Group=b Group=c Group=system:masters", "the system:masters group is not allowed")]
+    [InlineData($"{OnPods}|{Bob}{Groups}trireme:cluster-admins", "User=bob Group=trireme:cluster-admins", "the trireme:cluster-admins group is not allowed")]
     [InlineData($"{OnPods}|impersonate:user-info authentication.k8s.io/users /system:node:n1", "User=system:node:n1", "cannot impersonate resource")]
     [InlineData(Account, "User=system:serviceaccount:a:b Group=dev", "cannot impersonate resource \"serviceaccounts\"")]
     [InlineData(OwnNode, "User=system:node:n2", "cannot impersonate resource")]
@@ -48,6 +50,22 @@ public sealed class ImpersonationTests
         var refused = (await Assert.ThrowsAsync<ApiStatusException>(() => ListPodsAsync(rights, headers))).Status;
         Assert.Equal(403, refused.Code);
         Assert.Contains(why, refused.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task What_a_request_does_beyond_its_verb_is_constrained_too()
+    {
+        const string BobMay = "create /pods ns/";
+        Assert.Contains("cannot impersonate-on:user-info:create", (await Assert.ThrowsAsync<ApiStatusException>(() => CreateAsync($"{OnPods}|{Bob}|{BobMay}"))).Status.Message, StringComparison.Ordinal);
+        await CreateAsync($"{OnPods}|{Bob}|{BobMay}|impersonate-on:user-info:{BobMay}");
+        await CreateAsync($"impersonate /users /bob|{BobMay}");
+
+        static async Task CreateAsync(string rights)
+        {
+            var (http, context) = (new DefaultHttpContext(), await ListPodsAsync(rights, "User=bob"));
+            http.Features.Set(context);
+            await AdditionalRights.DemandAsync(http, context.Info with { Verb = "create" }, context.User);
+        }
     }
 
     /// <summary>As the service account of a pod on the node n1.</summary>
