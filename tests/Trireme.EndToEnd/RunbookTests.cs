@@ -4,21 +4,65 @@ using System.Text.RegularExpressions;
 
 namespace Trireme.EndToEnd;
 
-/// <summary>The steps of docs/operations.md that no other scenario takes, one after the other on one small cluster.</summary>
+/// <summary>The steps of docs/operations.md that no other scenario takes.</summary>
 public class RunbookTests
 {
     private const string Server = "server-1";
     private const string Worker = "worker-1";
 
     [Fact]
-    public async Task A_full_store_a_year_of_sleep_lost_rights_a_rotation_that_is_taken_back_and_a_wiped_first_server()
+    public async Task A_year_of_sleep_lost_rights_a_rotation_that_is_taken_back_and_a_wiped_first_server()
     {
         await using var lab = await OwnLab.UpAsync("e2e-runbook", "--servers", "1", "--workers", "1");
         await SleepAsync(lab);
-        await FillAsync(lab);
         await LoseRightsAsync(lab);
         await AbortAsync(lab);
         await WipeAsync(lab);
+    }
+
+    [Fact]
+    public async Task A_full_store_says_what_fills_it_takes_deletes_and_leases_and_heals_when_there_is_room()
+    {
+        await using var lab = await OwnLab.UpAsync("e2e-full", "--servers", "1");
+        await lab.LabAsync("poweroff", Server);
+        var config = lab.PathOn(Server, "config.yaml");
+        await File.WriteAllTextAsync(config, (await File.ReadAllTextAsync(config)).Replace("etcdQuota: 8Gi", "etcdQuota: 64Mi", StringComparison.Ordinal));
+        await lab.LabAsync("poweron", Server);
+        await AwakeAsync(lab);
+
+        // No namespace may take more than an eighth.
+        string[] greedy = [.. Enumerable.Range(0, 12).Select(i => $"greedy-{i}")], modest = ["modest-0", "modest-1", "modest-2"];
+        await Task.WhenAll(greedy.Concat(modest).Select(space => lab.KubectlAsync("create", "namespace", space)));
+        (await CreateAsync(lab, """{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"held","finalizers":["example.org/slow"]}}""")).Succeeded("an object with a finalizer");
+        ShellResult written;
+        var count = 0;
+        do
+        {
+            written = await CreateAsync(lab, Large(greedy[count++ / 7]));
+        }
+        while (written.ExitCode == 0);
+
+        Assert.Contains("kept for deletes and leases", written.Errors);
+        (await CreateAsync(lab, """{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"operator"}}""")).Succeeded("a lease");
+        await lab.KubectlAsync("delete", "configmap", "held", "--wait=false");
+        await lab.KubectlAsync("patch", "configmap", "held", "-p", """{"metadata":{"finalizers":null}}""");
+        await LabFixture.EventuallyAsync("an event says what fills the store", TimeSpan.FromMinutes(2), async () =>
+        {
+            var events = await lab.KubectlAsync("get", "events", "--field-selector", "reason=StoreNearlyFull");
+            return (events.Contains("configmaps of namespace greedy-", StringComparison.Ordinal), events);
+        });
+        Assert.Contains("says what fills it", await lab.RunAsync(Server, "status", "-o", "json"));
+
+        // One write might still fit at the edge of the reserve; this many do only when the room is back.
+        await lab.KubectlAsync(["delete", "namespace", .. greedy]);
+        count = 0;
+        await LabFixture.EventuallyAsync("writes are taken again", TimeSpan.FromMinutes(3), async () =>
+        {
+            written = await CreateAsync(lab, Large(modest[count / 5]));
+            return (written.ExitCode == 0 && ++count == 15, written.Errors);
+        });
+
+        static string Large(string space) => $$$"""{"apiVersion":"v1","kind":"ConfigMap","metadata":{"generateName":"large-","namespace":"{{{space}}}"},"data":{"x":"{{{new string('x', 1_000_000)}}}"}}""";
     }
 
     private static async Task SleepAsync(OwnLab lab)
@@ -30,12 +74,8 @@ public class RunbookTests
         await Task.WhenAll(lab.LabAsync("poweroff", Server), lab.LabAsync("poweroff", Worker));
         Age(lab, Server);
         Age(lab, Worker);
-
-        // The store is to be small from this start on.
-        var config = lab.PathOn(Server, "config.yaml");
-        await File.WriteAllTextAsync(config, (await File.ReadAllTextAsync(config)).Replace("etcdQuota: 8Gi", "etcdQuota: 64Mi", StringComparison.Ordinal));
         await Task.WhenAll(lab.LabAsync("poweron", Server), lab.LabAsync("poweron", Worker));
-        await lab.AwaitAsync(voters: 1, servers: 1);
+        await AwakeAsync(lab);
         await lab.RunAsync(Server, "certs", "check");
         Assert.Equal(1, (await lab.TryAsync(Worker, "certs", "check")).ExitCode);
 
@@ -60,41 +100,6 @@ public class RunbookTests
             using var aged = request.Create(authority.SubjectName, X509SignatureGenerator.CreateForECDsa(authority.GetECDsaPrivateKey()!), now.AddDays(-400), now.AddDays(-35), [1, 2, 3]);
             File.WriteAllText(file, aged.ExportCertificatePem() + "\n");
         }
-    }
-
-    private static async Task FillAsync(OwnLab lab)
-    {
-        // No namespace may take more than an eighth.
-        string[] spaces = [.. Enumerable.Range(0, 12).Select(i => $"greedy-{i}")];
-        await CreateAsync(lab, $$"""{"apiVersion":"v1","kind":"List","items":[{{string.Join(',', spaces.Select(s => $$$"""{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"{{{s}}}"}}"""))}}]}""");
-        await lab.KubectlAsync("patch", "pod", "awake", "-p", """{"metadata":{"finalizers":["example.org/slow"]}}""");
-        ShellResult written;
-        var count = 0;
-        do
-        {
-            written = await CreateAsync(lab, Large(spaces[count++ / 7]));
-        }
-        while (written.ExitCode == 0);
-
-        Assert.Contains("kept for deletes and leases", written.Errors);
-        await LabFixture.EventuallyAsync("an event says what fills the store", TimeSpan.FromMinutes(2), async () =>
-        {
-            var events = await lab.KubectlAsync("get", "events", "--field-selector", "reason=StoreNearlyFull");
-            return (events.Contains("configmaps of namespace greedy-", StringComparison.Ordinal), events);
-        });
-        Assert.Contains("says what fills it", await lab.RunAsync(Server, "status", "-o", "json"));
-
-        (await CreateAsync(lab, """{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"operator"}}""")).Succeeded("a lease");
-        await lab.KubectlAsync("delete", "pod", "awake", "--wait=false");
-        await lab.KubectlAsync("patch", "pod", "awake", "-p", """{"metadata":{"finalizers":null}}""");
-        await lab.KubectlAsync(["delete", "namespace", .. spaces]);
-        await LabFixture.EventuallyAsync("writes are taken again", TimeSpan.FromMinutes(3), async () =>
-        {
-            written = await CreateAsync(lab, Large("default"));
-            return (written.ExitCode == 0, written.Errors);
-        });
-
-        static string Large(string space) => $$$"""{"apiVersion":"v1","kind":"ConfigMap","metadata":{"generateName":"large-","namespace":"{{{space}}}"},"data":{"x":"{{{new string('x', 1_000_000)}}}"}}""";
     }
 
     private static async Task LoseRightsAsync(OwnLab lab)
@@ -141,6 +146,17 @@ public class RunbookTests
         await lab.RunAsync(Server, "reset", "--force", "--keep-membership");
 
         await lab.RefusedAsync($"A store member at {lab.AddressOf(Worker)} calls for this machine", Server, "init", "--no-service", "--no-install", "--advertise-address", lab.AddressOf(Server));
+    }
+
+    /// <summary>Waits for the server, and for the virtual address, which comes a moment later.</summary>
+    private static async Task AwakeAsync(OwnLab lab)
+    {
+        await lab.AwaitAsync(voters: 1, servers: 1);
+        await LabFixture.EventuallyAsync("the virtual address answers", TimeSpan.FromMinutes(1), async () =>
+        {
+            var ready = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "get", "--raw", "/readyz", "--request-timeout=3s"]);
+            return (ready.ExitCode == 0, ready.Errors);
+        });
     }
 
     private static Task<ShellResult> CreateAsync(OwnLab lab, string manifest) => Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "create", "-f", "-"], input: manifest);

@@ -86,7 +86,7 @@ internal static class ManagedFields
         var old = updaters.Take(excess + 1).ToList();
         var newest = old[^1];
         var bucket = new FieldManagerEntry(
-            AncientManager, FieldManagerEntry.Update, newest.ApiVersion, "", newest.Time, old.Aggregate(new FieldSet(), (set, e) => set.Union(e.Fields)));
+            AncientManager, FieldManagerEntry.Update, newest.ApiVersion, "", newest.Time, new FieldSet().Union(old.Select(e => e.Fields)));
         return [.. entries.Except(old), bucket];
     }
 }

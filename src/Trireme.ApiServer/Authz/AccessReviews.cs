@@ -126,6 +126,9 @@ internal sealed class AccessReviews(IAuthorizer authorizer, TimeProvider time)
 
         findings.UnknownFields.ToList().ForEach(field => warnings.Add($"unknown field \"{field}\""));
         review.Metadata.Namespace = definition.Namespaced ? info.Namespace : null;
+
+        // Everybody may send a review: the owners that he makes up are not worked through.
+        review.Root.GetObject("metadata")?.Remove("managedFields");
         ServerSideApply.TrackCreate(review, definition, FieldManagers.Of(http), time.GetUtcNow());
         return ObjectValidator.ValidateReview(review, definition) is [_, ..] errors ? throw new ApiStatusException(ApiStatus.Invalid(new(info.Group, ""), "", errors)) : review.ToUtf8();
     }

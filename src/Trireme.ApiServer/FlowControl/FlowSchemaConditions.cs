@@ -48,6 +48,7 @@ internal sealed class FlowSchemaConditions(IResourceReader reader, Loopback loop
 
     private async Task ReportAsync(CancellationToken cancellationToken)
     {
+        ApiStatusException? refusal = null;
         foreach (var cached in reader.HasSynced(Group, Levels) ? reader.List(Group, Schemas) : [])
         {
             var schema = ApiDocument.Parse(cached.Json.Span);
@@ -60,7 +61,20 @@ internal sealed class FlowSchemaConditions(IResourceReader reader, Loopback loop
                 ["reason"] = exists ? "Found" : "NotFound",
                 ["message"] = $"This FlowSchema references the PriorityLevelConfiguration object named \"{level}\" {(exists ? "and it exists" : "but there is no such object")}",
             };
-            await loopback.ReportAsync(schema, Manager, condition, time.GetUtcNow(), cancellationToken);
+            try
+            {
+                await loopback.ReportAsync(schema, Manager, condition, time.GetUtcNow(), cancellationToken);
+            }
+            catch (ApiStatusException e)
+            {
+                // A policy that refuses one does not keep the others from theirs.
+                refusal ??= e;
+            }
+        }
+
+        if (refusal is not null)
+        {
+            throw refusal;
         }
     }
 }

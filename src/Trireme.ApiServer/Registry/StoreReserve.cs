@@ -24,6 +24,7 @@ internal sealed class StoreReserve(StoreSpace? space, TimeProvider time)
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
     private static readonly GroupResource s_leases = new("coordination.k8s.io", "leases");
     private static readonly GroupResource s_nodes = new("", "nodes");
+    private static readonly GroupResource s_bindings = new("rbac.authorization.k8s.io", "clusterrolebindings");
 
     private long _used;
 
@@ -64,8 +65,8 @@ internal sealed class StoreReserve(StoreSpace? space, TimeProvider time)
         Interlocked.Add(ref _used, bytes);
     }
 
-    // A machine may die meanwhile too: it is tainted, fenced and drained, and its pods leave their Services and start elsewhere.
+    // A machine may die meanwhile too: it is tainted, fenced and drained, and its pods leave their Services and start elsewhere. Or rights have to be withdrawn.
     private static bool MayUse(WriteRequest request, long bytes) =>
         request.IsForTheCluster || request.User.NodeName is not null || request.User.Name == ClusterIdentities.ControllerManager
-        || request.Resource.Definition.GroupResource == s_nodes || (request.Resource.Definition.GroupResource == s_leases && bytes <= LeaseBytesMax);
+        || (request.Resource.Definition.GroupResource is var resource && (resource == s_nodes || resource == s_bindings || (resource == s_leases && bytes <= LeaseBytesMax)));
 }

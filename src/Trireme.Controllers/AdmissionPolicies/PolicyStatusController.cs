@@ -17,6 +17,10 @@ namespace Trireme.Controllers.AdmissionPolicies;
 /// <remarks>As in Kubernetes each generation is checked once, wildcards are not followed, and a definition that comes later is not seen.</remarks>
 internal sealed class PolicyStatusController : Controller
 {
+    // A warning repeats its expression for each kind, and the status has to fit into the store.
+    private const int MaxWarnings = 100;
+    private const int MaxWarningLength = 4096;
+
     private const int MaxKinds = 10;
 
     private readonly ISharedInformer<ValidatingAdmissionPolicy> _policies;
@@ -53,9 +57,9 @@ internal sealed class PolicyStatusController : Controller
         void Check(string field, string? expression)
         {
             var found = environments.Select(e => (Kind: e.Name, Error: string.IsNullOrEmpty(expression) ? null : e.Environment.Compile(expression).Error)).Where(e => e.Error is not null);
-            if (string.Join('\n', found.Select(e => $"{e.Kind.Group}/{e.Kind.Version}, Kind={e.Kind.Kind}: {e.Error}\n")) is { Length: > 0 } text)
+            if (string.Join('\n', found.Select(e => $"{e.Kind.Group}/{e.Kind.Version}, Kind={e.Kind.Kind}: {e.Error}\n")) is { Length: > 0 } text && warnings.Count < MaxWarnings)
             {
-                warnings.Add(new ExpressionWarning { FieldRef = field, Warning = text });
+                warnings.Add(new ExpressionWarning { FieldRef = field, Warning = text[..Math.Min(text.Length, MaxWarningLength)] });
             }
         }
     }
