@@ -59,14 +59,14 @@ internal sealed class ChangeSet(string root)
         }
     }
 
-    /// <summary>What to say of the first claim that another object held; null when no claim was the obstacle.</summary>
-    public FieldError? FirstTaken(CommitResult outcome)
+    /// <summary>The first claim that another object held; null when no claim was the obstacle.</summary>
+    public Claim? FirstTaken(CommitResult outcome)
     {
         foreach (var (condition, claim) in _claims)
         {
             if (outcome.Current[condition] is not null)
             {
-                return claim.Taken;
+                return claim;
             }
         }
 

@@ -27,7 +27,6 @@ internal sealed partial class ResourceStore(
     IRevisionedStore store, FencedCommits commits, AdmissionChain admission, NamespaceRoom room, StoreReserve reserve, NameGenerator names, TimeProvider time, string root)
 {
     private const int GenerateNameAttempts = 8;
-    private const int AllocationAttempts = 64;
 
     /// <summary>Stores a new object.</summary>
     /// <returns>The object as stored, with its resourceVersion.</returns>
@@ -91,10 +90,10 @@ internal sealed partial class ResourceStore(
         ObjectRules.ApplyDefaults(obj, resource.Definition);
         resource.Strategy.PrepareForCreate(request, obj);
         var key = resource.Stored.Key(request.Namespace, obj.Metadata.Name ?? "");
-        for (var attempt = 0; ; attempt++)
+        while (true)
         {
             var candidate = resource.Strategy.Allocates ? obj.Clone() : obj;
-            var again = resource.Strategy.Allocate(request, candidate, null, attempt) && attempt < AllocationAttempts;
+            var again = resource.Strategy.Allocate(request, candidate, null);
             var errors = ObjectRules.ValidateCreate(candidate, resource.Definition);
             resource.Strategy.Validate(request, candidate, null, errors);
             Demand(request, candidate, errors);
@@ -127,7 +126,7 @@ internal sealed partial class ResourceStore(
                 return null;
             }
 
-            DemandAnotherAttempt(request, candidate, changes, outcome, again);
+            await DemandAnotherAttemptAsync(request, candidate, changes, outcome, again);
         }
     }
 
@@ -193,7 +192,7 @@ internal sealed partial class ResourceStore(
         }
 
         CountGeneration(request, obj, old);
-        var again = resource.Strategy.Allocate(request, obj, old, attempt.Number) && attempt.Number < AllocationAttempts;
+        var again = resource.Strategy.Allocate(request, obj, old);
         var errors = ObjectRules.ValidateUpdate(obj, old, resource.Definition, request.Info.Subresource, request.Warn);
         resource.Strategy.Validate(request, obj, old, errors);
         Demand(request, obj, errors);
@@ -251,7 +250,7 @@ internal sealed partial class ResourceStore(
 
         if (outcome.Current[0]?.ModRevision == entry.ModRevision)
         {
-            DemandAnotherAttempt(request, obj, changes, outcome, again);
+            await DemandAnotherAttemptAsync(request, obj, changes, outcome, again);
         }
 
         return null;
@@ -305,11 +304,11 @@ internal sealed partial class ResourceStore(
 
     /// <summary>After a commit that failed although the object itself was as expected: something it claims is taken.</summary>
     /// <exception cref="ApiStatusException">The client itself asked for what is taken.</exception>
-    private static void DemandAnotherAttempt(WriteRequest request, ApiDocument obj, ChangeSet changes, CommitResult outcome, bool again)
+    private async ValueTask DemandAnotherAttemptAsync(WriteRequest request, ApiDocument obj, ChangeSet changes, CommitResult outcome, bool again)
     {
-        if (!again && changes.FirstTaken(outcome) is { } taken)
+        if (changes.FirstTaken(outcome) is { } claim && !(again && await request.Taken.AddAsync(claim, store, root, request.Cancelled)))
         {
-            throw new ApiStatusException(ApiStatus.Invalid(request.Resource.Definition.GroupKind, obj.Metadata.Name ?? "", [taken]));
+            throw new ApiStatusException(ApiStatus.Invalid(request.Resource.Definition.GroupKind, obj.Metadata.Name ?? "", [claim.Taken]));
         }
     }
 

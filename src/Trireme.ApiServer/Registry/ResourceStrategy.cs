@@ -101,13 +101,13 @@ internal class ResourceStrategy
     /// <summary>Whether <see cref="Allocate"/> may choose anything.</summary>
     public virtual bool Allocates => false;
 
-    /// <summary>Chooses what the object needs and does not have yet.</summary>
+    /// <summary>Chooses what the object needs and does not have yet, but nothing of <see cref="WriteRequest.Taken"/>.</summary>
     /// <param name="request">The request.</param>
     /// <param name="obj">Gets the choices.</param>
     /// <param name="old">The object before; null on create.</param>
-    /// <param name="attempt">Counts from 0; a choice that another server took meanwhile is made again with the next number.</param>
     /// <returns>Whether anything was chosen that another attempt could choose differently.</returns>
-    public virtual bool Allocate(WriteRequest request, ApiDocument obj, ApiDocument? old, int attempt) => false;
+    /// <exception cref="Requests.ApiStatusException">500: nothing is left.</exception>
+    public virtual bool Allocate(WriteRequest request, ApiDocument obj, ApiDocument? old) => false;
 
     /// <summary>Whether anything but metadata and status differs, or whatever else counts as a new generation of this kind.</summary>
     public virtual bool IsNewGeneration(ApiDocument obj, ApiDocument old)

@@ -21,6 +21,7 @@ internal sealed class WriteRequest
 {
     private const int ManagerBytesMax = 128;
     private Warnings? _warnings;
+    private TakenClaims? _taken;
 
     public required HttpContext Http { get; init; }
 
@@ -71,6 +72,9 @@ internal sealed class WriteRequest
 
     /// <summary>The term of leadership in which the writer acts; null for one that is not elected.</summary>
     public LeaseTerm? Term { get; private init; }
+
+    /// <summary>What its attempts so far have found to be held by other objects.</summary>
+    public TakenClaims Taken => _taken ??= new();
 
     public CancellationToken Cancelled => Http.RequestAborted;
 

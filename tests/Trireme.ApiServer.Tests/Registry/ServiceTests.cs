@@ -27,6 +27,20 @@ public sealed class ServiceTests
         Assert.DoesNotContain("10.0.0.15", addresses);
     }
 
+    [Theory]
+    [InlineData("10.0.0.0/24", 32767, "ClusterIP", 252, "serviceIP")]
+    [InlineData("10.96.0.0/16", 30199, "NodePort", 200, "nodePort")]
+    public async Task A_range_is_given_out_to_the_last_and_only_then_it_is_full(string addresses, int lastPort, string type, int room, string what)
+    {
+        await using var api = await new RegistryHarness(options: new() { ServiceClusterIpRange = addresses, NodePortMax = lastPort }).WithNamespaceAsync();
+        Task<Answer> CreateAsync(int i) => api.PostAsync(Services, Service($"s{i}", $"\"type\":\"{type}\","));
+        Assert.All(await Task.WhenAll(Enumerable.Range(0, room).Select(CreateAsync)), answer => answer.Demand(201));
+
+        Assert.Equal($"Internal error occurred: failed to allocate a {what}: range is full", (await CreateAsync(room)).Demand(500).Message);
+        (await api.DeleteAsync(Services + "/s7")).Demand(200);
+        (await CreateAsync(room)).Demand(201);
+    }
+
     [Fact]
     public async Task An_address_is_given_as_asked_and_free_again_after_deletion()
     {

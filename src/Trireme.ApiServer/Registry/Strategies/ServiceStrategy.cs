@@ -2,9 +2,12 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Numerics;
+using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Validation;
 using Trireme.ApiServer.Bootstrap;
+using Trireme.ApiServer.Requests;
+using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry.Strategies;
 
@@ -14,6 +17,8 @@ namespace Trireme.ApiServer.Registry.Strategies;
 /// </summary>
 internal sealed class ServiceStrategy(ResourceRegistryOptions options) : ResourceStrategy
 {
+    private const string Addresses = "ranges/serviceips/";
+
     private readonly IPNetwork _range = ServiceRange.Parse(options.ServiceClusterIpRange);
 
     /// <inheritdoc/>
@@ -54,7 +59,7 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
         {
             // Under the canonical name, so that one address cannot be held under two.
             claims.Add(new Claim(
-                "ranges/serviceips/" + (AddressRules.TryParse(ip, out var address) ? address.ToString() : ip),
+                Addresses + (AddressRules.TryParse(ip, out var address) ? address.ToString() : ip),
                 FieldError.Invalid(
                     FieldPath.Of("spec", "clusterIPs"),
                     ApiArray.OfStrings([ip]),
@@ -72,15 +77,15 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
     }
 
     /// <inheritdoc/>
-    public override bool Allocate(WriteRequest request, ApiDocument obj, ApiDocument? old, int attempt)
+    public override bool Allocate(WriteRequest request, ApiDocument obj, ApiDocument? old)
     {
         if (obj.Spec is not { } spec || request.Info.Subresource.Length > 0)
         {
             return false;
         }
 
-        var seed = Hash($"{request.Namespace}/{obj.Metadata.Name}", attempt);
-        return AllocateIP(spec, old?.Spec, seed) | AllocatePorts(spec, old?.Spec, seed);
+        var seed = Hash($"{request.Namespace}/{obj.Metadata.Name}");
+        return AllocateIP(spec, old?.Spec, seed, request.Taken) | AllocatePorts(spec, old?.Spec, seed, request.Taken);
     }
 
     /// <inheritdoc/>
@@ -123,7 +128,7 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
         }
     }
 
-    private bool AllocateIP(ApiObject spec, ApiObject? old, uint seed)
+    private bool AllocateIP(ApiObject spec, ApiObject? old, uint seed, TakenClaims taken)
     {
         if (spec.GetString("type") == "ExternalName")
         {
@@ -141,7 +146,7 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
         var chosen = ip.Length == 0;
         if (chosen)
         {
-            ip = Pick(seed);
+            ip = PickAddress(seed, taken);
         }
 
         spec.Set("clusterIP", ip);
@@ -156,13 +161,13 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
         return chosen;
     }
 
-    private bool AllocatePorts(ApiObject spec, ApiObject? old, uint seed)
+    private bool AllocatePorts(ApiObject spec, ApiObject? old, uint seed, TakenClaims taken)
     {
         var type = spec.GetString("type");
         var wanted = type == "NodePort" || (type == "LoadBalancer" && spec.GetBoolean("allocateLoadBalancerNodePorts") != false);
         var chosen = false;
-        var taken = new Dictionary<(string Name, string Protocol), long>();
-        var used = new HashSet<long>();
+        var had = new Dictionary<(string Name, string Protocol), long>();
+        var used = new HashSet<long> { spec.GetInt64("healthCheckNodePort") ?? old?.GetInt64("healthCheckNodePort") ?? 0 };
         foreach (var port in spec.GetArray("ports")?.Objects ?? [])
         {
             used.Add(port.GetInt64("nodePort") ?? 0);
@@ -170,14 +175,15 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
 
         foreach (var port in old?.GetArray("ports")?.Objects ?? [])
         {
-            taken[(port.GetString("name") ?? "", port.GetString("protocol") ?? "TCP")] = port.GetInt64("nodePort") ?? 0;
+            had[(port.GetString("name") ?? "", port.GetString("protocol") ?? "TCP")] = port.GetInt64("nodePort") ?? 0;
+            used.Add(port.GetInt64("nodePort") ?? 0);
         }
 
         // One number may serve TCP and UDP of the same port.
         var byPort = new Dictionary<long, long>();
         foreach (var port in spec.GetArray("ports")?.Objects ?? [])
         {
-            var before = taken.GetValueOrDefault((port.GetString("name") ?? "", port.GetString("protocol") ?? "TCP"));
+            var before = had.GetValueOrDefault((port.GetString("name") ?? "", port.GetString("protocol") ?? "TCP"));
             var current = port.GetInt64("nodePort") ?? 0;
             if (!wanted)
             {
@@ -196,19 +202,13 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
                     var number = port.GetInt64("port") ?? 0;
                     if (!byPort.TryGetValue(number, out before))
                     {
-                        if (used.Count > options.NodePortMax - options.NodePortMin)
+                        if (byPort.Count > Transaction.MaxOperations)
                         {
-                            // None is left; and what is taken already is more than will be stored.
+                            // What is chosen already is more than will be stored.
                             return chosen;
                         }
 
-                        do
-                        {
-                            before = options.NodePortMin + (seed % (uint)(options.NodePortMax - options.NodePortMin + 1));
-                            seed = (seed * 2654435761u) + 1;
-                        }
-                        while (used.Contains(before));
-                        byPort[number] = before;
+                        byPort[number] = before = PickPort(seed + (uint)byPort.Count, used, taken);
                     }
                 }
 
@@ -217,10 +217,10 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
             }
         }
 
-        return chosen | AllocateHealthCheckPort(spec, old, type, seed);
+        return chosen | AllocateHealthCheckPort(spec, old, type, seed, used, taken);
     }
 
-    private bool AllocateHealthCheckPort(ApiObject spec, ApiObject? old, string? type, uint seed)
+    private bool AllocateHealthCheckPort(ApiObject spec, ApiObject? old, string? type, uint seed, HashSet<long> used, TakenClaims taken)
     {
         if (type != "LoadBalancer" || spec.GetString("externalTrafficPolicy") != "Local")
         {
@@ -233,35 +233,53 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
         }
 
         var before = old?.GetInt64("healthCheckNodePort") ?? 0;
-        spec.Set("healthCheckNodePort", before > 0 ? before : options.NodePortMin + (Mix(seed) % (uint)(options.NodePortMax - options.NodePortMin + 1)));
+        spec.Set("healthCheckNodePort", before > 0 ? before : PickPort(seed - 1, used, taken));
         return before == 0;
     }
 
     /// <summary>An address of the range that is neither network nor broadcast nor one of the two that have a meaning.</summary>
-    private string Pick(uint seed)
+    private string PickAddress(uint seed, TakenClaims taken)
     {
         var size = (uint)Math.Min(1L << (32 - _range.PrefixLength), 1L << 24);
-        var offset = 1 + (seed % (size - 2));
-        if (offset is 1 or 10)
-        {
-            offset = 11 + (Mix(seed) % (size - 12));
-        }
-
-        var address = new BigInteger(_range.BaseAddress.GetAddressBytes(), isUnsigned: true, isBigEndian: true) + offset;
-        return new IPAddress(address.ToByteArray(isUnsigned: true, isBigEndian: true)).ToString();
+        var first = new BigInteger(_range.BaseAddress.GetAddressBytes(), isUnsigned: true, isBigEndian: true);
+        return Shuffle(seed, size).Where(offset => offset is not (0 or 1 or 10) && offset != size - 1)
+            .Select(offset => new IPAddress((first + offset).ToByteArray(isUnsigned: true, isBigEndian: true)).ToString())
+            .FirstOrDefault(address => !taken.Contains(Addresses + address)) ?? throw Full("serviceIP");
     }
+
+    private long PickPort(uint seed, HashSet<long> used, TakenClaims taken) =>
+        Shuffle(seed, (uint)(options.NodePortMax - options.NodePortMin + 1)).Select(offset => (long?)options.NodePortMin + offset)
+            .FirstOrDefault(port => !used.Contains(port!.Value) && !taken.Contains(PortKey(port.Value))) ?? throw Full("nodePort");
+
+    /// <summary>Each number below a size once, in an order that depends on the seed: requests that met at one number do not meet again at the next.</summary>
+    private static IEnumerable<uint> Shuffle(uint seed, uint size)
+    {
+        // An odd stride passes all numbers below a power of two.
+        var (round, start, stride) = (BitOperations.RoundUpToPowerOf2(size), Mix(seed), Mix(~seed) | 1);
+        for (var i = 0u; i < round; i++)
+        {
+            if (((start + (i * stride)) & (round - 1)) is var number && number < size)
+            {
+                yield return number;
+            }
+        }
+    }
+
+    private static ApiStatusException Full(string what) => new(ApiStatus.InternalError($"failed to allocate a {what}: range is full"));
+
+    private static string PortKey(long port) => string.Create(CultureInfo.InvariantCulture, $"ranges/servicenodeports/{port}");
 
     private static void AddPort(List<Claim> claims, long port, FieldPath path)
     {
-        var key = string.Create(CultureInfo.InvariantCulture, $"ranges/servicenodeports/{port}");
+        var key = PortKey(port);
         if (port > 0 && !claims.Exists(c => c.Key == key))
         {
             claims.Add(new Claim(key, FieldError.Invalid(path, port, "provided port is already allocated")));
         }
     }
 
-    /// <summary>The same Service gets the same address after it was deleted, if nobody took it: FNV-1a, mixed with the attempt.</summary>
-    private static uint Hash(string text, int attempt)
+    /// <summary>The same Service gets the same address after it was deleted, if nobody took it: FNV-1a.</summary>
+    private static uint Hash(string text)
     {
         var hash = 2166136261u;
         foreach (var c in text)
@@ -269,7 +287,7 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
             hash = (hash ^ c) * 16777619u;
         }
 
-        return attempt == 0 ? hash : Mix(hash + (uint)attempt);
+        return hash;
     }
 
     private static uint Mix(uint value)
