@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.IO.Compression;
 using System.IO.Pipelines;
 using Trireme.Primitives;
@@ -18,6 +17,8 @@ internal sealed class ResponseBody : IAsyncDisposable
     private readonly GZipStream? _gzip;
     private readonly CancellationToken _cancelled;
     private long _unflushed;
+    private Memory<byte> _buffer; // the connection's, of which the first _filled bytes are written
+    private int _filled;
 
     /// <summary>Clock of <see cref="Stalled"/>.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
@@ -58,6 +59,7 @@ internal sealed class ResponseBody : IAsyncDisposable
     public async ValueTask<bool> FlushAsync(CancellationToken cancellationToken)
     {
         _unflushed = 0;
+        HandOver();
         var flush = _writer.FlushAsync(cancellationToken);
         if (flush.IsCompleted || Stalled is null)
         {
@@ -81,10 +83,33 @@ internal sealed class ResponseBody : IAsyncDisposable
         await FlushAsync(_cancelled);
     }
 
+    // Kestrel takes a lock for each call, and an event is written in three pieces to each of hundreds of watchers.
     private void Append(ReadOnlySpan<byte> bytes)
     {
-        _writer.Write(bytes);
         _unflushed += bytes.Length;
+        while (!bytes.IsEmpty)
+        {
+            if (_filled == _buffer.Length)
+            {
+                HandOver();
+                _buffer = _writer.GetMemory();
+            }
+
+            var length = Math.Min(bytes.Length, _buffer.Length - _filled);
+            bytes[..length].CopyTo(_buffer.Span[_filled..]);
+            _filled += length;
+            bytes = bytes[length..];
+        }
+    }
+
+    private void HandOver()
+    {
+        if (_filled > 0)
+        {
+            _writer.Advance(_filled);
+        }
+
+        (_buffer, _filled) = (default, 0);
     }
 
     /// <summary>Where the compressor puts its output.</summary>

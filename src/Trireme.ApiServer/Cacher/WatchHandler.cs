@@ -129,10 +129,11 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
 
     private static async Task StreamAsync(HttpContext http, ResponseBody body, IWatchFrames frames, CacheWatcher watcher, WatchPace pace)
     {
+        var sent = 0;
         do
         {
-            await pace.WaitAsync();
-            var wrote = false;
+            await pace.WaitAsync(sent);
+            sent = 0;
             while (watcher.TryRead(out var next))
             {
                 if (next.Type == WatchEventType.Bookmark)
@@ -144,14 +145,14 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
                     return;
                 }
 
-                wrote = true;
+                sent++;
                 if (!await body.FlushIfDueAsync(http.RequestAborted))
                 {
                     return;
                 }
             }
 
-            if (wrote && !await body.FlushAsync(http.RequestAborted))
+            if (sent > 0 && !await body.FlushAsync(http.RequestAborted))
             {
                 return;
             }
