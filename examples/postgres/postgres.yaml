@@ -25,6 +25,8 @@ data:
       listen: "0.0.0.0:5432"
       data_dir: /data/postgres
       basebackup: {checkpoint: fast}
+      # A former leader that cannot be rewound copies the new one, instead of waiting for a person.
+      remove_data_directory_on_rewind_failure: true
       parameters: {unix_socket_directories: /tmp}
       authentication: {superuser: {username: postgres}, replication: {username: standby}}
       pg_hba: [host all all all scram-sha-256, host replication standby all scram-sha-256]

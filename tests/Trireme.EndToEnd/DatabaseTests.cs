@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using Trireme.EndToEnd.Traffic;
 
 namespace Trireme.EndToEnd;
@@ -61,7 +62,15 @@ public class DatabaseTests(LabFixture lab, ITestOutputHelper output)
         {
             const string Standbys = "select string_agg(sync_state, ' ' order by sync_state) from pg_stat_replication where state = 'streaming'";
             var seen = await Shell.TryAsync("kubectl", ["-n", Space, "exec", "db-0", "--", "psql", "-h", "db", "-Atc", Standbys], lab.Environment);
-            return (seen.Output.Trim() == "async sync", seen.Output + seen.Errors);
+            if (seen.Output.Trim() == "async sync")
+            {
+                return (true, "");
+            }
+
+            // Why one does not follow, only it can say.
+            var said = await Shell.TryAsync("kubectl", ["-n", Space, "logs", "-l", "app=db", "--prefix", "--tail=8", "--ignore-errors"], lab.Environment);
+            var amiss = said.Output.Split('\n').Where(line => !line.Contains("the leader with the lock", StringComparison.Ordinal)).DistinctBy(line => Regex.Replace(line, @"(?<= .*)\d", ""));
+            return (false, $"{seen.Output.Trim()} {seen.Errors}{string.Join('\n', amiss)}");
         });
     }
 }
