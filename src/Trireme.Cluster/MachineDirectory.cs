@@ -46,6 +46,12 @@ public sealed record MachineDirectory(string Root)
     /// <summary>What people have written for this machine's API server, as far as it is there: a server made from a snapshot must not be more open than this one.</summary>
     public IEnumerable<string> ApiServerSettings() => new[] { EncryptionConfig, AuthenticationConfig, AuthorizationConfig, AuditPolicy, TracingConfig }.Concat(WebhookFiles()).Where(File.Exists);
 
+    /// <summary>Where a file belongs that another machine has named by its place in its own directory.</summary>
+    /// <exception cref="PhaseException">The name leads out of the directory.</exception>
+    public string Within(string file) => Path.GetFullPath(Path.Combine(Root, file)) is var path && path.StartsWith(Root + "/", StringComparison.Ordinal)
+        ? path
+        : throw new PhaseException($"A file {file} belongs to no machine: it is not written");
+
     /// <summary>Data of this machine's etcd member.</summary>
     public string Etcd => Path.Combine(Root, "etcd");
 

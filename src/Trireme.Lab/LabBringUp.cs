@@ -83,8 +83,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
             await new TokenStore(client).RenewAsync(secrets.Token, "Made by trireme up", time, cancellationToken);
             if (others.Any(m => m.Server || m.Witness))
             {
-                var pki = new PkiDirectory(new MachineDirectory(lab.Machine(first.Name).DataDirectory).Pki, time, NullLogger.Instance);
-                await new AuthorityUpload(client, pki, time).RunAsync(secrets.CertificateKey, cancellationToken);
+                await new AuthorityUpload(client, new MachineDirectory(lab.Machine(first.Name).DataDirectory), time).RunAsync(secrets.CertificateKey, cancellationToken);
             }
         }
 

@@ -52,8 +52,7 @@ public class OtherStoreTests
         // Any etcd with certificates will do: the program and the files of the cluster that is about to be wiped.
         var (tls, host) = (lab.PathOn("server-1", "../tls"), lab.AddressOf("server-1"));
         await Shell.RunAsync("cp", ["-r", lab.PathOn("server-1", "pki/etcd"), tls]);
-        var process = (await File.ReadAllTextAsync(lab.PathOn("server-1", "run/etcd.pid"))).Split(' ')[0];
-        var etcd = (await lab.ExecAsync("server-1", "readlink", $"/proc/{process}/exe")).Succeeded("readlink").Trim();
+        var etcd = await lab.ProgramOfAsync("server-1", "etcd");
         await lab.WipeAsync();
         var (url, file) = ($"https://{host}:2379", lab.PathOn("server-1", "../cluster.yaml"));
         await File.WriteAllTextAsync(file, $"""

@@ -26,6 +26,20 @@ internal sealed class OwnLab(string name, string kubeconfig, Dictionary<string, 
     /// <summary>A path in a machine's data directory, or by <c>..</c> beside it.</summary>
     public string PathOn(string machine, string file) => Path.GetFullPath(Path.Combine(machines[machine].Data, file));
 
+    /// <summary>Writes a setting into a machine's <c>config.yaml</c>.</summary>
+    public void Set(string machine, string setting, string value)
+    {
+        var file = PathOn(machine, "config.yaml");
+        File.WriteAllLines(file, [.. File.ReadAllLines(file).Where(line => !line.StartsWith(setting + ":", StringComparison.Ordinal)), $"{setting}: {value}"]);
+    }
+
+    /// <summary>The file from which a machine's component runs.</summary>
+    public async Task<string> ProgramOfAsync(string machine, string component)
+    {
+        var process = (await File.ReadAllTextAsync(PathOn(machine, $"run/{component}.pid"))).Split(' ')[0];
+        return (await ExecAsync(machine, "readlink", $"/proc/{process}/exe")).Succeeded("readlink").Trim();
+    }
+
     public Task<string> LabAsync(params string[] arguments) => LabFixture.TriremeAsync(["lab", .. arguments, "--name", name]);
 
     public Task<string> KubectlAsync(params string[] arguments) => Shell.RunAsync("kubectl", ["--kubeconfig", Kubeconfig, .. arguments]);

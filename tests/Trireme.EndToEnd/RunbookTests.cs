@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text.Json;
 using System.Text.RegularExpressions;
 
 namespace Trireme.EndToEnd;
@@ -11,12 +12,14 @@ public class RunbookTests
     private const string Worker = "worker-1";
 
     [Fact]
-    public async Task A_year_of_sleep_lost_rights_a_rotation_that_is_taken_back_and_a_wiped_first_server()
+    public async Task A_year_of_sleep_lost_rights_a_rotation_that_is_taken_back_snapshots_other_engines_and_a_wiped_first_server()
     {
         await using var lab = await OwnLab.UpAsync("e2e-runbook", "--servers", "1", "--workers", "1");
         await SleepAsync(lab);
         await LoseRightsAsync(lab);
         await AbortAsync(lab);
+        await KeepSnapshotsAsync(lab);
+        await ChangeEnginesAsync(lab);
         await WipeAsync(lab);
     }
 
@@ -25,8 +28,7 @@ public class RunbookTests
     {
         await using var lab = await OwnLab.UpAsync("e2e-full", "--servers", "1");
         await lab.LabAsync("poweroff", Server);
-        var config = lab.PathOn(Server, "config.yaml");
-        await File.WriteAllTextAsync(config, (await File.ReadAllTextAsync(config)).Replace("etcdQuota: 8Gi", "etcdQuota: 64Mi", StringComparison.Ordinal));
+        lab.Set(Server, "etcdQuota", "64Mi");
         await lab.LabAsync("poweron", Server);
         await AwakeAsync(lab);
 
@@ -79,7 +81,10 @@ public class RunbookTests
         await lab.RunAsync(Server, "certs", "check");
         Assert.Equal(1, (await lab.TryAsync(Worker, "certs", "check")).ExitCode);
 
-        await lab.RunAsync(Worker, "certs", "renew", "--token", (await lab.RunAsync(Server, "token", "create")).Trim());
+        var token = (await lab.RunAsync(Server, "token", "create")).Trim();
+        await lab.RunAsync(Worker, "certs", "renew", "--token", token);
+        await lab.RunAsync(Server, "token", "delete", token);
+        Assert.DoesNotContain(token.Split('.')[0], await lab.RunAsync(Server, "token", "list"));
         await lab.RunAsync(Worker, "certs", "check");
         await lab.KubectlAsync("run", "awake", "--image=localhost/trireme:dev", $$$"""--overrides={"spec":{"nodeName":"{{{Worker}}}"}}""", "--", "demo");
         await lab.KubectlAsync("wait", "pod/awake", "--for=condition=Ready", "--timeout=180s");
@@ -135,6 +140,50 @@ public class RunbookTests
             Task.FromResult((files.Select(f => File.ReadAllText(lab.PathOn(Server, f)).Trim()).SequenceEqual(before), "")));
         await lab.LabAsync("cont", Worker);
         await Task.WhenAll(abort, rotation);
+    }
+
+    private static async Task KeepSnapshotsAsync(OwnLab lab)
+    {
+        // A file from before there was such a setting.
+        var config = lab.PathOn(Server, "config.yaml");
+        await File.WriteAllLinesAsync(config, (await File.ReadAllLinesAsync(config)).Where(line => !line.StartsWith("snapshotKeep:", StringComparison.Ordinal)));
+        Assert.Contains("snapshotKeep: 28", await lab.RunAsync(Server, "config", "migrate", config));
+
+        var place = lab.PathOn(Server, "../elsewhere");
+        lab.Set(Server, "snapshotTarget", place);
+        lab.Set(Server, "snapshotKeep", "1");
+        await lab.RunAsync(Server, "snapshot", "save", "--for", "the earlier one");
+        await lab.RunAsync(Server, "snapshot", "save", "--for", "the later one");
+        Assert.Contains("the earlier one", await lab.RunAsync(Server, "snapshot", "ls"));
+        await lab.RunAsync(Server, "snapshot", "prune");
+        Assert.DoesNotContain("the earlier one", await lab.RunAsync(Server, "snapshot", "ls"));
+        await lab.RunAsync(Server, "snapshot", "verify", "--restore");
+    }
+
+    private static async Task ChangeEnginesAsync(OwnLab lab)
+    {
+        // A folder of this machine alone, which begins with the engines of the host.
+        var host = JsonElement.Parse(await lab.RunAsync(Server, "engines", "list", "-o", "json")).GetProperty("folder").GetString()!;
+        var (own, packages) = (Directory.CreateDirectory(lab.PathOn(Server, "../engines")).FullName, lab.PathOn(Server, "../packages"));
+        Directory.CreateSymbolicLink(Path.Combine(own, "current"), Path.Combine(host, "current"));
+        lab.Set(Server, "engineFolder", own);
+
+        await LabFixture.TriremeAsync("engines", "download", packages);
+        await lab.RunAsync(Server, "engines", "install", "--from", packages);
+        await RunsFromAsync(own);
+        await lab.RunAsync(Server, "engines", "rollback");
+        await RunsFromAsync(host);
+        await lab.RefusedAsync("has no way back", Server, "phase", "etcd-downgrade");
+
+        async Task RunsFromAsync(string folder)
+        {
+            await lab.RunAsync(Server, "phase", "engines");
+            await AwakeAsync(lab);
+            foreach (var engine in (string[])["etcd", "containerd"])
+            {
+                Assert.StartsWith(folder + "/sets/", await lab.ProgramOfAsync(Server, engine));
+            }
+        }
     }
 
     private static async Task WipeAsync(OwnLab lab)

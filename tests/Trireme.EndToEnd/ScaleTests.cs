@@ -7,6 +7,8 @@ namespace Trireme.EndToEnd;
 /// <summary>A control plane grows and shrinks in place, on machines that run pods all the while.</summary>
 public class ScaleTests
 {
+    private const string Policy = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}";
+
     [Fact]
     public async Task One_server_becomes_three_then_five_with_one_that_stands_by_and_three_again_while_clients_write()
     {
@@ -15,8 +17,8 @@ public class ScaleTests
         await lab.KubectlAsync("wait", "pod/stays", "--for=condition=Ready", "--timeout=120s");
         string[] container = ["get", "pod", "stays", "-o", "jsonpath={.status.containerStatuses[0].containerID}"];
         var before = await lab.KubectlAsync(container);
-        var config = lab.PathOn("server-1", "config.yaml");
-        await File.WriteAllTextAsync(config, (await File.ReadAllTextAsync(config)).Replace("replaceAfter: 5m", "replaceAfter: 20s", StringComparison.Ordinal));
+        lab.Set("server-1", "replaceAfter", "20s");
+        await File.WriteAllTextAsync(lab.PathOn("server-1", "audit-policy.yaml"), Policy);
         await lab.RunAsync("server-1", "phase", "upload-config");
         var ways = Regex.Matches(await lab.RunAsync("server-1", "token", "create", "--print-join-command"), @"--(server|ca-cert-hash) \S+").SelectMany(m => m.Value.Split(' '));
         var secrets = (await lab.RunAsync("server-1", "phase", "upload-certs")).Trim().Split('\n')[^1].Split(' ');
@@ -30,16 +32,19 @@ public class ScaleTests
         // Zone a has server-1, worker-1 and worker-4; zone b worker-2 and worker-5; zone c worker-3.
         Assert.Contains("the loss of zone zone-a would stop writes", await OnAsync(join, "worker-1", "worker-2"));
         await ReachAsync("1 to 3", voters: 3, servers: 3);
+        Assert.Equal(Policy, await File.ReadAllTextAsync(lab.PathOn("worker-2", "audit-policy.yaml")));
         await OnAsync(join, "worker-4", "worker-5");
         await ReachAsync("3 to 5", voters: 5, servers: 5);
 
         // The sixth is the first of its zone, and gets a vote of zone a.
         Assert.Contains("takes its place", await OnAsync(join, "worker-3"));
-        Assert.Equal("zone-a", Standby(await ReachAsync("a vote changes its zone", voters: 5, servers: 6, standingBy: 1)).GetProperty("zone").GetString());
+        var six = await ReachAsync("a vote changes its zone", voters: 5, servers: 6, standingBy: 1);
+        Assert.Equal("zone-a", Standby(six).GetProperty("zone").GetString());
         await lab.RunAsync("worker-2", "phase", "rotate-encryption-key");
 
         await lab.LabAsync("poweroff", "worker-5");
         await ReachAsync("a voter dies", voters: 5, servers: 5);
+        Assert.Contains("before a lost member is given up", await lab.RunAsync(Standby(six).GetProperty("name").GetString()!, "snapshot", "ls"));
         await lab.LabAsync("poweron", "worker-5");
         await ReachAsync("it returns", voters: 5, servers: 6, standingBy: 1);
 

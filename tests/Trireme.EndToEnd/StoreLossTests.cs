@@ -53,4 +53,30 @@ public class StoreLossTests(LabFixture lab)
         Assert.Contains("data are damaged", await lab.KubectlAsync("get", "events", "--field-selector", $"reason=StoreDamaged,involvedObject.name={name}"));
         Assert.NotEmpty(Directory.GetDirectories(machine["former"]));
     }
+
+    [Fact]
+    public async Task A_member_that_is_killed_while_it_joins_anew_goes_on_by_itself()
+    {
+        var machine = (await Attacks.LabMachineFiles.AllAsync()).Single(m => m.Name == "server-1");
+        await LabFaults.WholeAsync();
+        var before = await MemberAsync();
+        await using var writer = new Writer(lab.Kubeconfig);
+
+        // As soon as it has noted that it is at it.
+        const string Killed = """
+            "$@" & until [ -e "$0" ] || ! kill -0 $!; do sleep 0.01; done; kill -KILL $!
+            """;
+        await LabFaults.RunProgramOnAsync(machine.Name, "sh", "-c", Killed, machine["etcd-rejoining"], Repository.Program, "phase", "etcd-rejoin");
+
+        await LabFixture.EventuallyAsync("the supervisor has finished it", TimeSpan.FromMinutes(3), () => Task.FromResult((!File.Exists(machine["etcd-rejoining"]), "")));
+        await LabFaults.WholeAsync();
+        Assert.NotEqual(before, await MemberAsync());
+        await writer.ConcludeAsync("a member is killed while it joins anew");
+
+        async Task<string?> MemberAsync()
+        {
+            using var status = await LabFixture.StatusAsync();
+            return status.RootElement.GetProperty("members").EnumerateArray().Single(m => m.GetProperty("machine").GetString() == machine.Name).GetProperty("id").GetString();
+        }
+    }
 }

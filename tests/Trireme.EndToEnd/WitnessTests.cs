@@ -24,7 +24,8 @@ public class WitnessTests
         var fence = lab.PathOn("server-1", "fence");
         await File.WriteAllTextAsync(fence, "#!/bin/sh\ntouch \"$0.$1\"\nuntil [ -e \"$0.off\" ]; do sleep 0.2; done\n");
         File.SetUnixFileMode(fence, UnixFileMode.UserRead | UnixFileMode.UserExecute);
-        await File.AppendAllTextAsync(lab.PathOn("server-1", "config.yaml"), $"fenceProgram: {fence}\nfenceAfter: 1s\n");
+        lab.Set("server-1", "fenceProgram", fence);
+        lab.Set("server-1", "fenceAfter", "1s");
 
         await using var writer = new Writer(lab.Kubeconfig);
         await UpgradeAsync(lab);

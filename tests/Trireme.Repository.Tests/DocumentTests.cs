@@ -31,6 +31,21 @@ public partial class DocumentTests
         Assert.Empty(missing);
     }
 
+    [Fact]
+    public void Every_command_of_the_runbooks_is_given_by_an_end_to_end_test()
+    {
+        // No machine of a lab runs systemd; the supervisor is started by the lab itself.
+        string[] elsewhere = ["phase service", "supervisor"];
+        var tests = string.Join('\n', Checkout.Sources("tests/Trireme.EndToEnd").Select(File.ReadAllText));
+        var missing = Step().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs", "operations.md"))).Select(m => m.Groups[1].Value).Distinct().Except(elsewhere)
+            .Where(step => !tests.Contains($"\"{step.Replace(" ", "\", \"", StringComparison.Ordinal)}\"", StringComparison.Ordinal));
+
+        Assert.Empty(missing);
+    }
+
+    [GeneratedRegex(@"trireme(?:-NEW)? (?:lab )?((?:(?:phase|engines|snapshot|certs|config|token|upgrade) )?[a-z][a-z-]+)")]
+    private static partial Regex Step();
+
     [GeneratedRegex(@"\]\(([^)\s]+)\)")]
     private static partial Regex Link();
 

@@ -3,16 +3,15 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
 using Trireme.Cluster.Manifests;
-using Trireme.Cluster.Pki;
 
 namespace Trireme.Cluster.Joining;
 
 /// <summary>
-/// Lays the certificate authorities, encrypted, into the cluster for servers that are going to join, and a token beside them that may read them. Both are gone after
+/// Lays the certificate authorities and the settings of the API server, encrypted, into the cluster for servers that are going to join, and a token beside them that may read them. Both are gone after
 /// <see cref="Life"/>: a key that was printed once opens nothing later.
 /// </summary>
 /// <remarks>As kubeadm does, the Secret belongs to the token's: the cluster removes a token whose time is up, and then what belonged to it.</remarks>
-public sealed class AuthorityUpload(IApiClient client, PkiDirectory pki, TimeProvider time)
+public sealed class AuthorityUpload(IApiClient client, MachineDirectory directory, TimeProvider time)
 {
     /// <summary>How long a server may join with it.</summary>
     public static readonly TimeSpan Life = TimeSpan.FromHours(2);
@@ -27,7 +26,7 @@ public sealed class AuthorityUpload(IApiClient client, PkiDirectory pki, TimePro
         await Task.WhenAll(JoinRoles.All().Select(r => ApiRetry.RunAsync(stop => r.ApplyAsync(client, stop), time, cancellationToken)));
         var owner = await ApiRetry.RunAsync(
             stop => client.CreateAsync(JoinMaterial.Token(token, time.GetUtcNow() + Life, "Joins servers while the uploaded authorities are there", forServers: true), stop), time, cancellationToken);
-        var secret = JoinMaterial.Certificates(pki, key);
+        var secret = JoinMaterial.Certificates(directory, key);
         secret.Metadata.OwnerReferences = [new OwnerReference { ApiVersion = "v1", Kind = "Secret", Name = owner.Metadata.Name!, Uid = owner.Metadata.Uid! }];
         await ApiRetry.RunAsync(stop => ReplaceAsync(secret, stop), time, cancellationToken);
         return token;

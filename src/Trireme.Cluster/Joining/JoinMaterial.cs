@@ -1,5 +1,8 @@
 using System.Globalization;
+using System.Security.Cryptography;
 using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
@@ -25,6 +28,7 @@ internal static class JoinMaterial
     public static readonly NamespacedName Settings = new(System, ConfigName);
 
     private const string ConfigKey = "cluster";
+    private const string SettingsKey = "apiserver-settings";
 
     /// <summary>The settings that all machines of a cluster share.</summary>
     public static ConfigMap Config(MachineConfig config) => new()
@@ -38,39 +42,51 @@ internal static class JoinMaterial
     public static MachineConfig Merge(ConfigMap map, MachineConfig machine) => machine.WithClusterYaml(
         map.Data?.GetValueOrDefault(ConfigKey) ?? throw new ConfigurationException($"ConfigMap {System}/{ConfigName} has no {ConfigKey}"));
 
-    /// <summary>The authorities and the service-account key, encrypted.</summary>
-    public static Secret Certificates(PkiDirectory pki, CertificateKey key) => new()
+    /// <summary>The authorities, the service-account key and the files that configure the API server, encrypted.</summary>
+    public static Secret Certificates(MachineDirectory directory, CertificateKey key)
     {
-        Metadata = new ObjectMeta { Name = CertificatesName, Namespace = System },
-        Type = "Opaque",
-        Data = PkiDirectory.SharedFiles.Concat(File.Exists(pki.PathOf(PkiDirectory.EncryptionKey)) ? [PkiDirectory.EncryptionKey] : [])
-            .ToDictionary(SecretKeyOf, f => key.Encrypt(f, File.ReadAllBytes(pki.PathOf(f)))),
-    };
+        var keys = PkiDirectory.SharedFiles.Concat(File.Exists(Path.Combine(directory.Pki, PkiDirectory.EncryptionKey)) ? [PkiDirectory.EncryptionKey] : []);
+        var data = keys.ToDictionary(SecretKeyOf, f => key.Encrypt(f, File.ReadAllBytes(Path.Combine(directory.Pki, f))));
+        var settings = directory.ApiServerSettings().ToDictionary(f => Path.GetRelativePath(directory.Root, f), File.ReadAllBytes);
+        data[SettingsKey] = key.Encrypt(SettingsKey, JsonSerializer.SerializeToUtf8Bytes(settings, JoinJson.Default.DictionaryStringByteArray));
+        return new Secret { Metadata = new ObjectMeta { Name = CertificatesName, Namespace = System }, Type = "Opaque", Data = data };
+    }
 
-    /// <summary>Decrypts the authorities and writes them; files that are there stay.</summary>
+    /// <summary>Decrypts what a machine of this role gets, and writes it. Settings that the machine has already stay.</summary>
     /// <exception cref="PhaseException">The key is wrong, or a file is missing.</exception>
-    public static void SaveCertificates(Secret secret, CertificateKey key, PkiDirectory pki, MachineRole role = MachineRole.Server)
+    public static void SaveCertificates(Secret secret, CertificateKey key, MachineDirectory directory, MachineRole role = MachineRole.Server)
     {
-        // A cluster whose store is not encrypted has no key for it. It comes first: by the others a join that was interrupted knows that it has all.
-        IEnumerable<string> optional = role == MachineRole.Server && secret.Data?.ContainsKey(PkiDirectory.EncryptionKey) == true ? [PkiDirectory.EncryptionKey] : [];
-        foreach (var file in optional.Concat(PkiDirectory.SharedWith(role)))
+        // What need not be there comes first: by the authorities a join that was interrupted knows that it has all.
+        if (Has(SettingsKey))
         {
-            if (secret.Data?.GetValueOrDefault(SecretKeyOf(file)) is not { } encrypted)
+            // Without them this server would let in whom the others refuse.
+            foreach (var (file, content) in JsonSerializer.Deserialize(Open(SettingsKey), JoinJson.Default.DictionaryStringByteArray)!)
             {
-                throw new PhaseException($"Secret {System}/{CertificatesName} lacks {file}: run 'trireme phase upload-certs' on a server");
+                if (directory.Within(file) is var path && !File.Exists(path))
+                {
+                    PrivateFile.Write(path, content, durable: true);
+                }
             }
+        }
 
-            byte[] content;
+        foreach (var file in PkiDirectory.SharedWith(role).Prepend(PkiDirectory.EncryptionKey).Where(f => f != PkiDirectory.EncryptionKey || Has(f)))
+        {
+            PrivateFile.Write(Path.Combine(directory.Pki, file), Open(file), durable: true);
+        }
+
+        bool Has(string optional) => role == MachineRole.Server && secret.Data?.ContainsKey(optional) == true;
+
+        byte[] Open(string file)
+        {
             try
             {
-                content = key.Decrypt(file, encrypted);
+                return key.Decrypt(
+                    file, secret.Data?.GetValueOrDefault(SecretKeyOf(file)) ?? throw new PhaseException($"Secret {System}/{CertificatesName} lacks {file}: run 'trireme phase upload-certs' on a server"));
             }
-            catch (global::System.Security.Cryptography.CryptographicException e)
+            catch (CryptographicException e)
             {
                 throw new PhaseException("The certificate key is not the one that the authorities were uploaded with: 'trireme phase upload-certs' on a server prints the right one", e);
             }
-
-            PrivateFile.Write(pki.PathOf(file), content, durable: true);
         }
     }
 
@@ -117,3 +133,6 @@ internal static class JoinMaterial
     // Keys of a Secret know no slash.
     private static string SecretKeyOf(string file) => file.Replace('/', '-');
 }
+
+[JsonSerializable(typeof(Dictionary<string, byte[]>))]
+internal sealed partial class JoinJson : JsonSerializerContext;

@@ -26,6 +26,10 @@ internal sealed class StoreRoom(long quotaBytes, TimeProvider time, ILogger logg
     // The rest of the quota is kept for deletes and leases.
     private const double Ordinary = 0.9;
 
+    // A member's file is larger than what is in use: pages are copied to be changed, and one of several large objects needs that much in a row. Of a small quota a tenth
+    // does not hold that.
+    private const long ReserveBytesMin = 128L << 20;
+
     // Less than this part of the quota is not worth a member's silence, unless somebody asks for it.
     private const double Gain = 0.1;
     private const double LittleGain = 0.01;
@@ -51,6 +55,9 @@ internal sealed class StoreRoom(long quotaBytes, TimeProvider time, ILogger logg
 
     /// <summary>Bytes in use from which on API servers refuse ordinary writes.</summary>
     public static long Usable(long quotaBytes) => (long)(quotaBytes * Ordinary);
+
+    /// <summary>Size of a member's file at which etcd itself refuses all writes.</summary>
+    public static long HardLimit(long quotaBytes) => Math.Max(quotaBytes, Usable(quotaBytes) + ReserveBytesMin);
 
     /// <summary>Looks after the store if the member at <paramref name="own"/> leads it: one machine does it for all.</summary>
     /// <returns>What a person should know; null when all is well, or somebody else's to say.</returns>

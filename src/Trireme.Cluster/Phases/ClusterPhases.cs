@@ -17,7 +17,7 @@ internal static class ClusterPhases
         $"servers can join within the next {AuthorityUpload.Life.TotalHours:0} h",
         _ => [$"encrypt the authorities with a new key, write Secret {JoinMaterial.System}/{JoinMaterial.CertificatesName} and make a token that may read it, both for {AuthorityUpload.Life.TotalHours:0} h"],
         async (context, stop) => context.ServerToken =
-            await new AuthorityUpload(context.Admin(), context.Pki, context.Time).RunAsync(context.CertificateKey ??= CertificateKey.Create(), stop));
+            await new AuthorityUpload(context.Admin(), context.Directory, context.Time).RunAsync(context.CertificateKey ??= CertificateKey.Create(), stop));
 
     public static Phase Token() => new(
         "bootstrap-token",

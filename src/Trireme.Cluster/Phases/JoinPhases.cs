@@ -76,7 +76,7 @@ internal static class JoinPhases
             {
                 var secret = await WithTokenAsync(
                     context, (c, stop) => c.GetAsync<Secret>(JoinMaterial.System, JoinMaterial.CertificatesName, stop), cancellationToken, s_certificatesPatience);
-                JoinMaterial.SaveCertificates(secret, key, context.Pki, context.Config.Role);
+                JoinMaterial.SaveCertificates(secret, key, context.Directory, context.Config.Role);
             }
             catch (ApiException e) when (e.Code is HttpStatusCode.NotFound or HttpStatusCode.Forbidden)
             {

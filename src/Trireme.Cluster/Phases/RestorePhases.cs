@@ -51,12 +51,7 @@ public static class RestorePhases
         {
             foreach (var (path, content) in snapshot.Manifest.Files)
             {
-                var target = Path.GetFullPath(Path.Combine(context.Directory.Root, path));
-                if (!target.StartsWith(context.Directory.Root + "/", StringComparison.Ordinal))
-                {
-                    throw new PhaseException($"The snapshot holds a file {path} that belongs to no machine: it is not restored");
-                }
-
+                var target = context.Directory.Within(path);
                 if (target == context.Pki.PathOf(PkiDirectory.EncryptionKey))
                 {
                     AddKeys(new EncryptionKeyFile(target), content);

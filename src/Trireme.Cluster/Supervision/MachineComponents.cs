@@ -127,7 +127,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
 
             // The API server compacts, so that it knows what history is left.
             "--auto-compaction-retention", "0",
-            "--quota-backend-bytes", config.EtcdQuotaBytes.ToString(System.Globalization.CultureInfo.InvariantCulture),
+            "--quota-backend-bytes", StoreRoom.HardLimit(config.EtcdQuotaBytes).ToString(System.Globalization.CultureInfo.InvariantCulture),
             "--snapshot-count", "10000",
             "--logger", "zap", "--log-level", "warn",
         ];

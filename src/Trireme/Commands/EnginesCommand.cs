@@ -16,16 +16,18 @@ internal static class EnginesCommand
     private static Command Install()
     {
         var from = new Option<string?>("--from") { Description = "Folder that 'trireme engines download' has filled, for machines without a network", HelpName = "DIR" };
-        return new Command("install", "Install the newest engines that Trireme knows to be sound, beside what the system has") { from }.Runs(async (parsed, cancellationToken) =>
+        var dataDirectory = MachineOptions.DataDirectory();
+        return new Command("install", "Install the newest engines that Trireme knows to be sound, beside what the system has") { from, dataDirectory }.Runs(async (parsed, cancellationToken) =>
         {
+            var installer = Installer(Choice(parsed, dataDirectory).Folder);
             var installed = true;
             if (parsed.GetValue(from) is { } folder)
             {
-                await Installer().InstallFromAsync(Path.GetFullPath(folder), cancellationToken);
+                await installer.InstallFromAsync(Path.GetFullPath(folder), cancellationToken);
             }
             else
             {
-                installed = await Installer().InstallAsync(cancellationToken);
+                installed = await installer.InstallAsync(cancellationToken);
             }
 
             if (installed)
@@ -37,11 +39,16 @@ internal static class EnginesCommand
         });
     }
 
-    private static Command Rollback() => new Command("rollback", "Use the engines again that were there before the last installation").Runs((_, _) =>
+    private static Command Rollback()
     {
-        Console.WriteLine($"{string.Join(", ", EngineFolder.Default().GoBack().Packages.Select(p => $"{p.Name} {p.Version}"))}: 'trireme phase engines' takes them into use on this machine.");
-        return Task.FromResult(ExitCode.Done);
-    });
+        var dataDirectory = MachineOptions.DataDirectory();
+        return new Command("rollback", "Use the engines again that were there before the last installation") { dataDirectory }.Runs((parsed, _) =>
+        {
+            var packages = Choice(parsed, dataDirectory).Folder.GoBack().Packages;
+            Console.WriteLine($"{string.Join(", ", packages.Select(p => $"{p.Name} {p.Version}"))}: 'trireme phase engines' takes them into use on this machine.");
+            return Task.FromResult(ExitCode.Done);
+        });
+    }
 
     private static Command Download()
     {
@@ -49,7 +56,7 @@ internal static class EnginesCommand
         return new Command("download", "Fetch the engines' packages into a folder, for 'install --from' on machines without a network") { target }.Runs(async (parsed, cancellationToken) =>
         {
             var folder = Path.GetFullPath(parsed.GetRequiredValue(target));
-            await Installer().DownloadAsync(folder, cancellationToken);
+            await Installer(EngineFolder.Default()).DownloadAsync(folder, cancellationToken);
             Console.WriteLine($"Take {folder} along and run 'trireme engines install --from DIR' there.");
             return ExitCode.Done;
         });
@@ -83,7 +90,7 @@ internal static class EnginesCommand
         });
     }
 
-    private static EngineInstaller Installer() => new(EngineFolder.Default(), TimeProvider.System, Console.WriteLine);
+    private static EngineInstaller Installer(EngineFolder folder) => new(folder, TimeProvider.System, Console.WriteLine);
 
     private static EngineChoice Choice(ParseResult parsed, Option<string> dataDirectory)
     {

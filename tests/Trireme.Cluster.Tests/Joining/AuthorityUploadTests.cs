@@ -16,13 +16,13 @@ public sealed class AuthorityUploadTests : IAsyncDisposable
     private readonly TempDirectory _temporary = new();
     private readonly FakeTimeProvider _time = new(new DateTimeOffset(2026, 6, 1, 0, 0, 0, TimeSpan.Zero));
     private readonly TestApi _client;
-    private readonly PkiDirectory _pki;
+    private readonly MachineDirectory _first;
 
     public AuthorityUploadTests()
     {
         _client = new TestApi(_time);
-        _pki = new PkiDirectory(_temporary["pki"], _time, NullLogger.Instance);
-        _pki.EnsureAuthorities();
+        _first = new MachineDirectory(_temporary["first"]);
+        new PkiDirectory(_first.Pki, _time, NullLogger.Instance).EnsureAuthorities();
     }
 
     private Secret Uploaded => _client.Peek<Secret>(JoinMaterial.System, JoinMaterial.CertificatesName)!;
@@ -45,10 +45,26 @@ public sealed class AuthorityUploadTests : IAsyncDisposable
         var key = CertificateKey.Create();
         await UploadAsync(key);
 
-        var joiner = new PkiDirectory(_temporary["joiner"], _time, NullLogger.Instance);
+        var joiner = new MachineDirectory(_temporary["joiner"]);
         Assert.Throws<PhaseException>(() => JoinMaterial.SaveCertificates(Uploaded, old, joiner));
         JoinMaterial.SaveCertificates(Uploaded, key, joiner);
-        Assert.Equal(File.ReadAllText(_pki.PathOf("ca.key")), File.ReadAllText(joiner.PathOf("ca.key")));
+        Assert.Equal(File.ReadAllText(Path.Combine(_first.Pki, "ca.key")), File.ReadAllText(Path.Combine(joiner.Pki, "ca.key")));
+    }
+
+    [Fact]
+    public async Task A_server_that_joins_decides_as_the_others_do_unless_it_was_told_otherwise_and_a_witness_gets_nothing_of_it()
+    {
+        var (server, witness, key) = (new MachineDirectory(_temporary["server"]), new MachineDirectory(_temporary["witness"]), CertificateKey.Create());
+        Array.ForEach([_first.AuthorizationConfig, _first.TokenWebhook, _first.AuditPolicy], file => PrivateFile.Write(file, "of the first"));
+        PrivateFile.Write(server.AuditPolicy, "its own");
+        await UploadAsync(key);
+
+        JoinMaterial.SaveCertificates(Uploaded, key, server);
+        JoinMaterial.SaveCertificates(Uploaded, key, witness, MachineRole.Witness);
+
+        Assert.Equal(["of the first", "of the first", "its own"], new[] { server.AuthorizationConfig, server.TokenWebhook, server.AuditPolicy }.Select(File.ReadAllText));
+        Assert.Empty(witness.ApiServerSettings());
+        Assert.Throws<PhaseException>(() => server.Within("webhooks/../../first/admin.conf"));
     }
 
     [Fact]
@@ -68,7 +84,7 @@ public sealed class AuthorityUploadTests : IAsyncDisposable
     public async Task An_upload_of_an_earlier_version_goes_and_one_that_ends_by_itself_stays()
     {
         var stop = TestContext.Current.CancellationToken;
-        _client.Seed(JoinMaterial.Certificates(_pki, CertificateKey.Create()));
+        _client.Seed(JoinMaterial.Certificates(_first, CertificateKey.Create()));
         Assert.True(await AuthorityUpload.WithdrawEndlessAsync(_client, stop));
         Assert.Null(_client.Peek<Secret>(JoinMaterial.System, JoinMaterial.CertificatesName));
 
@@ -83,5 +99,5 @@ public sealed class AuthorityUploadTests : IAsyncDisposable
         _temporary.Dispose();
     }
 
-    private Task<BootstrapToken> UploadAsync(CertificateKey key) => new AuthorityUpload(_client, _pki, _time).RunAsync(key, TestContext.Current.CancellationToken);
+    private Task<BootstrapToken> UploadAsync(CertificateKey key) => new AuthorityUpload(_client, _first, _time).RunAsync(key, TestContext.Current.CancellationToken);
 }

@@ -60,15 +60,15 @@ public sealed class EncryptionKeyFileTests
     public void A_joining_server_is_handed_the_key_like_the_certificates()
     {
         using var directory = new TempDirectory();
-        var first = new PkiDirectory(Path.Combine(directory.Path, "first"), TimeProvider.System, NullLogger.Instance);
-        var joining = new PkiDirectory(Path.Combine(directory.Path, "joining"), TimeProvider.System, NullLogger.Instance);
-        first.EnsureAuthorities();
+        var (first, joining) = (new MachineDirectory(directory["first"]), new MachineDirectory(directory["joining"]));
+        var (kept, handed) = (Path.Combine(first.Pki, PkiDirectory.EncryptionKey), Path.Combine(joining.Pki, PkiDirectory.EncryptionKey));
+        new PkiDirectory(first.Pki, TimeProvider.System, NullLogger.Instance).EnsureAuthorities();
         var key = CertificateKey.Create();
         JoinMaterial.SaveCertificates(JoinMaterial.Certificates(first, key), key, joining);
-        Assert.False(File.Exists(joining.PathOf(PkiDirectory.EncryptionKey)));
+        Assert.False(File.Exists(handed));
 
-        new EncryptionKeyFile(first.PathOf(PkiDirectory.EncryptionKey)).Add(new byte[32]);
+        new EncryptionKeyFile(kept).Add(new byte[32]);
         JoinMaterial.SaveCertificates(JoinMaterial.Certificates(first, key), key, joining);
-        Assert.Equal(File.ReadAllText(first.PathOf(PkiDirectory.EncryptionKey)), File.ReadAllText(joining.PathOf(PkiDirectory.EncryptionKey)));
+        Assert.Equal(File.ReadAllText(kept), File.ReadAllText(handed));
     }
 }

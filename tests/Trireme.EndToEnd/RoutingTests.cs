@@ -1,0 +1,67 @@
+using System.Text.RegularExpressions;
+
+namespace Trireme.EndToEnd;
+
+/// <summary>The virtual address by routing: on each server BIRD, with the lines of docs/operations.md. The witness's machine is the router, and the clients' too.</summary>
+public class RoutingTests
+{
+    private const string Router = "witness-1";
+
+    private static readonly string[] s_servers = ["server-1", "server-2"];
+
+    [Fact]
+    public async Task A_router_leads_to_the_servers_that_are_well_and_a_damaged_witness_heals()
+    {
+        await using var lab = await OwnLab.UpAsync("e2e-routed", "--servers", "2", "--witness");
+        var address = new Uri(await lab.KubectlAsync("config", "view", "--minify", "-o", "jsonpath={.clusters[0].cluster.server}")).Host;
+        var page = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, "docs", "operations.md"));
+        var told = string.Join('\n', page.Where(line => Regex.IsMatch(line, "^ +protocol ")))
+            .Replace("198.51.100.10", address, StringComparison.Ordinal).Replace("192.0.2.1 ", lab.AddressOf(Router) + " ", StringComparison.Ordinal);
+
+        // All are off for the new setting, and the witness does not come back whole.
+        await Task.WhenAll(s_servers.Append(Router).Select(machine => lab.LabAsync("poweroff", machine)));
+        await File.WriteAllBytesAsync(lab.PathOn(Router, "etcd/member/snap/db"), [.. Enumerable.Repeat((byte)0x55, 1 << 16)]);
+        Array.ForEach(s_servers, server => lab.Set(server, "virtualIPMode", "routed"));
+        await Task.WhenAll(s_servers.Append(Router).Select(machine => lab.LabAsync("poweron", machine)));
+
+        // All machines share the processors: BFD is given more patience than a router would need.
+        await Task.WhenAll(s_servers.Select(server => BirdAsync(server, told)).Append(BirdAsync(Router, $$"""
+            protocol device {}
+            protocol bfd { interface "eth0" { interval 600 ms; }; }
+            protocol kernel { merge paths; ipv4 { export all; }; }
+            template bgp server { local as 64513; bfd; error wait time 1, 2; ipv4 { import all; export none; }; }
+            {{string.Concat(s_servers.Select(server => $"protocol bgp from server {{ neighbor {lab.AddressOf(server)} as 64512; }}\n"))}}
+            """)));
+        await LeadsToAsync(s_servers);
+        await lab.AwaitAsync(voters: 3, servers: 2);
+        Assert.NotEmpty(Directory.GetDirectories(lab.PathOn(Router, "former")));
+
+        await lab.LabAsync("stop", "server-1", "supervisor");
+        await LeadsToAsync("server-2");
+        await lab.LabAsync("cont", "server-1", "supervisor");
+        await LeadsToAsync(s_servers);
+
+        // It dies without a word, and BGP alone would wait for four minutes.
+        await lab.LabAsync("cut", "server-2");
+        await LeadsToAsync("server-1");
+
+        async Task BirdAsync(string machine, string config)
+        {
+            var file = lab.PathOn(machine, "../bird.conf");
+            await File.WriteAllTextAsync(file, config);
+            (await lab.ExecAsync(machine, "/usr/sbin/bird", "-c", file, "-s", file + ".ctl")).Succeeded("bird");
+        }
+
+        Task LeadsToAsync(params string[] servers) => LabFixture.EventuallyAsync($"the router leads to {string.Join(" and ", servers)}", TimeSpan.FromMinutes(2), async () =>
+        {
+            var route = (await lab.ExecAsync(Router, "ip", "route", "show", address)).Output;
+            if (!Regex.Matches(route, @"via (\S+)").Select(m => m.Groups[1].Value).Order().SequenceEqual(servers.Select(lab.AddressOf)))
+            {
+                return (false, route);
+            }
+
+            var written = await lab.ExecAsync(Router, "kubectl", "--kubeconfig", lab.Kubeconfig, "--request-timeout=3s", "annotate", "namespace", "default", $"by={string.Join(',', servers)}", "--overwrite");
+            return (written.ExitCode == 0, written.ToString());
+        });
+    }
+}
