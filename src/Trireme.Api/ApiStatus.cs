@@ -120,9 +120,6 @@ public sealed record ApiStatus
     public static ApiStatus TooOldResourceVersion(long asked, long oldest) =>
         new() { Code = 410, Reason = "Expired", Message = $"too old resource version: {asked} ({oldest})" };
 
-    /// <summary>410 of something that will not come back.</summary>
-    public static ApiStatus Gone(string message) => new() { Code = 410, Reason = "Gone", Message = message };
-
     /// <summary>405: <c>patch is not supported on resources of kind "pods"</c>.</summary>
     public static ApiStatus MethodNotSupported(GroupResource resource, string verb) => new()
     {
@@ -174,17 +171,6 @@ public sealed record ApiStatus
     /// <summary>504: the server gave up; whether the operation took effect is not known.</summary>
     public static ApiStatus Timeout(string message, int retryAfterSeconds = 0) =>
         new() { Code = 504, Reason = "Timeout", Message = $"Timeout: {message}", RetryAfterSeconds = retryAfterSeconds };
-
-    /// <summary>500: the operation may or may not complete: <c>The VERB operation against pods could not be completed at this time, please try again.</c></summary>
-    public static ApiStatus ServerTimeout(GroupResource resource, string verb, int retryAfterSeconds) => new()
-    {
-        Code = 500,
-        Reason = "ServerTimeout",
-        Message = $"The {verb} operation against {resource} could not be completed at this time, please try again.",
-        Group = resource.Group,
-        Kind = resource.Resource,
-        RetryAfterSeconds = retryAfterSeconds,
-    };
 
     /// <summary>503: nothing was done (no quorum, shutting down).</summary>
     public static ApiStatus ServiceUnavailable(string message, int retryAfterSeconds = 1) =>

@@ -21,4 +21,13 @@ public static class WellKnownLabels
 
     /// <summary>Of each Namespace: its name, so that selectors can ask for it.</summary>
     public const string NamespaceName = "kubernetes.io/metadata.name";
+
+    /// <summary>Operating system of a node, as Go names it.</summary>
+    public const string OperatingSystem = "kubernetes.io/os";
+
+    /// <summary>Kind of processor of a node, as Go names it.</summary>
+    public const string Architecture = "kubernetes.io/arch";
+
+    /// <summary>On Endpoints of which no EndpointSlices are to be made.</summary>
+    public const string SkipMirror = "endpointslice.kubernetes.io/skip-mirror";
 }

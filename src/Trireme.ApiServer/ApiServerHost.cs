@@ -171,7 +171,7 @@ public sealed class ApiServerHost
         await using var app = Build(certificate, halted);
         var forwarder = app.Services.GetRequiredService<IHttpForwarder>();
         var kubelets = new KubeletEndpoint(_registry, reachable, _options.KubeletPreferredAddressTypes, _options.KubeletPort);
-        using var connect = new ConnectHandler(forwarder, _registry, kubelets, transport, new ProxyTarget(_registry, reachable, _random));
+        using var connect = new ConnectHandler(forwarder, _registry, kubelets, transport, new ProxyTarget(_registry, reachable, _random), _time);
         using var usage = new UsageCollector(new KubeletReader(kubelets, transport, _time), _time);
 
         var issuer = _options.ServiceAccountIssuers[0];
@@ -218,33 +218,41 @@ public sealed class ApiServerHost
         _listening.TrySetResult(port);
         Log<ApiServerHost>().LogInformation("Listening on {Addresses}", string.Join(", ", _options.BindAddresses.Select(a => new IPEndPoint(a, port))));
 
-        // The registry outlives the stop signal: requests are served until the last connection is gone.
-        using var loops = new CancellationTokenSource();
-        var registry = _registry.RunAsync(loops.Token);
-        List<Task> background =
-        [
-            probe.RunAsync(loops.Token), extensions.RunAsync(loops.Token), hooks.RunAsync(stopping), AnnounceWhenReadyAsync(health, stopping),
-            spans.RunAsync(loops.Token),
-            new FlowSchemaConditions(_registry, loopback, _time, Log<FlowSchemaConditions>()).RunAsync(loops.Token),
-        ];
-        var leases = LeasesAsync(loopback, health, port, stopping);
+        // These outlive the stop signal: requests are served until the last connection is gone.
+        using var served = new CancellationTokenSource();
+        await Loops.RunTogetherAsync(
+            served.Token,
+            _registry.RunAsync,
+            probe.RunAsync,
+            extensions.RunAsync,
+            spans.RunAsync,
+            new FlowSchemaConditions(_registry, loopback, _time, Log<FlowSchemaConditions>()).RunAsync,
+            async failed =>
+            {
+                using var stopped = CancellationTokenSource.CreateLinkedTokenSource(stopping, failed);
+                await Loops.RunTogetherAsync(stopped.Token, hooks.RunAsync, stop => AnnounceWhenReadyAsync(health, stop), stop => LeasesAsync(loopback, port, stop), FailReadinessOnStopAsync);
+                failed.ThrowIfCancellationRequested();
+                await DrainAsync(app, draining);
+                await served.CancelAsync();
+            });
+        Log<ApiServerHost>().LogInformation("Stopped");
+    }
 
-        await StoppedAsync(registry, [.. background, leases], stopping);
+    private async Task FailReadinessOnStopAsync(CancellationToken stopping)
+    {
+        await Task.Delay(Timeout.InfiniteTimeSpan, _time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _shutdown = "process is shutting down";
-        await leases;
+    }
+
+    private async Task DrainAsync(WebApplication app, CancellationTokenSource draining)
+    {
         await Task.Delay(_options.ShutdownDelay, _time, CancellationToken.None);
         await draining.CancelAsync();
 
         // What is closed in the moment in which a client sends something is lost for it: who is busy leaves by himself, and only silent connections are left to be closed.
         await Task.Delay(_options.ShutdownDelay, _time, CancellationToken.None);
-        using (var grace = new CancellationTokenSource(_options.ShutdownGrace, _time))
-        {
-            await app.StopAsync(grace.Token);
-        }
-
-        await loops.CancelAsync();
-        await Task.WhenAll([.. background, registry]);
-        Log<ApiServerHost>().LogInformation("Stopped");
+        using var grace = new CancellationTokenSource(_options.ShutdownGrace, _time);
+        await app.StopAsync(grace.Token);
     }
 
     private static async Task<(int Code, byte[] Body)> GetAsync(Loopback loopback, ServerHealth health, string path, CancellationToken cancellationToken)
@@ -261,70 +269,33 @@ public sealed class ApiServerHost
 
     private WebApplication Build(CertificateFiles certificate, HaltedConnections halted)
     {
-        var builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions());
-        builder.Services.AddSingleton(_loggers);
-        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
+        var builder = Component.Lifetime.Listening.CreateBuilder(_loggers);
         builder.Services.AddHttpForwarder();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
-        builder.WebHost.UseKestrelHttpsConfiguration();
         builder.WebHost.ConfigureKestrel(kestrel => ServerListener.Configure(kestrel, _options, certificate, halted));
         return builder.Build();
     }
 
-    /// <summary>
-    /// Ends when the server is told to stop. A registry that ends by itself, or anything beside it that fails, is a fault of the whole server: what it did
-    /// would be missed only much later.
-    /// </summary>
-    private static async Task StoppedAsync(Task registry, List<Task> beside, CancellationToken stopping)
-    {
-        var stopped = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var onStop = stopping.UnsafeRegister(static s => ((TaskCompletionSource)s!).TrySetResult(), stopped);
-        while (true)
-        {
-            var ended = await Task.WhenAny([stopped.Task, registry, .. beside]);
-            await ended;
-            if (!beside.Remove(ended))
-            {
-                return;
-            }
-        }
-    }
-
     private async Task AnnounceWhenReadyAsync(ServerHealth health, CancellationToken cancellationToken)
     {
-        try
+        while (!health.IsReady)
         {
-            while (!health.IsReady)
-            {
-                await Task.Delay(TimeSpan.FromMilliseconds(10), _time, cancellationToken);
-            }
+            await Task.Delay(TimeSpan.FromMilliseconds(10), _time, cancellationToken);
+        }
 
-            _ready.TrySetResult();
-            Log<ApiServerHost>().LogInformation("Ready");
-        }
-        catch (OperationCanceledException)
-        {
-            // Stopped before it was ready.
-        }
+        _ready.TrySetResult();
+        Log<ApiServerHost>().LogInformation("Ready");
     }
 
     /// <summary>Announces the server to the cluster once it is ready, and takes it out again when it stops.</summary>
-    private async Task LeasesAsync(Loopback loopback, ServerHealth health, int port, CancellationToken stopping)
+    private async Task LeasesAsync(Loopback loopback, int port, CancellationToken stopping)
     {
         if (_options.AdvertiseAddress is not { } address)
         {
             return;
         }
 
-        try
-        {
-            await _ready.Task.WaitAsync(stopping);
-        }
-        catch (OperationCanceledException)
-        {
-            return;
-        }
-
+        await _ready.Task.WaitAsync(stopping);
         var leases = new ServerLeases(new ServerAddress(address, port), loopback, _registry, _time, Log<ServerLeases>());
         await leases.RunAsync(stopping);
     }

@@ -143,8 +143,6 @@ public readonly record struct Patch(string ContentType, ReadOnlyMemory<byte> Bod
     public static Patch Merge(ReadOnlyMemory<byte> body) => new("application/merge-patch+json", body);
 
     public static Patch StrategicMerge(ReadOnlyMemory<byte> body) => new("application/strategic-merge-patch+json", body);
-
-    public static Patch Json(ReadOnlyMemory<byte> body) => new("application/json-patch+json", body);
 }
 
 /// <summary>Kind of a watch event.</summary>

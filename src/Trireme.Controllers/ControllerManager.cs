@@ -55,19 +55,7 @@ public sealed class ControllerManager
         _controllers = ControllerTable.Create(context);
         if (options.LeaderElect)
         {
-            _elector = new LeaderElector(
-                client,
-                new LeaderElectionOptions
-                {
-                    Namespace = options.LeaseNamespace,
-                    Name = options.LeaseName,
-                    Identity = LeaderElectionOptions.NewIdentity(Environment.MachineName),
-                    LeaseDuration = options.LeaseDuration,
-                    RenewDeadline = options.RenewDeadline,
-                    RetryPeriod = options.RetryPeriod,
-                },
-                loggers.CreateLogger<LeaderElector>(),
-                time);
+            _elector = new LeaderElector(client, options.Election, loggers.CreateLogger<LeaderElector>(), time);
         }
     }
 
@@ -101,33 +89,12 @@ public sealed class ControllerManager
                 cancellationToken);
         }
 
-        // Informers and recorders outlive the leading work, so that what it last recorded is still written.
-        using var background = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var tasks = new List<Task> { _informers.RunAsync(background.Token) };
-        tasks.AddRange(_recorders.Select(r => r.RunAsync(background.Token)));
-        try
+        // Informers and recorders outlive a term, so that what it last recorded is still written.
+        await using (health)
         {
-            if (_elector is null)
-            {
-                await LeadAsync(cancellationToken);
-            }
-            else
-            {
-                await _elector.RunAsync(LeadAsync, cancellationToken);
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Told to stop.
-        }
-        finally
-        {
-            await background.CancelAsync();
-            await Task.WhenAll(tasks);
-            if (health is not null)
-            {
-                await health.DisposeAsync();
-            }
+            await Loops.RunTogetherAsync(
+                cancellationToken,
+                [_informers.RunAsync, .. _recorders.Select(Func<CancellationToken, Task> (r) => r.RunAsync), stop => _elector?.RunAsync(LeadAsync, stop) ?? LeadAsync(stop)]);
         }
     }
 
@@ -136,7 +103,7 @@ public sealed class ControllerManager
     {
         await _informers.WaitForSyncAsync(cancellationToken);
         _leading = true;
-        _metrics.SetLeading(_options.LeaseName, true);
+        _metrics.SetLeading(_options.Election.Name, true);
         _logger.LogInformation("Running {Count} controllers", _controllers.Count);
         try
         {
@@ -146,7 +113,7 @@ public sealed class ControllerManager
         finally
         {
             _leading = false;
-            _metrics.SetLeading(_options.LeaseName, false);
+            _metrics.SetLeading(_options.Election.Name, false);
         }
     }
 

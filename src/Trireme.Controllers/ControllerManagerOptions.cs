@@ -1,4 +1,5 @@
 using Trireme.Api;
+using Trireme.Client.LeaderElection;
 
 namespace Trireme.Controllers;
 
@@ -8,15 +9,8 @@ public sealed record ControllerManagerOptions
     /// <summary>Campaign for the Lease before acting. Without it this must be the only instance.</summary>
     public bool LeaderElect { get; init; } = true;
 
-    public string LeaseNamespace { get; init; } = "kube-system";
-
-    public string LeaseName { get; init; } = "kube-controller-manager";
-
-    public TimeSpan LeaseDuration { get; init; } = TimeSpan.FromSeconds(4);
-
-    public TimeSpan RenewDeadline { get; init; } = TimeSpan.FromSeconds(3);
-
-    public TimeSpan RetryPeriod { get; init; } = TimeSpan.FromSeconds(1);
+    /// <summary>The Lease, and this candidate for it.</summary>
+    public LeaderElectionOptions Election { get; init; } = new() { Name = "kube-controller-manager" };
 
     /// <summary>Which controllers run: <c>*</c>, names, and <c>-name</c> to leave one out, as <c>--controllers</c>.</summary>
     public IReadOnlyList<string> Controllers { get; init; } = ["*"];

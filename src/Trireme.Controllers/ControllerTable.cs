@@ -75,9 +75,6 @@ public static class ControllerTable
         "horizontal-pod-autoscaler",
     ];
 
-    /// <summary>Names of all controllers.</summary>
-    public static IEnumerable<string> Names => s_all.Select(a => a.Name);
-
     /// <summary>Makes the controllers that the options choose.</summary>
     internal static List<IController> Create(ControllerContext context) =>
         [.. s_all.Where(a => IsEnabled(context.Options.Controllers, a.Name)).Select(a => a.Create(context)).OfType<IController>()];

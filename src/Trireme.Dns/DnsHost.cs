@@ -54,20 +54,20 @@ public static class DnsHost
         controller.Restore();
 
         // 2. Listen, before the API is reached: names outside of the cluster are answered all along.
-        var (handler, probe) = PluginTable.Create(options, Upstreams(options, logger), store, controller, metrics, time, logger);
+        var plugins = new PluginTable(options, Upstreams(options, logger), store, () => controller.IsReady, metrics, new Random(), time, logger);
         var udp = new List<UdpServer>();
         var tcp = new List<TcpServer>();
         try
         {
             foreach (var address in options.Listen)
             {
-                udp.Add(new UdpServer(address, handler, logger));
-                tcp.Add(new TcpServer(udp[^1].LocalEndPoint, handler, time, logger));
+                udp.Add(new UdpServer(address, plugins.Handler, logger));
+                tcp.Add(new TcpServer(udp[^1].LocalEndPoint, plugins.Handler, time, logger));
                 logger.LogInformation("DNS for {Zone} listens on {Address}", options.ClusterDomain, udp[^1].LocalEndPoint);
             }
 
             await using var health = await StartHealthAsync(options, controller, metrics, loggerFactory, time, cancellationToken);
-            var work = new List<Func<CancellationToken, Task>> { controller.RunAsync, informers.RunAsync, events.RunAsync, probe };
+            var work = new List<Func<CancellationToken, Task>> { controller.RunAsync, informers.RunAsync, events.RunAsync, plugins.ProbeAsync };
             work.AddRange(udp.Select(u => (Func<CancellationToken, Task>)u.RunAsync));
             work.AddRange(tcp.Select(t => (Func<CancellationToken, Task>)t.RunAsync));
             await Loops.RunTogetherAsync(cancellationToken, work);
@@ -94,8 +94,8 @@ public static class DnsHost
         var records = new ServiceRecords(DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, options.ClusterCidr, options.ServiceCidr);
         using var controller = new RecordController(store, informers, null, records, null, options.CacheDirectory, time, logger);
         controller.Restore();
-        var (handler, probe) = PluginTable.Create(options, Upstreams(options, logger), store, controller, metrics, time, logger);
-        await Loops.RunTogetherAsync(cancellationToken, controller.RunAsync, probe, async stop =>
+        var plugins = new PluginTable(options, Upstreams(options, logger), store, () => controller.IsReady, metrics, new Random(), time, logger);
+        await Loops.RunTogetherAsync(cancellationToken, controller.RunAsync, plugins.ProbeAsync, async stop =>
         {
             var pauses = new Backoff(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(10));
             for (string? said = null; ;)
@@ -103,7 +103,7 @@ public static class DnsHost
                 await Task.Delay(pauses.Next(), time, stop);
                 try
                 {
-                    using var server = controller.IsReady ? new UdpServer(new IPEndPoint(ClusterDefaults.NodeLocalDns, DnsOptions.Port), handler, logger, sharesPort: true) : null;
+                    using var server = controller.IsReady ? new UdpServer(new IPEndPoint(ClusterDefaults.NodeLocalDns, DnsOptions.Port), plugins.Handler, logger, sharesPort: true) : null;
                     await (server?.RunAsync(stop) ?? Task.CompletedTask);
                 }
                 catch (SocketException e)

@@ -25,8 +25,6 @@ public sealed record KubeletPaths(string Root, string PodLogs)
     /// <summary>Localhost seccomp profiles.</summary>
     public string Seccomp => Path.Combine(Root, "seccomp");
 
-    public string Pki => Path.Combine(Root, "pki");
-
     public string Pod(string uid) => Path.Combine(Pods, uid);
 
     public string Volumes(string uid) => Path.Combine(Pod(uid), "volumes");

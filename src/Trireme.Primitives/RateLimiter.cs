@@ -1,7 +1,7 @@
 namespace Trireme.Primitives;
 
 /// <summary>A token bucket: <c>burst</c> at once, then <c>ratePerSecond</c>.</summary>
-/// <remarks>Thread-safe. Tokens may be owed: a caller that reserves one gets told how long to wait for it.</remarks>
+/// <remarks>Thread-safe.</remarks>
 public sealed class RateLimiter
 {
     private readonly double _ratePerSecond;
@@ -36,24 +36,6 @@ public sealed class RateLimiter
             _tokens--;
             return true;
         }
-    }
-
-    /// <summary>Takes the next token, and says how long it takes until it is there; zero when it is there now.</summary>
-    public TimeSpan Reserve()
-    {
-        lock (_lock)
-        {
-            Refill();
-            _tokens--;
-            return _tokens >= 0 ? TimeSpan.Zero : TimeSpan.FromSeconds(-_tokens / _ratePerSecond);
-        }
-    }
-
-    /// <summary>Waits for a token. A caller that gives up has used its token nevertheless.</summary>
-    public Task WaitAsync(CancellationToken cancellationToken)
-    {
-        var wait = Reserve();
-        return wait == TimeSpan.Zero ? Task.CompletedTask : Task.Delay(wait, _time, cancellationToken);
     }
 
     private void Refill()

@@ -145,6 +145,38 @@ public sealed class WorkQueue<T> : IDisposable
         return key;
     }
 
+    /// <summary>Is one worker: takes key after key until cancelled, or until the queue is shut down and empty.</summary>
+    /// <param name="work">Has the key to itself while it runs, and says by <see cref="Forget"/> or <see cref="AddRateLimited"/> how it went. What it throws ends the worker.</param>
+    /// <param name="cancellationToken">Ends the worker, which is no failure.</param>
+    public async Task WorkAsync(Func<T, CancellationToken, Task> work, CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            T key;
+            try
+            {
+                key = await GetAsync(cancellationToken);
+            }
+            catch (Exception e) when (e is OperationCanceledException or ChannelClosedException)
+            {
+                return;
+            }
+
+            try
+            {
+                await work(key, cancellationToken);
+            }
+            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+            {
+                return;
+            }
+            finally
+            {
+                Done(key);
+            }
+        }
+    }
+
     /// <summary>The caller is finished with the key, well or not. What was added meanwhile becomes ready.</summary>
     public void Done(T key)
     {

@@ -1,22 +1,11 @@
 namespace Trireme.Primitives;
 
-/// <summary>A stream that only takes: what a subclass says of writing is all there is to say. Reading, seeking and lengths throw <see cref="NotSupportedException"/>.</summary>
-/// <remarks>Flushing does nothing unless a subclass says otherwise.</remarks>
-public abstract class WriteOnlyStream : Stream
+/// <summary>A stream that only takes: what a subclass says of writing is all there is to say. Reading throws <see cref="NotSupportedException"/>.</summary>
+public abstract class WriteOnlyStream : UnseekableStream
 {
     public sealed override bool CanRead => false;
 
-    public sealed override bool CanSeek => false;
-
     public sealed override bool CanWrite => true;
-
-    public sealed override long Length => throw new NotSupportedException();
-
-    public sealed override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public sealed override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
@@ -31,15 +20,5 @@ public abstract class WriteOnlyStream : Stream
         return ValueTask.CompletedTask;
     }
 
-    public override void Flush()
-    {
-    }
-
-    public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
     public sealed override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public sealed override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public sealed override void SetLength(long value) => throw new NotSupportedException();
 }

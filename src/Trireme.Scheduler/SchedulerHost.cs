@@ -4,6 +4,7 @@ using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Client.LeaderElection;
 using Trireme.Component.Health;
+using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Scheduler.Api;
 using Trireme.Scheduler.Cache;
@@ -25,7 +26,7 @@ public static class SchedulerHost
     /// <param name="loggerFactory">Logs.</param>
     /// <param name="time">Clock.</param>
     /// <param name="cancellationToken">Stops: bindings under way are ended and the Lease is released.</param>
-    /// <exception cref="IOException">The health port is taken.</exception>
+    /// <exception cref="AddressUnavailableException">The health port is taken.</exception>
     public static async Task RunAsync(
         SchedulerOptions options,
         IApiClient client,
@@ -39,7 +40,7 @@ public static class SchedulerHost
 
         // 1. The parts, and what feeds them.
         var events = new EventRecorder(client, options.SchedulerName, null, logger, time);
-        var elector = Elector(options, client, logger, time);
+        var elector = options.LeaderElect ? new LeaderElector(client, options.Election, logger, time) : null;
         var writer = new ApiPodWriter(client.InTerm(() => elector?.Term), events, options.SchedulerName, time, logger);
         var lister = new InformerClusterLister(informers);
         var volumes = new InformerVolumeLister(informers);
@@ -61,44 +62,14 @@ public static class SchedulerHost
         await using var health = await StartHealthAsync(options, informers, registry, loggerFactory, time, cancellationToken);
 
         // 3. Watch, whoever leads.
-        using var stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var background = new List<Task> { events.RunAsync(stopping.Token), informers.RunAsync(stopping.Token) };
-        try
+        await Loops.RunTogetherAsync(cancellationToken, events.RunAsync, informers.RunAsync, async stop =>
         {
-            await informers.WaitForSyncAsync(cancellationToken);
+            await informers.WaitForSyncAsync(stop);
             logger.LogInformation("Scheduler {Name} knows {Nodes} nodes and {Pods} pods on them", options.SchedulerName, cache.NodeCount, cache.PodCount);
 
             // 4. Schedule, while we may.
-            await (elector is null ? scheduleOne.RunAsync(cancellationToken) : elector.RunAsync(scheduleOne.RunAsync, cancellationToken));
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Stopping.
-        }
-        finally
-        {
-            await stopping.CancelAsync();
-            await Task.WhenAll(background);
-        }
-    }
-
-    private static LeaderElector? Elector(SchedulerOptions options, IApiClient client, ILogger logger, TimeProvider time)
-    {
-        if (!options.LeaderElect)
-        {
-            return null;
-        }
-
-        var election = new LeaderElectionOptions
-        {
-            Namespace = options.LeaderElectResourceNamespace,
-            Name = options.LeaderElectResourceName,
-            Identity = options.Identity ?? LeaderElectionOptions.NewIdentity(Environment.MachineName),
-            LeaseDuration = options.LeaderElectLeaseDuration,
-            RenewDeadline = options.LeaderElectRenewDeadline,
-            RetryPeriod = options.LeaderElectRetryPeriod,
-        };
-        return new LeaderElector(client, election, logger, time);
+            await (elector is null ? scheduleOne.RunAsync(stop) : elector.RunAsync(scheduleOne.RunAsync, stop));
+        });
     }
 
     private static SchedulerMetrics Metrics(MetricsRegistry registry, SchedulingQueue queue, SchedulerOptions options)

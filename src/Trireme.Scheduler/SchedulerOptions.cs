@@ -1,4 +1,5 @@
 using Trireme.Api;
+using Trireme.Client.LeaderElection;
 
 namespace Trireme.Scheduler;
 
@@ -11,19 +12,8 @@ public sealed record SchedulerOptions
     /// <summary>Whether to schedule only while holding the Lease; false for the only scheduler of a single server.</summary>
     public bool LeaderElect { get; init; } = true;
 
-    public string LeaderElectResourceNamespace { get; init; } = "kube-system";
-
-    public string LeaderElectResourceName { get; init; } = "kube-scheduler";
-
-    /// <summary>Shorter than upstream's 15 s, so that another scheduler acts within 5 s of a crash.</summary>
-    public TimeSpan LeaderElectLeaseDuration { get; init; } = TimeSpan.FromSeconds(4);
-
-    public TimeSpan LeaderElectRenewDeadline { get; init; } = TimeSpan.FromSeconds(3);
-
-    public TimeSpan LeaderElectRetryPeriod { get; init; } = TimeSpan.FromSeconds(1);
-
-    /// <summary>This candidate's name in the Lease; null makes one of the host name.</summary>
-    public string? Identity { get; init; }
+    /// <summary>The Lease, and this candidate for it.</summary>
+    public LeaderElectionOptions Election { get; init; } = new() { Name = "kube-scheduler" };
 
     /// <summary>How many percent of the nodes must fit before the rest is not looked at; 0 lets it fall from 50 to 5 as the cluster grows.</summary>
     public int PercentageOfNodesToScore { get; init; }

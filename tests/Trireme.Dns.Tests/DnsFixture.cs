@@ -6,8 +6,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Component.Metrics;
-using Trireme.Dns.Plugins.Cache;
-using Trireme.Dns.Plugins.Errors;
+using Trireme.Dns.Plugins;
 using Trireme.Dns.Plugins.Forward;
 using Trireme.Dns.Plugins.Kubernetes;
 using Trireme.Dns.Transport;
@@ -25,17 +24,8 @@ internal sealed class DnsFixture
 
     public DnsFixture(params FakeUpstream[] upstreams)
     {
-        Forward = new ForwardPlugin(upstreams, Time, NullLogger.Instance);
-        Loop = new LoopPlugin(Forward, Time, NullLogger.Instance);
-        var metrics = new MetricsRegistry();
-        Handler = new QueryHandler(new Chain(
-        [
-            new ErrorsPlugin(metrics, Time, NullLogger.Instance),
-            Loop,
-            new KubernetesPlugin(Store, Zone, 5, 7, () => IsReady, new Random(1)),
-            new CachePlugin(new CacheOptions(), metrics, Time, () => Forward.AllAreDown),
-            Forward,
-        ]));
+        var plugins = new PluginTable(new DnsOptions { NegativeTtl = 7 }, upstreams, Store, () => IsReady, new MetricsRegistry(), new Random(1), Time, NullLogger.Instance);
+        (Forward, Loop, Handler) = (plugins.Forward, plugins.Loop, plugins.Handler);
         Store.Replace("namespace:default", [], [DnsName.Parse("default.svc.cluster.local")]);
     }
 

@@ -36,11 +36,4 @@ public sealed class BackoffAndLimitTests
         time.Advance(TimeSpan.FromHours(1));
         Assert.Equal(3, Enumerable.Range(0, 10).Count(_ => limiter.TryAcquire()));
     }
-
-    [Fact]
-    public void A_reserved_token_says_how_long_it_takes()
-    {
-        var limiter = new RateLimiter(2, 1, new FakeTimeProvider());
-        Assert.Equal([0, 0.5, 1, 1.5], Enumerable.Range(0, 4).Select(_ => limiter.Reserve().TotalSeconds));
-    }
 }

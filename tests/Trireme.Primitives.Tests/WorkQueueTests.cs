@@ -24,6 +24,25 @@ public sealed class WorkQueueTests
     }
 
     [Fact]
+    public async Task A_worker_gives_its_key_back_when_it_is_stopped_in_the_middle()
+    {
+        using var queue = new WorkQueue<string>(_time);
+        using var term = new CancellationTokenSource();
+        queue.Add("a");
+        await queue.WorkAsync(
+            async (key, stop) =>
+            {
+                queue.Add(key);
+                Assert.Equal(0, queue.Count);
+                await term.CancelAsync();
+                stop.ThrowIfCancellationRequested();
+            },
+            term.Token);
+
+        Assert.Equal(1, queue.Count);
+    }
+
+    [Fact]
     public async Task A_key_added_while_it_is_worked_on_comes_back_when_that_is_done()
     {
         using var queue = new WorkQueue<string>(_time);

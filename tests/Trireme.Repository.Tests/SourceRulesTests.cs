@@ -81,6 +81,10 @@ public partial class SourceRulesTests
     [InlineData("\"topology.kubernetes.io/zone\"", "WellKnownLabels.cs")]
     [InlineData("\"kubernetes.io/service-name\"", "WellKnownLabels.cs")]
     [InlineData("\"node.kubernetes.io/not-ready\"", "WellKnownTaints.cs")]
+    [InlineData("\"kubectl.kubernetes.io/last-applied-configuration\"", "WellKnownAnnotations.cs")]
+    [InlineData("\"kubernetes.io/kubelet-serving\"", "WellKnownSigners.cs")]
+    [InlineData("\"bootstrap.kubernetes.io/token\"", "WellKnownSecretTypes.cs")]
+    [InlineData("\"system:node:\"", "WellKnownUsers.cs")]
     [InlineData("10250", "Ports.cs")]
     [InlineData("10248", "Ports.cs")]
     [InlineData("10256", "Ports.cs")]
@@ -99,6 +103,17 @@ public partial class SourceRulesTests
             .Select(f => Path.GetFileName(f));
 
         Assert.Equal(place.Length == 0 ? [] : [place], stated);
+    }
+
+    /// <summary>Who takes the system's clock himself cannot be tested with another. Two have it as a default, and the lab waits by it for other processes.</summary>
+    [Fact]
+    public void Only_the_executable_chooses_the_clock()
+    {
+        var choosers = Checkout.Sources("src")
+            .Where(f => !Checkout.Relative(f).StartsWith("src/Trireme/", StringComparison.Ordinal) && File.ReadAllText(f).Contains("TimeProvider.System", StringComparison.Ordinal))
+            .Select(f => Path.GetFileName(f));
+
+        Assert.Empty(choosers.Except(["InMemoryStore.cs", "ResponseBody.cs", "LabStore.cs"]));
     }
 
     [Fact]

@@ -112,8 +112,6 @@ public sealed class FieldSet
         return result;
     }
 
-    public bool SetEquals(FieldSet other) => Difference(other).IsEmpty && other.Difference(this).IsEmpty;
-
     /// <summary>The members as paths for people: <c>.spec.containers[name="c"].image</c>.</summary>
     public IEnumerable<string> Paths() => Paths("");
 

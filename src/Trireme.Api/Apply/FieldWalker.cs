@@ -104,7 +104,7 @@ internal sealed class FieldWalker(bool isCustom)
             var result = new ApiObject(own.Count);
             foreach (var (name, value) in own)
             {
-                result.Append(name, given.TryGetValue(name, out var change) ? Merge(value, change, ChildSchema(schema, name)) : value.DeepClone());
+                result.Append(name, given.TryGetValue(name, out var change) ? Merge(value, change, schema?.Child(name)) : value.DeepClone());
             }
 
             foreach (var (name, value) in given)
@@ -225,7 +225,7 @@ internal sealed class FieldWalker(bool isCustom)
             case ApiObject o:
                 foreach (var (name, child) in o)
                 {
-                    parts["f:" + name] = (child, ChildSchema(schema, name));
+                    parts["f:" + name] = (child, schema?.Child(name));
                 }
 
                 break;
@@ -286,13 +286,6 @@ internal sealed class FieldWalker(bool isCustom)
             _ => Shape.Leaf,
         };
     }
-
-    private static SchemaNode? ChildSchema(SchemaNode? schema, string name) => schema?.Kind switch
-    {
-        SchemaKind.Object => schema.Field(name),
-        SchemaKind.Map => schema.Items,
-        _ => null,
-    };
 
     /// <summary>A key of a map is a place of its own, a field of a struct is only its content.</summary>
     private static bool IsMapKey(SchemaNode? schema, string element) => schema is null || schema.Kind != SchemaKind.Object || schema.Field(element[2..]) is null;

@@ -23,8 +23,6 @@ public static class ServerSideApply
     /// <summary>The field manager of <c>kubectl apply --server-side</c>, which takes over what <c>kubectl apply</c> did on the client's side.</summary>
     private const string Kubectl = "kubectl";
 
-    private const string LastApplied = "kubectl.kubernetes.io/last-applied-configuration";
-
     private static readonly string[] s_unmanaged =
         ["name", "namespace", "creationTimestamp", "selfLink", "uid", "clusterName", "generation", "managedFields", "resourceVersion"];
 
@@ -194,9 +192,9 @@ public static class ServerSideApply
             }
         }
 
-        if (manager == Kubectl && live.Metadata.Annotations?.ContainsKey(LastApplied) == true)
+        if (manager == Kubectl && live.Metadata.Annotations?.ContainsKey(WellKnownAnnotations.LastApplied) == true)
         {
-            merged.Metadata.SetAnnotation(LastApplied, ConfigurationText(applied));
+            merged.Metadata.SetAnnotation(WellKnownAnnotations.LastApplied, ConfigurationText(applied));
         }
 
         if (comparison.IsSame)
@@ -222,7 +220,7 @@ public static class ServerSideApply
     /// </summary>
     private static FieldSet LastAppliedSet(ApiDocument live, FieldWalker walker, SchemaNode schema)
     {
-        if (live.Metadata.Annotations?.GetString(LastApplied) is not { Length: > 0 } text)
+        if (live.Metadata.Annotations?.GetString(WellKnownAnnotations.LastApplied) is not { Length: > 0 } text)
         {
             return new FieldSet();
         }
@@ -242,7 +240,7 @@ public static class ServerSideApply
     private static string ConfigurationText(ApiDocument applied)
     {
         var plain = applied.Clone();
-        plain.Metadata.Annotations?.Remove(LastApplied);
+        plain.Metadata.Annotations?.Remove(WellKnownAnnotations.LastApplied);
         return plain.Root + "\n";
     }
 

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 
@@ -99,9 +98,6 @@ public sealed class ApiDocument
 
     /// <summary>The value under a chain of field names; null where one is missing.</summary>
     public ApiNode? Find(params ReadOnlySpan<string> names) => Root.Find(names);
-
-    /// <summary>Writes compact JSON.</summary>
-    public void WriteTo(IBufferWriter<byte> output) => Root.WriteTo(output);
 
     /// <summary>The object as compact UTF-8 JSON.</summary>
     public byte[] ToUtf8() => Root.ToUtf8();

@@ -50,8 +50,6 @@ public sealed class ApiScalar : ApiNode
     /// <summary>A number in the given JSON text, which the caller has checked.</summary>
     public static ApiScalar NumberText(string json) => new(JsonValueKind.Number, json);
 
-    public static ApiScalar Boolean(bool value) => value ? True : False;
-
     /// <inheritdoc/>
     public override ApiNode DeepClone() => this;
 

@@ -64,65 +64,6 @@ public static class JsonPatch
         return true;
     }
 
-    /// <summary>A patch that makes <paramref name="modified"/> of <paramref name="original"/>; empty when they are equal.</summary>
-    public static ApiArray Diff(ApiNode original, ApiNode modified)
-    {
-        var operations = new ApiArray();
-        Diff(original, modified, "", operations);
-        return operations;
-    }
-
-    private static void Diff(ApiNode original, ApiNode modified, string path, ApiArray operations)
-    {
-        if (original is ApiObject a && modified is ApiObject b)
-        {
-            foreach (var (name, value) in b)
-            {
-                var child = path + "/" + Escape(name);
-                if (a.TryGetValue(name, out var before))
-                {
-                    Diff(before, value, child, operations);
-                }
-                else
-                {
-                    operations.Add(Operation("add", child, value));
-                }
-            }
-
-            foreach (var name in a.Names)
-            {
-                if (!b.ContainsKey(name))
-                {
-                    operations.Add(Operation("remove", path + "/" + Escape(name), null));
-                }
-            }
-        }
-        else if (original is ApiArray c && modified is ApiArray d && c.Count == d.Count)
-        {
-            for (var i = 0; i < c.Count; i++)
-            {
-                Diff(c[i], d[i], string.Create(CultureInfo.InvariantCulture, $"{path}/{i}"), operations);
-            }
-        }
-        else if (original.Kind != modified.Kind || !ApiNode.DeepEquals(original, modified))
-        {
-            operations.Add(Operation("replace", path, modified));
-        }
-    }
-
-    private static ApiObject Operation(string op, string path, ApiNode? value)
-    {
-        var operation = new ApiObject(3);
-        operation.Set("op", op);
-        operation.Set("path", path);
-        if (value is not null)
-        {
-            operation.Set("value", value.DeepClone());
-        }
-
-        return operation;
-    }
-
     private static bool TryApplyOne(Holder holder, ApiObject operation, out string error)
     {
         var op = operation.GetString("op") ?? "";
@@ -346,8 +287,6 @@ public static class JsonPatch
 
         return index >= 0 && index < limit;
     }
-
-    private static string Escape(string name) => name.Replace("~", "~0", StringComparison.Ordinal).Replace("/", "~1", StringComparison.Ordinal);
 
     private static string Unescape(string segment) =>
         segment.Contains('~', StringComparison.Ordinal)

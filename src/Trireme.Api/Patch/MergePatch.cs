@@ -24,39 +24,4 @@ public static class MergePatch
 
         return target;
     }
-
-    /// <summary>A patch that makes <paramref name="modified"/> of <paramref name="original"/>; empty when they are equal.</summary>
-    /// <remarks>Exact unless <paramref name="modified"/> holds JSON nulls, which the format cannot express.</remarks>
-    public static ApiObject Diff(ApiObject original, ApiObject modified)
-    {
-        var patch = new ApiObject();
-        foreach (var (name, value) in modified)
-        {
-            if (!original.TryGetValue(name, out var before))
-            {
-                patch.Set(name, value.DeepClone());
-            }
-            else if (before is ApiObject a && value is ApiObject b)
-            {
-                if (Diff(a, b) is { Count: > 0 } inner)
-                {
-                    patch.Set(name, inner);
-                }
-            }
-            else if (!ApiNode.DeepEquals(before, value))
-            {
-                patch.Set(name, value.DeepClone());
-            }
-        }
-
-        foreach (var name in original.Names)
-        {
-            if (!modified.ContainsKey(name))
-            {
-                patch.Set(name, ApiScalar.Null);
-            }
-        }
-
-        return patch;
-    }
 }

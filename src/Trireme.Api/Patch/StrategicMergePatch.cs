@@ -75,7 +75,7 @@ public static class StrategicMergePatch
             }
             else
             {
-                target.Set(name, MergeValue(target[name], change, ChildOf(schema, name)));
+                target.Set(name, MergeValue(target[name], change, schema?.Child(name)));
             }
         }
 
@@ -195,7 +195,7 @@ public static class StrategicMergePatch
             }
 
             var field = name[SetElementOrder.Length..];
-            if (target.GetArray(field) is { } list && ChildOf(schema, field) is { } type && IsMerged(type))
+            if (target.GetArray(field) is { } list && schema?.Child(field) is { } type && IsMerged(type))
             {
                 target.Set(field, Order(list, wanted, list, type.PatchMergeKey));
             }
@@ -234,13 +234,6 @@ public static class StrategicMergePatch
             list.RemoveAll(doomed.Contains);
         }
     }
-
-    private static SchemaNode? ChildOf(SchemaNode? schema, string name) => schema?.Kind switch
-    {
-        SchemaKind.Object => schema.Field(name),
-        SchemaKind.Map => schema.Items,
-        _ => null,
-    };
 
     private static ApiNode KeyOf(ApiObject item, string key) =>
         item[key] ?? throw new FormatException($"map: {item} does not contain declared merge key: {key}");

@@ -84,7 +84,6 @@ internal static class SchemaCatalog
                 IsPointer = Flag(value, "ptr"),
                 OmitEmpty = omit.Contains('e', StringComparison.Ordinal),
                 OmitZero = omit.Contains('z', StringComparison.Ordinal),
-                Deprecated = Flag(value, "deprecated"),
                 Default = value.TryGetProperty("default", out var d) ? ApiNode.Parse(d.GetRawText()) : null,
             });
         }

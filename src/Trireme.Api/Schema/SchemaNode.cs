@@ -129,6 +129,14 @@ public sealed class SchemaNode
     /// <summary>The type of a field; null when the schema does not name it.</summary>
     public SchemaNode? Field(string name) => TryGetField(name, out var field) ? field.Schema : null;
 
+    /// <summary>The type of what stands under a name, be it a field of an object or a key of a map; null when the schema does not know.</summary>
+    internal SchemaNode? Child(string name) => Kind switch
+    {
+        SchemaKind.Object => Field(name),
+        SchemaKind.Map => Items,
+        _ => null,
+    };
+
     /// <summary>What tells an item of this list from the others: its keys, or where there are none itself.</summary>
     internal ApiNode KeyOf(ApiNode item)
     {
@@ -194,8 +202,6 @@ public sealed record SchemaField(string Name, SchemaNode Schema)
 
     /// <summary>Whether Kubernetes leaves the field out when it is a struct without content.</summary>
     public bool OmitZero { get; internal init; }
-
-    public bool Deprecated { get; internal init; }
 
     /// <summary>Whether it is of a feature that is off, and so dropped from what is written.</summary>
     internal bool IsOff { get; init; }

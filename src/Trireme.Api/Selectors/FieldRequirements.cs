@@ -23,8 +23,6 @@ public sealed class FieldRequirements
 
     public IReadOnlyList<FieldRequirement> Requirements { get; }
 
-    public bool MatchesEverything => Requirements.Count == 0;
-
     /// <summary>The object's name, if the selector demands one: then at most one object can match.</summary>
     public string? MetadataName => RequiredValue("metadata.name");
 

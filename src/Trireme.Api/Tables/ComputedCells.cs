@@ -1,5 +1,6 @@
 using System.Globalization;
 using Trireme.Api.Documents;
+using Trireme.Api.Volumes;
 
 namespace Trireme.Api.Tables;
 
@@ -46,7 +47,7 @@ internal static class ComputedCells
         ["volumeAccessModes"] = (item, _) => AccessModes(item.Find("spec", "accessModes")),
         ["claimAccessModes"] = (item, _) => item.Find("spec", "volumeName") is null ? "" : AccessModes(item.Find("status", "accessModes")),
         ["claimCapacity"] = (item, _) => item.Find("spec", "volumeName") is null ? "" : CellFormulas.Text(item.Find("status", "capacity", "storage")),
-        ["storageClassName"] = (item, _) => item.Find("metadata", "annotations", "volume.beta.kubernetes.io/storage-class")?.AsString()
+        ["storageClassName"] = (item, _) => item.Find("metadata", "annotations", WellKnownAnnotations.StorageClass)?.AsString()
             ?? CellFormulas.Text(item.Find("spec", "storageClassName")),
         ["defaultClassName"] = (item, _) => CellFormulas.Text(item.Find("metadata", "name")) + (IsDefaultClass(item) ? " (default)" : ""),
         ["bindingUsers"] = (item, _) => Subjects(item, "User"),
@@ -100,8 +101,8 @@ internal static class ComputedCells
     private static bool IsDefaultClass(ApiObject item)
     {
         var annotations = item.Find("metadata", "annotations")?.AsObject();
-        return annotations?.GetString("storageclass.kubernetes.io/is-default-class") == "true"
-            || annotations?.GetString("ingressclass.kubernetes.io/is-default-class") == "true";
+        return annotations?.GetString(VolumeClaims.IsDefaultClass) == "true"
+            || annotations?.GetString(WellKnownAnnotations.IsDefaultIngressClass) == "true";
     }
 
     private static string IngressClassParameters(ApiObject item)

@@ -32,7 +32,7 @@ internal static class ConfigValidation
 
         _ = secret["type"].Text switch
         {
-            "kubernetes.io/service-account-token" => secret["metadata"]["annotations"].Key("kubernetes.io/service-account.name").Require(),
+            WellKnownSecretTypes.ServiceAccountToken => secret["metadata"]["annotations"].Key(WellKnownAnnotations.ServiceAccountName).Require(),
             "kubernetes.io/dockerconfigjson" => Has(".dockerconfigjson") && Json(data.Key(".dockerconfigjson")),
             "kubernetes.io/dockercfg" => Has(".dockercfg") && Json(data.Key(".dockercfg")),
             "kubernetes.io/basic-auth" when data.Given("username", "password") is [] => Has("username") & Has("password"),

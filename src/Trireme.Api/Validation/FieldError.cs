@@ -13,7 +13,6 @@ public enum FieldErrorType
     Forbidden,
     TooLong,
     TooMany,
-    Internal,
     TypeInvalid,
 }
 
@@ -57,8 +56,6 @@ public sealed record FieldError(FieldErrorType Type, string Field, string Body)
     public static FieldError TooMany(FieldPath field, int actual, int max) =>
         New(FieldErrorType.TooMany, field, $"Too many: {actual}", $"must have at most {max} {(max == 1 ? "item" : "items")}");
 
-    public static FieldError Internal(FieldPath field, string detail) => New(FieldErrorType.Internal, field, "Internal error", detail);
-
     /// <summary>All findings in one line: one as it is, several in brackets, as Kubernetes prints its aggregates.</summary>
     public static string Aggregate(IReadOnlyCollection<FieldError> errors)
     {
@@ -91,7 +88,6 @@ public static class FieldErrorTypes
         FieldErrorType.Forbidden => "FieldValueForbidden",
         FieldErrorType.TooLong => "FieldValueTooLong",
         FieldErrorType.TooMany => "FieldValueTooMany",
-        FieldErrorType.Internal => "InternalError",
         FieldErrorType.TypeInvalid => "FieldValueTypeInvalid",
         _ => "FieldValueInvalid",
     };

@@ -36,8 +36,6 @@ public sealed class FieldPath
 
     public FieldPath Child(string name) => new(this, name, null, -1);
 
-    public FieldPath Child(string name, string next) => Child(name).Child(next);
-
     public FieldPath Index(int index) => new(this, null, null, index);
 
     public FieldPath Key(string key) => new(this, null, key, -1);

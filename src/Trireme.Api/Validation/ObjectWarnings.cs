@@ -84,7 +84,7 @@ public sealed class ObjectWarnings
             case "Node":
                 Say(spec["externalID"].IsSet, spec["externalID"], "this field is deprecated, and is unused by Kubernetes");
                 break;
-            case "Ingress" when isNew && root["metadata"]["annotations"]["kubernetes.io/ingress.class"].IsSet && !spec["ingressClassName"].IsSet:
+            case "Ingress" when isNew && root["metadata"]["annotations"][WellKnownAnnotations.IngressClass].IsSet && !spec["ingressClassName"].IsSet:
                 _warn("annotation \"kubernetes.io/ingress.class\" is deprecated, please use 'spec.ingressClassName' instead");
                 break;
             case "CSIDriver" when spec["tokenRequests"].IsSet && !spec["serviceAccountTokenInSecrets"].IsSet:

@@ -51,7 +51,7 @@ internal static partial class PodValidation
     {
         if (annotations.IsSet)
         {
-            var (mirror, cost) = (annotations.Key(PodStates.MirrorAnnotation), annotations.Key("controller.kubernetes.io/pod-deletion-cost"));
+            var (mirror, cost) = (annotations.Key(PodStates.MirrorAnnotation), annotations.Key(WellKnownAnnotations.PodDeletionCost));
             mirror.InvalidIf(mirror.IsSet && spec["nodeName"].IsEmpty, "must set spec.nodeName if mirror pod annotation is set");
             cost.InvalidIf(cost.IsSet && (cost.Text is ['+', ..] or ['0', _, ..] || !int.TryParse(cost.Text, out _)), "must be a 32bit integer");
         }

@@ -31,8 +31,7 @@ internal static class StorageValidation
             (Size(spec).Amount ?? 0) is var size && size < Size(old).Amount && size <= (stored["status"]["capacity"]["storage"].Amount ?? 0), "field can not be less than status.capacity");
 
         // The old way to name a class may give way to the new one.
-        const string Class = "volume.beta.kubernetes.io/storage-class";
-        var (named, before) = (claim["metadata"]["annotations"].Key(Class), stored["metadata"]["annotations"][Class]);
+        var (named, before) = (claim["metadata"]["annotations"].Key(WellKnownAnnotations.StorageClass), stored["metadata"]["annotations"][WellKnownAnnotations.StorageClass]);
         named.InvalidIf(named.Differs(before) && (named.IsSet || before.Differs(spec["storageClassName"])), Checks.Immutable);
 
         // The binder sets the volume's name once; a retroactive default class may be set once.

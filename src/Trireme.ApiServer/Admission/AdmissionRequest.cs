@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Requests;
@@ -70,4 +71,7 @@ internal sealed record AdmissionRequest
 
     /// <summary>Whether this is about objects (not a subresource) of a resource of the core group.</summary>
     public bool IsCore(string plural) => Subresource.Length == 0 && Resource.Group.Length == 0 && Resource.Plural == plural;
+
+    /// <summary>What a plugin throws to refuse it: 403, with the object named before the reason.</summary>
+    public ApiStatusException Forbidden(string reason) => new(ApiStatus.Forbidden(Resource.GroupResource, Name, reason));
 }

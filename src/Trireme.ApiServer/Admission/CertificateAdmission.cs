@@ -17,9 +17,8 @@ namespace Trireme.ApiServer.Admission;
 internal sealed class CertificateAdmission : IAdmissionPlugin
 {
     private const string Group = "certificates.k8s.io";
-    private const string ClientSigner = "kubernetes.io/kube-apiserver-client";
 
-    private static readonly string[] s_nodeSigners = ["kubernetes.io/kube-apiserver-client-kubelet", "kubernetes.io/kubelet-serving"];
+    private static readonly string[] s_nodeSigners = [WellKnownSigners.KubeletClient, WellKnownSigners.KubeletServing];
 
     /// <inheritdoc/>
     public string Name => "CertificateApproval,CertificateSigning,CertificateSubjectRestriction";
@@ -50,7 +49,7 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
     {
         var signer = spec?.GetString("signerName");
         var isOwn = request.User.NodeName is not null && s_nodeSigners.Contains(signer);
-        if (signer != ClientSigner && !isOwn)
+        if (signer != WellKnownSigners.Client && !isOwn)
         {
             return;
         }
@@ -66,17 +65,17 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
 
             if (isOwn && subject.CommonName != request.User.Name)
             {
-                throw Forbidden(request, $"can only create a node CSR with CN={request.User.Name}");
+                throw request.Forbidden($"can only create a node CSR with CN={request.User.Name}");
             }
 
-            if (signer == ClientSigner && subject.Organizations.Contains(UserInfo.SystemMasters))
+            if (signer == WellKnownSigners.Client && subject.Organizations.Contains(UserInfo.SystemMasters))
             {
-                throw Forbidden(request, $"use of {ClientSigner} signer with {UserInfo.SystemMasters} group is not allowed");
+                throw request.Forbidden($"use of {WellKnownSigners.Client} signer with {UserInfo.SystemMasters} group is not allowed");
             }
         }
         catch (Exception e) when (e is FormatException or ArgumentException or CryptographicException or AsnContentException)
         {
-            throw Forbidden(request, $"failed to parse CSR: {e.Message}");
+            throw request.Forbidden($"failed to parse CSR: {e.Message}");
         }
     }
 
@@ -88,7 +87,7 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
         if (request.Authorizer is { } authorizer && !(await authorizer.AuthorizeAsync(Question(request.User, verb, signer), cancellationToken)).IsAllowed
             && !(slash > 0 && (await authorizer.AuthorizeAsync(Question(request.User, verb, signer[..slash] + "/*"), cancellationToken)).IsAllowed))
         {
-            throw Forbidden(request, $"user not permitted to {verb} requests with signerName \"{signer}\"");
+            throw request.Forbidden($"user not permitted to {verb} requests with signerName \"{signer}\"");
         }
     }
 
@@ -102,7 +101,4 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
         Resource = "signers",
         Name = signer,
     };
-
-    private static ApiStatusException Forbidden(AdmissionRequest request, string reason) =>
-        new(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, reason));
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Volumes;
 
@@ -23,9 +24,9 @@ internal sealed class DefaultClasses(ResourceLookup lookup) : IAdmissionPlugin
             Set(obj, "storageClassName", Default("storage.k8s.io", "storageclasses", VolumeClaims.IsDefaultClass));
         }
         else if (request.Resource is { Group: "networking.k8s.io", Plural: "ingresses" }
-            && obj.Spec?["ingressClassName"] is null && obj.Metadata.GetAnnotation("kubernetes.io/ingress.class") is null)
+            && obj.Spec?["ingressClassName"] is null && obj.Metadata.GetAnnotation(WellKnownAnnotations.IngressClass) is null)
         {
-            Set(obj, "ingressClassName", Default("networking.k8s.io", "ingressclasses", "ingressclass.kubernetes.io/is-default-class"));
+            Set(obj, "ingressClassName", Default("networking.k8s.io", "ingressclasses", WellKnownAnnotations.IsDefaultIngressClass));
         }
 
         return ValueTask.CompletedTask;

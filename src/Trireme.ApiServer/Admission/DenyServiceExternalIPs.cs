@@ -1,6 +1,3 @@
-using Trireme.Api;
-using Trireme.ApiServer.Requests;
-
 namespace Trireme.ApiServer.Admission;
 
 /// <summary>
@@ -20,7 +17,7 @@ internal sealed class DenyServiceExternalIPs : IAdmissionPlugin
         if (request.IsCore("services") && request.Object?.Spec?.GetArray("externalIPs") is { } wanted
             && wanted.Strings.Except(request.OldObject?.Spec?.GetArray("externalIPs")?.Strings ?? []).Any())
         {
-            throw new ApiStatusException(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, "Use of external IPs is denied by admission control"));
+            throw request.Forbidden("Use of external IPs is denied by admission control");
         }
 
         return ValueTask.CompletedTask;

@@ -1,8 +1,6 @@
-using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
-using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Admission;
 
@@ -55,7 +53,7 @@ internal sealed class LimitRanger(ResourceLookup lookup) : IAdmissionPlugin
         {
             foreach (var item in Items(request, "Container"))
             {
-                foreach (var container in Containers(obj.Spec))
+                foreach (var container in ResourceFields.ContainersOf(obj.Spec))
                 {
                     Check(
                         "Container",
@@ -84,8 +82,7 @@ internal sealed class LimitRanger(ResourceLookup lookup) : IAdmissionPlugin
 
         return problems.Count == 0
             ? ValueTask.CompletedTask
-            : throw new ApiStatusException(ApiStatus.Forbidden(
-                request.Resource.GroupResource, request.Name, problems.Count == 1 ? problems[0] : $"[{string.Join(", ", problems)}]"));
+            : throw request.Forbidden(problems.Count == 1 ? problems[0] : $"[{string.Join(", ", problems)}]");
     }
 
     private static void Default(ApiObject container, string sort, string bound, ApiObject? defaults, List<string> set)
@@ -147,9 +144,6 @@ internal sealed class LimitRanger(ResourceLookup lookup) : IAdmissionPlugin
     }
 
     private static string Text(decimal? value) => (value ?? 0).ToString("0.######", System.Globalization.CultureInfo.InvariantCulture);
-
-    private static IEnumerable<ApiObject> Containers(ApiObject? spec) =>
-        (spec?.GetArray("initContainers")?.Objects ?? []).Concat(spec?.GetArray("containers")?.Objects ?? []);
 
     private IEnumerable<ApiObject> Items(AdmissionRequest request, string type) =>
         lookup.List("", "limitranges", request.Namespace)

@@ -11,7 +11,7 @@ internal static class NodeLabels
     /// <summary>Labels of Kubernetes' own domains that say what the machine is.</summary>
     private static readonly HashSet<string> s_allowed = new(StringComparer.Ordinal)
     {
-        WellKnownLabels.Hostname, "kubernetes.io/os", "kubernetes.io/arch", "beta.kubernetes.io/os", "beta.kubernetes.io/arch",
+        WellKnownLabels.Hostname, WellKnownLabels.OperatingSystem, WellKnownLabels.Architecture, "beta.kubernetes.io/os", "beta.kubernetes.io/arch",
         WellKnownLabels.Zone, WellKnownLabels.Region, "failure-domain.beta.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/region",
         "node.kubernetes.io/instance-type", "beta.kubernetes.io/instance-type",
     };

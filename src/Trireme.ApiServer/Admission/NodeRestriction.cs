@@ -4,7 +4,6 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
-using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Admission;
 
@@ -110,14 +109,14 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
         Demand(request, request.Name == node, $"node \"{node}\" is not allowed to modify node \"{request.Name}\"");
         if (request.Object is not { } obj)
         {
-            throw Forbidden(request, $"node \"{node}\" is not allowed to delete nodes");
+            throw request.Forbidden($"node \"{node}\" is not allowed to delete nodes");
         }
 
         var old = request.OldObject;
         if (NodeLabels.FindForbidden(obj.Metadata.Labels, old?.Metadata.Labels) is { Count: > 0 } labels)
         {
-            throw Forbidden(
-                request, old is null ? $"node \"{node}\" is not allowed to set the following labels: {string.Join(", ", labels)}" : $"is not allowed to modify labels: {string.Join(", ", labels)}");
+            throw request.Forbidden(
+                old is null ? $"node \"{node}\" is not allowed to set the following labels: {string.Join(", ", labels)}" : $"is not allowed to modify labels: {string.Join(", ", labels)}");
         }
 
         // Volumes and pods say by this label where they belong: under another's a node would be given what is not its own.
@@ -207,10 +206,7 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
     {
         if (!holds)
         {
-            throw Forbidden(request, reason);
+            throw request.Forbidden(reason);
         }
     }
-
-    private static ApiStatusException Forbidden(AdmissionRequest request, string reason) =>
-        new(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, reason));
 }

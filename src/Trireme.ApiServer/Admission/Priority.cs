@@ -1,6 +1,3 @@
-using Trireme.Api;
-using Trireme.ApiServer.Requests;
-
 namespace Trireme.ApiServer.Admission;
 
 /// <summary>Turns the name of a pod's priority class into its number.</summary>
@@ -22,18 +19,14 @@ internal sealed class Priority(ResourceLookup lookup) : IAdmissionPlugin
         var (name, priority, preemption) = await ResolveAsync(request, spec.GetString("priorityClassName") ?? "", cancellationToken);
         if (spec.GetInt64("priority") is { } given && given != priority)
         {
-            throw new ApiStatusException(ApiStatus.Forbidden(
-                request.Resource.GroupResource,
-                request.Name,
-                $"the integer value of priority ({given}) must not be provided in pod spec; priority admission controller computed {priority} from the given PriorityClass name"));
+            throw request.Forbidden(
+                $"the integer value of priority ({given}) must not be provided in pod spec; priority admission controller computed {priority} from the given PriorityClass name");
         }
 
         if (spec.GetString("preemptionPolicy") is { } policy && policy != preemption)
         {
-            throw new ApiStatusException(ApiStatus.Forbidden(
-                request.Resource.GroupResource,
-                request.Name,
-                $"the string value of PreemptionPolicy ({policy}) must not be provided in pod spec; priority admission controller computed {preemption} from the given PriorityClass name"));
+            throw request.Forbidden(
+                $"the string value of PreemptionPolicy ({policy}) must not be provided in pod spec; priority admission controller computed {preemption} from the given PriorityClass name");
         }
 
         spec.SetOrRemove("priorityClassName", name);
@@ -58,8 +51,7 @@ internal sealed class Priority(ResourceLookup lookup) : IAdmissionPlugin
 
         var found = name.Length > 0
             ? await lookup.FindAsync(Group, "priorityclasses", null, name, cancellationToken)
-                ?? throw new ApiStatusException(ApiStatus.Forbidden(
-                    request.Resource.GroupResource, request.Name, $"no PriorityClass with name {name} was found"))
+                ?? throw request.Forbidden($"no PriorityClass with name {name} was found")
             : lookup.List(Group, "priorityclasses").Where(c => c["globalDefault"]?.AsBoolean() == true).MinBy(c => c["value"]?.AsInt64() ?? 0);
         return found is null
             ? ("", 0, "PreemptLowerPriority")

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Documents;
 using Trireme.ApiServer.Requests;
+using Trireme.Component.Lifetime;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Admission;
@@ -15,34 +16,25 @@ internal sealed class QuotaStatusKeeper(IRevisionedStore store, IResourceReader 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
     /// <summary>Looks at all quotas, over and over, until cancelled.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
+    public Task RunAsync(CancellationToken cancellationToken) => Loops.EveryAsync(s_interval, time, KeepAllAsync, cancellationToken);
+
+    private async Task KeepAllAsync(CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(s_interval, time);
-        try
+        foreach (var quota in reader.List("", "resourcequotas"))
         {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
+            try
             {
-                foreach (var quota in reader.List("", "resourcequotas"))
-                {
-                    try
-                    {
-                        await KeepAsync(quota, cancellationToken);
-                    }
-                    catch (StoreUnavailableException e)
-                    {
-                        logger.LogDebug("The status of quota {Namespace}/{Name} stays for now: {Error}", quota.Namespace, quota.Name, e.Message);
-                    }
-                    catch (Exception e) when (!cancellationToken.IsCancellationRequested)
-                    {
-                        // One odd quota must not take the others along, and never the server.
-                        logger.LogError(e, "The status of quota {Namespace}/{Name} cannot be kept", quota.Namespace, quota.Name);
-                    }
-                }
+                await KeepAsync(quota, cancellationToken);
             }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Stopping.
+            catch (StoreUnavailableException e)
+            {
+                logger.LogDebug("The status of quota {Namespace}/{Name} stays for now: {Error}", quota.Namespace, quota.Name, e.Message);
+            }
+            catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+            {
+                // One odd quota must not take the others along, and never the server.
+                logger.LogError(e, "The status of quota {Namespace}/{Name} cannot be kept", quota.Namespace, quota.Name);
+            }
         }
     }
 

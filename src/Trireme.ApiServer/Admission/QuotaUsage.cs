@@ -79,7 +79,7 @@ internal static class QuotaUsage
         {
             var dot = resource.IndexOf('.', StringComparison.Ordinal);
             var (list, name) = dot < 0 ? ("requests", resource) : (resource[..dot], resource[(dot + 1)..]);
-            foreach (var container in Containers(spec))
+            foreach (var container in ResourceFields.ContainersOf(spec))
             {
                 if (ResourceFields.Read(ResourceFields.Resources(container, list), name) is null)
                 {
@@ -151,7 +151,4 @@ internal static class QuotaUsage
                 break;
         }
     }
-
-    private static IEnumerable<ApiObject> Containers(ApiObject? spec) =>
-        (spec?.GetArray("initContainers")?.Objects ?? []).Concat(spec?.GetArray("containers")?.Objects ?? []);
 }

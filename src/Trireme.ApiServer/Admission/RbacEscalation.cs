@@ -1,4 +1,3 @@
-using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Rbac.V1;
@@ -96,10 +95,8 @@ internal sealed class RbacEscalation(ResourceLookup lookup, IResourceReader read
         {
             if (!IsCovered(rule, held))
             {
-                throw new ApiStatusException(ApiStatus.Forbidden(
-                    request.Resource.GroupResource,
-                    request.Name,
-                    $"user \"{request.User.Name}\" (groups={Quote(request.User.Groups)}) is attempting to grant RBAC permissions not currently held:\n{Describe(rule)}"));
+                throw request.Forbidden(
+                    $"user \"{request.User.Name}\" (groups={Quote(request.User.Groups)}) is attempting to grant RBAC permissions not currently held:\n{Describe(rule)}");
             }
         }
     }

@@ -11,6 +11,9 @@ internal static class ResourceFields
     /// <summary>A quantity under a name; null when there is none.</summary>
     public static decimal? Read(ApiObject? quantities, string name) => quantities?[name] is { } node && Text(node) is { } text && Quantity.TryParse(text, out var value) ? value : null;
 
+    /// <summary>The containers of a pod's spec that can have resources: its init containers, then the others.</summary>
+    public static IEnumerable<ApiObject> ContainersOf(ApiObject? spec) => (spec?.GetArray("initContainers")?.Objects ?? []).Concat(spec?.GetArray("containers")?.Objects ?? []);
+
     /// <summary>The requests or limits of a container.</summary>
     public static ApiObject? Resources(ApiObject container, string list) => container.GetObject("resources")?.GetObject(list);
 

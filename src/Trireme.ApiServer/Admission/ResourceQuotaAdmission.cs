@@ -1,4 +1,3 @@
-using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.ApiServer.Requests;
 
@@ -54,7 +53,7 @@ internal sealed class ResourceQuotaAdmission(ResourceLookup lookup, IResourceRea
         var hard = quota.Spec?.GetObject("hard") ?? [];
         if (request.IsCore("pods") && QuotaUsage.Missing(request.Object!.Spec, hard.Select(h => h.Key)) is { } missing)
         {
-            throw Forbidden(request, $"failed quota: {quota.Metadata.Name}: {missing}");
+            throw request.Forbidden($"failed quota: {quota.Metadata.Name}: {missing}");
         }
 
         var requested = hard.Select(h => h.Key).ToDictionary(r => r, r => usage.GetValueOrDefault(r) - before.GetValueOrDefault(r)).Where(r => r.Value > 0).ToList();
@@ -68,8 +67,7 @@ internal sealed class ResourceQuotaAdmission(ResourceLookup lookup, IResourceRea
         List<Share> exceeded = [.. taken.Where(s => s.Used + s.Requested > s.Hard)];
         if (exceeded.Count > 0)
         {
-            throw Forbidden(
-                request,
+            throw request.Forbidden(
                 $"exceeded quota: {quota.Metadata.Name}, requested: {Join(exceeded, e => e.Requested)}, used: {Join(exceeded, e => e.Used)}, limited: {Join(exceeded, e => e.Hard)}");
         }
 
@@ -78,9 +76,6 @@ internal sealed class ResourceQuotaAdmission(ResourceLookup lookup, IResourceRea
 
     private static string Join(IEnumerable<Share> shares, Func<Share, decimal> value) =>
         string.Join(",", shares.Select(s => $"{s.Resource}={QuotaUsage.Text(s.Resource, value(s))}"));
-
-    private static ApiStatusException Forbidden(AdmissionRequest request, string reason) =>
-        new(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, reason));
 
     /// <summary>One line of a quota: what it allows, what is taken already, and what the request takes.</summary>
     private readonly record struct Share(string Resource, decimal Hard, decimal Used, decimal Requested);

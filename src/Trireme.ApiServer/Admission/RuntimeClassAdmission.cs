@@ -1,6 +1,4 @@
-using Trireme.Api;
 using Trireme.Api.Documents;
-using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Admission;
 
@@ -23,7 +21,7 @@ internal sealed class RuntimeClassAdmission(ResourceLookup lookup) : IAdmissionP
         if (spec.GetString("runtimeClassName") is { Length: > 0 } name)
         {
             runtime = await lookup.FindAsync("node.k8s.io", "runtimeclasses", null, name, cancellationToken)
-                ?? throw Forbidden(request, $"pod rejected: RuntimeClass \"{name}\" not found");
+                ?? throw request.Forbidden($"pod rejected: RuntimeClass \"{name}\" not found");
         }
 
         SetOverhead(request, spec, runtime);
@@ -46,7 +44,7 @@ internal sealed class RuntimeClassAdmission(ResourceLookup lookup) : IAdmissionP
         var given = spec.GetObject("overhead");
         if (given is { Count: > 0 } && !ApiNode.DeepEquals(given, wanted))
         {
-            throw Forbidden(request, wanted is null
+            throw request.Forbidden(wanted is null
                 ? "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead"
                 : "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
         }
@@ -64,13 +62,10 @@ internal sealed class RuntimeClassAdmission(ResourceLookup lookup) : IAdmissionP
             var selector = spec.GetOrAddObject("nodeSelector");
             if (selector[label] is { } own && !ApiNode.DeepEquals(own, value))
             {
-                throw Forbidden(request, $"conflict: runtimeClass.scheduling.nodeSelector[{label}] = {value.AsString()}; pod.spec.nodeSelector[{label}] = {own.AsString()}");
+                throw request.Forbidden($"conflict: runtimeClass.scheduling.nodeSelector[{label}] = {value.AsString()}; pod.spec.nodeSelector[{label}] = {own.AsString()}");
             }
 
             selector.Set(label, value);
         }
     }
-
-    private static ApiStatusException Forbidden(AdmissionRequest request, string reason) =>
-        new(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, reason));
 }

@@ -1,7 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Pods;
-using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Admission;
 
@@ -46,11 +45,11 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
         spec.Set("serviceAccountName", name);
         if (NameRules.PathSegmentName(name) is [_, ..] problems)
         {
-            throw Forbidden(request, $"error looking up service account {request.Namespace}/{name}: invalid resource name \"{name}\": [{string.Join(' ', problems)}]");
+            throw request.Forbidden($"error looking up service account {request.Namespace}/{name}: invalid resource name \"{name}\": [{string.Join(' ', problems)}]");
         }
 
         var account = await FindAsync(request, name, cancellationToken)
-            ?? throw Forbidden(request, $"error looking up service account {request.Namespace}/{name}: serviceaccount \"{name}\" not found");
+            ?? throw request.Forbidden($"error looking up service account {request.Namespace}/{name}: serviceaccount \"{name}\" not found");
 
         if ((spec.GetBoolean("automountServiceAccountToken") ?? account["automountServiceAccountToken"]?.AsBoolean()) != false)
         {
@@ -77,7 +76,7 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
             // What a pod names its node may read, and nodes make mirror pods: a node would choose its own rights.
             if (PodReferences.NeededOf(pod) is { } needed)
             {
-                throw Forbidden(request, $"a mirror pod may not reference {needed}");
+                throw request.Forbidden($"a mirror pod may not reference {needed}");
             }
 
             return;
@@ -98,19 +97,16 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
         var name = account.Metadata.Name;
         if (PodReferences.MountedSecrets(spec).Except(Listed("secrets")).FirstOrDefault() is { } secret)
         {
-            throw Forbidden(request, $"secret \"{secret}\" is not allowed because service account {name} does not reference that secret");
+            throw request.Forbidden($"secret \"{secret}\" is not allowed because service account {name} does not reference that secret");
         }
 
         if (PodReferences.PullSecrets(spec).Except(Listed("imagePullSecrets")).FirstOrDefault() is { } pull)
         {
-            throw Forbidden(request, $"imagePullSecret \"{pull}\" is not allowed because service account {name} does not reference that imagePullSecret");
+            throw request.Forbidden($"imagePullSecret \"{pull}\" is not allowed because service account {name} does not reference that imagePullSecret");
         }
     }
 
     private static bool IsMirror(ApiDocument pod) => pod.Metadata.Annotations?.ContainsKey(PodStates.MirrorAnnotation) == true;
-
-    private static ApiStatusException Forbidden(AdmissionRequest request, string reason) =>
-        new(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, reason));
 
     private async ValueTask<ApiDocument?> FindAsync(AdmissionRequest request, string name, CancellationToken cancellationToken)
     {

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Audit;
@@ -29,7 +30,7 @@ public static class AuditPolicy
         }
 
         if (info is { Verb: "get" or "list" or "watch", Resource: not "secrets" }
-            && (user.Name.StartsWith("system:node:", StringComparison.Ordinal) || user.Name.StartsWith("system:kube-", StringComparison.Ordinal)))
+            && (user.Name.StartsWith(WellKnownUsers.NodePrefix, StringComparison.Ordinal) || user.Name.StartsWith("system:kube-", StringComparison.Ordinal)))
         {
             return AuditLevel.None;
         }

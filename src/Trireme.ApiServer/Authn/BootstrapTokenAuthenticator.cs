@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
+using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.ApiServer.Requests;
@@ -14,7 +15,6 @@ namespace Trireme.ApiServer.Authn;
 /// </summary>
 public sealed partial class BootstrapTokenAuthenticator(IResourceReader reader, TimeProvider time) : ITokenAuthenticator
 {
-    private const string SecretType = "bootstrap.kubernetes.io/token";
     private const string BootstrappersGroup = "system:bootstrappers";
 
     private readonly PacedRefresh _refresh = new(reader, "", "secrets", time);
@@ -33,7 +33,7 @@ public sealed partial class BootstrapTokenAuthenticator(IResourceReader reader, 
         }
 
         var secret = ModelJson.Read<Secret>(cached.Json.Span);
-        if (secret.Type != SecretType || secret.Metadata.DeletionTimestamp is not null)
+        if (secret.Type != WellKnownSecretTypes.BootstrapToken || secret.Metadata.DeletionTimestamp is not null)
         {
             return AuthenticationResult.Failed($"Secret of bootstrap token {id} is of another type or is being deleted");
         }

@@ -56,7 +56,7 @@ public sealed class ClientCertificateAuthenticator(CertificateAuthorityFile auth
 
         var extra = new Dictionary<string, IReadOnlyList<string>>(StringComparer.Ordinal)
         {
-            ["authentication.kubernetes.io/credential-id"] = ["X509SHA256=" + certificate.GetCertHashString(HashAlgorithmName.SHA256).ToLowerInvariant()],
+            [UserInfo.CredentialId] = ["X509SHA256=" + certificate.GetCertHashString(HashAlgorithmName.SHA256).ToLowerInvariant()],
         };
         return AuthenticationResult.Success(new UserInfo(subject.CommonName, "", [.. subject.Organizations, UserInfo.AllAuthenticated], extra));
     }

@@ -77,7 +77,7 @@ internal sealed class JwtIssuer
             extra[key] = mapping(claims) is [_, ..] values ? ApiArray.OfStrings(values) : null;
         }
 
-        extra["authentication.kubernetes.io/credential-id"] = claims["jti"]?.AsString() is { } id ? ApiArray.OfStrings(["JTI=" + id]) : null;
+        extra[UserInfo.CredentialId] = claims["jti"]?.AsString() is { } id ? ApiArray.OfStrings(["JTI=" + id]) : null;
         Demand(_userRules, new ApiObject { { "username", name }, { "uid", uid }, { "groups", ApiArray.OfStrings(groups) }, { "extra", extra } });
         return new(name, uid, [.. groups.Union([UserInfo.AllAuthenticated])], extra.ToDictionary(e => e.Key, IReadOnlyList<string> (e) => [.. e.Value.AsArray()!.Strings]));
     }

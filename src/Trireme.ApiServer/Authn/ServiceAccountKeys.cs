@@ -15,11 +15,8 @@ public sealed partial class ServiceAccountKeys
 
     private readonly IReadOnlyList<string> _files;
     private readonly bool _signs;
-    private readonly TimeProvider _time;
-    private readonly ILogger _log;
-    private readonly Lock _lock = new();
+    private readonly Reloader _reloader;
     private string[] _texts = [];
-    private long _checkedAt;
     private volatile IReadOnlyList<SecurityKey> _keys = [];
 
     /// <summary>Reads PEM files, public or private, EC P-256/384/521 or RSA.</summary>
@@ -31,7 +28,8 @@ public sealed partial class ServiceAccountKeys
     /// <exception cref="ConfigurationException">A file holds no such key.</exception>
     public ServiceAccountKeys(IReadOnlyList<string> keyFiles, string? signingKeyFile, TimeProvider time, ILogger log)
     {
-        (_files, _signs, _time, _log) = (signingKeyFile is null ? keyFiles : [signingKeyFile, .. keyFiles], signingKeyFile is not null, time, log);
+        (_files, _signs) = (signingKeyFile is null ? keyFiles : [signingKeyFile, .. keyFiles], signingKeyFile is not null);
+        _reloader = new(s_interval, time, Load, e => log.LogWarning("The keys of tokens stay as they were: {Cause}", e.Message));
         Load();
     }
 
@@ -40,22 +38,7 @@ public sealed partial class ServiceAccountKeys
     {
         get
         {
-            if (_time.GetElapsedTime(Volatile.Read(ref _checkedAt)) >= s_interval && _lock.TryEnter())
-            {
-                try
-                {
-                    Load();
-                }
-                catch (Exception e) when (ExpectedFailure.Is(e))
-                {
-                    _log.LogWarning("The keys of tokens stay as they were: {Cause}", e.Message);
-                }
-                finally
-                {
-                    _lock.Exit();
-                }
-            }
-
+            _reloader.ReloadIfDue();
             return _keys;
         }
     }
@@ -93,7 +76,6 @@ public sealed partial class ServiceAccountKeys
 
     private void Load()
     {
-        Volatile.Write(ref _checkedAt, _time.GetTimestamp());
         string[] texts = [.. _files.Select(File.ReadAllText)];
         if (!texts.SequenceEqual(_texts))
         {

@@ -117,7 +117,7 @@ public sealed class ServiceAccountTokenAuthenticator(
 
         if (!string.IsNullOrEmpty(tokenId))
         {
-            extra["authentication.kubernetes.io/credential-id"] = [$"JTI={tokenId}"];
+            extra[UserInfo.CredentialId] = [$"JTI={tokenId}"];
         }
 
         var account = new ServiceAccountName(bound.Namespace, bound.Account.Name);

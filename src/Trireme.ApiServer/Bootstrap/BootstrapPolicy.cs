@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Flowcontrol.V1;
 using Trireme.Api.Models.Rbac.V1;
@@ -13,8 +14,6 @@ namespace Trireme.ApiServer.Bootstrap;
 /// </summary>
 public sealed class BootstrapPolicy
 {
-    private const string AutoUpdate = "rbac.authorization.kubernetes.io/autoupdate";
-
     /// <summary>Roles of the controllers that Trireme has (ControllerTable in Trireme.Controllers); a new one gets its rights here.</summary>
     private static readonly HashSet<string> s_controllers =
     [
@@ -140,7 +139,7 @@ public sealed class BootstrapPolicy
         {
             ApiGroups = ["certificates.k8s.io"],
             Resources = ["signers"],
-            ResourceNames = ["kubernetes.io/kubelet-serving"],
+            ResourceNames = [WellKnownSigners.KubeletServing],
             Verbs = ["approve"],
         });
     }
@@ -150,7 +149,7 @@ public sealed class BootstrapPolicy
     {
         foreach (var obj in objects ?? [])
         {
-            (obj.Metadata.Annotations ??= [])[AutoUpdate] = "true";
+            (obj.Metadata.Annotations ??= [])[WellKnownAnnotations.RbacAutoUpdate] = "true";
             (obj.Metadata.Labels ??= [])["kubernetes.io/bootstrapping"] = "rbac-defaults";
         }
 

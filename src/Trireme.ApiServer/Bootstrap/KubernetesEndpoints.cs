@@ -69,7 +69,7 @@ internal sealed class KubernetesEndpoints(Loopback loopback, IResourceReader rea
     private static void Fill(Endpoints endpoints, List<string> addresses, int port)
     {
         SetName(endpoints.Metadata);
-        (endpoints.Metadata.Labels ??= [])["endpointslice.kubernetes.io/skip-mirror"] = "true";
+        (endpoints.Metadata.Labels ??= [])[WellKnownLabels.SkipMirror] = "true";
         endpoints.Subsets =
         [
             new EndpointSubset

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Models.Flowcontrol.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Models.Rbac.V1;
@@ -49,7 +50,7 @@ internal static class OwnRights
     [
         Bind("trireme:cluster-admins", "cluster-admin", GroupOf(ClusterIdentities.Administrators)),
         Bind("trireme:kubelet-client", "system:kubelet-api-admin", new RbacSubject { ApiGroup = Group, Kind = "User", Name = ClusterIdentities.KubeletClient }),
-        Bind(PageFiles, PageFiles, GroupOf("system:authenticated"), GroupOf("system:unauthenticated")),
+        Bind(PageFiles, PageFiles, GroupOf(WellKnownUsers.Authenticated), GroupOf(WellKnownUsers.Unauthenticated)),
         Bind(Balancer, Balancer, GroupOf(ClusterIdentities.Supervisors), GroupOf(UserInfo.NodesGroup)),
     ];
 

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Rbac.V1;
 using Trireme.ApiServer.Authz;
@@ -10,8 +11,6 @@ namespace Trireme.ApiServer.Bootstrap;
 /// </summary>
 internal static class RbacCompletion
 {
-    private const string AutoUpdate = "rbac.authorization.kubernetes.io/autoupdate";
-
     public static bool Complete(ClusterRole existing, ClusterRole wanted)
     {
         // Rules of an aggregating role belong to the aggregation.
@@ -42,7 +41,7 @@ internal static class RbacCompletion
         return !IsFrozen(existing) && AddMissing(existing.Subjects, wanted.Subjects, existing.Metadata.Namespace ?? "");
     }
 
-    private static bool IsFrozen(IKubernetesObject obj) => obj.Metadata.Annotations?.GetValueOrDefault(AutoUpdate) == "false";
+    private static bool IsFrozen(IKubernetesObject obj) => obj.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.RbacAutoUpdate) == "false";
 
     private static bool AddMissing(List<PolicyRule> rules, List<PolicyRule>? wanted)
     {

@@ -15,7 +15,7 @@ namespace Trireme.ApiServer.Connect;
 /// Requests that end in a kubelet or a pod: logs, exec, attach and port-forward, and the proxy subresources. Upgraded connections (SPDY/3.1 and WebSocket)
 /// pass through as bytes; the kubelet speaks the protocol.
 /// </summary>
-internal sealed class ConnectHandler(IHttpForwarder forwarder, IResourceReader reader, KubeletEndpoint kubelets, KubeletTransport transport, ProxyTarget proxies) : IDisposable
+internal sealed class ConnectHandler(IHttpForwarder forwarder, IResourceReader reader, KubeletEndpoint kubelets, KubeletTransport transport, ProxyTarget proxies, TimeProvider time) : IDisposable
 {
     /// <summary>As much of a kubelet's error text as a user gets to see: a machine that was taken over may never stop talking.</summary>
     private const int MaxRefusalBytes = 4096;
@@ -115,7 +115,7 @@ internal sealed class ConnectHandler(IHttpForwarder forwarder, IResourceReader r
 
             if (WebSocketHandshake.IsAsked(http))
             {
-                await WebSocketLog.SendAsync(body, http, RequestContext.Of(http).Draining);
+                await WebSocketLog.SendAsync(body, http, time, RequestContext.Of(http).Draining);
             }
             else
             {

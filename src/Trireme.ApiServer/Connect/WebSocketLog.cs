@@ -18,7 +18,7 @@ internal static class WebSocketLog
 
     /// <summary>Sends until the log or the client ends, or the server drains.</summary>
     /// <exception cref="ApiStatusException">The client speaks another protocol.</exception>
-    public static async Task SendAsync(Stream log, HttpContext http, CancellationToken draining)
+    public static async Task SendAsync(Stream log, HttpContext http, TimeProvider time, CancellationToken draining)
     {
         var offered = WebSocketHandshake.Offered(http.Request);
         var protocol = offered.FirstOrDefault(p => p is Binary or Base64);
@@ -43,7 +43,7 @@ internal static class WebSocketLog
         {
             // What was sent last is safe only once the client has answered.
             await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, http.RequestAborted);
-            await gone.WaitAsync(s_farewell, TimeProvider.System, http.RequestAborted);
+            await gone.WaitAsync(s_farewell, time, http.RequestAborted);
         }
         catch (Exception e) when (e is OperationCanceledException or WebSocketException or TimeoutException)
         {

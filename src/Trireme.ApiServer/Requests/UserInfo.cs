@@ -1,3 +1,5 @@
+using Trireme.Api;
+
 namespace Trireme.ApiServer.Requests;
 
 /// <summary>Who makes a request, as authentication (and impersonation) found out.</summary>
@@ -12,13 +14,16 @@ public sealed record UserInfo(
     IReadOnlyDictionary<string, IReadOnlyList<string>> Extra)
 {
     public const string Anonymous = "system:anonymous";
-    public const string AllUnauthenticated = "system:unauthenticated";
-    public const string AllAuthenticated = "system:authenticated";
+    public const string AllUnauthenticated = WellKnownUsers.Unauthenticated;
+    public const string AllAuthenticated = WellKnownUsers.Authenticated;
     public const string SystemMasters = "system:masters";
-    public const string NodesGroup = "system:nodes";
-    public const string NodeUserPrefix = "system:node:";
+    public const string NodesGroup = WellKnownUsers.Nodes;
+    public const string NodeUserPrefix = WellKnownUsers.NodePrefix;
     public const string ServiceAccountPrefix = "system:serviceaccount:";
     public const string AllServiceAccounts = "system:serviceaccounts";
+
+    /// <summary>Key in <see cref="Extra"/>: which of the user's certificates or tokens was shown.</summary>
+    public const string CredentialId = "authentication.kubernetes.io/credential-id";
 
     private static readonly IReadOnlyDictionary<string, IReadOnlyList<string>> s_noExtra =
         new Dictionary<string, IReadOnlyList<string>>();

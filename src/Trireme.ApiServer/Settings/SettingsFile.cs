@@ -13,11 +13,9 @@ internal sealed class SettingsFile<T>
     private readonly string? _path;
     private readonly Func<ApiObject, T> _read;
     private readonly string _schema;
-    private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly bool _holdsSecrets;
-    private readonly Lock _lock = new();
-    private long _checkedAt;
+    private readonly Reloader? _reloader;
     private string? _text;
     private volatile T? _current;
 
@@ -25,7 +23,8 @@ internal sealed class SettingsFile<T>
     /// <exception cref="ConfigurationException">The file is wrong.</exception>
     public SettingsFile(string? path, string schema, Func<ApiObject, T> read, TimeProvider time, ILogger log, bool holdsSecrets = false)
     {
-        (_path, _schema, _read, _time, _log, _holdsSecrets) = (path, schema, read, time, log, holdsSecrets);
+        (_path, _schema, _read, _log, _holdsSecrets) = (path, schema, read, log, holdsSecrets);
+        _reloader = path is null ? null : new(TimeSpan.FromSeconds(1), time, Load, e => log.LogError("The settings before stay in force: {Cause}", e.Message));
         Load();
     }
 
@@ -34,29 +33,13 @@ internal sealed class SettingsFile<T>
     {
         get
         {
-            if (_path is not null && _time.GetElapsedTime(Volatile.Read(ref _checkedAt)) >= TimeSpan.FromSeconds(1) && _lock.TryEnter())
-            {
-                try
-                {
-                    Load();
-                }
-                catch (Exception e) when (ExpectedFailure.Is(e))
-                {
-                    _log.LogError("The settings before stay in force: {Cause}", e.Message);
-                }
-                finally
-                {
-                    _lock.Exit();
-                }
-            }
-
+            _reloader?.ReloadIfDue();
             return _current;
         }
     }
 
     private void Load()
     {
-        Volatile.Write(ref _checkedAt, _time.GetTimestamp());
         var text = File.Exists(_path) ? File.ReadAllText(_path) : null;
         if (text != _text)
         {

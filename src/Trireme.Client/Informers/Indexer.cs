@@ -18,8 +18,6 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
     private readonly Lock _lock = new();
     private T[]? _all;
 
-    public int Count => _objects.Count;
-
     public T? Get(string? @namespace, string name) => _objects.GetValueOrDefault(new NamespacedName(@namespace ?? "", name));
 
     public IReadOnlyCollection<T> List()

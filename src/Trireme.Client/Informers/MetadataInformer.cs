@@ -12,11 +12,8 @@ public sealed class MetadataInformer
 
     internal MetadataInformer(IApiClient client, ResourceInfo resource, ILogger logger, TimeProvider time, Random random)
     {
-        Resource = resource;
         _informer = new SharedInformer<PartialObjectMetadata>(new MetadataListWatch(client, resource), new ListOptions(), logger, time, random);
     }
-
-    public ResourceInfo Resource { get; }
 
     public ISharedInformer<PartialObjectMetadata> Informer => _informer;
 

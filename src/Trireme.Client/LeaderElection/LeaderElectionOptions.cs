@@ -10,13 +10,14 @@ public sealed record LeaderElectionOptions
     /// <summary>Name of the Lease, for example <c>kube-scheduler</c>.</summary>
     public required string Name { get; init; }
 
-    /// <summary>Unique per process life, for example <c>HOST_UUID</c>: a restarted process is another candidate.</summary>
-    public required string Identity { get; init; }
+    /// <summary>Unique per process life, <c>HOST_UUID</c> when nothing is said: a restarted process is another candidate.</summary>
+    public string Identity { get; init; } = NewIdentity(Environment.MachineName);
 
     /// <summary>Of the candidate's program. The oldest leads: what it writes, all API servers and all its successors understand.</summary>
     public Version Version { get; init; } = Version.Parse(ProductVersion.Trireme);
 
     /// <summary>How long after the last renewal it saw another candidate waits before it takes the Lease.</summary>
+    /// <remarks>Shorter than upstream's 15 s, so that another acts within 5 s of a crash.</remarks>
     public TimeSpan LeaseDuration { get; init; } = TimeSpan.FromSeconds(4);
 
     /// <summary>How long a leader that cannot renew goes on; less than <see cref="LeaseDuration"/>, so that it has stopped when another starts.</summary>

@@ -7,14 +7,14 @@ namespace Trireme.Cluster.Balancing;
 
 /// <summary>A client's connection and the one to a server, with bytes copied both ways until either ends.</summary>
 /// <remarks>One that was there before this process was halted ends: a request that waited in it must not reach a server when its client has gone on without an answer.</remarks>
-internal sealed class BalancedConnection(Socket client, Socket server, HaltWatch watch) : IDisposable
+internal sealed class BalancedConnection(Socket client, Socket server, HaltWatch watch, TimeProvider time) : IDisposable
 {
     // Large enough that a big list is copied in few system calls. Held only while bytes flow: an idle watch holds no buffer.
     private const int BufferSize = 128 * 1024;
 
     private const int Stopped = int.MinValue;
 
-    // As long as a packet takes, whatever time it is.
+    // As long as a packet takes.
     private static readonly TimeSpan s_breath = TimeSpan.FromMilliseconds(1);
 
     private readonly int _halts = watch.Halts;
@@ -84,7 +84,7 @@ internal sealed class BalancedConnection(Socket client, Socket server, HaltWatch
             // Whoever cannot get rid of the other direction's bytes may wait until somebody takes its own.
             while (!TryStop())
             {
-                await Task.Delay(s_breath, TimeProvider.System, CancellationToken.None);
+                await Task.Delay(s_breath, time, CancellationToken.None);
                 if (!TryStop() && from.Available > 0)
                 {
                     return true;

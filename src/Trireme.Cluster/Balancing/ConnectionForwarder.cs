@@ -225,13 +225,13 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
         }
         else
         {
-            new BalancedConnection(client, connection, halts).Abort();
+            new BalancedConnection(client, connection, halts, time).Abort();
         }
     }
 
     private async Task CarryAsync(Backend backend, Socket client, Socket server)
     {
-        var connection = new BalancedConnection(client, server, halts);
+        var connection = new BalancedConnection(client, server, halts, time);
         backend.Add(connection);
         await connection.CopyAsync(_handOver.Token);
         backend.Remove(connection);

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
@@ -98,7 +99,7 @@ internal static class JoinMaterial
         return new Secret
         {
             Metadata = new ObjectMeta { Name = token.SecretName, Namespace = System },
-            Type = "bootstrap.kubernetes.io/token",
+            Type = WellKnownSecretTypes.BootstrapToken,
             Data = data,
         };
     }

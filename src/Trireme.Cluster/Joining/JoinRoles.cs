@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Cluster.Manifests;
 
 namespace Trireme.Cluster.Joining;
@@ -13,7 +14,7 @@ internal static class JoinRoles
         // A bootstrapper may ask for a node's certificate, and gets it without a person's word.
         Bind("trireme:kubelet-bootstrap", "system:node-bootstrapper", BootstrapToken.Group),
         Bind("trireme:node-autoapprove-bootstrap", "system:certificates.k8s.io:certificatesigningrequests:nodeclient", BootstrapToken.Group),
-        Bind("trireme:node-autoapprove-certificate-rotation", "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient", "system:nodes"),
+        Bind("trireme:node-autoapprove-certificate-rotation", "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient", WellKnownUsers.Nodes),
 
         // A machine that joins looks whether its name is taken.
         Manifest.Parse($"{Rbac}/clusterroles", $$$"""
@@ -22,16 +23,16 @@ internal static class JoinRoles
         Bind("trireme:get-nodes", "trireme:get-nodes", BootstrapToken.Group),
 
         // The proxy of a worker has its node's identity.
-        Bind("trireme:node-proxier", "system:node-proxier", "system:nodes"),
+        Bind("trireme:node-proxier", "system:node-proxier", WellKnownUsers.Nodes),
         .. Read("kube-system", "trireme:join-config", "configmaps", JoinMaterial.ConfigName, BootstrapToken.Group),
         .. Read("kube-system", "trireme:join-certs", "secrets", JoinMaterial.CertificatesName, BootstrapToken.ServerGroup),
-        .. Read("kube-public", "trireme:authorities", "configmaps", JoinMaterial.AuthoritiesName, "system:nodes"),
+        .. Read("kube-public", "trireme:authorities", "configmaps", JoinMaterial.AuthoritiesName, WellKnownUsers.Nodes),
         .. ReadUpgrades(),
-        .. Read("kube-public", "trireme:cluster-info", "configmaps", JoinMaterial.ClusterInfoName, "system:unauthenticated", "system:authenticated"),
+        .. Read("kube-public", "trireme:cluster-info", "configmaps", JoinMaterial.ClusterInfoName, WellKnownUsers.Unauthenticated, WellKnownUsers.Authenticated),
     ];
 
     /// <summary>Nodes learn from the cluster which program they are to run.</summary>
-    public static IEnumerable<Manifest> ReadUpgrades() => Read("kube-system", "trireme:upgrade", "configmaps", JoinMaterial.UpgradeName, "system:nodes");
+    public static IEnumerable<Manifest> ReadUpgrades() => Read("kube-system", "trireme:upgrade", "configmaps", JoinMaterial.UpgradeName, WellKnownUsers.Nodes);
 
     private static Manifest Bind(string name, string role, string group) => Manifest.Parse($"{Rbac}/clusterrolebindings", $$"""
         {"apiVersion":"{{Group}}/v1","kind":"ClusterRoleBinding","metadata":{"name":"{{name}}"},

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Trireme.Api;
 using Trireme.Api.Models.Certificates.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
@@ -11,9 +12,6 @@ namespace Trireme.Cluster.Joining;
 /// <summary>Asks the cluster to sign a certificate for this machine; the private key never leaves it.</summary>
 internal sealed class NodeCertificateRequest(IApiClient client, TimeProvider time)
 {
-    public const string ClientSigner = "kubernetes.io/kube-apiserver-client-kubelet";
-    public const string ServingSigner = "kubernetes.io/kubelet-serving";
-
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(100);
 
     /// <summary>PEM of a certificate of this node for the same key, which may have ended: it proves to the cluster that the machine is the one it was. Null without one.</summary>
@@ -36,14 +34,14 @@ internal sealed class NodeCertificateRequest(IApiClient client, TimeProvider tim
             {
                 Metadata = new ObjectMeta
                 {
-                    Name = $"{(signer == ServingSigner ? "csr-serving-" : "csr-client-")}{RandomNumberGenerator.GetHexString(12, lowercase: true)}",
+                    Name = $"{(signer == WellKnownSigners.KubeletServing ? "csr-serving-" : "csr-client-")}{RandomNumberGenerator.GetHexString(12, lowercase: true)}",
                     Annotations = Former is null ? null : new() { [NodeNames.FormerCertificate] = Former },
                 },
                 Spec = new CertificateSigningRequestSpec
                 {
                     Request = Encoding.UTF8.GetBytes(CertificateAuthority.SigningRequest(spec, key)),
                     SignerName = signer,
-                    Usages = ["digital signature", signer == ServingSigner ? "server auth" : "client auth"],
+                    Usages = ["digital signature", signer == WellKnownSigners.KubeletServing ? "server auth" : "client auth"],
                 },
             },
             cancellationToken);

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Manifests;
@@ -36,7 +37,7 @@ public sealed class TokenStore(IApiClient client)
     public async Task<IReadOnlyList<TokenInfo>> ListAsync(CancellationToken cancellationToken)
     {
         var secrets = await client.ListAsync<Secret>(JoinMaterial.System, new ListOptions { FieldSelector = "type=bootstrap.kubernetes.io/token" }, cancellationToken);
-        return [.. secrets.Items.Where(s => s.Type == "bootstrap.kubernetes.io/token").Select(Read).OrderBy(t => t.Id, StringComparer.Ordinal)];
+        return [.. secrets.Items.Where(s => s.Type == WellKnownSecretTypes.BootstrapToken).Select(Read).OrderBy(t => t.Id, StringComparer.Ordinal)];
     }
 
     /// <summary>Makes a token invalid; false when there is none with this id.</summary>

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Security.Cryptography;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Balancing;
@@ -170,7 +171,7 @@ internal static class JoinPhases
             }
 
             var signed = await WithTokenAsync(
-                context, (c, stop) => new NodeCertificateRequest(c, context.Time).RequestAsync(client.Spec, NodeCertificateRequest.ClientSigner, key, stop), cancellationToken);
+                context, (c, stop) => new NodeCertificateRequest(c, context.Time).RequestAsync(client.Spec, WellKnownSigners.KubeletClient, key, stop), cancellationToken);
             signed.Save(path, durable: true);
             File.Delete(asked);
         }
@@ -190,7 +191,7 @@ internal static class JoinPhases
         {
             using var node = context.CreateClient(context.ServerUrls(), ServerCertificates.KubeletClient);
             return await ApiRetry.RunAsync(
-                stop => new NodeCertificateRequest(node, context.Time).RequestAsync(spec, NodeCertificateRequest.ServingSigner, stop), context.Time, either.Token);
+                stop => new NodeCertificateRequest(node, context.Time).RequestAsync(spec, WellKnownSigners.KubeletServing, stop), context.Time, either.Token);
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested && e is OperationCanceledException or ApiException or CertificateRefusedException)
         {

@@ -14,7 +14,7 @@ public static class SnapshotBefore
     {
         try
         {
-            using var target = SnapshotTargets.Open(context.Directory, context.Config.SnapshotTarget);
+            using var target = SnapshotTargets.Open(context.Directory, context.Config.SnapshotTarget, context.Time);
             var taker = new SnapshotTaker(context.Directory, context.Config, context.Time, context.Logger, context.Say);
             var taken = await (work is null ? taker.TakeAsync(target, reason, cancellationToken) : taker.TakeAsync(target, reason, work, cancellationToken));
             context.Say($"what the cluster holds now is saved in {taken.Name} in {target.Place}");

@@ -6,7 +6,7 @@ using Trireme.Client.Configuration;
 namespace Trireme.Cluster.Pki;
 
 /// <summary>Clients that prove themselves with one of the machine's certificates.</summary>
-internal static class CertificateClient
+public static class CertificateClient
 {
     /// <summary>A client of the API; the caller disposes it.</summary>
     /// <param name="pki">Holds the certificate and the cluster's authority.</param>

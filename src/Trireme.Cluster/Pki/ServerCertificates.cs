@@ -83,10 +83,10 @@ public static class ServerCertificates
     /// <summary>The node agent's client and serving certificates, as a worker asks for them with signing requests.</summary>
     public static IReadOnlyList<LeafCertificate> KubeletOf(MachineNames names) =>
     [
-        new(KubeletClient, PkiDirectory.ClusterCa, Client("system:node:" + names.Name, "system:nodes")),
-        new(Kubelet, PkiDirectory.ClusterCa, new CertificateSpec("system:node:" + names.Name, CertificateUsage.Server)
+        new(KubeletClient, PkiDirectory.ClusterCa, Client(WellKnownUsers.NodePrefix + names.Name, WellKnownUsers.Nodes)),
+        new(Kubelet, PkiDirectory.ClusterCa, new CertificateSpec(WellKnownUsers.NodePrefix + names.Name, CertificateUsage.Server)
         {
-            Organizations = ["system:nodes"],
+            Organizations = [WellKnownUsers.Nodes],
             DnsNames = [names.Name],
             Addresses = [.. names.Addresses],
         }),

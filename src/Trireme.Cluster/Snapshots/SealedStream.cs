@@ -75,7 +75,7 @@ internal sealed class SealingStream(Stream target, byte[] key) : WriteOnlyStream
 
 /// <summary>Decrypts what a <see cref="SealingStream"/> has written. What is read is genuine, and the end comes only where it was.</summary>
 /// <exception cref="SnapshotException">It was changed, cut off, or sealed with another key.</exception>
-internal sealed class OpeningStream(Stream source, byte[] key) : Stream
+internal sealed class OpeningStream(Stream source, byte[] key) : UnseekableStream
 {
     private readonly AesGcm _aes = new(key, Sealing.TagLength);
 
@@ -90,17 +90,7 @@ internal sealed class OpeningStream(Stream source, byte[] key) : Stream
 
     public override bool CanRead => true;
 
-    public override bool CanSeek => false;
-
     public override bool CanWrite => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
@@ -124,14 +114,6 @@ internal sealed class OpeningStream(Stream source, byte[] key) : Stream
         ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
     public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override void Flush()
-    {
-    }
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 

@@ -9,8 +9,9 @@ public static class SnapshotTargets
     /// <summary>Opens a place.</summary>
     /// <param name="directory">The machine; its own disk is used when no place is given.</param>
     /// <param name="place">A directory, <c>s3://BUCKET/PREFIX</c>, or null.</param>
+    /// <param name="time">Dates the requests to a bucket.</param>
     /// <exception cref="SnapshotException">It makes no sense, or there is no key for it.</exception>
-    public static ISnapshotTarget Open(MachineDirectory directory, string? place) => place is not null && IsRemote(place)
-        ? S3Target.Open(directory, place, TimeProvider.System)
+    public static ISnapshotTarget Open(MachineDirectory directory, string? place, TimeProvider time) => place is not null && IsRemote(place)
+        ? S3Target.Open(directory, place, time)
         : new DirectoryTarget(place ?? directory.Snapshots);
 }

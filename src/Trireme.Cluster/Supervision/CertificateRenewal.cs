@@ -71,13 +71,13 @@ public sealed class CertificateRenewal(MachineDirectory directory, MachineConfig
         if (leaf.Name != ServerCertificates.KubeletClient)
         {
             using var node = NodeClient();
-            return await new NodeCertificateRequest(node, time).RequestAsync(leaf.Spec, NodeCertificateRequest.ServingSigner, cancellationToken);
+            return await new NodeCertificateRequest(node, time).RequestAsync(leaf.Spec, WellKnownSigners.KubeletServing, cancellationToken);
         }
 
         if (token is null)
         {
             using var node = NodeClient();
-            return await new NodeCertificateRequest(node, time).RequestAsync(leaf.Spec, NodeCertificateRequest.ClientSigner, cancellationToken);
+            return await new NodeCertificateRequest(node, time).RequestAsync(leaf.Spec, WellKnownSigners.KubeletClient, cancellationToken);
         }
 
         // The token lets any machine ask; that this one is the node it says is proved by the key of the certificate that has ended.
@@ -87,7 +87,7 @@ public sealed class CertificateRenewal(MachineDirectory directory, MachineConfig
             time,
             ProductVersion.UserAgent("certs"));
         using var key = EcKey.Parse(present.PrivateKeyPem);
-        return await new NodeCertificateRequest(stranger, time) { Former = present.CertificatePem }.RequestAsync(leaf.Spec, NodeCertificateRequest.ClientSigner, key, cancellationToken);
+        return await new NodeCertificateRequest(stranger, time) { Former = present.CertificatePem }.RequestAsync(leaf.Spec, WellKnownSigners.KubeletClient, key, cancellationToken);
     }
 
     // A serving certificate that the machine made itself counts as one that needs renewal.

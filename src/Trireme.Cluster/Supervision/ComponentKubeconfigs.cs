@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Certificates;
@@ -26,16 +27,16 @@ internal static class ComponentKubeconfigs
     /// <summary>Where they are, for whom, and the certificate that each of them names.</summary>
     public static IEnumerable<(string Path, string User, string Certificate)> Of(MachineDirectory directory, MachineConfig config)
     {
-        yield return (directory.KubeletKubeconfig, "system:node:" + config.Name, ServerCertificates.KubeletClient);
+        yield return (directory.KubeletKubeconfig, WellKnownUsers.NodePrefix + config.Name, ServerCertificates.KubeletClient);
         if (!config.IsServer)
         {
             // A worker has one identity; the role system:node-proxier is bound to all nodes.
-            yield return (directory.ProxyKubeconfig, "system:node:" + config.Name, ServerCertificates.KubeletClient);
+            yield return (directory.ProxyKubeconfig, WellKnownUsers.NodePrefix + config.Name, ServerCertificates.KubeletClient);
             yield break;
         }
 
         yield return (directory.ControllerManagerKubeconfig, ClusterIdentities.ControllerManager, ServerCertificates.ControllerManager);
-        yield return (directory.SchedulerKubeconfig, "system:kube-scheduler", ServerCertificates.Scheduler);
-        yield return (directory.ProxyKubeconfig, "system:kube-proxy", ServerCertificates.Proxy);
+        yield return (directory.SchedulerKubeconfig, ClusterIdentities.Scheduler, ServerCertificates.Scheduler);
+        yield return (directory.ProxyKubeconfig, ClusterIdentities.Proxy, ServerCertificates.Proxy);
     }
 }

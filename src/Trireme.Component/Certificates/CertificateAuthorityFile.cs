@@ -11,9 +11,8 @@ public sealed class CertificateAuthorityFile
     private readonly string _path;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
-    private readonly Lock _lock = new();
+    private readonly Reloader _reloader;
     private DateTime _stamp;
-    private long _checkedAt;
     private volatile X509Certificate2Collection _current;
 
     /// <summary>Loads the bundle.</summary>
@@ -24,7 +23,8 @@ public sealed class CertificateAuthorityFile
         (_path, _time, _log) = (path, time, log);
         _stamp = File.GetLastWriteTimeUtc(path);
         _current = Load();
-        _checkedAt = time.GetTimestamp();
+        _reloader = new(
+            CertificateFiles.CheckInterval, time, Reload, e => log.LogWarning("Certificate authorities {Path} could not be reloaded, those before stay trusted: {Cause}", path, e.Message));
     }
 
     /// <summary>The authorities that are trusted now.</summary>
@@ -32,19 +32,7 @@ public sealed class CertificateAuthorityFile
     {
         get
         {
-            if (_time.GetElapsedTime(Volatile.Read(ref _checkedAt)) >= CertificateFiles.CheckInterval && _lock.TryEnter())
-            {
-                try
-                {
-                    Volatile.Write(ref _checkedAt, _time.GetTimestamp());
-                    Reload();
-                }
-                finally
-                {
-                    _lock.Exit();
-                }
-            }
-
+            _reloader.ReloadIfDue();
             return _current;
         }
     }
@@ -80,19 +68,12 @@ public sealed class CertificateAuthorityFile
 
     private void Reload()
     {
-        try
+        var stamp = File.GetLastWriteTimeUtc(_path);
+        if (stamp != _stamp)
         {
-            var stamp = File.GetLastWriteTimeUtc(_path);
-            if (stamp != _stamp)
-            {
-                _current = Load();
-                _stamp = stamp;
-                _log.LogInformation("Certificate authorities {Path} were reloaded, {Count} certificates", _path, _current.Count);
-            }
-        }
-        catch (Exception e) when (ExpectedFailure.Is(e))
-        {
-            _log.LogWarning("Certificate authorities {Path} could not be reloaded, those before stay trusted: {Cause}", _path, e.Message);
+            _current = Load();
+            _stamp = stamp;
+            _log.LogInformation("Certificate authorities {Path} were reloaded, {Count} certificates", _path, _current.Count);
         }
     }
 

@@ -13,11 +13,9 @@ public sealed class CertificateFiles
 {
     private readonly string _certificatePath;
     private readonly string _keyPath;
-    private readonly TimeProvider _time;
     private readonly ILogger _log;
-    private readonly Lock _lock = new();
+    private readonly Reloader _reloader;
     private (DateTime Certificate, DateTime Key) _stamp;
-    private long _checkedAt;
     private volatile CertificateWithChain _current;
 
     /// <summary>Loads the pair.</summary>
@@ -25,10 +23,10 @@ public sealed class CertificateFiles
     /// <exception cref="ConfigurationException">The files hold no pair.</exception>
     public CertificateFiles(string certificatePath, string keyPath, TimeProvider time, ILogger log)
     {
-        (_certificatePath, _keyPath, _time, _log) = (certificatePath, keyPath, time, log);
+        (_certificatePath, _keyPath, _log) = (certificatePath, keyPath, log);
         _stamp = Stamp();
         _current = Load();
-        _checkedAt = time.GetTimestamp();
+        _reloader = new(CheckInterval, time, Reload, e => log.LogWarning("Certificate {Path} could not be reloaded, the one before stays in use: {Cause}", certificatePath, e.Message));
     }
 
     /// <summary>How soon a replaced file is noticed.</summary>
@@ -39,38 +37,19 @@ public sealed class CertificateFiles
     {
         get
         {
-            if (_time.GetElapsedTime(Volatile.Read(ref _checkedAt)) >= CheckInterval && _lock.TryEnter())
-            {
-                try
-                {
-                    Volatile.Write(ref _checkedAt, _time.GetTimestamp());
-                    Reload();
-                }
-                finally
-                {
-                    _lock.Exit();
-                }
-            }
-
+            _reloader.ReloadIfDue();
             return _current;
         }
     }
 
     private void Reload()
     {
-        try
+        var stamp = Stamp();
+        if (stamp != _stamp)
         {
-            var stamp = Stamp();
-            if (stamp != _stamp)
-            {
-                _current = Load();
-                _stamp = stamp;
-                _log.LogInformation("Certificate {Path} was reloaded, valid until {NotAfter:u}", _certificatePath, _current.Certificate.NotAfter.ToUniversalTime());
-            }
-        }
-        catch (Exception e) when (ExpectedFailure.Is(e))
-        {
-            _log.LogWarning("Certificate {Path} could not be reloaded, the one before stays in use: {Cause}", _certificatePath, e.Message);
+            _current = Load();
+            _stamp = stamp;
+            _log.LogInformation("Certificate {Path} was reloaded, valid until {NotAfter:u}", _certificatePath, _current.Certificate.NotAfter.ToUniversalTime());
         }
     }
 

@@ -1,6 +1,6 @@
 namespace Trireme.Component.Lifetime;
 
-/// <summary>Loops that are of no use without each other: half a server would look as if it were a whole one.</summary>
+/// <summary>What runs for as long as a process does. Its loops are of no use without each other: half a server would look as if it were a whole one.</summary>
 public static class Loops
 {
     /// <summary>Runs loops until cancelled, or until one fails: then the others are stopped and the failure is the caller's.</summary>
@@ -25,6 +25,24 @@ public static class Loops
                 await stop.CancelAsync();
                 throw;
             }
+        }
+    }
+
+    /// <summary>Does a round in each period until cancelled, the first when one has passed. Rounds never overlap: after one that takes longer the next begins at once.</summary>
+    /// <exception cref="Exception">What a round failed with. Being cancelled is no failure.</exception>
+    public static async Task EveryAsync(TimeSpan period, TimeProvider time, Func<CancellationToken, Task> round, CancellationToken cancellationToken)
+    {
+        using var timer = new PeriodicTimer(period, time);
+        try
+        {
+            while (await timer.WaitForNextTickAsync(cancellationToken))
+            {
+                await round(cancellationToken);
+            }
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // Stopping.
         }
     }
 }

@@ -95,21 +95,6 @@ public sealed class Histogram(IReadOnlyList<double> bounds)
 
     internal double Sum => _sum.Value;
 
-    /// <summary>Number of values that were recorded.</summary>
-    public long Count
-    {
-        get
-        {
-            var total = 0L;
-            for (var i = 0; i < _counts.Length; i++)
-            {
-                total += CountAt(i);
-            }
-
-            return total;
-        }
-    }
-
     public void Observe(double value)
     {
         var i = 0;

@@ -66,14 +66,14 @@ internal sealed class CertificateSigningController : Controller
         }
 
         if (_requests.Indexer.Get(null, key.Name) is not { } cached
-            || cached.Spec?.SignerName is not (NodeRequest.ClientSigner or NodeRequest.ServingSigner or ClientRequest.Signer)
+            || cached.Spec?.SignerName is not (WellKnownSigners.KubeletClient or WellKnownSigners.KubeletServing or WellKnownSigners.Client)
             || cached.Status?.Certificate is { Length: > 0 }
             || Has(cached, "Denied") || Has(cached, "Failed"))
         {
             return ReconcileResult.Done;
         }
 
-        if (cached.Spec.SignerName == ClientRequest.Signer)
+        if (cached.Spec.SignerName == WellKnownSigners.Client)
         {
             if (Has(cached, "Approved"))
             {
@@ -128,9 +128,9 @@ internal sealed class CertificateSigningController : Controller
     private async Task<CertificateSigningRequestCondition?> JudgeAsync(CertificateSigningRequest asked, NodeRequest request, CancellationToken cancellationToken)
     {
         var spec = asked.Spec!;
-        if (spec.SignerName == NodeRequest.ServingSigner)
+        if (spec.SignerName == WellKnownSigners.KubeletServing)
         {
-            if (spec.Groups?.Contains("system:nodes") != true)
+            if (spec.Groups?.Contains(WellKnownUsers.Nodes) != true)
             {
                 return null;
             }
@@ -144,7 +144,7 @@ internal sealed class CertificateSigningController : Controller
             return Condition("Approved", "AutoApproved", "Auto approving kubelet serving certificate of the node's own names and addresses.");
         }
 
-        var itself = spec.Username == "system:node:" + request.Node;
+        var itself = spec.Username == WellKnownUsers.NodePrefix + request.Node;
         if (!(itself && await MayAsync(spec, "selfnodeclient", cancellationToken)) && !await MayAsync(spec, "nodeclient", cancellationToken))
         {
             return null;

@@ -6,8 +6,6 @@ namespace Trireme.Controllers.CertificateSigning;
 /// <summary>A request for a certificate by which anybody speaks to the API as the name in it. Never approved but by an administrator.</summary>
 internal static class ClientRequest
 {
-    public const string Signer = "kubernetes.io/kube-apiserver-client";
-
     private const string ClientAuth = "client auth";
 
     /// <summary>Reads a request; see https://kubernetes.io/docs/reference/access-authn-authz/certificate-signing-requests/#kubernetes-signers for what is allowed.</summary>

@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using Trireme.Api;
 using Trireme.Api.Models.Certificates.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
@@ -45,7 +46,7 @@ internal static class FormerCertificate
         chain.ChainPolicy.VerificationFlags = X509VerificationFlags.IgnoreNotTimeValid;
         if (!former.PublicKey.ExportSubjectPublicKeyInfo().AsSpan().SequenceEqual(request.Request.PublicKey.ExportSubjectPublicKeyInfo())
             || !CertificateSubject.TryRead(former.SubjectName, out var subject, out _)
-            || subject.CommonName != "system:node:" + request.Node || subject.Organizations is not ["system:nodes"]
+            || subject.CommonName != WellKnownUsers.NodePrefix + request.Node || subject.Organizations is not [WellKnownUsers.Nodes]
             || !chain.Build(former))
         {
             return false;

@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using Trireme.Api;
 using Trireme.Api.Models.Certificates.V1;
 
 namespace Trireme.Controllers.CertificateSigning;
@@ -9,12 +10,6 @@ namespace Trireme.Controllers.CertificateSigning;
 /// <param name="Request">The request as it is signed: subject, key and names, nothing else of what was sent.</param>
 internal sealed record NodeRequest(string Node, AlternativeNames Names, CertificateRequest Request)
 {
-    public const string ClientSigner = "kubernetes.io/kube-apiserver-client-kubelet";
-    public const string ServingSigner = "kubernetes.io/kubelet-serving";
-
-    private const string NodePrefix = "system:node:";
-    private const string NodesGroup = "system:nodes";
-
     /// <summary>Reads a request; see https://kubernetes.io/docs/reference/access-authn-authz/certificate-signing-requests/#kubernetes-signers for what is allowed.</summary>
     /// <returns>The request, or in words why no node may make it.</returns>
     public static (NodeRequest? Request, string? Refusal) Read(CertificateSigningRequestSpec spec)
@@ -25,12 +20,12 @@ internal sealed record NodeRequest(string Node, AlternativeNames Names, Certific
         }
 
         var user = asked.Subject.CommonName;
-        if (asked.Subject.Organizations is not [NodesGroup] || !user.StartsWith(NodePrefix, StringComparison.Ordinal) || user.Length == NodePrefix.Length)
+        if (asked.Subject.Organizations is not [WellKnownUsers.Nodes] || !user.StartsWith(WellKnownUsers.NodePrefix, StringComparison.Ordinal) || user.Length == WellKnownUsers.NodePrefix.Length)
         {
-            return (null, $"subject must be CN={NodePrefix}NAME in organization {NodesGroup}");
+            return (null, $"subject must be CN={WellKnownUsers.NodePrefix}NAME in organization {WellKnownUsers.Nodes}");
         }
 
-        var serving = spec.SignerName == ServingSigner;
+        var serving = spec.SignerName == WellKnownSigners.KubeletServing;
         var wantedUsage = serving ? "server auth" : "client auth";
         var usages = spec.Usages ?? [];
         if (!usages.Contains(wantedUsage) || usages.Exists(u => u != wantedUsage && !Pkcs10.KeyUsages.Contains(u)))
@@ -49,6 +44,6 @@ internal sealed record NodeRequest(string Node, AlternativeNames Names, Certific
             return (null, "a serving certificate can only be asked for by its node");
         }
 
-        return (new NodeRequest(user[NodePrefix.Length..], names, asked.ToSign(usages)), null);
+        return (new NodeRequest(user[WellKnownUsers.NodePrefix.Length..], names, asked.ToSign(usages)), null);
     }
 }

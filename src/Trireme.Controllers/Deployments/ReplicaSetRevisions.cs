@@ -1,4 +1,5 @@
 using System.Globalization;
+using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Apps.V1;
@@ -25,7 +26,7 @@ internal static class ReplicaSetRevisions
     // These say something about the Deployment itself.
     private static readonly HashSet<string> s_notCopied =
     [
-        "kubectl.kubernetes.io/last-applied-configuration", Revision, RevisionHistory, DesiredReplicas, MaxReplicas, "deprecated.deployment.rollback.to",
+        WellKnownAnnotations.LastApplied, Revision, RevisionHistory, DesiredReplicas, MaxReplicas, "deprecated.deployment.rollback.to",
     ];
 
     public static long Of(IKubernetesObject obj) =>

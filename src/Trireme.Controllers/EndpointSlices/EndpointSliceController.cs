@@ -29,17 +29,7 @@ internal sealed class EndpointSliceController : Controller
         _slices = context.Informers.For<EndpointSlice>();
         _slices.Indexer.AddIndex(ByService, static slice => ServiceOf(slice) is { } key ? [key.ToString()] : []);
         _services.AddEventHandler(new ResourceEventHandler<Service>(Enqueue, (_, now) => Enqueue(now), Enqueue));
-        _pods.AddEventHandler(new ResourceEventHandler<Pod>(
-            EnqueueServices,
-            (old, now) =>
-            {
-                if (ServicePods.Matters(old, now))
-                {
-                    EnqueueServices(old);
-                    EnqueueServices(now);
-                }
-            },
-            EnqueueServices));
+        _pods.AddEventHandler(ServicePods.Handler(_services.Indexer, Queue));
         _slices.AddEventHandler(new ResourceEventHandler<EndpointSlice>(EnqueueService, (_, now) => EnqueueService(now), EnqueueService));
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(node => OnNode(null, node), OnNode));
     }
@@ -77,14 +67,6 @@ internal sealed class EndpointSliceController : Controller
     private string? ZoneOf(string node) =>
         _nodes.Indexer.Get(null, node)?.Metadata.Labels is { } labels && labels.TryGetValue(WellKnownLabels.Zone, out var zone) ? zone : null;
 
-    private void EnqueueServices(Pod pod)
-    {
-        foreach (var key in ServicePods.ServicesOf(pod, _services.Indexer))
-        {
-            Queue.Add(key);
-        }
-    }
-
     private void EnqueueService(EndpointSlice slice)
     {
         if (ServiceOf(slice) is { } key)
@@ -107,10 +89,5 @@ internal sealed class EndpointSliceController : Controller
     }
 
     /// <summary>The Service of a slice that is ours.</summary>
-    private static NamespacedName? ServiceOf(EndpointSlice slice) =>
-        slice.Metadata.Labels is { } labels
-        && labels.GetValueOrDefault(SlicePlan.ManagedByLabel) == SlicePlan.Manager
-        && labels.TryGetValue(WellKnownLabels.ServiceName, out var service)
-            ? new NamespacedName(slice.Metadata.Namespace ?? "", service)
-            : null;
+    private static NamespacedName? ServiceOf(EndpointSlice slice) => SlicePlan.ServiceOf(slice, SlicePlan.Manager);
 }

@@ -13,8 +13,6 @@ namespace Trireme.Controllers.EndpointSlices;
 internal sealed class EndpointSliceMirroringController : Controller
 {
     private const string ByService = "mirrored";
-    private const string SkipLabel = "endpointslice.kubernetes.io/skip-mirror";
-    private const string LeaderAnnotation = "control-plane.alpha.kubernetes.io/leader";
 
     private readonly ISharedInformer<Service> _services;
     private readonly ISharedInformer<EndpointsObject> _endpoints;
@@ -58,8 +56,8 @@ internal sealed class EndpointSliceMirroringController : Controller
     private static bool IsMirrored(Service? service, EndpointsObject? endpoints) =>
         service is { Metadata.DeletionTimestamp: null, Spec: { Selector: not { Count: > 0 }, Type: not "ExternalName" } }
         && endpoints is { Metadata.DeletionTimestamp: null }
-        && endpoints.Metadata.Labels?.GetValueOrDefault(SkipLabel) != "true"
-        && endpoints.Metadata.Annotations?.ContainsKey(LeaderAnnotation) != true;
+        && endpoints.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.SkipMirror) != "true"
+        && endpoints.Metadata.Annotations?.ContainsKey(WellKnownAnnotations.Leader) != true;
 
     private void EnqueueService(EndpointSlice slice)
     {
@@ -70,10 +68,5 @@ internal sealed class EndpointSliceMirroringController : Controller
     }
 
     /// <summary>The Service of a slice that is ours.</summary>
-    private static NamespacedName? ServiceOf(EndpointSlice slice) =>
-        slice.Metadata.Labels is { } labels
-        && labels.GetValueOrDefault(SlicePlan.ManagedByLabel) == MirrorPlan.Manager
-        && labels.TryGetValue(WellKnownLabels.ServiceName, out var service)
-            ? new NamespacedName(slice.Metadata.Namespace ?? "", service)
-            : null;
+    private static NamespacedName? ServiceOf(EndpointSlice slice) => SlicePlan.ServiceOf(slice, MirrorPlan.Manager);
 }

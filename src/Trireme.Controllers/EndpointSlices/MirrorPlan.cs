@@ -16,7 +16,6 @@ internal sealed record MirrorPlan(List<EndpointSlice> Create, List<EndpointSlice
     /// <summary>Addresses of a subset beyond this number are left out, as upstream.</summary>
     private const int MaxPerSubset = 1000;
 
-    private const string LastApplied = "kubectl.kubernetes.io/last-applied-configuration";
     private const string LastChange = "endpoints.kubernetes.io/last-change-trigger-time";
 
     /// <summary>Compares slice by slice; one that serves the same ports is written over rather than replaced.</summary>
@@ -92,7 +91,7 @@ internal sealed record MirrorPlan(List<EndpointSlice> Create, List<EndpointSlice
 
     private static EndpointSlice Make(EndpointsObject endpoints, string family, List<EndpointPort> ports, List<Endpoint> content)
     {
-        var annotations = (endpoints.Metadata.Annotations ?? []).Where(a => a.Key is not (LastApplied or LastChange)).ToDictionary(StringComparer.Ordinal);
+        var annotations = (endpoints.Metadata.Annotations ?? []).Where(a => a.Key is not (WellKnownAnnotations.LastApplied or LastChange)).ToDictionary(StringComparer.Ordinal);
         return new EndpointSlice
         {
             Metadata = new()

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
+using Trireme.Primitives;
 
 namespace Trireme.Controllers.EndpointSlices;
 
@@ -22,14 +23,29 @@ internal static class ServicePods
         }
     }
 
-    /// <summary>The Services of the pod's namespace that select it, now or by the labels it had.</summary>
-    public static IEnumerable<NamespacedName> ServicesOf(Pod pod, IIndexer<Service> services)
+    /// <summary>Asks for work on the Services that select a pod, now or by the labels it had, when it comes, goes, or changes in a way that matters.</summary>
+    public static ResourceEventHandler<Pod> Handler(IIndexer<Service> services, WorkQueue<NamespacedName> queue)
     {
-        foreach (var service in services.List(pod.Metadata.Namespace ?? ""))
-        {
-            if (service.Spec?.Selector is { Count: > 0 } selector && Selects(selector, pod.Metadata.Labels))
+        return new(
+            Enqueue,
+            (old, now) =>
             {
-                yield return NamespacedName.Of(service);
+                if (Matters(old, now))
+                {
+                    Enqueue(old);
+                    Enqueue(now);
+                }
+            },
+            Enqueue);
+
+        void Enqueue(Pod pod)
+        {
+            foreach (var service in services.List(pod.Metadata.Namespace ?? ""))
+            {
+                if (service.Spec?.Selector is { Count: > 0 } selector && Selects(selector, pod.Metadata.Labels))
+                {
+                    queue.Add(NamespacedName.Of(service));
+                }
             }
         }
     }

@@ -2,6 +2,8 @@ using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
+using Trireme.Api.Selectors;
+using Trireme.Client;
 using Trireme.Controllers.Runtime;
 using EndpointPort = Trireme.Api.Models.Discovery.V1.EndpointPort;
 
@@ -71,6 +73,12 @@ internal sealed record SlicePlan(List<EndpointSlice> Create, List<EndpointSlice>
         }
     }
 
+    /// <summary>The Service of a slice that is this manager's; null for all others.</summary>
+    public static NamespacedName? ServiceOf(EndpointSlice slice, string manager) =>
+        slice.Metadata.Labels is { } labels && labels.GetValueOrDefault(ManagedByLabel) == manager && labels.TryGetValue(WellKnownLabels.ServiceName, out var service)
+            ? new NamespacedName(slice.Metadata.Namespace ?? "", service)
+            : null;
+
     private static void Distribute(
         SlicePlan plan, Service service, string family, List<EndpointPort> ports, Dictionary<string, Endpoint> wanted, List<EndpointSlice> slices, Dictionary<string, string> labels)
     {
@@ -82,7 +90,7 @@ internal sealed record SlicePlan(List<EndpointSlice> Create, List<EndpointSlice>
             var endpoints = new List<Endpoint>();
 
             // A slice of an earlier Service of this name would be collected with it, endpoints and all.
-            var changed = !SameLabels(slice.Metadata.Labels, labels) || !OwnerReferences.IsControlledBy(slice, service);
+            var changed = !LabelSets.AreSame(slice.Metadata.Labels, labels) || !OwnerReferences.IsControlledBy(slice, service);
             foreach (var endpoint in slice.Endpoints ?? [])
             {
                 if (endpoint.TargetRef?.Uid is { } uid && missing.Remove(uid, out var now))
@@ -222,7 +230,4 @@ internal sealed record SlicePlan(List<EndpointSlice> Create, List<EndpointSlice>
         static IEnumerable<string> Keys(List<EndpointPort>? ports) => (ports ?? []).Select(p => $"{p.Name}|{p.Port}|{p.Protocol}|{p.AppProtocol}").Order(StringComparer.Ordinal);
         return Keys(a).SequenceEqual(Keys(b));
     }
-
-    private static bool SameLabels(Dictionary<string, string>? a, Dictionary<string, string> b) =>
-        a is not null && a.Count == b.Count && b.All(l => a.TryGetValue(l.Key, out var value) && value == l.Value);
 }

@@ -1,6 +1,8 @@
+using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Api.Selectors;
 using Trireme.Client;
 using Trireme.Client.Informers;
 using Trireme.Controllers.EndpointSlices;
@@ -16,7 +18,6 @@ internal sealed class EndpointsController : Controller
     private const int MaxAddresses = 1000;
 
     private const string OverCapacity = "endpoints.kubernetes.io/over-capacity";
-    private const string LeaderAnnotation = "control-plane.alpha.kubernetes.io/leader";
     private const string ManagedBy = "endpoints.kubernetes.io/managed-by";
 
     private readonly ISharedInformer<Service> _services;
@@ -30,17 +31,7 @@ internal sealed class EndpointsController : Controller
         _pods = context.Informers.For<Pod>();
         _endpoints = context.Informers.For<EndpointsObject>();
         _services.AddEventHandler(new ResourceEventHandler<Service>(Enqueue, (_, now) => Enqueue(now), Enqueue));
-        _pods.AddEventHandler(new ResourceEventHandler<Pod>(
-            EnqueueServices,
-            (old, now) =>
-            {
-                if (ServicePods.Matters(old, now))
-                {
-                    EnqueueServices(old);
-                    EnqueueServices(now);
-                }
-            },
-            EnqueueServices));
+        _pods.AddEventHandler(ServicePods.Handler(_services.Indexer, Queue));
         _endpoints.AddEventHandler(new ResourceEventHandler<EndpointsObject>(OnDelete: Enqueue));
     }
 
@@ -50,7 +41,7 @@ internal sealed class EndpointsController : Controller
         if (_services.Indexer.Get(key.Namespace, key.Name) is not { } service)
         {
             // It goes with its Service, whoever made it: proxies and DNS would go on serving it. One by which leaders were elected in old times never had one.
-            if (current is not null && current.Metadata.Annotations?.ContainsKey(LeaderAnnotation) != true)
+            if (current is not null && current.Metadata.Annotations?.ContainsKey(WellKnownAnnotations.Leader) != true)
             {
                 await Client.DeleteAsync<EndpointsObject>(key.Namespace, key.Name, new DeleteRequest(PreconditionUid: current.Metadata.Uid), cancellationToken);
             }
@@ -88,7 +79,7 @@ internal sealed class EndpointsController : Controller
             labels[SlicePlan.HeadlessLabel] = "";
         }
 
-        if (!SameLabels(result.Metadata.Labels, labels))
+        if (!LabelSets.AreSame(result.Metadata.Labels, labels))
         {
             result.Metadata.Labels = labels;
         }
@@ -159,15 +150,4 @@ internal sealed class EndpointsController : Controller
             (subset.NotReadyAddresses ??= []).Add(entry);
         }
     }
-
-    private void EnqueueServices(Pod pod)
-    {
-        foreach (var key in ServicePods.ServicesOf(pod, _services.Indexer))
-        {
-            Queue.Add(key);
-        }
-    }
-
-    private static bool SameLabels(Dictionary<string, string>? a, Dictionary<string, string> b) =>
-        a is not null && a.Count == b.Count && b.All(l => a.TryGetValue(l.Key, out var value) && value == l.Value);
 }

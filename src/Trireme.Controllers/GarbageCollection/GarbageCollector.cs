@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Net;
-using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models;
@@ -63,7 +62,7 @@ internal sealed class GarbageCollector : IController
         private readonly OwnerGraph _graph = new();
         private readonly WorkQueue<string> _queue = new(collector._context.TimeProvider);
         private readonly ResourceMonitors _monitors =
-            new(collector._context.Informers, new DiscoveryClient(collector._context.Client), collector._logger);
+            new(collector._context.Informers, new DiscoveryClient(collector._context.Client), collector._context.TimeProvider, collector._logger);
 
         // Uids are never used twice: what was absent once stays absent. But a reference may name a uid in the wrong place, where it is absent only there.
         private readonly ConcurrentDictionary<(string Uid, ObjectLocation Location), bool> _absent = new();
@@ -83,7 +82,7 @@ internal sealed class GarbageCollector : IController
                 await Task.Delay(s_syncPoll, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
-            var workers = Enumerable.Range(0, collector._workers).Select(_ => Task.Run(() => WorkAsync(cancellationToken), CancellationToken.None));
+            var workers = Enumerable.Range(0, collector._workers).Select(_ => Task.Run(() => _queue.WorkAsync(ProcessAsync, cancellationToken), CancellationToken.None));
             await Task.WhenAll([discovery, .. workers]);
             await _monitors.StopAsync();
         }
@@ -130,39 +129,18 @@ internal sealed class GarbageCollector : IController
             }
         }
 
-        private async Task WorkAsync(CancellationToken cancellationToken)
+        private async Task ProcessAsync(string uid, CancellationToken cancellationToken)
         {
-            while (!cancellationToken.IsCancellationRequested)
+            try
             {
-                string uid;
-                try
-                {
-                    uid = await _queue.GetAsync(cancellationToken);
-                }
-                catch (Exception e) when (e is OperationCanceledException or ChannelClosedException)
-                {
-                    return;
-                }
-
-                try
-                {
-                    await AttendAsync(uid, cancellationToken);
-                    _queue.Forget(uid);
-                }
-                catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-                {
-                    return;
-                }
-                catch (Exception e)
-                {
-                    // One object's trouble must not hold up the others.
-                    _logger.LogDebug("Object {Uid}: {Reason}", uid, e.Message);
-                    _queue.AddRateLimited(uid);
-                }
-                finally
-                {
-                    _queue.Done(uid);
-                }
+                await AttendAsync(uid, cancellationToken);
+                _queue.Forget(uid);
+            }
+            catch (Exception e) when (e is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
+            {
+                // One object's trouble must not hold up the others.
+                _logger.LogDebug("Object {Uid}: {Reason}", uid, e.Message);
+                _queue.AddRateLimited(uid);
             }
         }
 

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Net;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
@@ -50,23 +49,8 @@ internal sealed class ObjectWriter(IApiClient client, ILogger logger)
             },
             cancellationToken);
 
-    private async Task<PartialObjectMetadata?> PatchAsync(
-        ObjectLocation location, PartialObjectMetadata live, Action<Utf8JsonWriter> write, CancellationToken cancellationToken)
-    {
-        var buffer = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(buffer))
-        {
-            writer.WriteStartObject();
-            writer.WriteStartObject("metadata"u8);
-            writer.WriteString("uid"u8, live.Metadata.Uid);
-            writer.WriteString("resourceVersion"u8, live.Metadata.ResourceVersion);
-            write(writer);
-            writer.WriteEndObject();
-            writer.WriteEndObject();
-        }
-
-        return await SendAsync(HttpMethod.Patch, location, buffer.WrittenMemory, "application/merge-patch+json", cancellationToken);
-    }
+    private Task<PartialObjectMetadata?> PatchAsync(ObjectLocation location, PartialObjectMetadata live, Action<Utf8JsonWriter> write, CancellationToken cancellationToken) =>
+        SendAsync(HttpMethod.Patch, location, GuardedPatch.Of(live.Metadata, thisVersionOnly: true, metadata: write), "application/merge-patch+json", cancellationToken);
 
     /// <returns>Null when the object is gone.</returns>
     private async Task<PartialObjectMetadata?> SendAsync(

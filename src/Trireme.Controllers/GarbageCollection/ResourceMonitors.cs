@@ -9,7 +9,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.GarbageCollection;
 
 /// <summary>A metadata informer for each kind that can be deleted, following what the API serves, and the mapping from kinds to resources.</summary>
-internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClient discovery, ILogger logger)
+internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClient discovery, TimeProvider time, ILogger logger)
 {
     // Nothing owns by them or is worth collecting: they expire by themselves, and there are many.
     private static readonly HashSet<(string Group, string Plural)> s_ignored = [("", "events"), ("events.k8s.io", "events")];
@@ -81,7 +81,7 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
                 // Pods are the most, and the other controllers hold them already.
                 var own = key == ("", "pods") ? null : informers.ForMetadata(info);
                 _monitors.Add(key, own is null
-                    ? Start(informers.For<Pod>(), stop => Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, stop), meta => onChange(info, meta), onDelete, cancellationToken)
+                    ? Start(informers.For<Pod>(), stop => Task.Delay(Timeout.InfiniteTimeSpan, time, stop), meta => onChange(info, meta), onDelete, cancellationToken)
                     : Start(own.Informer, own.RunAsync, meta => onChange(info, meta), onDelete, cancellationToken));
             }
         }

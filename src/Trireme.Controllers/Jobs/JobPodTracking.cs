@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Text.Json;
 using Trireme.Api.Jobs;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Batch.V1;
@@ -67,27 +65,16 @@ internal sealed class JobPodTracking(IApiClient client, IIndexer<Job> jobs, IInd
     /// <exception cref="ApiException">Reason <c>Conflict</c> when it is another pod, or another version where that counts.</exception>
     public async Task UntrackAsync(Pod pod, bool thisVersionOnly, CancellationToken cancellationToken)
     {
-        var buffer = new ArrayBufferWriter<byte>(256);
-        using (var writer = new Utf8JsonWriter(buffer))
+        var patch = GuardedPatch.Of(pod.Metadata, thisVersionOnly, metadata: writer =>
         {
-            writer.WriteStartObject();
-            writer.WriteStartObject("metadata"u8);
-            writer.WriteString("uid"u8, pod.Metadata.Uid);
-            if (thisVersionOnly)
-            {
-                writer.WriteString("resourceVersion"u8, pod.Metadata.ResourceVersion);
-            }
-
             writer.WriteStartArray("$deleteFromPrimitiveList/finalizers"u8);
             writer.WriteStringValue(JobPods.TrackingFinalizer);
             writer.WriteEndArray();
-            writer.WriteEndObject();
-            writer.WriteEndObject();
-        }
+        });
 
         try
         {
-            await client.PatchAsync<Pod>(pod.Metadata.Namespace, pod.Metadata.Name!, Patch.StrategicMerge(buffer.WrittenMemory), null, cancellationToken);
+            await client.PatchAsync<Pod>(pod.Metadata.Namespace, pod.Metadata.Name!, Patch.StrategicMerge(patch), null, cancellationToken);
         }
         catch (ApiException e) when (e.IsNotFound)
         {

@@ -1,5 +1,5 @@
-using System.Text;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
@@ -64,11 +64,19 @@ internal sealed class NodeIpamController : Controller
             return ReconcileResult.Done;
         }
 
-        // The name is in the body so that it is this very node; its version, so that no other manager has assigned meanwhile.
+        // The uid is in the body so that it is this very node; its version, so that no other manager has assigned meanwhile.
         var cidr = _cidrs[free];
-        var body = $$"""{"metadata":{"uid":"{{node.Metadata.Uid}}","resourceVersion":"{{node.Metadata.ResourceVersion}}"},"spec":{"podCIDR":"{{cidr}}","podCIDRs":["{{cidr}}"]} }""";
+        var body = GuardedPatch.Of(node.Metadata, thisVersionOnly: true, beside: writer =>
+        {
+            writer.WriteStartObject("spec"u8);
+            writer.WriteString("podCIDR"u8, $"{cidr}");
+            writer.WriteStartArray("podCIDRs"u8);
+            writer.WriteStringValue($"{cidr}");
+            writer.WriteEndArray();
+            writer.WriteEndObject();
+        });
         _assigned[key.Name] = free;
-        await Client.PatchAsync<Node>(null, key.Name, Patch.Merge(Encoding.UTF8.GetBytes(body)), null, cancellationToken);
+        await Client.PatchAsync<Node>(null, key.Name, Patch.Merge(body), null, cancellationToken);
         Logger.LogInformation("Node {Node} gets pod range {Cidr}", key.Name, cidr);
         return ReconcileResult.Done;
     }

@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Coordination.V1;
@@ -240,24 +238,12 @@ internal sealed class NodeLifecycleController : Controller
 
     private static bool HasNoExecute(Node node) => node.Spec?.Taints?.Exists(t => t.Effect == "NoExecute" && NodeTaints.IsHealth(t)) == true;
 
-    private static Patch TaintsPatch(Node node, List<Taint> taints)
+    private static Patch TaintsPatch(Node node, List<Taint> taints) => Patch.Merge(GuardedPatch.Of(node.Metadata, thisVersionOnly: true, beside: writer =>
     {
-        var buffer = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(buffer))
-        {
-            writer.WriteStartObject();
-            writer.WriteStartObject("metadata"u8);
-            writer.WriteString("uid"u8, node.Metadata.Uid);
-            writer.WriteString("resourceVersion"u8, node.Metadata.ResourceVersion);
-            writer.WriteEndObject();
-            writer.WriteStartObject("spec"u8);
-            writer.WriteStartArray("taints"u8);
-            taints.ForEach(t => t.Write(writer));
-            writer.WriteEndArray();
-            writer.WriteEndObject();
-            writer.WriteEndObject();
-        }
-
-        return Patch.Merge(buffer.WrittenMemory);
-    }
+        writer.WriteStartObject("spec"u8);
+        writer.WriteStartArray("taints"u8);
+        taints.ForEach(t => t.Write(writer));
+        writer.WriteEndArray();
+        writer.WriteEndObject();
+    }));
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 
 namespace Trireme.Controllers.ReplicaSets;
@@ -11,8 +12,6 @@ namespace Trireme.Controllers.ReplicaSets;
 /// </remarks>
 internal static class PodRanking
 {
-    private const string DeletionCost = "controller.kubernetes.io/pod-deletion-cost";
-
     /// <summary>The <paramref name="count"/> pods to delete.</summary>
     public static List<Pod> LeastValuable(IReadOnlyCollection<Pod> pods, IReadOnlyDictionary<string, int> siblingsPerNode, int count, DateTimeOffset now)
     {
@@ -38,7 +37,7 @@ internal static class PodRanking
     }
 
     private static int Cost(Pod pod) =>
-        pod.Metadata.Annotations?.TryGetValue(DeletionCost, out var text) == true
+        pod.Metadata.Annotations?.TryGetValue(WellKnownAnnotations.PodDeletionCost, out var text) == true
         && int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var cost)
             ? cost
             : 0;

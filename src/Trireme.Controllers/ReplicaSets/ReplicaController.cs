@@ -59,8 +59,6 @@ internal abstract class ReplicaController<T> : Controller
         _ = new OwnedPods<T>(_owners, _pods, _expectations, owner => SpecOf(owner).Selector, Enqueue);
     }
 
-    protected IIndexer<T> Owners => _owners.Indexer;
-
     protected abstract ReplicaSpec SpecOf(T owner);
 
     protected abstract ReplicaStatus StatusOf(T owner);

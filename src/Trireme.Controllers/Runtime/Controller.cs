@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
 using Trireme.Client;
@@ -48,7 +47,7 @@ internal abstract class Controller : IController
         var workers = new List<Task> { RunBackgroundAsync(cancellationToken) };
         for (var i = 0; i < _workers; i++)
         {
-            workers.Add(Task.Run(() => WorkAsync(cancellationToken), CancellationToken.None));
+            workers.Add(Task.Run(() => Queue.WorkAsync(ProcessAsync, cancellationToken), CancellationToken.None));
         }
 
         await Task.WhenAll(workers);
@@ -93,24 +92,6 @@ internal abstract class Controller : IController
     /// <summary>Asks for work on an object.</summary>
     protected void Enqueue(IKubernetesObject obj) => Queue.Add(NamespacedName.Of(obj));
 
-    private async Task WorkAsync(CancellationToken cancellationToken)
-    {
-        while (!cancellationToken.IsCancellationRequested)
-        {
-            NamespacedName key;
-            try
-            {
-                key = await Queue.GetAsync(cancellationToken);
-            }
-            catch (Exception e) when (e is OperationCanceledException or ChannelClosedException)
-            {
-                return;
-            }
-
-            await ProcessAsync(key, cancellationToken);
-        }
-    }
-
     private async Task ProcessAsync(NamespacedName key, CancellationToken cancellationToken)
     {
         var started = Time.GetTimestamp();
@@ -153,7 +134,6 @@ internal abstract class Controller : IController
         }
         finally
         {
-            Queue.Done(key);
             Context.Metrics.Observe(Name, succeeded, Time.GetElapsedTime(started));
         }
     }

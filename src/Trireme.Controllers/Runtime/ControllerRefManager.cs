@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Text.Json;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Selectors;
@@ -106,15 +104,9 @@ internal sealed class ControllerRefManager(IApiClient client, string? finalizer 
 
     private IEnumerable<string> OtherFinalizers(IKubernetesObject child) => (child.Metadata.Finalizers ?? []).Where(f => f != finalizer);
 
-    private Patch OwnersPatch(ObjectMeta meta, List<OwnerReference> references, IEnumerable<string> finalizers)
-    {
-        var buffer = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(buffer))
+    private Patch OwnersPatch(ObjectMeta meta, List<OwnerReference> references, IEnumerable<string> finalizers) =>
+        Patch.Merge(GuardedPatch.Of(meta, thisVersionOnly: true, metadata: writer =>
         {
-            writer.WriteStartObject();
-            writer.WriteStartObject("metadata"u8);
-            writer.WriteString("uid"u8, meta.Uid);
-            writer.WriteString("resourceVersion"u8, meta.ResourceVersion);
             writer.WriteStartArray("ownerReferences"u8);
             references.ForEach(r => r.Write(writer));
             writer.WriteEndArray();
@@ -128,11 +120,5 @@ internal sealed class ControllerRefManager(IApiClient client, string? finalizer 
 
                 writer.WriteEndArray();
             }
-
-            writer.WriteEndObject();
-            writer.WriteEndObject();
-        }
-
-        return Patch.Merge(buffer.WrittenMemory);
-    }
+        }));
 }

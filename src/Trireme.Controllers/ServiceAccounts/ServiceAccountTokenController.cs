@@ -2,6 +2,7 @@ using System.Buffers.Text;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Authentication.V1;
 using Trireme.Api.Models.Core.V1;
@@ -18,9 +19,6 @@ namespace Trireme.Controllers.ServiceAccounts;
 /// </remarks>
 internal sealed class ServiceAccountTokenController : Controller
 {
-    public const string SecretType = "kubernetes.io/service-account-token";
-
-    private const string NameAnnotation = "kubernetes.io/service-account.name";
     private const string UidAnnotation = "kubernetes.io/service-account.uid";
     private const string TokenKey = "token";
 
@@ -34,7 +32,7 @@ internal sealed class ServiceAccountTokenController : Controller
         : base("serviceaccount-token-controller", context, 5)
     {
         // Of all secrets only these: the others are nobody's business here.
-        _secrets = context.Informers.Filtered<Secret>(null, new ListOptions { FieldSelector = $"type={SecretType}" });
+        _secrets = context.Informers.Filtered<Secret>(null, new ListOptions { FieldSelector = $"type={WellKnownSecretTypes.ServiceAccountToken}" });
         _accounts = context.Informers.For<ServiceAccount>();
         _secrets.AddEventHandler(new ResourceEventHandler<Secret>(Enqueue, (_, now) => Enqueue(now)));
         _accounts.AddEventHandler(new ResourceEventHandler<ServiceAccount>(EnqueueSecrets, (_, now) => EnqueueSecrets(now), EnqueueSecrets));
@@ -42,7 +40,8 @@ internal sealed class ServiceAccountTokenController : Controller
 
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
     {
-        if (_secrets.Indexer.Get(key.Namespace, key.Name) is not { Type: SecretType, Metadata.DeletionTimestamp: null } secret || AccountOf(secret) is not { Length: > 0 } name)
+        if (_secrets.Indexer.Get(key.Namespace, key.Name) is not { Type: WellKnownSecretTypes.ServiceAccountToken, Metadata.DeletionTimestamp: null } secret
+            || AccountOf(secret) is not { Length: > 0 } name)
         {
             return ReconcileResult.Done;
         }
@@ -129,7 +128,7 @@ internal sealed class ServiceAccountTokenController : Controller
         }
     }
 
-    private static string? AccountOf(Secret secret) => secret.Metadata.Annotations?.GetValueOrDefault(NameAnnotation);
+    private static string? AccountOf(Secret secret) => secret.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.ServiceAccountName);
 
     private void EnqueueSecrets(ServiceAccount account)
     {

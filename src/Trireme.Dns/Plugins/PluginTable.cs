@@ -11,22 +11,29 @@ using Trireme.Dns.Wire;
 namespace Trireme.Dns.Plugins;
 
 /// <summary>The plugins, in the order in which a question passes them; <see cref="Chain"/> explains it.</summary>
-internal static class PluginTable
+internal sealed class PluginTable
 {
-    /// <returns>What answers, and the loop that looks after its upstream servers.</returns>
-    public static (QueryHandler Handler, Func<CancellationToken, Task> Probe) Create(
-        DnsOptions options, List<IUpstream> upstreams, RecordStore store, RecordController controller, MetricsRegistry metrics, TimeProvider time, ILogger logger)
+    public PluginTable(DnsOptions options, IReadOnlyList<IUpstream> upstreams, RecordStore store, Func<bool> isReady, MetricsRegistry metrics, Random random, TimeProvider time, ILogger logger)
     {
-        var forward = new ForwardPlugin(upstreams, time, logger);
-        var loop = new LoopPlugin(forward, time, logger);
-        var chain = new Chain(
+        Forward = new ForwardPlugin(upstreams, time, logger);
+        Loop = new LoopPlugin(Forward, time, logger);
+        Handler = new QueryHandler(new Chain(
         [
             new ErrorsPlugin(metrics, time, logger),
-            loop,
-            new KubernetesPlugin(store, DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, (uint)options.NegativeTtl, () => controller.IsReady, new Random()),
-            new CachePlugin(new CacheOptions { MaxTtl = options.CacheTtl, MaxNegativeTtl = options.CacheTtl }, metrics, time, () => forward.AllAreDown),
-            forward,
-        ]);
-        return (new QueryHandler(chain), stop => Loops.RunTogetherAsync(stop, forward.ProbeAsync, loop.ProbeAsync));
+            Loop,
+            new KubernetesPlugin(store, DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, (uint)options.NegativeTtl, isReady, random),
+            new CachePlugin(new CacheOptions { MaxTtl = options.CacheTtl, MaxNegativeTtl = options.CacheTtl }, metrics, time, () => Forward.AllAreDown),
+            Forward,
+        ]));
     }
+
+    /// <summary>Answers by all of them.</summary>
+    public QueryHandler Handler { get; }
+
+    public ForwardPlugin Forward { get; }
+
+    public LoopPlugin Loop { get; }
+
+    /// <summary>Looks after the upstream servers until cancelled.</summary>
+    public Task ProbeAsync(CancellationToken cancellationToken) => Loops.RunTogetherAsync(cancellationToken, Forward.ProbeAsync, Loop.ProbeAsync);
 }

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Cri.V1;
 
@@ -14,21 +15,7 @@ internal sealed class ContainerGarbageCollector(ICri cri, TimeProvider time, ILo
     private static readonly TimeSpan s_period = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_minimumAge = TimeSpan.FromMinutes(1);
 
-    public async Task RunAsync(CancellationToken cancellationToken)
-    {
-        using var timer = new PeriodicTimer(s_period, time);
-        try
-        {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
-            {
-                await CollectAsync(cancellationToken);
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Stopping.
-        }
-    }
+    public Task RunAsync(CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, stop => CollectAsync(stop), cancellationToken);
 
     /// <summary>Removes what is superfluous.</summary>
     /// <param name="cancellationToken">Ends it.</param>
@@ -39,7 +26,7 @@ internal sealed class ContainerGarbageCollector(ICri cri, TimeProvider time, ILo
         {
             var before = CriTime.ToNanoseconds(time.GetUtcNow() - s_minimumAge);
             var containers = await cri.ListContainersAsync(null, cancellationToken);
-            var ended = containers.Where(c => c.State == ContainerState.ContainerExited && hasEnded?.Invoke(Uid(c.Labels)) == true);
+            var ended = containers.Where(c => c.State == ContainerState.ContainerExited && hasEnded?.Invoke(RuntimeLabels.PodUidOf(c.Labels)) == true);
             foreach (var container in Superfluous(containers, before).Union(ended))
             {
                 var status = await cri.ContainerStatusAsync(container.Id, cancellationToken);
@@ -63,7 +50,7 @@ internal sealed class ContainerGarbageCollector(ICri cri, TimeProvider time, ILo
 
     /// <summary>Exited containers that are neither among the newest of their name nor younger than a minute.</summary>
     public static IEnumerable<Container> Superfluous(IEnumerable<Container> containers, long createdBefore) =>
-        containers.GroupBy(c => (Uid(c.Labels), c.Metadata?.Name))
+        containers.GroupBy(c => (RuntimeLabels.PodUidOf(c.Labels), c.Metadata?.Name))
             .SelectMany(g => g.OrderByDescending(c => c.CreatedAt).Skip(Kept))
             .Where(c => c.State == ContainerState.ContainerExited && c.CreatedAt < createdBefore);
 
@@ -71,12 +58,10 @@ internal sealed class ContainerGarbageCollector(ICri cri, TimeProvider time, ILo
     public static IEnumerable<PodSandbox> Superfluous(IEnumerable<PodSandbox> sandboxes, IEnumerable<Container> containers, long createdBefore)
     {
         var used = containers.Select(c => c.PodSandboxId).ToHashSet(StringComparer.Ordinal);
-        return sandboxes.GroupBy(s => Uid(s.Labels))
+        return sandboxes.GroupBy(s => RuntimeLabels.PodUidOf(s.Labels))
             .SelectMany(g => g.OrderByDescending(s => s.CreatedAt).Skip(1))
             .Where(s => s.State == PodSandboxState.SandboxNotready && !used.Contains(s.Id) && s.CreatedAt < createdBefore);
     }
-
-    private static string Uid(IDictionary<string, string> labels) => labels.TryGetValue(RuntimeLabels.PodUid, out var uid) ? uid : "";
 
     private static void RemoveLogs(string? path)
     {

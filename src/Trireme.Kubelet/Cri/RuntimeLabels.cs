@@ -23,4 +23,7 @@ internal static class RuntimeLabels
     public const string ImageVolumes = "trireme.dev/container.image-volumes";
 
     public const string PodTerminationGracePeriod = "io.kubernetes.pod.terminationGracePeriod";
+
+    /// <summary>The pod of a sandbox or container, by its labels; empty for what is not the kubelet's.</summary>
+    public static string PodUidOf(IDictionary<string, string> labels) => labels.TryGetValue(PodUid, out var uid) ? uid : "";
 }

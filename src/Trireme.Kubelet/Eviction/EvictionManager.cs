@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Events;
+using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Cri;
@@ -82,29 +83,7 @@ internal sealed class EvictionManager(
         return new WaitingReason("Evicted", $"The node had condition: [{string.Join(' ', conditions)}]. ");
     }
 
-    public async Task RunAsync(CancellationToken cancellationToken)
-    {
-        using var timer = new PeriodicTimer(s_period, time);
-        try
-        {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
-            {
-                try
-                {
-                    await CheckAsync(cancellationToken);
-                }
-                catch (Exception e) when (e is CriException or IOException)
-                {
-                    // Without the runtime no pod could be ended either.
-                    logger.LogWarning("Whether pods must be evicted is not known: {Error}", e.Message);
-                }
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Stopping.
-        }
-    }
+    public Task RunAsync(CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, RoundAsync, cancellationToken);
 
     /// <summary>Looks once. Ends all pods that are over a limit of theirs, else at most one for what the node is short of; returns when they have ended.</summary>
     /// <exception cref="CriException">The runtime cannot be asked who takes most.</exception>
@@ -129,6 +108,19 @@ internal sealed class EvictionManager(
         for (var i = 0; i < EndChecks && !ended.All(p => hasEnded(p.Uid())); i++)
         {
             await Task.Delay(s_pause, time, cancellationToken);
+        }
+    }
+
+    private async Task RoundAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await CheckAsync(cancellationToken);
+        }
+        catch (Exception e) when (e is CriException or IOException)
+        {
+            // Without the runtime no pod could be ended either.
+            logger.LogWarning("Whether pods must be evicted is not known: {Error}", e.Message);
         }
     }
 

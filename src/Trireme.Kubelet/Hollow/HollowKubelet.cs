@@ -8,6 +8,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
+using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.NodeStatus;
@@ -48,7 +49,7 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
                 RegisterAllAsync(cancellationToken),
                 informers.RunAsync(cancellationToken),
                 HeartbeatsAsync(cancellationToken),
-                Task.WhenAll(Enumerable.Range(0, options.Workers).Select(_ => WorkAsync(queue, pods.Indexer, cancellationToken))));
+                Task.WhenAll(Enumerable.Range(0, options.Workers).Select(_ => queue.WorkAsync((key, stop) => ProcessAsync(queue, pods.Indexer, key, stop), cancellationToken))));
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
@@ -59,41 +60,20 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
     private static bool NeedsWork(Pod pod) => pod.Metadata.DeletionTimestamp is not null || pod.Status?.Phase is null or PodPhase.Pending
         || (pod.Status.Phase == PodPhase.Running && pod.Status.ObservedGeneration != pod.Metadata.Generation);
 
-    private async Task WorkAsync(WorkQueue<NamespacedName> queue, IIndexer<Pod> pods, CancellationToken cancellationToken)
+    private async Task ProcessAsync(WorkQueue<NamespacedName> queue, IIndexer<Pod> pods, NamespacedName key, CancellationToken cancellationToken)
     {
-        while (!cancellationToken.IsCancellationRequested)
+        try
         {
-            NamespacedName key;
-            try
+            if (pods.Get(key.Namespace, key.Name) is { } pod && NeedsWork(pod))
             {
-                key = await queue.GetAsync(cancellationToken);
-            }
-            catch (OperationCanceledException)
-            {
-                return;
+                await SyncAsync(pod, cancellationToken);
             }
 
-            try
-            {
-                if (pods.Get(key.Namespace, key.Name) is { } pod && NeedsWork(pod))
-                {
-                    await SyncAsync(pod, cancellationToken);
-                }
-
-                queue.Forget(key);
-            }
-            catch (Exception e) when (e is ApiException or ApiUnavailableException or JsonException)
-            {
-                queue.AddRateLimited(key);
-            }
-            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-            {
-                return;
-            }
-            finally
-            {
-                queue.Done(key);
-            }
+            queue.Forget(key);
+        }
+        catch (Exception e) when (e is ApiException or ApiUnavailableException or JsonException)
+        {
+            queue.AddRateLimited(key);
         }
     }
 
@@ -190,7 +170,7 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
         var node = await client.FindAsync<Node>(null, name, cancellationToken);
         if (node is null)
         {
-            var labels = new Dictionary<string, string> { [WellKnownLabels.Hostname] = name, ["kubernetes.io/os"] = "linux", ["kubernetes.io/arch"] = "amd64" };
+            var labels = new Dictionary<string, string> { [WellKnownLabels.Hostname] = name, [WellKnownLabels.OperatingSystem] = "linux", [WellKnownLabels.Architecture] = "amd64" };
             if (zone is not null)
             {
                 labels[WellKnownLabels.Zone] = zone;
@@ -255,21 +235,7 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
         await Task.WhenAll(beats.Append(ReviveAsync(cancellationToken)));
     }
 
-    private async Task ReviveAsync(CancellationToken cancellationToken)
-    {
-        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(10), time);
-        try
-        {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
-            {
-                await ReviveOnceAsync(cancellationToken);
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Stopping.
-        }
-    }
+    private Task ReviveAsync(CancellationToken cancellationToken) => Loops.EveryAsync(TimeSpan.FromSeconds(10), time, ReviveOnceAsync, cancellationToken);
 
     private async Task ReviveOnceAsync(CancellationToken cancellationToken)
     {

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Os;
 
@@ -21,21 +22,7 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Usage> _usage = new(StringComparer.Ordinal);
 
-    public async Task RunAsync(CancellationToken cancellationToken)
-    {
-        using var timer = new PeriodicTimer(s_period, time);
-        try
-        {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
-            {
-                await CollectAsync(highThreshold, cancellationToken);
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Stopping.
-        }
-    }
+    public Task RunAsync(CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, stop => CollectAsync(highThreshold, stop), cancellationToken);
 
     /// <summary>Removes images while more than <paramref name="threshold"/> of the disk is used, down to the low threshold.</summary>
     public async Task CollectAsync(double threshold, CancellationToken cancellationToken)

@@ -8,7 +8,6 @@ namespace Trireme.Kubelet.Images;
 /// <summary>What came of making an image available: the image, or the waiting reason that the container shows.</summary>
 internal readonly record struct ImageResult(Cri.V1.Image? Image, string Reason, string Message)
 {
-    public bool IsAvailable => Image is not null;
 }
 
 /// <summary>Makes images available to containers: policy, credentials, a bounded number of pulls at once, back-off after failures.</summary>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging;
+using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Cri.V1;
 
@@ -10,22 +11,7 @@ internal sealed class ContainerLogManager(ICri cri, LogLinks links, long maxSize
 {
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(10);
 
-    public async Task RunAsync(CancellationToken cancellationToken)
-    {
-        using var timer = new PeriodicTimer(s_period, time);
-        try
-        {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
-            {
-                await RotateAllAsync(cancellationToken);
-                links.Tidy();
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            // Stopping.
-        }
-    }
+    public Task RunAsync(CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, RoundAsync, cancellationToken);
 
     public async Task RotateAllAsync(CancellationToken cancellationToken)
     {
@@ -52,6 +38,12 @@ internal sealed class ContainerLogManager(ICri cri, LogLinks links, long maxSize
                 logger.LogDebug("Log of container {Container} was not rotated: {Error}", container.Id, e.Message);
             }
         }
+    }
+
+    private async Task RoundAsync(CancellationToken cancellationToken)
+    {
+        await RotateAllAsync(cancellationToken);
+        links.Tidy();
     }
 
     private async Task CheckAsync(string containerId, CancellationToken cancellationToken)

@@ -29,8 +29,8 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine)
         var labels = new Dictionary<string, string>(options.NodeLabels, StringComparer.Ordinal)
         {
             [WellKnownLabels.Hostname] = options.NodeName,
-            ["kubernetes.io/os"] = "linux",
-            ["kubernetes.io/arch"] = machine.Architecture,
+            [WellKnownLabels.OperatingSystem] = "linux",
+            [WellKnownLabels.Architecture] = machine.Architecture,
             ["beta.kubernetes.io/os"] = "linux",
             ["beta.kubernetes.io/arch"] = machine.Architecture,
         };

@@ -13,18 +13,16 @@ internal sealed record PlegSnapshot(IReadOnlyDictionary<string, (string PodUid, 
         var parts = new Dictionary<string, (string, int)>(StringComparer.Ordinal);
         foreach (var sandbox in sandboxes)
         {
-            parts["s:" + sandbox.Id] = (Uid(sandbox.Labels), (int)sandbox.State);
+            parts["s:" + sandbox.Id] = (RuntimeLabels.PodUidOf(sandbox.Labels), (int)sandbox.State);
         }
 
         foreach (var container in containers)
         {
-            parts["c:" + container.Id] = (Uid(container.Labels), (int)container.State);
+            parts["c:" + container.Id] = (RuntimeLabels.PodUidOf(container.Labels), (int)container.State);
         }
 
         return new PlegSnapshot(parts);
     }
-
-    private static string Uid(IDictionary<string, string> labels) => labels.TryGetValue(RuntimeLabels.PodUid, out var uid) ? uid : "";
 }
 
 /// <summary>Finds the pods of which something came, went or changed its state between two looks. Values in, values out.</summary>

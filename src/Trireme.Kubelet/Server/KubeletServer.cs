@@ -4,8 +4,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Trireme.Client;
 using Trireme.Component.Certificates;
@@ -43,10 +41,7 @@ internal sealed class KubeletServer : IAsyncDisposable
             log.LogWarning("No --client-ca-file: no certificate is let in at port {Port}, logs and exec do not work", options.Port);
         }
 
-        var builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions());
-        builder.Services.AddSingleton(loggers);
-        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
-        builder.WebHost.UseKestrelHttpsConfiguration();
+        var builder = Listening.CreateBuilder(loggers);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;

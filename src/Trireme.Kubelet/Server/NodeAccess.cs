@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.AspNetCore.Http;
+using Trireme.Api;
 using Trireme.Api.Models.Authorization.V1;
 using Trireme.Client;
 
@@ -68,7 +69,7 @@ internal sealed class NodeAccess(IApiClient client, string node, TimeProvider ti
                 Spec = new SubjectAccessReviewSpec
                 {
                     User = who.Name,
-                    Groups = [.. who.Groups.Union(["system:authenticated"])],
+                    Groups = [.. who.Groups.Union([WellKnownUsers.Authenticated])],
                     ResourceAttributes = new ResourceAttributes { Verb = question.Verb, Version = "v1", Resource = "nodes", Subresource = question.Subresource, Name = node },
                 },
             },

@@ -7,7 +7,8 @@ namespace Trireme.Kubelet.Streaming;
 /// <summary>Several streams over one WebSocket: each message begins with the number of its stream. One may receive while several send.</summary>
 /// <param name="socket">The connection; who gave it closes it.</param>
 /// <param name="isText">Whether the client wants text: a digit for the stream, the rest in base64 (<c>base64.channel.k8s.io</c> and its like).</param>
-internal sealed class ChannelSocket(WebSocket socket, bool isText) : IDisposable
+/// <param name="time">Bounds the wait for the client's last word.</param>
+internal sealed class ChannelSocket(WebSocket socket, bool isText, TimeProvider time) : IDisposable
 {
     private const int BufferSize = 32 * 1024;
 
@@ -107,7 +108,7 @@ internal sealed class ChannelSocket(WebSocket socket, bool isText) : IDisposable
             // The client was faster.
         }
 
-        await Task.WhenAny(receiving, Task.Delay(s_closeTimeout, TimeProvider.System, cancellationToken));
+        await Task.WhenAny(receiving, Task.Delay(s_closeTimeout, time, cancellationToken));
     }
 
     private async Task SendBytesAsync(byte channel, ReadOnlyMemory<byte> data, CancellationToken cancellationToken)

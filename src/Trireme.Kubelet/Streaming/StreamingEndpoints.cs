@@ -15,7 +15,7 @@ namespace Trireme.Kubelet.Streaming;
 /// The runtime speaks SPDY, so that a client that does too is joined to it byte by byte; only a remote command over WebSocket is translated
 /// (<see cref="RemoteCommandBridge"/>). Protocols: https://kubernetes.io/docs/reference/using-api/api-concepts/ and KEP-4006.
 /// </remarks>
-public sealed partial class StreamingEndpoints(ICri cri, ILogger<StreamingEndpoints> logger) : IStreamingEndpoints
+public sealed partial class StreamingEndpoints(ICri cri, TimeProvider time, ILogger<StreamingEndpoints> logger) : IStreamingEndpoints
 {
     private const string ProtocolHeader = "X-Stream-Protocol-Version";
     private const string TunnelPrefix = "SPDY/3.1+";
@@ -108,7 +108,7 @@ public sealed partial class StreamingEndpoints(ICri cri, ILogger<StreamingEndpoi
                 return;
             }
 
-            using var client = new ChannelSocket(socket, isText: protocol?.Contains("base64", StringComparison.Ordinal) ?? false);
+            using var client = new ChannelSocket(socket, isText: protocol?.Contains("base64", StringComparison.Ordinal) ?? false, time);
             if (request.Verb == StreamingVerb.PortForward)
             {
                 await PortForwardBridge.RunAsync(client, runtime, ports, cancellationToken);

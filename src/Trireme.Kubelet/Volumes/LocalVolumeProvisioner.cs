@@ -55,7 +55,7 @@ internal sealed class LocalVolumeProvisioner
         using (_queue)
         {
             await Task.WhenAll(_claims.WaitForSyncAsync(cancellationToken), _volumes.WaitForSyncAsync(cancellationToken));
-            await Task.WhenAll(Enumerable.Range(0, Workers).Select(_ => Task.Run(() => WorkAsync(cancellationToken), CancellationToken.None)));
+            await Task.WhenAll(Enumerable.Range(0, Workers).Select(_ => Task.Run(() => _queue.WorkAsync(ProcessAsync, cancellationToken), CancellationToken.None)));
         }
     }
 
@@ -82,39 +82,18 @@ internal sealed class LocalVolumeProvisioner
         && volume.Metadata.Name == LocalVolumes.NameFor(claim)
         && volume.Spec.Local?.Path == _directories.PathOf(volume.Metadata.Name);
 
-    private async Task WorkAsync(CancellationToken cancellationToken)
+    private async Task ProcessAsync(NamespacedName key, CancellationToken cancellationToken)
     {
-        while (!cancellationToken.IsCancellationRequested)
+        try
         {
-            NamespacedName key;
-            try
-            {
-                key = await _queue.GetAsync(cancellationToken);
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
-
-            try
-            {
-                await (string.IsNullOrEmpty(key.Namespace) ? RemoveAsync(key.Name, cancellationToken) : ProvisionAsync(key, cancellationToken));
-                _queue.Forget(key);
-            }
-            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-            {
-                return;
-            }
-            catch (Exception e)
-            {
-                // Whatever it was, the other volumes must not suffer. A server may also not have heard yet that this node was chosen.
-                _logger.LogInformation("Volume work on {Key} is tried again: {Error}", key, e.Message);
-                _queue.AddRateLimited(key);
-            }
-            finally
-            {
-                _queue.Done(key);
-            }
+            await (string.IsNullOrEmpty(key.Namespace) ? RemoveAsync(key.Name, cancellationToken) : ProvisionAsync(key, cancellationToken));
+            _queue.Forget(key);
+        }
+        catch (Exception e) when (e is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
+        {
+            // Whatever it was, the other volumes must not suffer. A server may also not have heard yet that this node was chosen.
+            _logger.LogInformation("Volume work on {Key} is tried again: {Error}", key, e.Message);
+            _queue.AddRateLimited(key);
         }
     }
 

@@ -99,17 +99,6 @@ internal sealed class PodWorker
         }
     }
 
-    public Pod Pod
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return _pod;
-            }
-        }
-    }
-
     public void Start() => Completion = Task.Run(RunAsync, CancellationToken.None);
 
     /// <summary>The pod has another version. Deletion starts its end, a shorter grace period hastens it.</summary>

@@ -1,6 +1,7 @@
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Storage.V1;
+using Trireme.Api.Selectors;
 using Trireme.Client.Informers;
 using Trireme.Scheduler.Cache;
 using Trireme.Scheduler.Framework;
@@ -21,7 +22,7 @@ internal sealed class EventHandlers(SchedulerCache cache, SchedulingQueue queue,
             _ => Move(EventResource.Namespace, EventAction.Add),
             (old, @new) =>
             {
-                if (!PodLabelGroup.SameLabels(old.Metadata.Labels, @new.Metadata.Labels))
+                if (!LabelSets.AreSame(old.Metadata.Labels, @new.Metadata.Labels))
                 {
                     Move(EventResource.Namespace, EventAction.UpdateOther);
                 }
@@ -55,7 +56,7 @@ internal sealed class EventHandlers(SchedulerCache cache, SchedulingQueue queue,
     {
         var changes = EventAction.None;
         changes |= old.Allocatable.SameAs(@new.Allocatable) ? EventAction.None : EventAction.UpdateNodeAllocatable;
-        changes |= PodLabelGroup.SameLabels(old.Labels, @new.Labels) ? EventAction.None : EventAction.UpdateNodeLabel;
+        changes |= LabelSets.AreSame(old.Labels, @new.Labels) ? EventAction.None : EventAction.UpdateNodeLabel;
         changes |= old.IsUnschedulable == @new.IsUnschedulable && SameTaints(old.Taints, @new.Taints)
             ? EventAction.None
             : EventAction.UpdateNodeTaint;

@@ -1,3 +1,5 @@
+using Trireme.Api.Selectors;
+
 namespace Trireme.Scheduler.Framework;
 
 /// <summary>
@@ -39,30 +41,12 @@ internal sealed class PodLabelGroup : IEquatable<PodLabelGroup>
         }
 
         return other is not null && _hash == other._hash && Terminating == other.Terminating
-            && Namespace == other.Namespace && SameLabels(Labels, other.Labels);
+            && Namespace == other.Namespace && LabelSets.AreSame(Labels, other.Labels);
     }
 
     public override bool Equals(object? obj) => Equals(obj as PodLabelGroup);
 
     public override int GetHashCode() => _hash;
-
-    public static bool SameLabels(Dictionary<string, string>? left, Dictionary<string, string>? right)
-    {
-        if ((left?.Count ?? 0) != (right?.Count ?? 0))
-        {
-            return false;
-        }
-
-        foreach (var (key, value) in left ?? [])
-        {
-            if (!right!.TryGetValue(key, out var other) || other != value)
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
 }
 
 /// <summary>How many pods of a node belong to a group.</summary>

@@ -99,21 +99,6 @@ internal sealed class Resource
         }
     }
 
-    /// <summary>Raises each amount to that of <paramref name="other"/> where it is lower.</summary>
-    public void Max(Resource other)
-    {
-        MilliCpu = Math.Max(MilliCpu, other.MilliCpu);
-        Memory = Math.Max(Memory, other.Memory);
-        EphemeralStorage = Math.Max(EphemeralStorage, other.EphemeralStorage);
-        if (other.Scalars is not null)
-        {
-            foreach (var (name, amount) in other.Scalars)
-            {
-                Set(name, Math.Max(Scalar(name), amount));
-            }
-        }
-    }
-
     public Resource Clone() => new()
     {
         MilliCpu = MilliCpu,

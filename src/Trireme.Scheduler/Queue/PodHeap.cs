@@ -10,8 +10,6 @@ internal sealed class PodHeap(Comparison<QueuedPodInfo> compare)
 
     public int Count => _items.Count;
 
-    public IReadOnlyList<QueuedPodInfo> Items => _items;
-
     public bool TryGet(string uid, [NotNullWhen(true)] out QueuedPodInfo? pod) => _byUid.TryGetValue(uid, out pod);
 
     public QueuedPodInfo? Peek() => _items.Count == 0 ? null : _items[0];

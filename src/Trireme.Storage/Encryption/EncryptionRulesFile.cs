@@ -10,20 +10,18 @@ public sealed class EncryptionRulesFile
 
     private readonly string _path;
     private readonly string _root;
-    private readonly TimeProvider _time;
     private readonly ILogger _logger;
-    private readonly Lock _lock = new();
+    private readonly Reloader _reloader;
     private string? _text;
-    private long _checkedAt;
     private volatile EncryptionRules _current;
 
     /// <exception cref="IOException">The file cannot be read.</exception>
     /// <exception cref="ConfigurationException">It is no such configuration; the message names the file.</exception>
     public EncryptionRulesFile(string path, string root, TimeProvider time, ILogger logger)
     {
-        (_path, _root, _time, _logger) = (path, root, time, logger);
+        (_path, _root, _logger) = (path, root, logger);
         _text = File.Exists(path) ? File.ReadAllText(path) : null;
-        _checkedAt = time.GetTimestamp();
+        _reloader = new(s_interval, time, Reload, e => logger.LogWarning("Encryption configuration {Path} could not be reloaded, the one before stays: {Cause}", path, e.Message));
         try
         {
             _current = _text is null ? EncryptionRules.Default(root) : EncryptionRules.Parse(_text, root);
@@ -39,19 +37,7 @@ public sealed class EncryptionRulesFile
     {
         get
         {
-            if (_time.GetElapsedTime(Volatile.Read(ref _checkedAt)) >= s_interval && _lock.TryEnter())
-            {
-                try
-                {
-                    Volatile.Write(ref _checkedAt, _time.GetTimestamp());
-                    Reload();
-                }
-                finally
-                {
-                    _lock.Exit();
-                }
-            }
-
+            _reloader.ReloadIfDue();
             return _current;
         }
     }
@@ -63,20 +49,13 @@ public sealed class EncryptionRulesFile
             return;
         }
 
-        try
+        // By content: a file that is a link into a volume keeps its time.
+        var text = File.ReadAllText(_path);
+        if (text != _text)
         {
-            // By content: a file that is a link into a volume keeps its time.
-            var text = File.ReadAllText(_path);
-            if (text != _text)
-            {
-                _current = EncryptionRules.Parse(text, _root);
-                _text = text;
-                _logger.LogInformation("Encryption configuration {Path} was reloaded", _path);
-            }
-        }
-        catch (Exception e) when (ExpectedFailure.Is(e))
-        {
-            _logger.LogWarning("Encryption configuration {Path} could not be reloaded, the one before stays: {Cause}", _path, e.Message);
+            _current = EncryptionRules.Parse(text, _root);
+            _text = text;
+            _logger.LogInformation("Encryption configuration {Path} was reloaded", _path);
         }
     }
 }

@@ -56,19 +56,7 @@ public sealed class ChangeFeed : IDisposable
         _progressTimer = time.CreateTimer(_ => WakeForProgress(), null, ProgressInterval, ProgressInterval);
     }
 
-    /// <summary>Everything up to here has been published.</summary>
-    public Revision Head
-    {
-        get
-        {
-            lock (_lock)
-            {
-                return new Revision(_head);
-            }
-        }
-    }
-
-    /// <summary>Adds the changes of whole revisions, in order, all greater than <see cref="Head"/>, which becomes <paramref name="revision"/>.</summary>
+    /// <summary>Adds the changes of whole revisions, in order, all greater than the feed's newest, which becomes <paramref name="revision"/>.</summary>
     public void Publish(IReadOnlyList<StoreEvent> changes, Revision revision)
     {
         lock (_lock)

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Net;
-using Trireme.Client.LeaderElection;
 using Trireme.Component.Flags;
 using Trireme.Controllers;
 
@@ -16,17 +15,7 @@ internal static class ControllerManagerCommand
     private static readonly Option<string[]> s_controllers = ComponentFlags.List(
         "--controllers", "Controllers to run: '*' for all, 'foo' for one, '-foo' to leave one out");
 
-    private static readonly LeaderElectionFlags s_election = new(
-        s_defaults.LeaderElect,
-        new LeaderElectionOptions
-        {
-            Namespace = s_defaults.LeaseNamespace,
-            Name = s_defaults.LeaseName,
-            Identity = "",
-            LeaseDuration = s_defaults.LeaseDuration,
-            RenewDeadline = s_defaults.RenewDeadline,
-            RetryPeriod = s_defaults.RetryPeriod,
-        });
+    private static readonly LeaderElectionFlags s_election = new(s_defaults.LeaderElect, s_defaults.Election);
 
     private static readonly Option<string> s_clusterCidr = new("--cluster-cidr")
     {
@@ -163,11 +152,7 @@ internal static class ControllerManagerCommand
     {
         Controllers = result.GetValue(s_controllers) is { Length: > 0 } chosen ? chosen : s_defaults.Controllers,
         LeaderElect = result.GetValue(s_election.Enabled),
-        LeaseDuration = result.GetValue(s_election.LeaseDuration),
-        RenewDeadline = result.GetValue(s_election.RenewDeadline),
-        RetryPeriod = result.GetValue(s_election.RetryPeriod),
-        LeaseName = result.GetValue(s_election.ResourceName)!,
-        LeaseNamespace = result.GetValue(s_election.ResourceNamespace)!,
+        Election = s_election.Of(result),
         ClusterCidr = result.GetValue(s_clusterCidr)!,
         ServiceClusterIpRange = result.GetValue(s_serviceRange)!,
         AllocateNodeCidrs = result.GetValue(s_allocateNodeCidrs),

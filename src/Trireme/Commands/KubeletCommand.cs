@@ -133,7 +133,7 @@ internal static class KubeletCommand
     }.RunsComponent(s_kubeconfigFlag, s_verbosity, (parsed, process, stop) =>
     {
         var logger = process.Loggers.CreateLogger<StreamingEndpoints>();
-        return KubeletHost.RunAsync(OptionsOf(parsed), process.Client, cri => new StreamingEndpoints(cri, logger), process.Loggers, process.Time, stop);
+        return KubeletHost.RunAsync(OptionsOf(parsed), process.Client, cri => new StreamingEndpoints(cri, process.Time, logger), process.Loggers, process.Time, stop);
     });
 
     private static KubeletOptions OptionsOf(ParseResult parsed)

@@ -36,6 +36,16 @@ internal sealed class LeaderElectionFlags(bool enabled, LeaderElectionOptions de
         DefaultValueFactory = _ => defaults.Namespace,
     };
 
+    /// <summary>The election that a command line asks for.</summary>
+    public LeaderElectionOptions Of(ParseResult result) => defaults with
+    {
+        Namespace = result.GetValue(ResourceNamespace)!,
+        Name = result.GetValue(ResourceName)!,
+        LeaseDuration = result.GetValue(LeaseDuration),
+        RenewDeadline = result.GetValue(RenewDeadline),
+        RetryPeriod = result.GetValue(RetryPeriod),
+    };
+
     /// <summary>Adds all of them to a command.</summary>
     public void AddTo(Command command)
     {

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Net;
-using Trireme.Client.LeaderElection;
 using Trireme.Component.Flags;
 using Trireme.Scheduler;
 
@@ -13,17 +12,7 @@ internal static class SchedulerCommand
 
     private static readonly Option<string?> s_kubeconfigFlag = ClusterFlags.Kubeconfig();
 
-    private static readonly LeaderElectionFlags s_election = new(
-        s_defaults.LeaderElect,
-        new LeaderElectionOptions
-        {
-            Namespace = s_defaults.LeaderElectResourceNamespace,
-            Name = s_defaults.LeaderElectResourceName,
-            Identity = "",
-            LeaseDuration = s_defaults.LeaderElectLeaseDuration,
-            RenewDeadline = s_defaults.LeaderElectRenewDeadline,
-            RetryPeriod = s_defaults.LeaderElectRetryPeriod,
-        });
+    private static readonly LeaderElectionFlags s_election = new(s_defaults.LeaderElect, s_defaults.Election);
 
     private static readonly Option<IPAddress> s_bindAddress = ComponentFlags.Address(
         "--bind-address", "Address of the health and metrics server", s_defaults.BindAddress);
@@ -58,11 +47,7 @@ internal static class SchedulerCommand
     {
         SchedulerName = result.GetValue(s_schedulerName)!,
         LeaderElect = result.GetValue(s_election.Enabled),
-        LeaderElectLeaseDuration = result.GetValue(s_election.LeaseDuration),
-        LeaderElectRenewDeadline = result.GetValue(s_election.RenewDeadline),
-        LeaderElectRetryPeriod = result.GetValue(s_election.RetryPeriod),
-        LeaderElectResourceName = result.GetValue(s_election.ResourceName)!,
-        LeaderElectResourceNamespace = result.GetValue(s_election.ResourceNamespace)!,
+        Election = s_election.Of(result),
         BindAddress = result.GetValue(s_bindAddress)!,
         SecurePort = result.GetValue(s_securePort) is > 0 and var port ? port : null,
     };

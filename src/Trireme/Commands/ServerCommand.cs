@@ -7,7 +7,6 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.ApiServer;
 using Trireme.Client;
-using Trireme.Client.Configuration;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Flags;
 using Trireme.Component.Lifetime;
@@ -206,17 +205,8 @@ internal static class ServerCommand
         return path;
     }
 
-    private static ApiClient CreateClient(PkiDirectory pki, string certificate, IReadOnlyList<IPAddress> addresses, int port, ILoggerFactory loggers, TimeProvider time) => ApiClient.Create(
-        new ApiClientOptions
-        {
-            Servers = [ServerUri(addresses, port)],
-            CertificateAuthority = PemSource.FromFile(pki.PathOf("ca.crt")),
-            ClientCertificate = PemSource.FromFile(pki.PathOf(certificate + ".crt")),
-            ClientKey = PemSource.FromFile(pki.PathOf(certificate + ".key")),
-        },
-        loggers,
-        time,
-        ProductVersion.UserAgent(certificate));
+    private static ApiClient CreateClient(PkiDirectory pki, string certificate, IReadOnlyList<IPAddress> addresses, int port, ILoggerFactory loggers, TimeProvider time) =>
+        CertificateClient.Create(pki, certificate, [ServerUri(addresses, port)], certificate, loggers, time);
 
     private static Uri ServerUri(IReadOnlyList<IPAddress> addresses, int port)
     {

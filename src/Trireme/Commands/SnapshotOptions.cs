@@ -40,7 +40,7 @@ internal static class SnapshotOptions
 
     /// <summary>The target of a command line.</summary>
     public static ISnapshotTarget Open(MachineDirectory directory, string? given) =>
-        SnapshotTargets.Open(directory, given is null ? MachineConfig.TryLoad(directory)?.SnapshotTarget : SnapshotTargets.IsRemote(given) ? given : Path.GetFullPath(given));
+        SnapshotTargets.Open(directory, given is null ? MachineConfig.TryLoad(directory)?.SnapshotTarget : SnapshotTargets.IsRemote(given) ? given : Path.GetFullPath(given), TimeProvider.System);
 
     /// <summary>The machine's own key, unless another one is given.</summary>
     public static RecoveryKey KeyOf(MachineDirectory directory, RecoveryKey? given) => given ?? RecoveryKey.Of(new PkiDirectory(directory.Pki, TimeProvider.System, NullLogger.Instance));

@@ -143,7 +143,8 @@ public sealed class ServerSideApplyTests
         var b = FieldSet.Read(ApiNode.Parse("""{"f:a":{"f:b":{}},"f:d":{}}"""));
         Assert.Equal("""{"f:a":{},"f:c":{}}""", a.Difference(b).ToFieldsV1().ToString());
         Assert.Equal("""{"f:a":{"f:b":{}}}""", a.Intersection(b).ToFieldsV1().ToString());
-        Assert.True(a.Difference(b).Union(a.Intersection(b)).SetEquals(a));
+        var whole = a.Difference(b).Union(a.Intersection(b));
+        Assert.True(whole.Difference(a).IsEmpty && a.Difference(whole).IsEmpty);
         Assert.Equal([".a", ".a.b", ".c"], a.Paths());
     }
 

@@ -10,12 +10,12 @@ public sealed class PatchTests
 {
     [Fact]
     public void Merge_patch_of_a_difference_gives_the_other_object() =>
-        Gen.Select(RandomJson.Object, RandomJson.Object).Sample((a, b) => ApiNode.DeepEquals(MergePatch.Apply(a, MergePatch.Diff(a, b)), b));
+        Gen.Select(RandomJson.Object, RandomJson.Object).Sample((a, b) => ApiNode.DeepEquals(MergePatch.Apply(a, Difference.AsMergePatch(a, b)), b));
 
     [Fact]
     public void Json_patch_of_a_difference_gives_the_other_value() =>
         Gen.Select(RandomJson.Node, RandomJson.Node).Sample((a, b) =>
-            JsonPatch.TryApply(a, JsonPatch.Diff(a, b), out var result, out _) && ApiNode.DeepEquals(result, b));
+            JsonPatch.TryApply(a, Difference.AsJsonPatch(a, b), out var result, out _) && ApiNode.DeepEquals(result, b));
 
     [Fact]
     public void Merge_patch_removes_with_null_and_replaces_lists()

@@ -282,9 +282,8 @@ public sealed class ConnectionForwarderTests : IAsyncLifetime
         _run = _balancer.RunAsync(_stop.Token);
     }
 
-    // Its time stands still: on a slow machine nothing is given up early.
     private ConnectionForwarder Balancer(IPEndPoint? preferred, HandedSockets inherited) =>
-        new(_pool, [new BalancerListener(_address, preferred)], inherited, _halts, new FakeTimeProvider(), NullLogger.Instance);
+        new(_pool, [new BalancerListener(_address, preferred)], inherited, _halts, new PatientTime(), NullLogger.Instance);
 
     private async Task<TcpClient> Connect()
     {
@@ -306,5 +305,12 @@ public sealed class ConnectionForwarderTests : IAsyncLifetime
         {
             await Task.Delay(10, TestContext.Current.CancellationToken);
         }
+    }
+
+    /// <summary>Lets only the shortest pauses end: on a slow machine nothing is given up early.</summary>
+    private sealed class PatientTime : TimeProvider
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            base.CreateTimer(callback, state, dueTime <= TimeSpan.FromMilliseconds(1) ? dueTime : Timeout.InfiniteTimeSpan, period);
     }
 }

@@ -1,4 +1,5 @@
 using System.Text;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Controllers.ServiceAccounts;
@@ -62,7 +63,7 @@ public sealed class ServiceAccountTokenControllerTests
     private static Secret Token() => new()
     {
         Metadata = new ObjectMeta { Namespace = Objects.Ns, Name = "robot-token", Annotations = new() { ["kubernetes.io/service-account.name"] = "robot" } },
-        Type = ServiceAccountTokenController.SecretType,
+        Type = WellKnownSecretTypes.ServiceAccountToken,
     };
 
     private static Secret? Secret(ControllerHarness harness) => harness.Api.Peek<Secret>(Objects.Ns, "robot-token");

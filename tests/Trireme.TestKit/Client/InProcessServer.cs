@@ -56,7 +56,8 @@ internal sealed class InProcessServer : IAsyncDisposable
             _registry,
             new KubeletEndpoint(_registry, reachable, options.KubeletPreferredAddressTypes, options.KubeletPort),
             _kubelets,
-            new ProxyTarget(_registry, reachable, new Random(7)));
+            new ProxyTarget(_registry, reachable, new Random(7)),
+            _time);
         _usage = new UsageCollector(nodes, clock);
         var tokens = new BearerTokenAuthenticator([new ServiceAccountTokenAuthenticator(s_keys, s_audiences, s_audiences, _registry, _time)], _time);
         _dispatch = new DispatchStage(

@@ -43,7 +43,7 @@ internal sealed class PodSecurityAdmission(ResourceLookup lookup) : IAdmissionPl
         var enforced = Find(found, "enforce", pod, unknown: "restricted");
         if (isPod && enforced is not null)
         {
-            throw new ApiStatusException(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, "violates PodSecurity " + enforced));
+            throw request.Forbidden("violates PodSecurity " + enforced);
         }
 
         if ((Find(found, "warn", pod, unknown: "privileged") ?? enforced) is { } warning)

@@ -4,6 +4,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
+using Trireme.Component.Lifetime;
 using Trireme.Dns.Wire;
 using Trireme.Primitives;
 
@@ -96,12 +97,7 @@ internal sealed partial class RecordController : IDisposable
     }
 
     /// <summary>Follows the API until cancelled.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
-    {
-        var follow = FollowAsync(cancellationToken);
-        var save = SaveAsync(cancellationToken);
-        await Task.WhenAll(follow, save);
-    }
+    public Task RunAsync(CancellationToken cancellationToken) => Loops.RunTogetherAsync(cancellationToken, FollowAsync, SaveAsync);
 
     private static string? ServiceOf(EndpointSlice slice) =>
         slice.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.ServiceName) is { Length: > 0 } name ? $"{slice.Metadata.Namespace}/{name}" : null;

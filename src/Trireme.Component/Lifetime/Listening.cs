@@ -1,0 +1,41 @@
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace Trireme.Component.Lifetime;
+
+/// <summary>Starts web servers.</summary>
+public static class Listening
+{
+    /// <summary>Begins a server that is one part of a process: it logs where the process does, takes no signals, and can speak TLS.</summary>
+    public static WebApplicationBuilder CreateBuilder(ILoggerFactory loggers)
+    {
+        var builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions());
+        builder.Services.AddSingleton(loggers);
+        builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
+        builder.WebHost.UseKestrelHttpsConfiguration();
+        return builder;
+    }
+
+    /// <summary>Starts a server; when this returns, it answers.</summary>
+    /// <exception cref="AddressUnavailableException">One of its addresses cannot be had.</exception>
+    public static async Task ListenAsync(this IHost server, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await server.StartAsync(cancellationToken);
+        }
+        catch (IOException e) when (e.InnerException is AddressInUseException)
+        {
+            throw new AddressUnavailableException($"{e.Message.TrimEnd('.', ' ')}: stop the process that listens there, or choose another port", e);
+        }
+        catch (SocketException e)
+        {
+            throw new AddressUnavailableException($"The address cannot be listened on: {e.Message}: choose another address or port", e);
+        }
+    }
+}
