@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
@@ -114,7 +115,7 @@ internal static class JoinMaterial
         return new Secret
         {
             Metadata = new ObjectMeta { Name = token.SecretName, Namespace = System },
-            Type = "bootstrap.kubernetes.io/token",
+            Type = WellKnownSecretTypes.BootstrapToken,
             Data = data,
         };
     }
