@@ -38,6 +38,8 @@ public sealed record ApiStatus
     /// <summary>When to try again; 0 when the server does not say.</summary>
     public int RetryAfterSeconds { get; init; }
 
+    private bool HasDetails { get; init; }
+
     /// <summary>With <c>Expired</c>: a token that goes on with the list, inconsistently; null for none.</summary>
     public string? Continue { get; init; }
 
@@ -153,6 +155,9 @@ public sealed record ApiStatus
         Message = $"only the following media types are accepted: {string.Join(", ", accepted)}",
     };
 
+    /// <summary>A refusal of a request for which there is no route, as Kubernetes words those: <c>415: Unsupported Media Type</c>.</summary>
+    public static ApiStatus OfRoute(int code, string reason, string text) => new() { Code = code, Reason = reason, Message = $"{code}: {text}", HasDetails = true };
+
     /// <summary>413.</summary>
     public static ApiStatus RequestEntityTooLarge(string message) =>
         new() { Code = 413, Reason = "RequestEntityTooLarge", Message = $"Request entity too large: {message}" };
@@ -255,7 +260,7 @@ public sealed record ApiStatus
         }
 
         // Errors of a request that names no object have empty details; those that are about no object at all have none.
-        if (details.Count > 0 || Reason is "NotFound" or "MethodNotAllowed" or "Forbidden" or "Invalid")
+        if (details.Count > 0 || HasDetails || Reason is "NotFound" or "MethodNotAllowed" or "Forbidden" or "Invalid")
         {
             root.Set("details", details);
         }

@@ -202,7 +202,7 @@ public sealed class ApiServerHost
         var aggregation = new AggregationStage(extensions, frontProxy, forwarder, new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync);
         var authorization = new AuthorizationStage(authorizer, () => rbac.HasSynced && graph.HasSynced, AuditedBodies.Before(aggregation.InvokeAsync));
         var flowControl = new FlowControlStage(flows, _metrics, _time, authorization.InvokeAsync);
-        var impersonation = new ImpersonationStage(authorizer, flowControl.InvokeAsync);
+        var impersonation = new ImpersonationStage(authorizer, flowControl.HoldAsync, flowControl.InvokeAsync);
         var deadline = new DeadlineStage(_time, impersonation.InvokeAsync);
         var auditing = new AuditStage(audit, auditWebhook, new(_options.AuditPolicyFile, AuditRules.Schema, file => new(file), _time, Log<AuditRules>()), _time, deadline.InvokeAsync);
         var spans = new SpanExporter(new(_options.TracingConfigFile, TracingConfiguration.Schema, file => new(file), _time, Log<TracingConfiguration>()), _metrics, _time, Log<SpanExporter>());
@@ -226,6 +226,7 @@ public sealed class ApiServerHost
             probe.RunAsync(loops.Token), extensions.RunAsync(loops.Token), hooks.RunAsync(stopping), AnnounceWhenReadyAsync(health, stopping),
             spans.RunAsync(loops.Token),
             new FlowSchemaConditions(_registry, loopback, _time, Log<FlowSchemaConditions>()).RunAsync(loops.Token),
+            new LocalApiServices(_registry, loopback, _time, Log<LocalApiServices>()).RunAsync(loops.Token),
         ];
         var leases = LeasesAsync(loopback, health, port, stopping);
 

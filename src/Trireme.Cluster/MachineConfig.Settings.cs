@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using Trireme.Api;
+using Trireme.Api.Schema;
 using Trireme.Cluster.Snapshots;
 using Trireme.Primitives;
 
@@ -38,6 +39,8 @@ public sealed partial record MachineConfig
             c => TextOf(c.NodeLocalDns), (c, v) => c with { NodeLocalDns = IsTrue(v) }),
         new("podSecrets", Scope.Cluster, "disk, the default: nodes keep Secrets and tokens of their pods encrypted, and start them after a power cut without a quorum. memory: they do not",
             c => c.KeepsPodSecrets ? null : "memory", (c, v) => c with { KeepsPodSecrets = IsFirst(v, "disk", "memory") }),
+        new("runtimeConfig", Scope.Cluster, "Beta kinds to serve, separated by commas: storagemigration.k8s.io/v1beta1, certificates.k8s.io/v1beta1",
+            c => c.RuntimeConfig, (c, v) => c with { RuntimeConfig = BuiltInResources.SwitchedOn([v]).Count > 0 ? v : null }),
         new("etcdQuota", Scope.Cluster, "Size at which the store refuses writes",
             c => c.Role == MachineRole.Worker ? null : c.EtcdQuota, (c, v) => c with { EtcdQuota = Checked(v, "size of at least 16Mi", IsQuota) }),
         new("replaceAfter", Scope.Cluster, "How long a store member may be away before a server that joins or stands by takes its place",

@@ -92,6 +92,9 @@ public sealed partial record MachineConfig
     /// <summary><see cref="ReplaceAfter"/> as a time.</summary>
     public TimeSpan VoterPatience => DurationOf(ReplaceAfter);
 
+    /// <summary>Beta kinds that the API servers serve, as in their <c>--runtime-config</c>; null for none.</summary>
+    public string? RuntimeConfig { get; init; }
+
     /// <summary>Path of a program that switches off the machine whose node it is given; null for none. Not a setting of the cluster: who can write a ConfigMap runs nothing as root.</summary>
     public string? FenceProgram { get; init; }
 

@@ -41,7 +41,7 @@ public sealed class AggregationTests(LabFixture lab) : IAsyncLifetime
 
     public async ValueTask DisposeAsync()
     {
-        await lab.KubectlAsync("delete", "apiservices", "--all");
+        await lab.KubectlAsync("delete", "apiservices", "--selector", "!kube-aggregator.kubernetes.io/automanaged");
         await lab.KubectlAsync("delete", "namespace", "adapter");
         await Task.WhenAll(_replicas.Select(r => r.DisposeAsync().AsTask()));
         _certificate.Dispose();

@@ -8,6 +8,9 @@ namespace Trireme.Api.Apply;
 internal sealed record FieldComparison(FieldSet Added, FieldSet Modified, FieldSet Removed)
 {
     public bool IsSame => Added.IsEmpty && Modified.IsEmpty && Removed.IsEmpty;
+
+    /// <summary>What has a new value; asked for only when the comparison is complete.</summary>
+    public FieldSet Changed => field ??= Added.Union(Modified);
 }
 
 /// <summary>A list that server-side apply cannot see as its schema says: an element without its key, or twice the same.</summary>
@@ -170,7 +173,8 @@ internal sealed class FieldWalker(bool isCustom)
                 continue;
             }
 
-            var keep = kept.Child(element);
+            // An element goes whole unless somebody owns that it is there: who has only changed a field of it would be left with one without a key.
+            var keep = kept.Child(element) is var owned && shape == Shape.KeyedList && inner.IsMember && owned?.IsMember != true ? null : owned;
             Remove(part.Value, inner, keep ?? new FieldSet(), part.Schema);
             // A struct of which nobody owns anything goes with the defaults that are left in it.
             var isStruct = shape == Shape.Fields && part.Schema?.Kind == SchemaKind.Object && element != "f:metadata";

@@ -13,6 +13,9 @@ internal sealed record FieldManagerEntry(string Manager, string Operation, strin
     public (string Manager, string Operation, string ApiVersion, string Subresource) Identity =>
         (Manager, Operation, Operation == Apply ? "" : ApiVersion, Subresource);
 
+    /// <summary>What is left of it after somebody else's change.</summary>
+    public FieldManagerEntry Without(FieldComparison change) => this with { Fields = Fields.Difference(change.Changed).Difference(change.Removed) };
+
     /// <summary>For conflict messages.</summary>
     public override string ToString()
     {

@@ -16,7 +16,7 @@ public sealed record ApplyResult(ApiDocument? Object, ApiStatus? Error);
 /// Every create, update and patch records its manager too, so that an apply knows whose fields it would take. Objects stored without managedFields
 /// (somebody asked to forget them) stay untracked until they are applied; their fields then belong to the manager <c>before-first-apply</c>.
 /// </remarks>
-public static class ServerSideApply
+public static partial class ServerSideApply
 {
     private const string BeforeFirstApply = "before-first-apply";
 
@@ -39,27 +39,34 @@ public static class ServerSideApply
     public static ApplyResult Apply(
         ApiDocument? live, ApiDocument applied, ResourceDefinition resource, string manager, bool force, string? subresource, DateTimeOffset now)
     {
-        if (applied.Metadata.ManagedFields is not null)
+        if (Decode(applied, resource) is { } refusal)
         {
-            return Failed(ApiStatus.BadRequest("metadata.managedFields must be nil"));
-        }
-
-        var schema = resource.Schema.Root;
-        var findings = ObjectDecoder.DecodePartial(applied.Root, schema, resource.Schema.IsCustom);
-        if (findings.Error is not null || findings.UnknownFields.Count > 0)
-        {
-            var detail = findings.Error ?? string.Join(", ", findings.UnknownFields.Select(f => $".{f}: field not declared in schema"));
-            return Failed(ApiStatus.BadRequest($"failed to create typed patch object ({Describe(applied, resource)}): {detail}"));
+            return refusal;
         }
 
         try
         {
-            return ApplyDecoded(live, applied, resource, manager, force, subresource, now);
+            var own = Own(applied, resource, manager, subresource, now);
+            if (live is null)
+            {
+                var created = applied.Clone();
+                ManagedFields.Write(created, [own]);
+                return new ApplyResult(created, null);
+            }
+
+            // 1. Lay the configuration over the live object. 2. Drop what this manager gave up and nobody else owns.
+            var merging = Merge(live, applied, resource, own);
+            if (merging.Previous is { } previous)
+            {
+                var kept = own.Fields.Union(merging.Others.Select(e => e.Fields));
+                merging.Walker.Remove(merging.Merged.Root, previous.Fields.Difference(own.Fields), kept, resource.Schema.Root);
+            }
+
+            return Settle(merging, force, null);
         }
         catch (FieldWalkException e)
         {
-            return Failed(ApiStatus.BadRequest(
-                $"failed to create typed patch object ({Describe(applied, resource)}): {e.Message}"));
+            return Untyped(applied, resource, e.Message);
         }
     }
 
@@ -99,7 +106,11 @@ public static class ServerSideApply
     /// <param name="subresource">The subresource that is written; null for the main resource.</param>
     /// <param name="now">Time of the request.</param>
     public static void TrackUpdate(
-        ApiDocument existing, ApiDocument updated, ResourceDefinition resource, string manager, string? subresource, DateTimeOffset now)
+        ApiDocument existing, ApiDocument updated, ResourceDefinition resource, string manager, string? subresource, DateTimeOffset now) =>
+        TrackUpdate(existing, updated, resource, manager, subresource, now, null);
+
+    private static void TrackUpdate(
+        ApiDocument existing, ApiDocument updated, ResourceDefinition resource, string manager, string? subresource, DateTimeOffset now, Dictionary<string, FieldComparison>? elsewhere)
     {
         if (IsReset(updated.Metadata.ManagedFields))
         {
@@ -124,16 +135,17 @@ public static class ServerSideApply
         {
             var walker = new FieldWalker(resource.Schema.IsCustom);
             var comparison = Compare(walker, existing, updated, resource.Schema.Root, withStatus: subresource is not null || !resource.HasStatus);
-            var changed = comparison.Added.Union(comparison.Modified);
+            var changed = comparison.Changed;
+            entries.RemoveAll(e => SeenBy(e, resource, comparison, elsewhere) is null);
 
             // Who scales what nobody has a number for takes no ownership: a later apply of one is no conflict.
-            if (!comparison.IsSame && (subresource != "scale" || entries.Exists(e => !e.Fields.Intersection(changed).IsEmpty)))
+            if (!comparison.IsSame && (subresource != "scale" || entries.Exists(e => !e.Fields.Intersection(SeenBy(e, resource, comparison, elsewhere)!.Changed).IsEmpty)))
             {
                 var own = new FieldManagerEntry(manager, FieldManagerEntry.Update, resource.ApiVersion, subresource ?? "", ManagedFields.Format(now), new FieldSet());
                 var previous = entries.Find(e => e.Identity == own.Identity);
                 var mine = previous?.Fields ?? new FieldSet();
                 own = changed.IsEmpty || (subresource == "scale" && previous is null) ? own with { Time = previous?.Time } : own;
-                entries = [.. entries.Where(e => e.Identity != own.Identity).Select(e => e with { Fields = e.Fields.Difference(changed).Difference(comparison.Removed) })];
+                entries = [.. entries.Where(e => e.Identity != own.Identity).Select(e => e.Without(SeenBy(e, resource, comparison, elsewhere)!))];
                 entries.Add(own with { Fields = mine.Difference(comparison.Removed).Union(changed) });
             }
 
@@ -146,21 +158,30 @@ public static class ServerSideApply
         }
     }
 
-    private static ApplyResult ApplyDecoded(
-        ApiDocument? live, ApiDocument applied, ResourceDefinition resource, string manager, bool force, string? subresource, DateTimeOffset now)
+    /// <returns>The refusal; null when the configuration fits its kind.</returns>
+    private static ApplyResult? Decode(ApiDocument applied, ResourceDefinition resource)
     {
-        var schema = resource.Schema.Root;
-        var walker = new FieldWalker(resource.Schema.IsCustom);
-        KeepOwnPart(applied, resource, subresource);
-        var wanted = Managed(walker.ToSet(applied.Root, schema), schema);
-        var own = new FieldManagerEntry(manager, FieldManagerEntry.Apply, resource.ApiVersion, subresource ?? "", ManagedFields.Format(now), wanted);
-        if (live is null)
+        if (applied.Metadata.ManagedFields is not null)
         {
-            var created = applied.Clone();
-            ManagedFields.Write(created, [own]);
-            return new ApplyResult(created, null);
+            return Failed(ApiStatus.BadRequest("metadata.managedFields must be nil"));
         }
 
+        var findings = ObjectDecoder.DecodePartial(applied.Root, resource.Schema.Root, resource.Schema.IsCustom);
+        return findings.Error is null && findings.UnknownFields.Count == 0
+            ? null
+            : Untyped(applied, resource, findings.Error ?? string.Join(", ", findings.UnknownFields.Select(f => $".{f}: field not declared in schema")));
+    }
+
+    /// <summary>The entry that the applier will have.</summary>
+    private static FieldManagerEntry Own(ApiDocument applied, ResourceDefinition resource, string manager, string? subresource, DateTimeOffset now)
+    {
+        KeepOwnPart(applied, resource, subresource);
+        var wanted = Managed(new FieldWalker(resource.Schema.IsCustom).ToSet(applied.Root, resource.Schema.Root), resource.Schema.Root);
+        return new FieldManagerEntry(manager, FieldManagerEntry.Apply, resource.ApiVersion, subresource ?? "", ManagedFields.Format(now), wanted);
+    }
+
+    private static Merging Merge(ApiDocument live, ApiDocument applied, ResourceDefinition resource, FieldManagerEntry own)
+    {
         var entries = ManagedFields.Read(live);
         if (entries.Count == 0)
         {
@@ -169,21 +190,19 @@ public static class ServerSideApply
                 BeforeFirstApply, FieldManagerEntry.Update, live.ApiVersion, "", before, Everything(live, resource)));
         }
 
-        var previous = entries.Find(e => e.Identity == own.Identity);
-        var others = entries.Where(e => e.Identity != own.Identity).ToList();
+        var walker = new FieldWalker(resource.Schema.IsCustom);
+        var merged = new ApiDocument((ApiObject)walker.Merge(live.Root, applied.Root, resource.Schema.Root));
+        return new Merging(live, applied, merged, resource, walker, own, entries.Find(e => e.Identity == own.Identity), entries.FindAll(e => e.Identity != own.Identity));
+    }
 
-        // 1. Lay the configuration over the live object. 2. Drop what this manager gave up and nobody else owns.
-        var merged = new ApiDocument((ApiObject)walker.Merge(live.Root, applied.Root, schema));
-        if (previous is not null)
-        {
-            var kept = wanted.Union(others.Select(e => e.Fields));
-            walker.Remove(merged.Root, previous.Fields.Difference(wanted), kept, schema);
-        }
-
-        // 3. Whoever else owns what changes now is in conflict, or loses it.
+    /// <summary>The last step of an apply: whoever else owns what changes now is in conflict, or loses it.</summary>
+    private static ApplyResult Settle(Merging merging, bool force, Dictionary<string, FieldComparison>? elsewhere)
+    {
+        var (live, applied, merged, resource, walker, own, previous, _) = merging;
+        var (schema, manager) = (resource.Schema.Root, own.Manager);
         var comparison = Compare(walker, live, merged, schema);
-        var changed = comparison.Added.Union(comparison.Modified);
-        var conflicts = others.Select(e => (Entry: e, Fields: e.Fields.Intersection(changed))).Where(c => !c.Fields.IsEmpty).ToList();
+        var others = merging.Others.Select(e => (Entry: e, Seen: SeenBy(e, resource, comparison, elsewhere))).Where(o => o.Seen is not null).ToList();
+        var conflicts = others.Select(o => (o.Entry, Fields: o.Entry.Fields.Intersection(o.Seen!.Changed))).Where(c => !c.Fields.IsEmpty).ToList();
         if (conflicts.Count > 0 && !force)
         {
             var allowed = manager == Kubectl ? LastAppliedSet(live, walker, schema) : new FieldSet();
@@ -204,14 +223,13 @@ public static class ServerSideApply
             own = own with { Time = previous?.Time };
         }
 
-        var result = others.Select(e => e with { Fields = e.Fields.Difference(changed).Difference(comparison.Removed) }).Append(own).ToList();
-        ManagedFields.Write(merged, result);
+        ManagedFields.Write(merged, [.. others.Select(o => o.Entry.Without(o.Seen!)), own]);
         return new ApplyResult(merged, null);
     }
 
-    /// <summary>Name and kind as Go prints them: <c>default/web; apps/v1, Kind=Deployment</c>.</summary>
-    private static string Describe(ApiDocument applied, ResourceDefinition resource) =>
-        $"{applied.Metadata.Namespace}/{applied.Metadata.Name}; {resource.Group}/{resource.Version}, Kind={applied.Kind}";
+    /// <summary>With name and kind as Go prints them: <c>default/web; apps/v1, Kind=Deployment</c>.</summary>
+    private static ApplyResult Untyped(ApiDocument applied, ResourceDefinition resource, string detail) => Failed(ApiStatus.BadRequest(
+        $"failed to create typed patch object ({applied.Metadata.Namespace}/{applied.Metadata.Name}; {resource.Group}/{resource.Version}, Kind={applied.Kind}): {detail}"));
 
     /// <summary>One empty entry is how a client asks to forget; an empty list says nothing.</summary>
     private static bool IsReset(ApiArray? given) => given is [ApiObject { Count: 0 }];
@@ -367,4 +385,15 @@ public static class ServerSideApply
     }
 
     private static ApplyResult Failed(ApiStatus status) => new(null, status);
+
+    /// <summary>An apply under way.</summary>
+    private sealed record Merging(
+        ApiDocument Live,
+        ApiDocument Applied,
+        ApiDocument Merged,
+        ResourceDefinition Resource,
+        FieldWalker Walker,
+        FieldManagerEntry Own,
+        FieldManagerEntry? Previous,
+        List<FieldManagerEntry> Others);
 }

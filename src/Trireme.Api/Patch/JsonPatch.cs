@@ -245,10 +245,13 @@ public static class JsonPatch
                 case ApiObject o when o.ContainsKey(key):
                     o.Set(key, value);
                     return true;
+                case ApiObject:
+                    // Against the RFC Kubernetes adds a key that is missing, and people's patches rely on it.
+                    return TryAdd(holder, path, value, "replace", out error);
                 case ApiArray a when TryIndex(key, a.Count, out var index):
                     a[index] = value;
                     return true;
-                case ApiObject or ApiArray:
+                case ApiArray:
                     error = $"replace operation does not apply: doc is missing key: {path}: missing value";
                     return false;
             }
@@ -268,6 +271,12 @@ public static class JsonPatch
             {
                 o.Remove(key);
                 return holder.TryStep(o.Count, out error);
+            }
+
+            if (parent is ApiObject)
+            {
+                error = $"error in {op} for path: '{path}': Unable to remove nonexistent key: {key}: missing value";
+                return false;
             }
 
             if (parent is ApiArray a && TryIndex(key, a.Count, out var index))

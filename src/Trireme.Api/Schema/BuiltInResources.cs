@@ -12,12 +12,36 @@ public static class BuiltInResources
     static BuiltInResources()
     {
         All = [.. ApiFacts.Root.GetProperty("resources").EnumerateArray().Where(IsServed).Select(Read)];
-        s_byKind = All.ToFrozenDictionary(d => d.GroupVersionKind);
-        s_byPlural = All.ToFrozenDictionary(d => (d.Group, d.Version, d.Plural));
+        Optional = [.. ApiFacts.Root.GetProperty("resources").EnumerateArray().Where(r => !IsServed(r)).Select(Read)];
+        s_byKind = All.Concat(Optional).ToFrozenDictionary(d => d.GroupVersionKind);
+        s_byPlural = All.Concat(Optional).ToFrozenDictionary(d => (d.Group, d.Version, d.Plural));
     }
 
     /// <summary>Every resource in every served version, in the order of the facts.</summary>
     public static IReadOnlyList<ResourceDefinition> All { get; }
+
+    /// <summary>Beta kinds, which are served only where somebody asks for them. They are found like the others.</summary>
+    public static IReadOnlyList<ResourceDefinition> Optional { get; }
+
+    /// <summary>The optional resources that entries of <c>--runtime-config</c> switch on, such as <c>GROUP/VERSION=true</c> or <c>api/beta</c>; of two the later counts.</summary>
+    /// <exception cref="FormatException">An entry names nothing that can be switched, or has another value than true or false.</exception>
+    public static IReadOnlyList<ResourceDefinition> SwitchedOn(IEnumerable<string> runtimeConfig)
+    {
+        var on = new HashSet<GroupResource>();
+        foreach (var entry in runtimeConfig.SelectMany(entries => entries.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)))
+        {
+            var (key, value) = entry.Split('=', 2) is [var left, var right] ? (left, right) : (entry, "true");
+            var named = Optional.Where(d => key is "api/all" or "api/beta" || key == d.ApiVersion || key == $"{d.ApiVersion}/{d.Plural}").Select(d => d.GroupResource).ToList();
+            if (named.Count == 0 || value is not ("true" or "false") || (key, value) is ("api/all", "false"))
+            {
+                throw new FormatException($"invalid runtime-config \"{entry}\": only {string.Join(" and ", Optional.Select(d => d.ApiVersion))} can be set to true or false");
+            }
+
+            named.ForEach(resource => _ = value == "true" ? on.Add(resource) : on.Remove(resource));
+        }
+
+        return [.. Optional.Where(d => on.Contains(d.GroupResource))];
+    }
 
     /// <summary>The resource at <c>/apis/GROUP/VERSION/…/PLURAL</c>; null when there is none.</summary>
     public static ResourceDefinition? Find(string group, string version, string plural) => s_byPlural.GetValueOrDefault((group, version, plural));

@@ -42,6 +42,8 @@ internal static class ComputedCells
         ["eventMessage"] = (item, _) => EventCells.Message(item),
         ["quotaRequests"] = (item, _) => QuotaCells.Usage(item, limits: false),
         ["quotaLimits"] = (item, _) => QuotaCells.Usage(item, limits: true),
+        ["migratedResource"] = (item, _) => $"{CellFormulas.Text(item.Find("spec", "resource", "resource"))}.{CellFormulas.Text(item.Find("spec", "resource", "group"))}".TrimEnd('.'),
+        ["migrationStatus"] = (item, _) => item.Find("status", "conditions")?.AsArray()?.Objects.LastOrDefault(c => c.GetString("status") == "True")?.GetString("type") ?? "Unknown",
         ["phaseOrTerminating"] = (item, _) => item.Find("metadata", "deletionTimestamp") is null ? CellFormulas.Text(item.Find("status", "phase")) : "Terminating",
         ["volumeAccessModes"] = (item, _) => AccessModes(item.Find("spec", "accessModes")),
         ["claimAccessModes"] = (item, _) => item.Find("spec", "volumeName") is null ? "" : AccessModes(item.Find("status", "accessModes")),

@@ -63,12 +63,16 @@ internal static class AccessValidation
     public static void SigningRequest(Place root)
     {
         var spec = root["spec"];
-        var signer = spec["signerName"];
         spec["request"].InvalidIf(PemLabel(spec["request"]) != "CERTIFICATE REQUEST", "PEM block type must be CERTIFICATE REQUEST");
         spec["usages"].Require();
         spec["usages"].RequireUnique();
         spec["usages"].Items.ForEach(usage => usage.OneOfSchema());
         spec["expirationSeconds"].InvalidIf(spec["expirationSeconds"].Number < 600, "may not specify a duration less than 600 seconds (10 minutes)");
+        SignerName(spec["signerName"]);
+    }
+
+    public static void SignerName(Place signer)
+    {
         if (signer.Require() && signer.Text.Split('/') is var parts && signer.InvalidIf(parts.Length != 2, "must be a fully qualified domain and path of the form 'example.com/signer-name'"))
         {
             signer.With(parts[0]).Check(domain => Labels(domain, NameRules.Dns1123Label));

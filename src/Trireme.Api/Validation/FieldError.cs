@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Trireme.Api.Documents;
 
 namespace Trireme.Api.Validation;
@@ -21,7 +22,7 @@ public enum FieldErrorType
 /// <param name="Type">What is wrong.</param>
 /// <param name="Field">Path of the field, for example <c>spec.ports[0].port</c>.</param>
 /// <param name="Body">The message without the path.</param>
-public sealed record FieldError(FieldErrorType Type, string Field, string Body)
+public sealed partial record FieldError(FieldErrorType Type, string Field, string Body)
 {
     public static FieldError Required(FieldPath field, string detail = "") => New(FieldErrorType.Required, field, "Required value", detail);
 
@@ -75,7 +76,19 @@ public sealed record FieldError(FieldErrorType Type, string Field, string Body)
         new(type, field.ToString(), detail.Length == 0 ? what : $"{what}: {detail}");
 
     /// <summary>Strings in quotes, all else as JSON; a missing value as Kubernetes prints nil.</summary>
-    private static string Print(ApiNode? value) => value is null ? "null" : value.ToString();
+    private static string Print(ApiNode? value) => value is null ? "null" : value.AsString() is null ? value.ToString() : Escape().Replace(value.ToString(), GoEscape);
+
+    /// <summary>Go writes the control characters for which JSON has no letter in its own way.</summary>
+    private static string GoEscape(Match escape) => escape.Groups[1].Value.ToLowerInvariant() switch
+    {
+        "" => escape.Value,
+        "07" => @"\a",
+        "0b" => @"\v",
+        var code => @"\x" + code,
+    };
+
+    [GeneratedRegex(@"\\(?:u00([01][0-9a-fA-F])|.)")]
+    private static partial Regex Escape();
 }
 
 /// <summary>Words for <see cref="FieldErrorType"/>.</summary>

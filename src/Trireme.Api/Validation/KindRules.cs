@@ -53,6 +53,8 @@ internal readonly record struct KindRules(Action<Place>? Always, ChangeRule? Upd
         ["RoleBinding"] = new(AccessValidation.Binding, AccessValidation.UpdateBinding),
         ["ClusterRoleBinding"] = new(AccessValidation.Binding, AccessValidation.UpdateBinding),
         ["CertificateSigningRequest"] = new(AccessValidation.SigningRequest, Keep("spec"), AccessValidation.SigningStatus),
+        ["ClusterTrustBundle"] = new(TrustBundleValidation.Validate, KeepInSpec("signerName")),
+        ["StorageVersionMigration"] = new(MigrationValidation.Validate, Keep("spec"), MigrationValidation.Status),
         ["SubjectAccessReview"] = new(AccessValidation.Review),
         ["SelfSubjectAccessReview"] = new(AccessValidation.Review),
         ["LocalSubjectAccessReview"] = new(AccessValidation.Review),

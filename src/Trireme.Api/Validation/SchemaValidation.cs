@@ -51,7 +51,7 @@ internal static class SchemaValidation
         type.OneOf("array", "boolean", "integer", "number", "object", "string");
         type.ForbiddenIf(type.Text == "null", "type cannot be set to null, use nullable as an alternative");
         schema["items"].ForbiddenIf(schema["items"].Value is ApiArray, "items must be a schema object and not an array");
-        schema["pattern"].CheckIfSet(pattern => Re2.Parse(pattern) is null ? ["must be a valid regular expression, but isn't"] : []);
+        schema["pattern"].CheckIfSet(pattern => Re2.Parse(pattern, out var error) is null ? ["must be a valid regular expression, but isn't: " + error] : []);
         schema["uniqueItems"].Forbid("uniqueItems cannot be set to true since the runtime complexity becomes quadratic");
         others.Forbid("additionalProperties and properties are mutual exclusive", schema["properties"].IsSet && !others.IsTrue);
         schema[Preserve].InvalidIf(schema[Preserve].IsFalse, "must be true or undefined");
@@ -102,6 +102,11 @@ internal static class SchemaValidation
         Resource(root);
         root["type"].InvalidIf(root["type"].Text is not ("" or "object"), "must be object at the root");
         root["additionalProperties"].Forbid("must not be used at the root");
+        if (root["default"].Value is ApiObject)
+        {
+            root["default"].RequireAll("apiVersion", "kind");
+        }
+
         metadata.ForbiddenIf(
             metadata.Without("type", "default", "properties").Count + metadata["properties"].Without("name", "generateName").Count > 0,
             "must not specify anything other than name and generateName, but metadata is implicitly specified");

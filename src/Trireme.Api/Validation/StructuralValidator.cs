@@ -35,8 +35,15 @@ public static class StructuralValidator
             return;
         }
 
-        if (FieldError.AreEnough(errors) || (value.Kind == JsonValueKind.Null && schema.Nullable))
+        if (FieldError.AreEnough(errors) || (value.Kind == JsonValueKind.Null && schema is { Nullable: true, Enum: null }))
         {
+            return;
+        }
+
+        if (value.Kind == JsonValueKind.Null && schema is { Nullable: true, Enum: { } values })
+        {
+            // Kubernetes finds null in no enum, not even in one that names it.
+            errors.Add(FieldError.NotSupported(path, value, values.Select(a => a.AsString() ?? a.ToString())));
             return;
         }
 

@@ -84,6 +84,13 @@ internal static class WebhookValidation
         }
 
         const string Form = "; desired format: https://host[/path]";
+        if (config["url"].Text is var text && text.Split('/', '?', '#')[0].Split(':') is [var scheme, _, ..] && !Uri.CheckSchemeName(scheme))
+        {
+            var why = scheme.Length == 0 ? "missing protocol scheme" : "first path segment in URL cannot contain colon";
+            config["url"].RequiredIf(true, $"url must be a valid URL: parse \"{text}\": {why}{Form}");
+            return;
+        }
+
         var url = config["url"].Text.Contains("://", StringComparison.Ordinal) && Uri.TryCreate(config["url"].Text, UriKind.Absolute, out var parsed) ? parsed : null;
         Part(url?.Scheme).InvalidIf(url?.Scheme != "https", "'https' is the only allowed URL scheme" + Form);
         Part("").InvalidIf(string.IsNullOrEmpty(url?.Host), "host must be specified" + Form);
@@ -91,7 +98,7 @@ internal static class WebhookValidation
         Part(url?.Fragment.TrimStart('#')).InvalidIf(url?.Fragment.Length > 1, "fragments are not permitted in the URL");
         Part(url?.Query.TrimStart('?')).InvalidIf(url?.Query.Length > 1, "query parameters are not permitted in the URL");
 
-        Place Part(string? text) => config["url"] with { Value = text ?? "" };
+        Place Part(string? part) => config["url"] with { Value = part ?? "" };
     }
 
     public static void ReviewVersions(Place versions)

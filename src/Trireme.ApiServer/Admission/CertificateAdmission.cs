@@ -11,7 +11,7 @@ namespace Trireme.ApiServer.Admission;
 
 /// <summary>
 /// Certificate requests are approved by who may <c>approve</c> for their signer and signed by who may <c>sign</c>, whatever else one may write; and nobody
-/// asks for a client certificate of <c>system:masters</c>, nor a node for that of another.
+/// asks for a client certificate of <c>system:masters</c>, nor a node for that of another. A signer's trust bundles are written by who may <c>attest</c> for it.
 /// </summary>
 /// <remarks>https://kubernetes.io/docs/reference/access-authn-authz/certificate-signing-requests/#authorization</remarks>
 internal sealed class CertificateAdmission : IAdmissionPlugin
@@ -22,11 +22,17 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
     private static readonly string[] s_nodeSigners = ["kubernetes.io/kube-apiserver-client-kubelet", "kubernetes.io/kubelet-serving"];
 
     /// <inheritdoc/>
-    public string Name => "CertificateApproval,CertificateSigning,CertificateSubjectRestriction";
+    public string Name => "CertificateApproval,CertificateSigning,CertificateSubjectRestriction,ClusterTrustBundleAttest";
 
     /// <inheritdoc/>
     public async ValueTask ValidateAsync(AdmissionRequest request, CancellationToken cancellationToken)
     {
+        if (request is { Resource: { Group: Group, Plural: "clustertrustbundles" }, Object: { } bundle } && bundle.Spec?.GetString("signerName") is { Length: > 0 } attested
+            && !IsCollected(bundle, request.OldObject) && !await MayAsync(request, "attest", attested, cancellationToken))
+        {
+            throw Forbidden(request, $"user not permitted to attest for signerName \"{attested}\"");
+        }
+
         if (request.Resource is not { Group: Group, Plural: "certificatesigningrequests" } || request.Object is not { } obj)
         {
             return;
@@ -80,17 +86,24 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
         }
     }
 
-    /// <summary>Asks for the right to a verb on the signer, by its name or by that of all signers of its domain.</summary>
+    /// <summary>Whether nothing changes but what the garbage collector changes. Labels count: bundles are chosen by them.</summary>
+    private static bool IsCollected(ApiDocument bundle, ApiDocument? old) => old is not null && ApiNode.DeepEquals(bundle.Spec, old.Spec)
+        && ApiNode.DeepEquals(bundle.Metadata.Labels, old.Metadata.Labels) && ApiNode.DeepEquals(bundle.Metadata.Annotations, old.Metadata.Annotations);
+
     private static async ValueTask DemandAsync(AdmissionRequest request, string verb, CancellationToken cancellationToken)
     {
         var signer = request.OldObject?.Spec?.GetString("signerName") ?? "";
-        var slash = signer.IndexOf('/', StringComparison.Ordinal);
-        if (request.Authorizer is { } authorizer && !(await authorizer.AuthorizeAsync(Question(request.User, verb, signer), cancellationToken)).IsAllowed
-            && !(slash > 0 && (await authorizer.AuthorizeAsync(Question(request.User, verb, signer[..slash] + "/*"), cancellationToken)).IsAllowed))
+        if (!await MayAsync(request, verb, signer, cancellationToken))
         {
             throw Forbidden(request, $"user not permitted to {verb} requests with signerName \"{signer}\"");
         }
     }
+
+    /// <summary>Asks for the right to a verb on the signer, by its name or by that of all signers of its domain.</summary>
+    private static async ValueTask<bool> MayAsync(AdmissionRequest request, string verb, string signer, CancellationToken cancellationToken) =>
+        request.Authorizer is not { } authorizer || (await authorizer.AuthorizeAsync(Question(request.User, verb, signer), cancellationToken)).IsAllowed
+        || (signer.IndexOf('/', StringComparison.Ordinal) is > 0 and var slash
+            && (await authorizer.AuthorizeAsync(Question(request.User, verb, signer[..slash] + "/*"), cancellationToken)).IsAllowed);
 
     private static AuthorizationAttributes Question(UserInfo user, string verb, string signer) => new()
     {

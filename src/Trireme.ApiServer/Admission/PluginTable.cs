@@ -33,7 +33,7 @@ internal static class PluginTable
             new DefaultClasses(lookup),
             new StorageObjectInUseProtection(),
             new NodeRestriction(lookup),
-            new PodSecurityAdmission(lookup),
+            new PodSecurityAdmission(lookup, reader),
             new CertificateAdmission(),
             new RbacEscalation(lookup, reader),
             new DenyServiceExternalIPs(),

@@ -49,7 +49,7 @@ internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Fun
         {
             var isFilled = reader.HasSynced(APIService.Resource.Group, APIService.Resource.Plural);
             var present = reader.List(APIService.Resource.Group, APIService.Resource.Plural);
-            foreach (var (name, gone) in loops.Where(l => !present.Any(p => p.Name == l.Key)).ToList())
+            foreach (var (name, gone) in loops.ExceptBy(present.Select(p => p.Name), l => l.Key).ToList())
             {
                 loops.Remove(name);
                 _servers.TryRemove(gone.Version, out _);
@@ -60,7 +60,7 @@ internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Fun
             {
                 var spec = ModelJson.Read<APIService>(cached.Json.Span).Spec ?? new APIServiceSpec();
                 var former = loops.GetValueOrDefault(cached.Name);
-                var isSame = former?.Spec.SequenceEqual(ModelJson.ToUtf8(spec)) == true;
+                var isSame = former is { IsLocal: false } && former.Spec.SequenceEqual(ModelJson.ToUtf8(spec));
                 loops[cached.Name] = isSame ? former! with { ResourceVersion = cached.ResourceVersion } : Start(cached, spec);
                 if (!isSame && former is not null)
                 {
@@ -89,7 +89,7 @@ internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Fun
 
         var local = new Availability(true, "Local", spec.Service is null ? "Local APIServices are always available" : $"{version} is built in, and its service is not asked");
         var stop = new CancellationTokenSource();
-        return new Loop(version, ModelJson.ToUtf8(spec), cached.ResourceVersion, stop, FollowAsync(cached.Name, server, local, stop.Token));
+        return new Loop(version, isOurs, ModelJson.ToUtf8(spec), cached.ResourceVersion, stop, FollowAsync(cached.Name, server, local, stop.Token));
     }
 
     private async Task FollowAsync(string name, ExtensionServer? server, Availability local, CancellationToken cancellationToken)
@@ -105,6 +105,11 @@ internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Fun
                 if (insists && await SayAsync(name, seen, cancellationToken))
                 {
                     said = (seen.Reason, time.GetTimestamp());
+                    if (server is null)
+                    {
+                        // There is one for each group of the cluster, and nothing to look at until it changes.
+                        return;
+                    }
                 }
             }
             catch (Exception e)
@@ -140,7 +145,7 @@ internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Fun
         return (await loopback.SendAsync("PUT", APIService.Resource.Path(null, name, "status"), ModelJson.ToUtf8(registration), null, cancellationToken)).IsSuccess;
     }
 
-    private sealed record Loop(GroupVersion Version, byte[] Spec, long ResourceVersion, CancellationTokenSource Stop, Task Running)
+    private sealed record Loop(GroupVersion Version, bool IsLocal, byte[] Spec, long ResourceVersion, CancellationTokenSource Stop, Task Running)
     {
         public async Task EndAsync()
         {

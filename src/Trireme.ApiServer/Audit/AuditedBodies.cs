@@ -13,9 +13,9 @@ internal sealed class AuditedBodies(AuditOrder order)
     private byte[] _request = [];
     private Copying? _response;
 
-    public ApiNode? Request => Read(_request);
+    public ApiNode? Request => Read(_request, isAnswer: false);
 
-    public ApiNode? Response => Read(_response?.Copy?.ToArray() ?? []);
+    public ApiNode? Response => Read(_response?.Copy?.ToArray() ?? [], isAnswer: true);
 
     /// <summary>A stage of its own after authorization: nobody without rights makes the server hold a body.</summary>
     public static RequestHandler Before(RequestHandler next) => (http, context) => http.Features.Get<AuditedBodies>()?.CopyAsync(http, context, next) ?? next(http, context);
@@ -49,11 +49,12 @@ internal sealed class AuditedBodies(AuditOrder order)
         }
     }
 
-    private ApiNode? Read(byte[] body)
+    private ApiNode? Read(byte[] body, bool isAnswer)
     {
         try
         {
-            var node = body.Length == 0 ? null : body.AsSpan().StartsWith("k8s\0"u8) ? ApiNode.Parse(ProtobufDecoder.ToJson(body))
+            var node = body.Length == 0 ? null
+                : body.AsSpan().StartsWith(ProtobufDecoder.Magic) ? ApiNode.Parse(isAnswer ? ProtobufDecoder.AnswerToJson(body) : ProtobufDecoder.ToJson(body))
                 : body[0] is (byte)'{' or (byte)'[' ? ApiNode.Parse(body) : YamlDocuments.Parse(body).Root;
             foreach (var obj in order.OmitsManagedFields && node is not null ? node["items"]?.AsArray() ?? [node] : [])
             {

@@ -28,7 +28,7 @@ internal sealed partial class ImpersonationRights(IAuthorizer authorizer, UserIn
     /// <exception cref="ApiStatusException">403: no; 500: an authorizer failed.</exception>
     public async Task<(UserInfo User, string? Constraint)> DemandAsync(RequestInfo info)
     {
-        // This comes before flow control: strangers are not to keep a webhook busy until it fails for others.
+        // Strangers are nobody else, whatever a webhook would say: it is not troubled with them.
         if (real.IsIn(UserInfo.AllUnauthenticated))
         {
             throw ForbiddenStatus.Create(new AuthorizationAttributes { User = real, Verb = "impersonate", IsResourceRequest = true, Resource = "users", Name = wanted.Name }, "");

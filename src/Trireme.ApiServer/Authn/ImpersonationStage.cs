@@ -7,7 +7,10 @@ namespace Trireme.ApiServer.Authn;
 /// <summary>
 /// <c>Impersonate-User</c>, <c>-Group</c>, <c>-Uid</c> and <c>-Extra-*</c>: the request goes on as that user if the real one has the <see cref="ImpersonationRights"/>.
 /// </summary>
-internal sealed class ImpersonationStage(IAuthorizer authorizer, RequestHandler next)
+/// <param name="authorizer">Knows the rights.</param>
+/// <param name="holdSlot">Waits for a slot of flow control, and gives what releases it. Each question may be the call of a webhook: they count as a request of the real user.</param>
+/// <param name="next">The rest of the pipeline.</param>
+internal sealed class ImpersonationStage(IAuthorizer authorizer, Func<HttpContext, RequestContext, ValueTask<Action>> holdSlot, RequestHandler next)
 {
     private const string UserHeader = "Impersonate-User";
     private const string GroupHeader = "Impersonate-Group";
@@ -40,9 +43,18 @@ internal sealed class ImpersonationStage(IAuthorizer authorizer, RequestHandler 
 
     private async Task ImpersonateAsync(HttpContext http, RequestContext context, UserInfo wanted)
     {
-        context.IsRefused = true; // until it is not
-        var (user, constraint) = await new ImpersonationRights(authorizer, context.User, wanted, http.RequestAborted).DemandAsync(context.Info);
-        (context.Impersonator, context.User, context.ImpersonationConstraint, context.IsRefused) = (context.User, user, constraint, false);
+        var release = await holdSlot(http, context);
+        try
+        {
+            context.IsRefused = true; // until it is not
+            var (user, constraint) = await new ImpersonationRights(authorizer, context.User, wanted, http.RequestAborted).DemandAsync(context.Info);
+            (context.Impersonator, context.User, context.ImpersonationConstraint, context.IsRefused) = (context.User, user, constraint, false);
+        }
+        finally
+        {
+            release();
+        }
+
         foreach (var header in http.Request.Headers.Keys.Where(k => k.StartsWith("Impersonate-", StringComparison.OrdinalIgnoreCase)).ToList())
         {
             http.Request.Headers.Remove(header);

@@ -67,7 +67,7 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start)
         }
         catch (Exception e) when (e is FormatException or JsonException or InvalidOperationException)
         {
-            error = "continue key is not valid: " + (e is FormatException ? "illegal base64 data" : "it holds no token of this server");
+            error = "continue key is not valid: " + Fault(text.TrimEnd('='));
             return false;
         }
 
@@ -81,5 +81,17 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start)
         };
         token = new ContinueToken(revision < 0 ? null : new Revision(revision), start ?? "");
         return error.Length == 0;
+    }
+
+    private static string Fault(string text)
+    {
+        var wrong = text.TakeWhile(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Count();
+        if (wrong < text.Length || text.Length % 4 == 1)
+        {
+            return $"illegal base64 data at input byte {Math.Min(wrong, text.Length - 1)}";
+        }
+
+        var first = text.Length < 2 ? '{' : (char)Base64Url.DecodeFromChars(text[..2] + "AA")[0];
+        return char.IsAsciiLetter(first) ? $"invalid character '{first}' looking for beginning of value" : "it holds no token of this server";
     }
 }

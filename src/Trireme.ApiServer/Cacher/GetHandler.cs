@@ -9,7 +9,7 @@ internal sealed class GetHandler(CacheReads reads, TimeProvider time)
 {
     public async Task HandleAsync(HttpContext http, WatchCache cache, RequestInfo info, TableWriter tables)
     {
-        var options = ReadOptions.Parse(http.Request.Query, watch: false);
+        var options = ReadOptions.Parse(http.Request.Query, watch: false, isGet: true);
         var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom);
         var entry = await reads.FindAsync(http, cache, info, options.Match, options.Revision, http.RequestAborted);
         if (ProtobufShape.For(format, cache.Resource)?.Encode(entry) is { } encoded)

@@ -16,7 +16,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
     {
         var options = ReadOptions.Parse(http.Request.Query, watch: false);
         var filter = ObjectFilter.Create(cache.Resource, info);
-        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom);
+        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom, isCollection: true);
         var (snapshot, revision, start) = await SelectAsync(http, cache, options);
         CacheReads.WarnOfUnreadable(http, cache, info.Namespace);
 

@@ -52,13 +52,13 @@ internal sealed record ReadOptions
     public TimeSpan? Timeout { get; private init; }
 
     /// <exception cref="ApiStatusException">The options are wrong by themselves or contradict each other.</exception>
-    public static ReadOptions Parse(IQueryCollection query, bool watch)
+    public static ReadOptions Parse(IQueryCollection query, bool watch, bool isGet = false)
     {
         var versionText = query["resourceVersion"].ToString();
         var matchText = query["resourceVersionMatch"].ToString();
         var continueText = query["continue"].ToString();
         var sendInitialEvents = ParseBoolean(query, "sendInitialEvents");
-        var limit = ParseNumber(query, "limit");
+        var limit = isGet ? 0 : ParseNumber(query, "limit");
         if (!long.TryParse(versionText.Length == 0 ? "0" : versionText, NumberStyles.None, CultureInfo.InvariantCulture, out var version))
         {
             var error = FieldError.Invalid(s_version, versionText, $"strconv.ParseUint: parsing \"{versionText}\": invalid syntax");

@@ -5,6 +5,7 @@ using Trireme.Api;
 using Trireme.Api.Discovery;
 using Trireme.Api.OpenApi;
 using Trireme.Api.Schema;
+using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Discovery;
@@ -102,8 +103,10 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
         && OpenApiDocuments.ProtobufMediaTypes.Contains(first);
 
     /// <summary>Whether the first media type that we know in the Accept header is the aggregated one.</summary>
+    /// <exception cref="ApiStatusException">406: nothing is accepted but a version of it that is not served.</exception>
     private static bool WantsAggregated(HttpRequest request)
     {
+        var isOtherVersion = false;
         foreach (var type in request.Headers.Accept.ToString().Split(',', StringSplitOptions.TrimEntries))
         {
             var parameters = type.Split(';', StringSplitOptions.TrimEntries);
@@ -121,9 +124,13 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
             {
                 return true;
             }
+
+            isOtherVersion = true;
         }
 
-        return false;
+        return isOtherVersion && !request.Headers.Accept.ToString().Contains("application/yaml", StringComparison.Ordinal)
+            ? throw new ApiStatusException(ApiStatus.NotAcceptable(JsonAnswer.ContentType, "application/yaml", ProtobufDecoder.MediaType))
+            : false;
     }
 
     private sealed class Generation(IReadOnlyList<ResourceDefinition> definitions, IReadOnlyList<ExtensionVersion> extensions)

@@ -30,17 +30,7 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
             return;
         }
 
-        var (schema, level, flow) = controller.Classify(context.Info, context.User);
-        http.Response.Headers["X-Kubernetes-PF-FlowSchema-UID"] = schema;
-        http.Response.Headers["X-Kubernetes-PF-PriorityLevel-UID"] = level.Name;
-        if (!await level.AcquireAsync(flow, s_patience, time, http.RequestAborted))
-        {
-            _rejected.With(schema, level.Name).Increment();
-            throw new ApiStatusException(ApiStatus.TooManyRequests("Too many requests, please try again later.", retryAfterSeconds: 1));
-        }
-
-        _dispatched.With(schema, level.Name).Increment();
-        var held = new Slot(level, flow);
+        var held = await AcquireAsync(http, context);
         context.ReleaseSlot = held.Release;
         using var latest = context.Info.Verb == "watch"
             ? time.CreateTimer(static slot => ((Slot)slot!).Release(), held, DeadlineStage.Longest, Timeout.InfiniteTimeSpan)
@@ -53,6 +43,26 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
         {
             held.Release();
         }
+    }
+
+    /// <summary>Takes a slot of the request's present user for work that comes before this stage.</summary>
+    /// <returns>Gives it back.</returns>
+    /// <exception cref="ApiStatusException">429: there is none.</exception>
+    public async ValueTask<Action> HoldAsync(HttpContext http, RequestContext context) => (await AcquireAsync(http, context)).Release;
+
+    private async ValueTask<Slot> AcquireAsync(HttpContext http, RequestContext context)
+    {
+        var (schema, level, flow) = controller.Classify(context.Info, context.User);
+        http.Response.Headers["X-Kubernetes-PF-FlowSchema-UID"] = schema;
+        http.Response.Headers["X-Kubernetes-PF-PriorityLevel-UID"] = level.Name;
+        if (!await level.AcquireAsync(flow, s_patience, time, http.RequestAborted))
+        {
+            _rejected.With(schema, level.Name).Increment();
+            throw new ApiStatusException(ApiStatus.TooManyRequests("Too many requests, please try again later.", retryAfterSeconds: 1));
+        }
+
+        _dispatched.With(schema, level.Name).Increment();
+        return new Slot(level, flow);
     }
 
     /// <summary>A slot that is given back once, by whoever is first.</summary>

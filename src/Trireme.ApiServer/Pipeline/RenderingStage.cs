@@ -79,7 +79,7 @@ internal sealed class RenderingStage(RequestDelegate next)
         {
             if (format == Format.Yaml)
             {
-                return Encoding.UTF8.GetBytes(YamlDocuments.ToYaml(ApiNode.Parse(json.Span)));
+                return Encoding.UTF8.GetBytes(YamlDocuments.ToYaml(ByName(ApiNode.Parse(json.Span))));
             }
 
             using var document = JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = JsonDepth.Read });
@@ -98,6 +98,23 @@ internal sealed class RenderingStage(RequestDelegate next)
         }
     }
 
+    /// <summary>With all fields in the order of their names, as Kubernetes writes YAML.</summary>
+    private static ApiNode ByName(ApiNode node)
+    {
+        if (node is not ApiObject fields)
+        {
+            return node is ApiArray items ? new ApiArray(items.Select(ByName)) : node;
+        }
+
+        var sorted = new ApiObject(fields.Count);
+        foreach (var (name, value) in fields.OrderBy(field => field.Key, StringComparer.Ordinal))
+        {
+            sorted.Set(name, ByName(value));
+        }
+
+        return sorted;
+    }
+
     private static Format FormatOf(HttpRequest request)
     {
         var format = Wanted(request);
@@ -109,20 +126,17 @@ internal sealed class RenderingStage(RequestDelegate next)
     private static Format Wanted(HttpRequest request)
     {
         var accept = request.Headers.Accept.ToString().AsSpan();
+        var (best, isYaml) = ((Quality: -1f, IsNamed: false), false);
         foreach (var range in accept.Split(','))
         {
-            var type = accept[range].Trim();
-            var parameters = type.IndexOf(';');
-            switch (parameters < 0 ? type : type[..parameters])
+            var type = new MediaRange(accept[range]);
+            if ((type.IsWildcard || type.Type is Yaml or JsonAnswer.ContentType or "") && type.Rank.CompareTo(best) > 0)
             {
-                case Yaml:
-                    return Format.Yaml;
-                case JsonAnswer.ContentType or "application/*" or "*/*" or "":
-                    return WantsPretty(request) ? Format.Pretty : Format.Compact;
+                (best, isYaml) = (type.Rank, type.Type is Yaml);
             }
         }
 
-        return Format.Compact;
+        return isYaml ? Format.Yaml : best.Quality >= 0 && WantsPretty(request) ? Format.Pretty : Format.Compact;
     }
 
     private static bool WantsPretty(HttpRequest request)

@@ -25,12 +25,18 @@ internal static class ProtobufDecoder
 
     /// <summary>Decodes a whole object.</summary>
     /// <exception cref="FormatException">The bytes are no such object, or of a kind that is not built in.</exception>
-    public static byte[] ToJson(ReadOnlySpan<byte> encoded)
+    public static byte[] ToJson(ReadOnlySpan<byte> encoded) => ToJson(encoded, 0);
+
+    /// <summary>Decodes what this server has encoded: that may nest as deep as it takes objects in JSON, and be an item of a list.</summary>
+    /// <exception cref="FormatException">The bytes are no such object.</exception>
+    public static byte[] AnswerToJson(ReadOnlySpan<byte> encoded) => ToJson(encoded, -JsonDepth.Intake);
+
+    private static byte[] ToJson(ReadOnlySpan<byte> encoded, int depth)
     {
         var buffer = new ArrayBufferWriter<byte>(256 + (encoded.Length * 2));
         using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { SkipValidation = true, Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
         {
-            WriteEnvelope(json, encoded, 0);
+            WriteEnvelope(json, encoded, depth);
         }
 
         return buffer.WrittenSpan.ToArray();

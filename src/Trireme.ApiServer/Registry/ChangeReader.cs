@@ -1,6 +1,5 @@
 using System.Text;
 using Trireme.Api;
-using Trireme.Api.Apply;
 using Trireme.Api.Documents;
 using Trireme.Api.Patch;
 using Trireme.Api.Schema;
@@ -10,10 +9,10 @@ namespace Trireme.ApiServer.Registry;
 
 /// <summary>What a request makes of the newest version of its object, null when there is none; asked again after a conflict.</summary>
 /// <exception cref="ApiStatusException">It cannot be made of this version.</exception>
-internal delegate ApiDocument ObjectChange(ApiDocument? newest);
+internal delegate ValueTask<ApiDocument> ObjectChange(ApiDocument? newest);
 
 /// <summary>Reads what an update, a patch or an apply wants.</summary>
-/// <remarks>What comes out waits for nobody and changes nothing but the object that it is given: <see cref="ResourceStore"/> stores what it makes.</remarks>
+/// <remarks>What comes out waits for nobody but a conversion webhook, and changes nothing but the object that it is given: <see cref="ResourceStore"/> stores what it makes.</remarks>
 internal sealed class ChangeReader(TimeProvider time)
 {
     private const string Json = "application/json-patch+json";
@@ -34,7 +33,7 @@ internal sealed class ChangeReader(TimeProvider time)
         RequestBody.CheckKind(incoming, definition.ApiVersion, definition.Kind);
         ObjectRules.CheckSchema(request, incoming, duplicates);
         RequestBody.CheckIdentity(request, incoming);
-        return old => Project(request, old, incoming.Clone());
+        return old => new(Project(request, old, incoming.Clone()));
     }
 
     private static async Task<ObjectChange> ReadPatchAsync(WriteRequest request)
@@ -43,8 +42,7 @@ internal sealed class ChangeReader(TimeProvider time)
         var custom = request.Resource.Definition.IsCustom;
         if (mediaType is not (Json or Merge) && (mediaType != Strategic || custom))
         {
-            throw new ApiStatusException(ApiStatus.UnsupportedMediaType(
-                mediaType, custom ? [Json, Merge, ApplyYaml] : [Json, Merge, Strategic, ApplyYaml]));
+            throw new ApiStatusException(custom ? ApiStatus.UnsupportedMediaType(mediaType, Json, Merge, ApplyYaml) : ApiStatus.OfRoute(415, "UnsupportedMediaType", "Unsupported Media Type"));
         }
 
         var bytes = await JsonAnswer.ReadBodyAsync(request.Http);
@@ -70,8 +68,8 @@ internal sealed class ChangeReader(TimeProvider time)
                 Merge => old => Document(MergePatch.Apply(old.Root, patch)),
                 _ => old => ApplyStrategic(request, old, patch),
             };
-            return old => Patched(
-                request, old, apply, () => mediaType == Strategic ? PatchedText.OfStrategic(patch) : PatchedText.OfResult(apply(old!), patch, request.Resource.Definition));
+            return old => new(Patched(
+                request, old, apply, () => mediaType == Strategic ? PatchedText.OfStrategic(patch) : PatchedText.OfResult(apply(old!), patch, request.Resource.Definition)));
         }
         catch (ApiDocumentException e)
         {
@@ -110,20 +108,18 @@ internal sealed class ChangeReader(TimeProvider time)
         applied.Metadata.Name ??= request.Info.Name;
         RequestBody.CheckIdentity(request, applied);
         applied.Metadata.Namespace = request.Namespace;
-        return old => Applied(request, old, applied.Clone());
+        return old => AppliedAsync(request, old, applied.Clone());
     }
 
-    private ApiDocument Applied(WriteRequest request, ApiDocument? old, ApiDocument applied)
+    private async ValueTask<ApiDocument> AppliedAsync(WriteRequest request, ApiDocument? old, ApiDocument applied)
     {
-        var subresource = request.Info.Subresource.Length == 0 ? null : request.Info.Subresource;
         if (old is null && applied.Metadata.Uid is { Length: > 0 })
         {
             throw new ApiStatusException(ApiStatus.Conflict(
                 request.Resource.Definition.GroupResource, request.Info.Name, $"uid mismatch: the provided object specified uid {applied.Metadata.Uid}, and no existing object was found"));
         }
 
-        var result = ServerSideApply.Apply(
-            old, applied, request.Resource.Definition, request.FieldManager, request.Force, subresource, time.GetUtcNow());
+        var result = await FieldOwners.ApplyAsync(request, old, applied, time);
         if (result.Error is not null)
         {
             throw new ApiStatusException(result.Error);
@@ -132,7 +128,7 @@ internal sealed class ChangeReader(TimeProvider time)
         // A configuration names some fields only. The object has the form of every other: a controller that compares templates would else take it for a new one for ever.
         var obj = result.Object!;
         ObjectDecoder.Decode(obj, request.Resource.Definition);
-        if (old is null || subresource is null)
+        if (old is null || request.Info.Subresource.Length == 0)
         {
             return obj;
         }

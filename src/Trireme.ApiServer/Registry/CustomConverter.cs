@@ -1,4 +1,5 @@
 using Trireme.Api;
+using Trireme.Api.Apply;
 using Trireme.Api.Defaulting;
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
@@ -10,7 +11,7 @@ namespace Trireme.ApiServer.Registry;
 /// <summary>
 /// One served version of a custom resource. What is stored gets the defaults that its version has by now; then it is renamed, or converted by the definition's webhook, and pruned.
 /// </summary>
-internal sealed class CustomConverter : IVersionConverter
+internal sealed class CustomConverter : IVersionConverter, IKindVersions
 {
     private const int ObjectsPerCall = 20;
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
@@ -60,6 +61,13 @@ internal sealed class CustomConverter : IVersionConverter
 
         return served;
     }
+
+    /// <inheritdoc/>
+    public SchemaNode? SchemaOf(string apiVersion) => _schemas.GetValueOrDefault(apiVersion)?.Value;
+
+    // Without a webhook nothing is pruned: a field that only one version has keeps its owner on the way through another.
+    ValueTask<ApiDocument[]> IKindVersions.ConvertAsync(ApiDocument[] objects, string apiVersion, CancellationToken cancellationToken) =>
+        HasWebhook ? ConvertAsync(objects, apiVersion, cancellationToken) : new(Array.ConvertAll(objects, o => new ApiDocument(o.Root) { ApiVersion = apiVersion }));
 
     private static ApiObject? WebhookOf(ResourceDefinition resource) => resource.CustomSpec?.Find("conversion", "webhook")?.AsObject();
 

@@ -19,6 +19,16 @@ internal static class ObjectResponse
 
     public static Task WriteAsync(HttpContext http, ApiStatus status) => StatusWriter.WriteAsync(http, status);
 
+    /// <summary>For a client that takes no JSON: refuses a write before it is done whose answer would be this object, if no message can say that.</summary>
+    /// <exception cref="ApiStatusException">406.</exception>
+    public static void DemandAnswerable(ResponseFormat format, ApiDocument obj)
+    {
+        if (format is { TakesJson: false, Protobuf: { } shape } && ProtobufAnswer.Encode(InShape(obj, shape)) is null)
+        {
+            format.Json();
+        }
+    }
+
     private static byte[] InShape(ApiDocument obj, ResponseShape shape)
     {
         if (shape == ResponseShape.PartialObjectMetadata)

@@ -24,7 +24,7 @@ namespace Trireme.ApiServer.Registry;
 public sealed partial class ResourceRegistry : IResourceRegistry
 {
     private readonly ConcurrentDictionary<(string Group, string Version, string Plural), RegisteredResource> _resources = new();
-    private volatile IReadOnlyList<ResourceDefinition> _definitions = BuiltInResources.All;
+    private volatile IReadOnlyList<ResourceDefinition> _definitions;
     private readonly IRevisionedStore _store;
     private readonly ResourceRegistryOptions _options;
     private readonly TimeProvider _time;
@@ -49,6 +49,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
     public ResourceRegistry(ResourceRegistryOptions options, IRevisionedStore store, TimeProvider time, ILoggerFactory loggers)
     {
         _options = options;
+        _definitions = [.. BuiltInResources.All, .. options.OptionalResources];
         _store = store;
         _time = time;
         _loggers = loggers;
@@ -65,7 +66,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         _reserve = new StoreReserve(options.StoreSpace, time);
         var lookup = new ResourceLookup(this, store, options.StoreRoot);
         _quotas = new QuotaBook(this, lookup);
-        foreach (var definition in BuiltInResources.All.Where(d => d.Supports("list") && !d.IsComputed))
+        foreach (var definition in _definitions.Where(d => d.Supports("list") && !d.IsComputed))
         {
             Add(definition, StrategyTable.Of(definition, options, this, time));
         }
@@ -181,7 +182,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         }
 
         // Below the built-in groups a Status answers; all others are one unknown path.
-        if (BuiltInResources.All.Any(d => d.Group == info.Group))
+        if (_definitions.Any(d => !d.IsCustom && d.Group == info.Group))
         {
             throw new ApiStatusException(ApiStatus.NotFoundPath());
         }

@@ -1,4 +1,5 @@
 using Trireme.Api;
+using Trireme.Api.Schema;
 
 namespace Trireme.ApiServer.Registry;
 
@@ -22,6 +23,9 @@ public sealed record ResourceRegistryOptions
 
     /// <summary>Admission plugins that run besides those that always do: <c>DenyServiceExternalIPs</c>.</summary>
     public IReadOnlyList<string> AdmissionPlugins { get; init; } = [];
+
+    /// <summary>Those of <see cref="BuiltInResources.Optional"/> that are served.</summary>
+    public IReadOnlyList<ResourceDefinition> OptionalResources { get; init; } = [];
 
     /// <summary>How long an Event is kept after its last change.</summary>
     public TimeSpan EventTtl { get; init; } = TimeSpan.FromHours(1);

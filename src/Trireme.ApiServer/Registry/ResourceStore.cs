@@ -162,7 +162,7 @@ internal sealed partial class ResourceStore(
     {
         var resource = request.Resource;
         var old = attempt.Entry is null ? null : await ReadAsync(request, attempt.Entry);
-        var obj = change(old);
+        var obj = await change(old);
         if (old is null)
         {
             if (request.Info.Subresource.Length > 0 || !resource.Definition.AllowCreateOnUpdate && request.Info.Verb != "patch")
@@ -183,7 +183,7 @@ internal sealed partial class ResourceStore(
         CheckVersion(request, name, obj, old);
         KeepMetadata(request, obj, old);
         ObjectRules.ApplyDefaults(obj, resource.Definition);
-        TrackFields(request, obj, old);
+        await TrackFieldsAsync(request, obj, old);
         var admitted = Admit(request, AdmissionOperation.Update, obj, old);
         await admission.MutateAsync(admitted, request.Cancelled);
         ObjectRules.ApplyDefaults(obj, resource.Definition);
@@ -396,14 +396,10 @@ internal sealed partial class ResourceStore(
     }
 
     /// <summary>An apply has said already who owns what.</summary>
-    private void TrackFields(WriteRequest request, ApiDocument obj, ApiDocument old)
-    {
-        if (!request.IsApply && request.Info.Subresource != "binding" && (old.Metadata.ManagedFields is not null || obj.Metadata.ManagedFields is not null))
-        {
-            var subresource = request.Info.Subresource.Length == 0 ? null : request.Info.Subresource;
-            ServerSideApply.TrackUpdate(old, obj, request.Resource.Definition, request.FieldManager, subresource, time.GetUtcNow());
-        }
-    }
+    private ValueTask TrackFieldsAsync(WriteRequest request, ApiDocument obj, ApiDocument old) =>
+        !request.IsApply && request.Info.Subresource != "binding" && (old.Metadata.ManagedFields is not null || obj.Metadata.ManagedFields is not null)
+            ? FieldOwners.TrackUpdateAsync(request, old, obj, time)
+            : default;
 
     /// <summary>A status never asks for anything new, whatever annotations come with it.</summary>
     private static void CountGeneration(WriteRequest request, ApiDocument obj, ApiDocument old)

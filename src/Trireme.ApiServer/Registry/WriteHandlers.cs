@@ -29,14 +29,29 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
     public async Task ChangeAsync(WriteRequest request)
     {
         var change = await _changes.ReadAsync(request);
-        var (obj, created) = await store.UpdateAsync(request, request.Info.Name, change);
+        var (obj, created) = await store.UpdateAsync(request, request.Info.Name, request.Format.TakesJson ? change : AnswerableAsync);
         await ObjectResponse.WriteAsync(request.Http, obj, created ? StatusCodes.Status201Created : StatusCodes.Status200OK, request.Resource.Definition.IsCustom);
+
+        async ValueTask<ApiDocument> AnswerableAsync(ApiDocument? newest)
+        {
+            var changed = await change(newest);
+            ObjectResponse.DemandAnswerable(request.Format, changed);
+            return changed;
+        }
     }
 
     public async Task DeleteAsync(WriteRequest request)
     {
         var options = await DeleteOptions.ReadAsync(request.Http);
-        var (obj, deleted) = await store.DeleteAsync(request, request.Info.Name, options);
+        var (obj, deleted) = await store.DeleteAsync(request, request.Info.Name, options, request.Format.TakesJson ? null : (_, marked) =>
+        {
+            if (marked.Metadata.IsTerminating || request.Resource.Definition.ReturnsDeletedObject)
+            {
+                ObjectResponse.DemandAnswerable(request.Format, marked);
+            }
+
+            return new([]);
+        });
         if (request.Resource.Definition is { Group: "batch", Kind: "Job" } && options.PropagationPolicy is null)
         {
             request.Warn("child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this warning");
@@ -68,6 +83,13 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
             }
         }
 
+        // What cannot be answered must not be done.
+        var protobuf = ProtobufShape.For(request.Format, cache.Resource);
+        var isProtobuf = protobuf is not null && selected.TrueForAll(entry => protobuf.Encode(entry) is not null);
+        using var json = isProtobuf
+            ? null
+            : new ShapeWriter(request.Format.Json(), cache.Resource, request.Resource.Tables, request.Http.Request.Query["includeObject"].ToString(), time, isList: true);
+
         var parallel = new ParallelOptions { MaxDegreeOfParallelism = DeleteWorkers, CancellationToken = request.Cancelled };
         await Parallel.ForEachAsync(selected, parallel, async (entry, _) =>
         {
@@ -80,21 +102,13 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
                 // Deleted, or deleted and made again, by somebody else meanwhile.
             }
         });
-        await WriteDeletedAsync(request, selected, revision);
+        await (json is null ? protobuf!.TryWriteListAsync(request.Http, selected, revision, continueToken: null, remaining: null) : WriteDeletedAsync(request, json, selected, revision));
     }
 
     /// <summary>Answers with what was deleted, copied from the cached bytes: a namespace may hold more than the server has memory for.</summary>
-    private async Task WriteDeletedAsync(WriteRequest request, List<CacheEntry> deleted, Revision revision)
+    private static async Task WriteDeletedAsync(WriteRequest request, ShapeWriter writer, List<CacheEntry> deleted, Revision revision)
     {
         var http = request.Http;
-        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !request.Resource.Definition.IsCustom);
-        if (ProtobufShape.For(format, request.Resource.Cache.Resource) is { } protobuf && await protobuf.TryWriteListAsync(http, deleted, revision, continueToken: null, remaining: null))
-        {
-            return;
-        }
-
-        var shape = format.Json();
-        using var writer = new ShapeWriter(shape, request.Resource.Cache.Resource, request.Resource.Tables, http.Request.Query["includeObject"].ToString(), time, isList: true);
         http.Response.ContentType = JsonAnswer.ContentType;
         await using var body = new ResponseBody(http.Response.BodyWriter, compress: false, request.Cancelled);
         body.Write(writer.ListHead(revision, continueToken: null, remaining: null));

@@ -44,6 +44,7 @@ internal sealed class WriteRequest
         Info = Info with { Namespace = @namespace ?? "" },
         User = User,
         Resource = Resource,
+        Format = Format,
         DryRun = DryRun,
         FieldValidation = FieldValidation,
         FieldManager = FieldManager,
@@ -54,6 +55,9 @@ internal sealed class WriteRequest
 
     /// <summary>Set by a subresource that has a kind of its own.</summary>
     public AdmissionView? View { get; set; }
+
+    /// <summary>In what the client wants its answer.</summary>
+    public ResponseFormat Format { get; private init; }
 
     /// <summary>Whether everything is checked and nothing is stored.</summary>
     public bool DryRun { get; private init; }
@@ -84,13 +88,14 @@ internal sealed class WriteRequest
         CheckManager(query, options, isApply);
 
         // What cannot be answered must not be done.
-        ResponseFormat.Negotiate(http.Request, hasMessage: !resource.Definition.IsCustom || info.Subresource == "scale");
+        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !resource.Definition.IsCustom || info.Subresource == "scale");
         return new WriteRequest
         {
             Http = http,
             Info = info,
             User = user,
             Resource = resource,
+            Format = format,
             DryRun = ParseDryRun(query["dryRun"].ToString(), options),
             FieldValidation = validation switch
             {

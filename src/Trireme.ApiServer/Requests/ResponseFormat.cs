@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
 using Trireme.ApiServer.Protobuf;
@@ -40,9 +39,11 @@ internal readonly struct ResponseFormat
     /// <param name="request">Has the header, or none.</param>
     /// <param name="hasMessage">Whether the objects have a Protobuf message. Of custom resources only the metadata has one.</param>
     /// <param name="isStream">Whether the answer is a stream of frames.</param>
+    /// <param name="isCollection">Whether the path is one that could be watched.</param>
     /// <exception cref="ApiStatusException">406, when the client accepts nothing that the server can make.</exception>
-    public static ResponseFormat Negotiate(HttpRequest request, bool hasMessage, bool isStream = false) =>
-        Read(request, hasMessage, isStream, hasShapes: true) is var format && (format.TakesJson || format.Protobuf is not null) ? format : throw NotAcceptable(hasMessage, isStream);
+    public static ResponseFormat Negotiate(HttpRequest request, bool hasMessage, bool isStream = false, bool isCollection = false) =>
+        Read(request, hasMessage, isStream, hasShapes: true) is var format && (format.TakesJson || format.Protobuf is not null) ? format
+        : throw (hasMessage && !NamesAnEncoding(request) ? NoRepresentation(isStream || isCollection) : NotAcceptable(hasMessage, isStream));
 
     /// <summary>Whether Protobuf is wanted of what has one shape only: a Status, a review.</summary>
     public static bool PrefersProtobuf(HttpRequest request) => Read(request, hasMessage: true, isStream: false, hasShapes: false).Protobuf is not null;
@@ -58,7 +59,7 @@ internal readonly struct ResponseFormat
         Choice? json = null, protobuf = null;
         foreach (var range in accept.Split(','))
         {
-            if (Choice.Parse(accept[range], isStream) is not { } choice || (!hasShapes && choice.Shape != ResponseShape.Object))
+            if (Choice.Parse(new MediaRange(accept[range]), isStream) is not { } choice || (!hasShapes && choice.Shape != ResponseShape.Object))
             {
                 continue;
             }
@@ -78,6 +79,16 @@ internal readonly struct ResponseFormat
         return new ResponseFormat(json?.Shape, protobuf?.Shape, isStream);
     }
 
+    private static bool NamesAnEncoding(HttpRequest request) =>
+        request.Headers.Accept.ToString().Split(',').Any(type => new MediaRange(type) is { IsWildcard: true } or { Type: "application/json" or "application/yaml" or ProtobufDecoder.MediaType });
+
+    /// <summary>For built-in kinds Kubernetes says this in other words than that a shape cannot be had.</summary>
+    private static ApiStatusException NoRepresentation(bool withStreams) => new(ApiStatus.OfRoute(
+        406,
+        "NotAcceptable",
+        $"Not Acceptable\n\nAvailable representations: application/json, application/yaml, {ProtobufDecoder.MediaType}"
+            + (withStreams ? ", application/json;stream=watch, " + ProtobufDecoder.StreamMediaType : "")));
+
     private static ApiStatusException NotAcceptable(bool hasMessage, bool isStream)
     {
         string[] types = isStream
@@ -87,57 +98,28 @@ internal readonly struct ResponseFormat
     }
 
     /// <summary>One media range that the server can serve.</summary>
-    private readonly record struct Choice(ResponseShape Shape, bool IsProtobuf, float Quality, bool IsWildcard)
+    private readonly record struct Choice(ResponseShape Shape, bool IsProtobuf, (float Quality, bool IsNamed) Rank)
     {
-        /// <summary>The higher quality wins, then the type that is named; of equals the one that came first.</summary>
-        public bool IsBetterThan(Choice? earlier) => earlier is not { } other || Quality > other.Quality || (Quality >= other.Quality && other.IsWildcard && !IsWildcard);
+        public bool IsBetterThan(Choice? earlier) => earlier is not { } other || Rank.CompareTo(other.Rank) > 0;
 
-        public static Choice? Parse(ReadOnlySpan<char> mediaType, bool isStream)
+        public static Choice? Parse(MediaRange range, bool isStream)
         {
-            ReadOnlySpan<char> type = default, kind = default, group = default, version = default;
-            var (first, quality) = (true, 1f);
-            foreach (var range in mediaType.Split(';'))
-            {
-                var part = mediaType[range].Trim();
-                if (first)
-                {
-                    type = part;
-                    first = false;
-                }
-                else if (part.StartsWith("as=", StringComparison.Ordinal))
-                {
-                    kind = part[3..];
-                }
-                else if (part.StartsWith("g=", StringComparison.Ordinal))
-                {
-                    group = part[2..];
-                }
-                else if (part.StartsWith("v=", StringComparison.Ordinal))
-                {
-                    version = part[2..];
-                }
-                else if (part.StartsWith("q=", StringComparison.Ordinal))
-                {
-                    quality = float.TryParse(part[2..], CultureInfo.InvariantCulture, out var given) ? given : 0;
-                }
-            }
-
             // YAML is made of the JSON at the very end, by the RenderingStage; it has no frames, so watches cannot have it.
-            var isWildcard = type is "application/*" or "*/*";
-            if (!isWildcard && type is not ("application/json" or ProtobufDecoder.MediaType) && (isStream || type is not "application/yaml"))
+            if (!range.IsWildcard && range.Type is not ("application/json" or ProtobufDecoder.MediaType) && (isStream || range.Type is not "application/yaml"))
             {
                 return null;
             }
 
-            ResponseShape? shape = kind switch
+            ResponseShape? shape = range.Kind switch
             {
                 "" => ResponseShape.Object,
-                _ when group is not "meta.k8s.io" || version is not "v1" => null,
+                _ when range.Group is not "meta.k8s.io" || range.Version is not "v1" => null,
                 "Table" => ResponseShape.Table,
                 "PartialObjectMetadata" or "PartialObjectMetadataList" => ResponseShape.PartialObjectMetadata,
                 _ => null,
             };
-            return shape is null || (quality <= 0 && type is ProtobufDecoder.MediaType) ? null : new Choice(shape.Value, type is ProtobufDecoder.MediaType, quality, isWildcard);
+            var isProtobuf = range.Type is ProtobufDecoder.MediaType;
+            return shape is null || (range.Rank.Quality <= 0 && isProtobuf) ? null : new Choice(shape.Value, isProtobuf, range.Rank);
         }
     }
 }

@@ -35,14 +35,32 @@ public sealed partial class Re2
     public Regex Regex => _linear.Value;
 
     /// <summary>Null when it is no regular expression.</summary>
-    public static Re2? Parse(string pattern)
+    public static Re2? Parse(string pattern) => Parse(pattern, out _);
+
+    /// <summary>Null when it is no regular expression; <paramref name="error"/> then says why, in Go's words for the common mistakes.</summary>
+    public static Re2? Parse(string pattern, out string error)
     {
+        error = "error parsing regexp: expression too large";
         try
         {
             return pattern.Length > MaxLength ? null : new Re2(new Regex(Translate(pattern), RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture, TimeSpan.FromSeconds(2)));
         }
-        catch (ArgumentException)
+        catch (ArgumentException e)
         {
+            var why = (e as RegexParseException)?.Error switch
+            {
+                RegexParseError.InsufficientClosingParentheses => "missing closing )",
+                RegexParseError.InsufficientOpeningParentheses => "unexpected )",
+                RegexParseError.UnterminatedBracket => "missing closing ]",
+                RegexParseError.QuantifierAfterNothing => "missing argument to repetition operator",
+                RegexParseError.NestedQuantifiersNotParenthesized => "invalid nested repetition operator",
+                RegexParseError.ReversedCharacterRange => "invalid character class range",
+                RegexParseError.ReversedQuantifierRange => "invalid repeat count",
+                RegexParseError.UnrecognizedEscape => "invalid escape sequence",
+                RegexParseError.UnescapedEndingBackslash => "trailing backslash at end of expression",
+                _ => "invalid or unsupported Perl syntax",
+            };
+            error = $"error parsing regexp: {why}: `{pattern}`";
             return null;
         }
     }

@@ -180,6 +180,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--service-account-issuer", $"https://kubernetes.default.svc.{config.ClusterDomain}",
         "--service-cluster-ip-range", config.ServiceCidr,
         "--namespace-max-bytes", (config.EtcdQuotaBytes / 8).ToString(System.Globalization.CultureInfo.InvariantCulture),
+        .. config.RuntimeConfig is { } beta ? ["--runtime-config", beta] : Array.Empty<string>(),
         "--proxy-client-cert-file", Pki(ServerCertificates.FrontProxyClient + ".crt"),
         "--proxy-client-key-file", Pki(ServerCertificates.FrontProxyClient + ".key"),
         "--requestheader-client-ca-file", Pki("front-proxy-ca.crt"),

@@ -1,9 +1,12 @@
+using System.CommandLine;
 using System.Globalization;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Schema;
 using Trireme.ApiServer;
 using Trireme.ApiServer.Registry;
 using Trireme.Audit.Page;
 using Trireme.Audit.Reading;
+using Trireme.Component.Flags;
 using Trireme.Component.Metrics;
 using Trireme.Output;
 using Trireme.Primitives;
@@ -25,6 +28,7 @@ internal static class ApiServerProcess
             NodePortMin = min,
             NodePortMax = max,
             AdmissionPlugins = options.EnabledAdmissionPlugins,
+            OptionalResources = SwitchedOn(options.RuntimeConfig),
             NamespaceBytesMax = options.NamespaceBytesMax,
             StoreSpace = space,
         };
@@ -34,6 +38,22 @@ internal static class ApiServerProcess
         {
             Page = get => new PageHandler(new LivePicture(new ClusterReader(get, time) { WithEvents = true }.ReadAsync, time)).HandleAsync,
         };
+    }
+
+    /// <summary>The flag for <see cref="ApiServerOptions.RuntimeConfig"/>.</summary>
+    public static Option<string[]> RuntimeConfigFlag() =>
+        ComponentFlags.List("--runtime-config", "Beta kinds to serve: storagemigration.k8s.io/v1beta1=true, certificates.k8s.io/v1beta1=true (ClusterTrustBundles)");
+
+    private static IReadOnlyList<ResourceDefinition> SwitchedOn(IReadOnlyList<string> runtimeConfig)
+    {
+        try
+        {
+            return BuiltInResources.SwitchedOn(runtimeConfig);
+        }
+        catch (FormatException e)
+        {
+            throw new UsageException(e.Message);
+        }
     }
 
     private static ResourceRegistry CreateRegistry(ResourceRegistryOptions options, IRevisionedStore store, ILoggerFactory loggers, TimeProvider time)

@@ -14,6 +14,23 @@ public sealed class ServerSideApplyTests
     private const string Web = """{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"d","namespace":"n","labels":{"a":"1"}},"spec":{"replicas":3,"template":{"spec":{"containers":[{"name":"c","image":"x:1","ports":[{"containerPort":80}]}]}}}}""";
 
     [Fact]
+    public void Twice_as_many_made_up_owners_cost_twice_as_much_and_not_four_times()
+    {
+        Cost(10);
+        Assert.InRange(Cost(1000), 0, 3 * Cost(500));
+
+        static long Cost(int owners)
+        {
+            var obj = ApiDocument.Parse(Web);
+            obj.Metadata.ManagedFields = new ApiArray(Enumerable.Range(0, owners).Select(i => ApiNode.Parse($$"""{"manager":"m{{i}}","operation":"Update","fieldsV1":{"f:x{{i}}":{} } }""")));
+            var before = GC.GetAllocatedBytesForCurrentThread();
+            ServerSideApply.TrackCreate(obj, s_deployments, "me", s_now);
+            Assert.Equal(10, obj.Metadata.ManagedFields!.Count);
+            return GC.GetAllocatedBytesForCurrentThread() - before;
+        }
+    }
+
+    [Fact]
     public void The_first_apply_creates_the_object_and_owns_what_it_names()
     {
         var created = Apply(null, Web, "me");

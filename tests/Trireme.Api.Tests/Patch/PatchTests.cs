@@ -30,6 +30,7 @@ public sealed class PatchTests
     [InlineData("""[{"op":"remove","path":"/a/0"},{"op":"add","path":"/x~1y","value":{}}]""", """{"a":[2],"x/y":{}}""")]
     [InlineData("""[{"op":"test","path":"/a/0","value":1},{"op":"replace","path":"/a","value":null}]""", """{"a":null}""")]
     [InlineData("""[{"op":"copy","from":"/a","path":"/b"},{"op":"move","from":"/a/1","path":"/c"}]""", """{"a":[1],"b":[1,2],"c":2}""")]
+    [InlineData("""[{"op":"replace","path":"/b","value":1}]""", """{"a":[1,2],"b":1}""")]
     public void Json_patch_applies(string patch, string expected)
     {
         var target = ApiNode.Parse("""{"a":[1,2]}""");
@@ -40,8 +41,9 @@ public sealed class PatchTests
 
     [Theory]
     [InlineData("""[{"op":"test","path":"/a/0","value":2}]""", "testing value /a/0 failed: test failed")]
-    [InlineData("""[{"op":"remove","path":"/b"}]""", "remove operation does not apply: doc is missing path: \"/b\": missing value")]
-    [InlineData("""[{"op":"replace","path":"/b","value":1}]""", "replace operation does not apply: doc is missing key: /b: missing value")]
+    [InlineData("""[{"op":"remove","path":"/b"}]""", "error in remove for path: '/b': Unable to remove nonexistent key: b: missing value")]
+    [InlineData("""[{"op":"remove","path":"/b/c"}]""", "remove operation does not apply: doc is missing path: \"/b/c\": missing value")]
+    [InlineData("""[{"op":"replace","path":"/a/2","value":1}]""", "replace operation does not apply: doc is missing key: /a/2: missing value")]
     [InlineData("""[{"op":"add","path":"/b/c","value":1}]""", "add operation does not apply: doc is missing path: \"/b/c\": missing value")]
     [InlineData("""[{"op":"jump","path":"/b"}]""", "Unexpected kind: jump")]
     public void Json_patch_that_does_not_apply_says_why(string patch, string message)

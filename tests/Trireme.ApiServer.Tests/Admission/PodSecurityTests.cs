@@ -79,5 +79,44 @@ public sealed class PodSecurityTests
         Assert.StartsWith("299 - \"would violate PodSecurity", Assert.Single(api.Warnings), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("baseline", "containers: [{name: a, livenessProbe: {httpGet: {host: other}}}]", "v1.33", "v1.34", "probe or lifecycle host")]
+    [InlineData("baseline", "securityContext: {sysctls: [{name: net.ipv4.tcp_rmem}]}", "v1.32", "v1.31", "forbidden sysctls")]
+    [InlineData("baseline", "securityContext: {seLinuxOptions: {type: container_engine_t}}", "v1.99", "v1.30", "seLinuxOptions")]
+    [InlineData("baseline", "hostUsers: false, containers: [{name: a, securityContext: {procMount: Unmasked}}]", "latest", "v1.34", "procMount")]
+    [InlineData("restricted", "hostUsers: false, securityContext: {runAsUser: 0}", "v1.35", "v1.34", "runAsUser=0")]
+    [InlineData("restricted", "securityContext: {runAsUser: 0}", "v1.22", "v1.23", "runAsUser=0")]
+    [InlineData("restricted", "securityContext: {runAsNonRoot: true}, containers: [{name: a}]", "v1.7", "v1.8", "allowPrivilegeEscalation")]
+    [InlineData("restricted", "securityContext: {runAsNonRoot: true}, containers: [{name: a, securityContext: {allowPrivilegeEscalation: false}}]", "v1.18", "v1.19", "seccompProfile")]
+    public void A_level_is_what_it_was_in_the_version_that_is_named(string level, string spec, string allowedBy, string refusedBy, string why)
+    {
+        var pod = YamlDocuments.Parse($"spec: {{{spec}}}").Root;
+        Assert.Empty(new PodSecurityLevel(level, allowedBy).Findings(pod));
+        Assert.StartsWith(why, Assert.Single(new PodSecurityLevel(level, refusedBy).Findings(pod)), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Who_tightens_a_namespace_hears_of_the_pods_that_are_there()
+    {
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        const string Pods = "/api/v1/namespaces/default/pods";
+        Task<Answer> MakeAsync(string name) => api.MakeAsync(Pods, $"{{metadata: {{name: {name}}}, spec: {{containers: [{{name: c, image: i, livenessProbe: {{tcpSocket: {{host: h, port: 1}}}}}}]}}}}");
+        Task<Answer> EnforceAsync(string version) => api.MergeAsync(
+            "/api/v1/namespaces/default", $$"""{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":"baseline","pod-security.kubernetes.io/enforce-version":"{{version}}"} } }""");
+        Assert.Contains("must be \"latest\" or \"v1.x\"", (await EnforceAsync("1.33")).Demand(422).Message, StringComparison.Ordinal);
+        (await EnforceAsync("v1.33")).Demand();
+        await api.GetAsync(Pods); // waits for the caches
+        (await MakeAsync("a")).Demand(201);
+        (await MakeAsync("b")).Demand(201);
+        await api.GetAsync(Pods);
+
+        (await EnforceAsync("v1.34")).Demand();
+
+        Assert.Equal(2, api.Warnings.Count);
+        Assert.EndsWith("a (and 1 other pod): probe or lifecycle host\"", api.Warnings[1], StringComparison.Ordinal);
+        await api.GetAsync(Pods);
+        Assert.Contains("baseline:v1.34", (await MakeAsync("c")).Demand(403).Message, StringComparison.Ordinal);
+    }
+
     private static PodSecurityPod Pod(string spec) => new(null, YamlDocuments.ParseAll($"spec: {{{spec}}}")[0].Root.GetObject("spec"));
 }

@@ -79,7 +79,7 @@ public sealed class ImpersonationTests
 
         var agent = new UserInfo("system:serviceaccount:ns:agent", "", [], new Dictionary<string, IReadOnlyList<string>> { [ServiceAccountTokenAuthenticator.NodeNameKey] = ["n1"] });
         var context = new RequestContext { Info = RequestInfoFactory.Create(http), User = agent, Authorizer = authorizer, Draining = default, AuditId = "" };
-        await new ImpersonationStage(authorizer, (_, _) => Task.CompletedTask).InvokeAsync(http, context);
+        await new ImpersonationStage(authorizer, (_, _) => new(() => { }), (_, _) => Task.CompletedTask).InvokeAsync(http, context);
         Assert.Empty(http.Request.Headers);
         return context;
     }

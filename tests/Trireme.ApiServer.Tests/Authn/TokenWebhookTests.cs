@@ -73,6 +73,20 @@ public sealed class TokenWebhookTests : IAsyncDisposable
         Assert.NotNull((await tokens.AuthenticateAsync("of-ann", [], default)).User);
     }
 
+    [Fact]
+    public async Task A_no_is_forgotten_long_before_a_yes()
+    {
+        var tokens = Open(seconds: 120);
+        foreach (var passed in (int[])[0, 9, 1])
+        {
+            _time.Advance(TimeSpan.FromSeconds(passed));
+            await tokens.AuthenticateAsync("of-ann", [], default);
+            await tokens.AuthenticateAsync("wrong", [], default);
+        }
+
+        Assert.Equal(["of-ann", "wrong", "wrong"], _hook.Asked.Select(asked => asked.Find("spec", "token")!.AsString()));
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _harness.DisposeAsync();
@@ -80,9 +94,9 @@ public sealed class TokenWebhookTests : IAsyncDisposable
         await _store.DisposeAsync();
     }
 
-    private BearerTokenAuthenticator Open() => new([], _time)
+    private BearerTokenAuthenticator Open(int seconds = 5) => new([], _time)
     {
         Outside = new WebhookTokenAuthenticator(
-            new(_hook.WriteKubeconfig(_harness.PathOf("hook.conf"))) { CacheTtl = TimeSpan.FromSeconds(5) }, ["api"], new MetricsRegistry(), _time, NullLogger.Instance),
+            new(_hook.WriteKubeconfig(_harness.PathOf("hook.conf"))) { CacheTtl = TimeSpan.FromSeconds(seconds) }, ["api"], new MetricsRegistry(), _time, NullLogger.Instance),
     };
 }

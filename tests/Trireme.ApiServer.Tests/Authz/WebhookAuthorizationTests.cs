@@ -10,6 +10,7 @@ using Trireme.Component.Certificates;
 using Trireme.Component.Metrics;
 using Trireme.Primitives;
 using Trireme.Storage.InMemory;
+using Trireme.TestKit;
 using Authorization = Trireme.ApiServer.Requests.Authorization;
 
 namespace Trireme.ApiServer.Tests.Authz;
@@ -176,6 +177,24 @@ public sealed class WebhookAuthorizationTests : IAsyncDisposable
     [InlineData(Usual, "{type: Webhook, name: a}", "required when type=Webhook")]
     public void A_wrong_file_is_named_with_its_fault(string settings, string others, string why) =>
         Assert.Contains(why, Assert.Throws<ConfigurationException>(() => Open(settings, others)).Message, StringComparison.Ordinal);
+
+    [Fact]
+    public async Task A_webhook_that_hangs_holds_only_so_many_threads()
+    {
+        var (authorizer, question) = (Open(Usual), new AuthorizationAttributes { User = new("friend"), Verb = "get", Path = "/x" });
+        _hook.Code = StandInWebhook.Silence;
+        var held = Enumerable.Range(0, 32).Select(_ => AskOnAThread()).ToList();
+        await Eventually.HoldsAsync(() => _hook.Asked.Count == held.Count, "all of them wait");
+
+        Assert.Equal(AuthorizationDecision.Deny, (await AskOnAThread().WaitAsync(Eventually.Limit)).Decision);
+        Assert.Equal(held.Count, _hook.Asked.Count);
+        _time.Advance(TimeSpan.FromSeconds(30));
+        await Task.WhenAll(held);
+        _hook.Code = 200;
+        Assert.True((await AskOnAThread()).IsAllowed);
+
+        Task<Authorization> AskOnAThread() => Task.Factory.StartNew(() => authorizer.Authorize(question), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    }
 
     public async ValueTask DisposeAsync()
     {

@@ -26,10 +26,22 @@ public sealed class RulesAndVersionsTests
     [InlineData(Numbers + ", x-kubernetes-validations: [{rule: self.c > 0}]", "undefined field 'c'")]
     [InlineData("properties: {l: {type: array, items: {type: string}, x-kubernetes-validations: [{rule: 'self.all(x, self.all(y, x.contains(y)))'}]}}", "exceeds budget")]
     [InlineData(Numbers + ", oneOf: [{properties: {a: {default: 1}}}]", "must be undefined to be structural")]
+    [InlineData("properties: {s: {type: string, pattern: '^(?!a)'}}", "error parsing regexp: invalid or unsupported Perl syntax")]
+    [InlineData("properties: {s: {type: string, pattern: '(a'}}", "error parsing regexp: missing closing ): `(a`")]
     public async Task A_schema_that_cannot_work_is_refused(string spec, string why)
     {
         await using var api = new RegistryHarness();
         Assert.Contains(why, (await DefineAsync(api, Version("v1", spec))).Demand(422).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Null_is_in_no_enum()
+    {
+        await using var api = new RegistryHarness();
+        (await DefineAsync(api, Version("v1", "properties: {a: {type: string, nullable: true, enum: [x]}, b: {type: string, nullable: true}}"))).Demand();
+
+        (await api.MakeAsync(Things, "{metadata: {name: t}, spec: {a: null}}")).Demand(422);
+        (await api.MakeAsync(Things, "{metadata: {name: t}, spec: {b: null}}")).Demand(201);
     }
 
     [Fact]

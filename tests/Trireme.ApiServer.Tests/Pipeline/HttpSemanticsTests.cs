@@ -86,7 +86,7 @@ public sealed class HttpSemanticsTests : IAsyncLifetime
         request.Headers.Accept.Add(new MediaTypeWithQualityHeaderValue("application/yaml"));
         using var answer = await _admin.SendAsync(request, Cancelled);
         Assert.Equal("application/yaml", answer.Content.Headers.ContentType!.MediaType);
-        Assert.StartsWith("kind: Namespace\napiVersion: v1\n", await answer.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
+        Assert.StartsWith("apiVersion: v1\nkind: Namespace\nmetadata:\n  creationTimestamp:", await answer.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -43,12 +43,15 @@ public sealed class OwnConditionsTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_review_names_the_owner_of_its_question()
+    public async Task A_review_names_the_owner_of_its_question_and_no_other()
     {
         using var admin = _harness.Admin(await _harness.StartAsync(_store));
-        var review = await MakeAsync(admin, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews?fieldManager=me", """{"spec":{"resourceAttributes":{"verb":"get"}}}""");
+        var review = await MakeAsync(admin, "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews?fieldManager=me", """
+            {"metadata":{"managedFields":[{"manager":"made-up","operation":"Update","apiVersion":"v1","fieldsType":"FieldsV1","fieldsV1":{"f:x":{}}}]},
+            "spec":{"resourceAttributes":{"verb":"get"}}}
+            """);
 
-        Assert.Equal("me", review.Find("metadata", "managedFields")?[0]?["manager"]?.AsString());
+        Assert.Equal("me", Assert.Single(review.Find("metadata", "managedFields")!.AsArray()!)["manager"]?.AsString());
     }
 
     [Fact]

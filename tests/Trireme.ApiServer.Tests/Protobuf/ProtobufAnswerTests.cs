@@ -16,6 +16,7 @@ namespace Trireme.ApiServer.Tests.Protobuf;
 public sealed class ProtobufAnswerTests : IAsyncLifetime
 {
     private const string Json = "application/json";
+    private const string Yaml = "application/yaml";
     private const string Only = ProtobufDecoder.MediaType;
     private const string Both = Only + "," + Json;
     private const string Metadata = Only + ";as=PartialObjectMetadata;g=meta.k8s.io;v=v1," + Json;
@@ -42,6 +43,7 @@ public sealed class ProtobufAnswerTests : IAsyncLifetime
     {
         (string Accept, string Type)[] cases =
         [
+            (Yaml + ";q=0.1," + Json, Json), (Json + ";q=0.1," + Yaml, Yaml), ("*/*," + Yaml, Yaml), (Yaml + ";q=0,*/*", Json),
             (Only, Only), (Both, Only), (Only + ", */*", Only), ("*/*, " + Only, Only), (Json + ";q=0.5," + Only, Only),
             (Json + "," + Only, Json), (Only + ";q=0.5," + Json, Json), ("*/*", Json), (Only + ";as=Table;g=meta.k8s.io;v=v1," + Json, Json),
         ];
@@ -178,6 +180,38 @@ public sealed class ProtobufAnswerTests : IAsyncLifetime
             Assert.Equal(Json, answer.Type);
             Assert.Contains("novelty", answer.Body.ToString(), StringComparison.Ordinal);
             Assert.Equal(406, (await AskAsync("GET", path, Only)).Code);
+        }
+
+        // What cannot be answered is not done.
+        const string Account = "/api/v1/namespaces/kube-node-lease/serviceaccounts/later";
+        var account = """{"kind":"ServiceAccount","apiVersion":"v1","metadata":{"name":"later","namespace":"kube-node-lease"},"novelty":1}"""u8.ToArray();
+        await _store.CommitAsync(new Transaction([], [Operation.Put("/registry/serviceaccounts/kube-node-lease/later", account)]), Cancelled);
+        foreach (var (deleted, kept) in new[] { (Maps, Maps + "/later"), (Account, Account) })
+        {
+            Assert.Equal(406, (await AskAsync("DELETE", deleted, Only)).Code);
+            Assert.Equal(200, (await AskAsync("GET", kept, Json)).Code);
+        }
+
+        Assert.Equal("Status", (await AskAsync("DELETE", Maps + "/later", Only)).Kind);
+        Assert.Equal(404, (await AskAsync("GET", Maps + "/later", Json)).Code);
+    }
+
+    [Fact]
+    public async Task What_cannot_be_had_is_refused_in_the_words_of_Kubernetes()
+    {
+        Assert.EndsWith(Only, await MessageAsync("GET", Maps + "/a", "text/html", "406: Not Acceptable"), StringComparison.Ordinal);
+        Assert.EndsWith(";stream=watch", await MessageAsync("GET", Maps, "text/html", "406: Not Acceptable"), StringComparison.Ordinal);
+        await MessageAsync("GET", "/apis", Json + ";g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList", "only the following media types");
+        await MessageAsync("PATCH", Maps + "/a", Json, "415: Unsupported Media Type");
+        await MessageAsync("GET", Maps + "?continue=x", Json, "invalid continue token: continue key is not valid: illegal base64 data at input byte 0");
+        await MessageAsync("GET", Maps + "/a?limit=x", Json, "configmaps \"a\" not found");
+        Assert.Contains(@"""\x01\\u0001""", await MessageAsync("POST", Maps + "?fieldManager=%01%5Cu0001", Json, "CreateOptions"), StringComparison.Ordinal);
+
+        async Task<string> MessageAsync(string method, string path, string accept, string start)
+        {
+            var message = (await AskAsync(method, path, accept, method == "GET" ? null : "{}")).Body.GetProperty("message").GetString()!;
+            Assert.StartsWith(start, message, StringComparison.Ordinal);
+            return message;
         }
     }
 

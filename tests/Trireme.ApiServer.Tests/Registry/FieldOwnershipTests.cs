@@ -8,6 +8,19 @@ public sealed class FieldOwnershipTests
     private const string Maps = "/api/v1/namespaces/default/configmaps";
 
     [Fact]
+    public async Task An_element_that_its_applier_gives_up_goes_although_another_has_changed_a_field_of_it()
+    {
+        const string Template = "/api/v1/namespaces/default/podtemplates/t";
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        Task<Answer> ApplyContainersAsync(string containers) => api.SendAsync(
+            "PATCH", Template + "?fieldManager=me", $"{{apiVersion: v1, kind: PodTemplate, template: {{spec: {{containers: [{containers}]}}}}}}", "application/apply-patch+yaml");
+        (await ApplyContainersAsync("{name: a, image: i}, {name: b, image: i}")).Demand(201);
+        (await api.SendAsync("PATCH", Template, """[{"op":"replace","path":"/template/spec/containers/1/image","value":"j"}]""", "application/json-patch+json")).Demand();
+
+        Assert.Equal(1, (await ApplyContainersAsync("{name: a, image: i}")).Demand()["template.spec.containers"].GetArrayLength());
+    }
+
+    [Fact]
     public async Task A_create_owns_what_it_set_and_an_update_what_it_changed()
     {
         await using var api = await new RegistryHarness().WithNamespaceAsync();

@@ -197,8 +197,10 @@ internal sealed class AdmissionPolicy
     private ApiStatus Refusal(AdmissionRequest request, PolicyBinding binding, string why, string? reason)
     {
         var message = $"{(_mutations.Length > 0 ? "policy" : "ValidatingAdmissionPolicy")} '{Name}' with binding '{binding.Name}' denied request: {why}";
-        return ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, message) with
+        var forbidden = ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, message);
+        return forbidden with
         {
+            Message = _mutations.Length > 0 ? message : forbidden.Message,
             Code = reason switch { "Forbidden" => 403, "RequestEntityTooLarge" => 413, _ => 422 },
             Reason = _mutations.Length > 0 ? "Invalid" : reason ?? "Invalid",
             Causes = [new StatusCause("", message, "")],

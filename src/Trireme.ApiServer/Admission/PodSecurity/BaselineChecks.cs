@@ -11,23 +11,34 @@ internal static class BaselineChecks
         "AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "MKNOD", "NET_BIND_SERVICE", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT",
     };
 
-    private static readonly HashSet<string> s_sysctls = new(StringComparer.Ordinal)
+    /// <summary>With the minor version since which each is allowed.</summary>
+    private static readonly Dictionary<string, int> s_sysctls = new(StringComparer.Ordinal)
     {
-        "kernel.shm_rmid_forced", "net.ipv4.ip_local_port_range", "net.ipv4.ip_local_reserved_ports", "net.ipv4.ip_unprivileged_port_start",
-        "net.ipv4.ping_group_range", "net.ipv4.tcp_fin_timeout", "net.ipv4.tcp_keepalive_intvl", "net.ipv4.tcp_keepalive_probes",
-        "net.ipv4.tcp_keepalive_time", "net.ipv4.tcp_rmem", "net.ipv4.tcp_syncookies", "net.ipv4.tcp_wmem",
+        ["kernel.shm_rmid_forced"] = 0,
+        ["net.ipv4.ip_local_port_range"] = 0,
+        ["net.ipv4.ip_unprivileged_port_start"] = 0,
+        ["net.ipv4.ping_group_range"] = 0,
+        ["net.ipv4.tcp_syncookies"] = 0,
+        ["net.ipv4.ip_local_reserved_ports"] = 27,
+        ["net.ipv4.tcp_fin_timeout"] = 29,
+        ["net.ipv4.tcp_keepalive_intvl"] = 29,
+        ["net.ipv4.tcp_keepalive_probes"] = 29,
+        ["net.ipv4.tcp_keepalive_time"] = 29,
+        ["net.ipv4.tcp_rmem"] = 32,
+        ["net.ipv4.tcp_wmem"] = 32,
     };
 
     private static readonly string[] s_hostNamespaces = ["hostNetwork", "hostPID", "hostIPC"];
-    private static readonly string[] s_seLinuxTypes = ["", "container_t", "container_init_t", "container_kvm_t", "container_engine_t"];
+    private static readonly string[] s_seLinuxTypes = ["", "container_t", "container_init_t", "container_kvm_t"];
 
     /// <summary>Everything that is forbidden here and, where <paramref name="isRestricted"/>, not more strictly by the next level.</summary>
     public static IEnumerable<string> Run(PodSecurityPod pod, bool isRestricted)
     {
         foreach (var finding in (IEnumerable<string?>)
         [
-            AppArmor(pod), isRestricted ? null : Capabilities(pod), HostNamespaces(pod), isRestricted ? null : HostPaths(pod), HostPorts(pod), ProbeHosts(pod),
-            Privileged(pod), ProcMount(pod), SeLinux(pod), isRestricted ? null : Seccomp(pod), Sysctls(pod), HostProcess(pod),
+            AppArmor(pod), isRestricted && pod.Minor >= 22 ? null : Capabilities(pod), HostNamespaces(pod), isRestricted ? null : HostPaths(pod), HostPorts(pod),
+            pod.Minor >= 34 ? ProbeHosts(pod) : null, Privileged(pod), pod.HasOwnUsers && !isRestricted ? null : ProcMount(pod), SeLinux(pod),
+            pod.Minor < 19 ? SeccompAnnotations(pod) : isRestricted ? null : Seccomp(pod), Sysctls(pod), HostProcess(pod),
         ])
         {
             if (finding is not null)
@@ -107,7 +118,7 @@ internal static class BaselineChecks
         List<string> bad = [];
         foreach (var options in pod.Containers.Select(PodSecurityPod.ContextOf).Prepend(pod.Context).Select(c => c.GetObject("seLinuxOptions")).OfType<ApiObject>())
         {
-            if (options.GetString("type") is { } type && !s_seLinuxTypes.Contains(type))
+            if (options.GetString("type") is { } type && !s_seLinuxTypes.Contains(type) && (type != "container_engine_t" || pod.Minor < 31))
             {
                 bad.Add($"type \"{type}\"");
             }
@@ -138,9 +149,22 @@ internal static class BaselineChecks
             : null;
     }
 
+    /// <summary>How a profile was chosen before there was a field for it.</summary>
+    private static string? SeccompAnnotations(PodSecurityPod pod)
+    {
+        var keys = pod.Containers.Select(c => "container.seccomp.security.alpha.kubernetes.io/" + c.GetString("name")).Append("seccomp.security.alpha.kubernetes.io/pod");
+        List<string> bad =
+        [
+            .. keys.Distinct().Order(StringComparer.Ordinal).Select(key => (Key: key, Profile: pod.Annotations.GetString(key)))
+                .Where(a => a.Profile is not (null or "runtime/default" or "docker/default") && !a.Profile.StartsWith("localhost/", StringComparison.Ordinal))
+                .Select(a => $"{a.Key}=\"{a.Profile}\""),
+        ];
+        return bad.Count == 0 ? null : $"seccompProfile (forbidden annotation{(bad.Count == 1 ? "" : "s")} {string.Join(", ", bad)})";
+    }
+
     private static string? Sysctls(PodSecurityPod pod)
     {
-        List<string> bad = [.. (pod.Context.GetArray("sysctls")?.Objects ?? []).Select(s => s.GetString("name") ?? "").Where(n => !s_sysctls.Contains(n))];
+        List<string> bad = [.. (pod.Context.GetArray("sysctls")?.Objects ?? []).Select(s => s.GetString("name") ?? "").Where(n => !s_sysctls.TryGetValue(n, out var since) || since > pod.Minor)];
         return bad.Count == 0 ? null : $"forbidden sysctls ({string.Join(", ", bad)})";
     }
 

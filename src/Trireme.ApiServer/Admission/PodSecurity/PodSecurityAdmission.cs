@@ -6,14 +6,14 @@ using Trireme.ApiServer.Requests;
 namespace Trireme.ApiServer.Admission.PodSecurity;
 
 /// <summary>
-/// Pods keep to the level that their namespace's labels <c>pod-security.kubernetes.io/enforce</c> and <c>/warn</c> name; without a label nothing is demanded.
-/// Workloads are never refused, since only their pods do harm, but their authors are warned of both.
+/// Pods keep to the level that their namespace's label <c>pod-security.kubernetes.io/enforce</c> names; <c>/warn</c> tells their authors, <c>/audit</c> the audit log.
+/// Without a label nothing is demanded. Workloads are never refused, since only their pods do harm, but their authors are warned of what will be.
 /// </summary>
-/// <remarks>https://kubernetes.io/docs/concepts/security/pod-security-admission/. There is one version of each level, the newest.</remarks>
-internal sealed class PodSecurityAdmission(ResourceLookup lookup) : IAdmissionPlugin
+/// <remarks>https://kubernetes.io/docs/concepts/security/pod-security-admission/</remarks>
+internal sealed class PodSecurityAdmission(ResourceLookup lookup, IResourceReader reader) : IAdmissionPlugin
 {
-    private const string Prefix = "pod-security.kubernetes.io/";
-    private static readonly string[] s_levels = ["privileged", "baseline", "restricted"];
+    private const string Prefix = PodSecurityLevel.Prefix;
+    private const int PodsChecked = 3000;
 
     /// <inheritdoc/>
     public string Name => "PodSecurity";
@@ -29,6 +29,7 @@ internal sealed class PodSecurityAdmission(ResourceLookup lookup) : IAdmissionPl
         if (request.IsCore("namespaces"))
         {
             CheckLabels(request, obj);
+            WarnOfExistingPods(request, obj);
             return;
         }
 
@@ -39,16 +40,26 @@ internal sealed class PodSecurityAdmission(ResourceLookup lookup) : IAdmissionPl
             return;
         }
 
-        var pod = new PodSecurityPod(template.GetObject("metadata"), template.GetObject("spec"));
-        var enforced = Find(found, "enforce", pod, unknown: "restricted");
-        if (isPod && enforced is not null)
+        var enforce = PodSecurityLevel.Of(found, "enforce");
+        if (isPod)
         {
-            throw new ApiStatusException(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, "violates PodSecurity " + enforced));
+            request.Annotate(Prefix + "enforce-policy", enforce.ToString());
         }
 
-        if ((Find(found, "warn", pod, unknown: "privileged") ?? enforced) is { } warning)
+        if (PodSecurityLevel.Of(found, "audit").Violation(template) is { } audited)
         {
-            request.Warn("would violate PodSecurity " + warning);
+            request.Annotate(Prefix + "audit-violations", "would violate " + audited);
+        }
+
+        var enforced = enforce.Violation(template);
+        if (isPod && enforced is not null)
+        {
+            throw new ApiStatusException(ApiStatus.Forbidden(request.Resource.GroupResource, request.Name, "violates " + enforced));
+        }
+
+        if ((PodSecurityLevel.Of(found, "warn").Violation(template) ?? enforced) is { } warning)
+        {
+            request.Warn("would violate " + warning);
         }
     }
 
@@ -67,40 +78,53 @@ internal sealed class PodSecurityAdmission(ResourceLookup lookup) : IAdmissionPl
         _ => null,
     };
 
-    /// <summary>What of the pod is against the namespace's level; null for nothing.</summary>
-    private static string? Find(ApiDocument @namespace, string mode, PodSecurityPod pod, string unknown)
+    /// <summary>A new level ends no pod, but none of these would be made again. With a dry run people learn that beforehand.</summary>
+    private void WarnOfExistingPods(AdmissionRequest request, ApiDocument obj)
     {
-        if (@namespace.Metadata.GetLabel(Prefix + mode) is not { Length: > 0 } level)
+        var (level, former) = (PodSecurityLevel.Of(obj, "enforce"), PodSecurityLevel.Of(request.OldObject, "enforce"));
+        if (request.OldObject is null || level == former || level.Name == "privileged" || (former.Name == "restricted" && former.Version == level.Version))
         {
-            return null;
+            return;
         }
 
-        // Nobody can write an unknown level any more; one that is there must not open what it was to close.
-        level = s_levels.Contains(level) ? level : unknown;
-        List<string> findings = level switch
+        var pods = reader.List("", "pods", request.Name);
+        if (pods.Count > PodsChecked)
         {
-            "restricted" => [.. BaselineChecks.Run(pod, isRestricted: true), .. RestrictedChecks.Run(pod)],
-            "baseline" => [.. BaselineChecks.Run(pod, isRestricted: false)],
-            _ => [],
-        };
-        var version = @namespace.Metadata.GetLabel($"{Prefix}{mode}-version") is { Length: > 0 } given ? given : "latest";
-        return findings.Count == 0 ? null : $"\"{level}:{version}\": {string.Join(", ", findings)}";
+            request.Warn($"new PodSecurity enforce level only checked against the first {PodsChecked} of {pods.Count} existing pods");
+        }
+
+        var alike = pods.Take(PodsChecked)
+            .GroupBy(pod => string.Join(", ", level.Findings(ApiDocument.Parse(pod.Json.Span).Root).Select(finding => finding.Split(" (")[0]).Distinct()), pod => pod.Name)
+            .Where(group => group.Key.Length > 0)
+            .Select(group => $"{group.First()}{(group.Count() - 1) switch { 0 => "", 1 => " (and 1 other pod)", var others => $" (and {others} other pods)" }}: {group.Key}")
+            .ToList();
+        if (alike.Count > 0)
+        {
+            request.Warn($"existing pods in namespace \"{request.Name}\" violate the new PodSecurity enforce level \"{level}\"");
+            alike.ForEach(request.Warn);
+        }
     }
 
     private static void CheckLabels(AdmissionRequest request, ApiDocument obj)
     {
         List<FieldError> errors = [];
-        foreach (var mode in (string[])["enforce", "warn", "audit"])
+        foreach (var mode in (string[])["enforce", "audit", "warn"])
         {
-            if (obj.Metadata.GetLabel(Prefix + mode) is { } level && !s_levels.Contains(level) && level != request.OldObject?.Metadata.GetLabel(Prefix + mode))
-            {
-                errors.Add(FieldError.Invalid(FieldPath.Of("metadata", "labels").Key(Prefix + mode), level, "must be one of privileged, baseline, restricted"));
-            }
+            Check(Prefix + mode, PodSecurityLevel.IsName, "must be one of privileged, baseline, restricted");
+            Check($"{Prefix}{mode}-version", PodSecurityLevel.IsVersion, "must be \"latest\" or \"v1.x\"");
         }
 
         if (errors.Count > 0)
         {
             throw new ApiStatusException(ApiStatus.Invalid(request.Resource.GroupKind, request.Name, errors));
+        }
+
+        void Check(string label, Func<string, bool> isRight, string detail)
+        {
+            if (obj.Metadata.GetLabel(label) is { } value && !isRight(value) && value != request.OldObject?.Metadata.GetLabel(label))
+            {
+                errors.Add(FieldError.Invalid(FieldPath.Of("metadata", "labels").Key(label), value, detail));
+            }
         }
     }
 }

@@ -4,8 +4,14 @@ namespace Trireme.ApiServer.Admission.PodSecurity;
 
 /// <summary>A pod's spec and annotations, as the checks look at them.</summary>
 /// <remarks>Kubernetes spares a pod that says that it is for Windows the means of confinement that Windows lacks. Every node here runs Linux, whatever a pod says.</remarks>
-internal sealed class PodSecurityPod(ApiObject? metadata, ApiObject? spec)
+internal sealed class PodSecurityPod(ApiObject? metadata, ApiObject? spec, int minor = int.MaxValue)
 {
+    /// <summary>The minor version of Kubernetes by whose standards it is judged.</summary>
+    public int Minor { get; } = minor;
+
+    /// <summary>Whether its root is not the node's, and the standards know of that (KEP-127).</summary>
+    public bool HasOwnUsers => Minor >= 35 && Spec.GetBoolean("hostUsers") == false;
+
     public ApiObject Annotations { get; } = metadata?.GetObject("annotations") ?? [];
 
     public ApiObject Spec { get; } = spec ?? [];

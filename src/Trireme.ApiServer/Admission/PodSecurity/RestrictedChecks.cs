@@ -7,13 +7,16 @@ namespace Trireme.ApiServer.Admission.PodSecurity;
 internal static class RestrictedChecks
 {
     private static readonly HashSet<string> s_volumes =
-        new(StringComparer.Ordinal) { "name", "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "persistentVolumeClaim", "projected", "secret" };
+        new(StringComparer.Ordinal) { "name", "configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "image", "persistentVolumeClaim", "projected", "secret" };
 
     /// <summary>Everything that is not as it must be.</summary>
     public static IEnumerable<string> Run(PodSecurityPod pod)
     {
         foreach (var finding in (IEnumerable<string?>)
-            [PrivilegeEscalation(pod), UnrestrictedCapabilities(pod), DroppedCapabilities(pod), Volumes(pod), NonRoot(pod), RootUser(pod), Seccomp(pod)])
+        [
+            pod.Minor >= 8 ? PrivilegeEscalation(pod) : null, pod.Minor >= 22 ? UnrestrictedCapabilities(pod) : null, pod.Minor >= 22 ? DroppedCapabilities(pod) : null, Volumes(pod),
+            pod.HasOwnUsers ? null : NonRoot(pod), pod.Minor >= 23 && !pod.HasOwnUsers ? RootUser(pod) : null, pod.Minor >= 19 ? Seccomp(pod) : null,
+        ])
         {
             if (finding is not null)
             {

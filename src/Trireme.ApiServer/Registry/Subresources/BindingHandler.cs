@@ -38,7 +38,7 @@ internal sealed class BindingHandler(ResourceStore store, TimeProvider time) : I
         }
 
         request.View = new(admitted => admitted with { Operation = AdmissionOperation.Create, Object = binding, OldObject = null }, Annotate);
-        await store.UpdateAsync(request, name, old => Bind(request, name, node, binding, old));
+        await store.UpdateAsync(request, name, old => new(Bind(request, name, node, binding, old)));
         await ObjectResponse.WriteAsync(http, ApiStatus.Created());
     }
 

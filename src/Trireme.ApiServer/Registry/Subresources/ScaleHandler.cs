@@ -31,7 +31,7 @@ internal sealed class ScaleHandler(ResourceStore store, CacheReads reads) : ISub
             admitted => admitted with { Object = ScaleOf(admitted.Object!, definition), OldObject = ScaleOf(admitted.OldObject!, definition) },
             (scale, scaled) => scaled["spec"] = Scaled(request, scaled, definition, _ => scale).Spec);
         var change = await ReadAsync(request);
-        var (obj, _) = await store.UpdateAsync(request, info.Name, old => Scaled(request, old, definition, change));
+        var (obj, _) = await store.UpdateAsync(request, info.Name, old => new(Scaled(request, old, definition, change)));
         await ObjectResponse.WriteAsync(http, ScaleOf(obj, definition), StatusCodes.Status200OK);
     }
 
@@ -79,6 +79,13 @@ internal sealed class ScaleHandler(ResourceStore store, CacheReads reads) : ISub
 
         var scale = change(ScaleOf(old, definition));
         var wanted = scale.Spec?["replicas"];
+        if (request.Resource.Definition.IsCustom && wanted?.AsInt32() < 0)
+        {
+            // Of a custom resource the place is named that the definition gives.
+            var negative = new FieldError(FieldErrorType.Invalid, definition.SpecReplicasPath, $"Invalid value: {wanted}: should be a non-negative integer");
+            throw new ApiStatusException(ApiStatus.Invalid(request.Resource.Definition.GroupKind, request.Info.Name, [negative]));
+        }
+
         if ((wanted is null ? 0 : wanted.AsInt32()) is not ({ } replicas and >= 0))
         {
             // Also what is no number at all: taken for nothing given, it would end every pod.
