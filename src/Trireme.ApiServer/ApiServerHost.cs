@@ -17,6 +17,7 @@ using Trireme.ApiServer.Discovery;
 using Trireme.ApiServer.FlowControl;
 using Trireme.ApiServer.Health;
 using Trireme.ApiServer.Pipeline;
+using Trireme.ApiServer.Presence;
 using Trireme.ApiServer.Requests;
 using Trireme.ApiServer.ResourceMetrics;
 using Trireme.ApiServer.Settings;

@@ -18,17 +18,17 @@ public sealed class LabHost(LabStore store, LabSpec spec, string program)
 
     /// <summary>Opens a lab that is there.</summary>
     /// <exception cref="LabException">There is none of that name.</exception>
-    public static LabHost Open(string name)
+    public static LabHost Open(string name, TimeProvider time)
     {
-        var store = LabStore.Default();
+        var store = LabStore.Default(time);
         return new LabHost(store, store.Get(name), Environment.ProcessPath!);
     }
 
     /// <summary>Opens a lab that has real machines.</summary>
     /// <exception cref="LabException">There is none of that name, or its nodes are simulated.</exception>
-    public static LabHost OpenReal(string name)
+    public static LabHost OpenReal(string name, TimeProvider time)
     {
-        var lab = Open(name);
+        var lab = Open(name, time);
         return lab.Spec.Simulated
             ? throw new LabException($"lab \"{name}\" has simulated nodes, and no machines that could be broken: build one with 'trireme up --name OTHER' as root, without --simulate-nodes")
             : lab;

@@ -9,16 +9,18 @@ namespace Trireme.Lab;
 /// <remarks>
 /// Not below <see cref="MachineDirectory.DefaultRoot"/>: the host may be a machine of a real cluster too, and neither's removal may touch the other.
 /// </remarks>
-public sealed class LabStore(string root)
+public sealed class LabStore(string root, TimeProvider time)
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The folder that root's labs, or a user's simulated labs, live in.</summary>
-    public static LabStore Default() => new(Environment.GetEnvironmentVariable("TRIREME_LABS") is { Length: > 0 } given
+    private static string DefaultRoot => Environment.GetEnvironmentVariable("TRIREME_LABS") is { Length: > 0 } given
         ? given
         : Environment.IsPrivilegedProcess
             ? "/var/lib/trireme-labs"
-            : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData), "trireme", "labs"));
+            : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData), "trireme", "labs");
+
+    /// <summary>The folder that root's labs, or a user's simulated labs, live in.</summary>
+    public static LabStore Default(TimeProvider time) => new(DefaultRoot, time);
 
     /// <summary>Folder of all labs.</summary>
     public string Root { get; } = Path.GetFullPath(root);
@@ -172,7 +174,7 @@ public sealed class LabStore(string root)
             }
             catch (IOException) when (attempt < 600)
             {
-                await Task.Delay(s_poll, TimeProvider.System, cancellationToken);
+                await Task.Delay(s_poll, time, cancellationToken);
             }
             catch (IOException)
             {
@@ -183,7 +185,7 @@ public sealed class LabStore(string root)
 
     /// <summary>Keeps other commands from building or removing the same lab at the same time.</summary>
     /// <exception cref="LabException">Another command does.</exception>
-    public async Task<IDisposable> LockLabAsync(string lab, TimeProvider time, CancellationToken cancellationToken)
+    public async Task<IDisposable> LockLabAsync(string lab, CancellationToken cancellationToken)
     {
         for (var attempt = 0; ; attempt++)
         {

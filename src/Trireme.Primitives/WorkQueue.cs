@@ -117,15 +117,6 @@ public sealed class WorkQueue<T> : IDisposable
         }
     }
 
-    /// <summary>How often the key failed since it was last forgotten.</summary>
-    public int Failures(T key)
-    {
-        lock (_lock)
-        {
-            return _failures.GetValueOrDefault(key);
-        }
-    }
-
     /// <summary>The next key, which belongs to the caller until <see cref="Done"/>. Any number of workers may wait.</summary>
     /// <exception cref="ChannelClosedException">The queue was shut down and is empty.</exception>
     public async ValueTask<T> GetAsync(CancellationToken cancellationToken)

@@ -40,7 +40,7 @@ public interface IHostTools
 }
 
 /// <summary>The real host.</summary>
-public sealed partial class HostTools(ILogger<HostTools> logger) : IHostTools
+public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
 {
     private static readonly string[] s_settings =
     [
@@ -81,7 +81,7 @@ public sealed partial class HostTools(ILogger<HostTools> logger) : IHostTools
         {
             if (!_flowsFailed)
             {
-                LogFlowsFailed(complaint);
+                logger.LogWarning("UDP flows to backends that are gone are not forgotten: {Reason}", complaint);
             }
 
             _flowsFailed = true;
@@ -115,7 +115,7 @@ public sealed partial class HostTools(ILogger<HostTools> logger) : IHostTools
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
-                LogSettingFailed(setting, e.Message);
+                logger.LogWarning("Failed to write {Setting}: {Reason}", setting, e.Message);
             }
         }
     }
@@ -157,10 +157,4 @@ public sealed partial class HostTools(ILogger<HostTools> logger) : IHostTools
             ? (null, text)
             : ((await errors).Split('\n').FirstOrDefault(l => l.Length > 0) ?? $"{program} ended with exit code {process.ExitCode}", text);
     }
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Failed to write {Setting}: {Reason}")]
-    private partial void LogSettingFailed(string setting, string reason);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "UDP flows to backends that are gone are not forgotten: {Reason}")]
-    private partial void LogFlowsFailed(string reason);
 }

@@ -20,7 +20,7 @@ namespace Trireme.Proxy;
 /// Before the first list from the API arrives the state from disk is applied, so that a node that restarts while no API server can be reached
 /// serves as it did before.
 /// </remarks>
-public sealed partial class Proxier(
+public sealed class Proxier(
     ProxyOptions options, IInformerFactory informers, IHostTools host, IEventRecorder events, TimeProvider time, ILogger<Proxier> logger)
 {
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(1);
@@ -56,7 +56,7 @@ public sealed partial class Proxier(
         await LeadToLocalDnsAsync(cancellationToken);
         if (await _saved.RestoreAsync(cancellationToken) is { } restored)
         {
-            LogRestored(restored);
+            logger.LogInformation("Restored the last known rules and routes from disk: {Result}", restored);
         }
 
         await _routes.ReadAsync(cancellationToken);
@@ -76,7 +76,7 @@ public sealed partial class Proxier(
             s_syncs.Record(time.GetElapsedTime(began).TotalSeconds);
             if (complaint is not null && complaint != last)
             {
-                LogSyncFailed(complaint);
+                logger.LogWarning("Failed to sync, will retry: {Reason}", complaint);
             }
 
             // What cannot be done (a route to a gateway that is not there) is tried again ever less often; changes do not wait for that.
@@ -160,7 +160,7 @@ public sealed partial class Proxier(
         if (options.NodeLocalDns
             && (await host.ApplyRoutesAsync(NodeLocalDns.Route, cancellationToken) ?? await host.ApplyRulesAsync(NodeLocalDns.Script(options.ClusterCidr), cancellationToken)) is { } complaint)
         {
-            LogNoLocalDns(complaint);
+            logger.LogWarning("Pods cannot be led to this node's DNS server, and ask the replicas: {Reason}", complaint);
         }
     }
 
@@ -168,14 +168,14 @@ public sealed partial class Proxier(
     {
         if (_applied is not null && !await host.HasRulesAsync(cancellationToken))
         {
-            LogLost("rules");
+            logger.LogWarning("Somebody else has changed the {What} of this node: they are made again", "rules");
             await LeadToLocalDnsAsync(cancellationToken);
             _applied = null;
         }
 
         if (await _routes.ReadAsync(cancellationToken))
         {
-            LogLost("routes");
+            logger.LogWarning("Somebody else has changed the {What} of this node: they are made again", "routes");
         }
     }
 
@@ -193,7 +193,7 @@ public sealed partial class Proxier(
             }
 
             _unsaved = true;
-            LogApplied(count, script.Length);
+            logger.LogDebug("Applied rules of {Count} service ports in {Bytes} bytes", count, script.Length);
         }
 
         _applied = wanted;
@@ -267,19 +267,4 @@ public sealed partial class Proxier(
             _dirty.Release();
         }
     }
-
-    [LoggerMessage(Level = LogLevel.Debug, Message = "Applied rules of {Count} service ports in {Bytes} bytes")]
-    private partial void LogApplied(int count, int bytes);
-
-    [LoggerMessage(Level = LogLevel.Information, Message = "Restored the last known rules and routes from disk: {Result}")]
-    private partial void LogRestored(string result);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Somebody else has changed the {What} of this node: they are made again")]
-    private partial void LogLost(string what);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Pods cannot be led to this node's DNS server, and ask the replicas: {Reason}")]
-    private partial void LogNoLocalDns(string reason);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Failed to sync, will retry: {Reason}")]
-    private partial void LogSyncFailed(string reason);
 }

@@ -22,7 +22,7 @@ namespace Trireme.Scheduler;
 /// (1) to (6) run one pod at a time and wait for nothing; so throughput is bound by how many bindings the API takes. If this process dies before (7) nothing has
 /// happened; if it dies during (7) the API knows whether the pod is bound, and the next leader reads it there.
 /// </remarks>
-internal sealed partial class ScheduleOne(
+internal sealed class ScheduleOne(
     SchedulingFramework framework,
     SchedulingQueue queue,
     SchedulerCache cache,
@@ -43,7 +43,7 @@ internal sealed partial class ScheduleOne(
     private int _nextStartNodeIndex;
 
     /// <summary>The cluster as the last cycle saw it.</summary>
-    public Snapshot Snapshot => _snapshot;
+    internal Snapshot Snapshot => _snapshot;
 
     public void Dispose() => _bindings.Dispose();
 
@@ -398,7 +398,7 @@ internal sealed partial class ScheduleOne(
             }
             catch (Exception exception) when (exception is not OperationCanceledException)
             {
-                LogPreemptionFailed(exception, victim.ToString(), pod.ToString());
+                logger.LogWarning(exception, "Pod {Victim} was not evicted in favor of pod {Pod}", victim.ToString(), pod.ToString());
 
                 // Without the eviction nobody will tell the queue that there is room: forget the nomination and start over.
                 framework.Nominator.Remove(pod.Uid);
@@ -412,7 +412,7 @@ internal sealed partial class ScheduleOne(
     private async Task HandleFaultAsync(QueuedPodInfo queued, string message, Exception? cause, CancellationToken cancellationToken)
     {
         metrics.Failed();
-        LogFault(cause, queued.Pod.ToString(), message);
+        logger.LogWarning(cause, "Pod {Pod} could not be scheduled and will be tried again: {Reason}", queued.Pod.ToString(), message);
         queued.UnschedulablePlugins = new HashSet<string>();
         if (queue.AddUnschedulable(queued))
         {
@@ -437,22 +437,13 @@ internal sealed partial class ScheduleOne(
         }
         catch (Exception exception) when (exception is not OperationCanceledException)
         {
-            LogStatusFailed(exception, pod.ToString());
+            logger.LogInformation(exception, "Status of pod {Pod} was not updated", pod.ToString());
         }
         catch (OperationCanceledException)
         {
             // The next leader will say it again.
         }
     }
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Pod {Pod} could not be scheduled and will be tried again: {Reason}")]
-    private partial void LogFault(Exception? exception, string pod, string reason);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Pod {Victim} was not evicted in favor of pod {Pod}")]
-    private partial void LogPreemptionFailed(Exception exception, string victim, string pod);
-
-    [LoggerMessage(Level = LogLevel.Information, Message = "Status of pod {Pod} was not updated")]
-    private partial void LogStatusFailed(Exception exception, string pod);
 
     /// <summary>Reasons of the PodScheduled condition.</summary>
     private static class PodReason

@@ -8,7 +8,7 @@ namespace Trireme.Storage.Etcd;
 /// <summary>One watch of the whole cluster feeding every watch of this store; begins with the first of them.</summary>
 /// <remarks>One stream per API server instead of one per resource: less work for etcd, one thing to resume, and every follower knows at any time
 /// how far the store has come, which etcd's own progress reports cannot say (see <see cref="WatchSession"/>).</remarks>
-internal sealed partial class EtcdFeed(
+internal sealed class EtcdFeed(
     Func<WatchFollower> createFollower,
     Func<CancellationToken, Task<Revision>> readRevision,
     TimeProvider time,
@@ -124,7 +124,7 @@ internal sealed partial class EtcdFeed(
             catch (StoreCompactedException e)
             {
                 // We were away for longer than history is kept. Followers that need what is gone learn it when they ask for it.
-                LogRestarted(head.Value, e.Compacted.Value);
+                logger.LogWarning("Watch was away too long: at revision {Head}, history begins at {Compacted}; starting over", head.Value, e.Compacted.Value);
                 head = await RestartAsync(feed, head);
             }
             catch (Exception e) when (e is OperationCanceledException or ObjectDisposedException && _stop.IsCancellationRequested)
@@ -134,7 +134,7 @@ internal sealed partial class EtcdFeed(
             catch (Exception e)
             {
                 // Every watch of this process hangs on this loop: nothing may end it but the store's end.
-                LogFailed(e);
+                logger.LogError(e, "Watch failed; opening it again");
                 await Task.Delay(s_pause, time, CancellationToken.None);
             }
         }
@@ -176,10 +176,4 @@ internal sealed partial class EtcdFeed(
             }
         }
     }
-
-    [LoggerMessage(LogLevel.Error, "Watch failed; opening it again")]
-    private partial void LogFailed(Exception exception);
-
-    [LoggerMessage(LogLevel.Warning, "Watch was away too long: at revision {Head}, history begins at {Compacted}; starting over")]
-    private partial void LogRestarted(long head, long compacted);
 }

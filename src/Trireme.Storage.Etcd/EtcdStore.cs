@@ -65,10 +65,10 @@ public sealed class EtcdStore : IRevisionedStore
     }
 
     /// <summary>The member in use, if there is one now.</summary>
-    public Uri? MemberInUse => _pool.Current?.Member.Endpoint;
+    internal Uri? MemberInUse => _pool.Current?.Member.Endpoint;
 
     /// <summary>Where members are looked for; changes with the cluster when <see cref="EtcdOptions.FollowMembers"/> is set.</summary>
-    public IReadOnlyList<Uri> Members => _pool.Endpoints;
+    internal IReadOnlyList<Uri> Members => _pool.Endpoints;
 
     /// <inheritdoc/>
     public async ValueTask<GetResult> GetAsync(

@@ -8,7 +8,7 @@ namespace Trireme.Storage.Etcd;
 /// <summary>Removes the markers of clients that died without removing them.</summary>
 /// <remarks>A marker that did not change for a whole round, by our own clock, is idle: a commit is in flight for seconds only. A live client that
 /// finds its idle marker gone puts it again. No clocks are compared.</remarks>
-internal sealed partial class LaneSweeper(
+internal sealed class LaneSweeper(
     FailoverCaller caller, CommitLanes lanes, TimeProvider time, ILogger logger)
 {
     private const int DeletesPerTransaction = 100;
@@ -25,7 +25,7 @@ internal sealed partial class LaneSweeper(
             }
             catch (Exception e) when (e is StoreUnavailableException or Grpc.Core.RpcException)
             {
-                LogNotSwept(e);
+                logger.LogDebug(e, "Markers of former clients were not swept");
             }
 
             await Task.Delay(s_round, time, cancellationToken);
@@ -79,7 +79,4 @@ internal sealed partial class LaneSweeper(
 
         return markers.Kvs.ToDictionary(kv => kv.Key, kv => kv.ModRevision);
     }
-
-    [LoggerMessage(LogLevel.Debug, "Markers of former clients were not swept")]
-    private partial void LogNotSwept(Exception exception);
 }

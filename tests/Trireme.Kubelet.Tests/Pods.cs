@@ -54,6 +54,9 @@ internal static class Pods
 
     public static PodRuntimeStatus Runtime(params RuntimeContainer[] containers) => new("uid-1", [Sandbox("s1", 0, true)], [.. containers.OrderByDescending(c => c.Status.CreatedAt)]);
 
+    /// <summary>A pod of which the runtime has nothing.</summary>
+    public static PodRuntimeStatus NoSandbox() => new("uid-1", [], []);
+
     public static Cri.V1.PodSandboxStatus Sandbox(string id, uint attempt, bool ready) => new()
     {
         Id = id,

@@ -149,7 +149,7 @@ public sealed class LabStoreTests : IDisposable
     [Fact]
     public void The_folder_of_labs_goes_with_the_last_of_them()
     {
-        var store = new LabStore(Path.Combine(_folder, "labs")) { Host = new HostWith() };
+        var store = new LabStore(Path.Combine(_folder, "labs"), TimeProvider.System) { Host = new HostWith() };
         store.Create(Plan("one"));
         store.DeleteIfEmpty();
         Assert.True(Directory.Exists(store.FolderOf("one")));
@@ -162,15 +162,15 @@ public sealed class LabStoreTests : IDisposable
 
     [Fact]
     public void Labs_and_a_machine_of_a_real_cluster_keep_apart() =>
-        Assert.False((LabStore.Default().Root + "/").StartsWith(Cluster.MachineDirectory.DefaultRoot + "/", StringComparison.Ordinal));
+        Assert.False((LabStore.Default(TimeProvider.System).Root + "/").StartsWith(Cluster.MachineDirectory.DefaultRoot + "/", StringComparison.Ordinal));
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    private static Task<IDisposable> LockAsync(LabStore store, string lab) => store.LockLabAsync(lab, TimeProvider.System, TestContext.Current.CancellationToken);
+    private static Task<IDisposable> LockAsync(LabStore store, string lab) => store.LockLabAsync(lab, TestContext.Current.CancellationToken);
 
     private static LabPlan Plan(string name) => new(name, 3, 0, 3, Egress: false, Simulated: false);
 
-    private LabStore Store(HostWith? host = null) => new(_folder) { Host = host ?? new HostWith() };
+    private LabStore Store(HostWith? host = null) => new(_folder, TimeProvider.System) { Host = host ?? new HostWith() };
 
     private sealed class HostWith : IHostNetwork
     {

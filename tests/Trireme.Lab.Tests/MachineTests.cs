@@ -12,7 +12,7 @@ public sealed class MachineTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        var store = new LabStore(_folder);
+        var store = new LabStore(_folder, TimeProvider.System);
         var spec = new LabPlan($"t{Environment.ProcessId}", Servers: 3, Workers: 0, Zones: 3, Egress: false, Simulated: false).Lay(LabAddresses.MaxIndex);
         _lab = new LabHost(store, spec, "/bin/true");
         Directory.CreateDirectory(store.FolderOf(spec.Name));

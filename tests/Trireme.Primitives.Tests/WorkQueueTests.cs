@@ -91,7 +91,6 @@ public sealed class WorkQueueTests
     {
         using var queue = new WorkQueue<string>(_time, TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(8));
         Assert.Equal([1, 2, 4, 8, 8], Enumerable.Range(0, 5).Select(_ => PauseOfNext(queue)));
-        Assert.Equal(5, queue.Failures("a"));
         queue.Forget("a");
         Assert.Equal(1, PauseOfNext(queue));
     }

@@ -105,7 +105,7 @@ public partial class SourceRulesTests
         Assert.Equal(place.Length == 0 ? [] : [place], stated);
     }
 
-    /// <summary>Who takes the system's clock himself cannot be tested with another. Two have it as a default, and the lab waits by it for other processes.</summary>
+    /// <summary>Who takes the system's clock himself cannot be tested with another. The model of the store, which no program runs, has it as a default.</summary>
     [Fact]
     public void Only_the_executable_chooses_the_clock()
     {
@@ -113,8 +113,13 @@ public partial class SourceRulesTests
             .Where(f => !Checkout.Relative(f).StartsWith("src/Trireme/", StringComparison.Ordinal) && File.ReadAllText(f).Contains("TimeProvider.System", StringComparison.Ordinal))
             .Select(f => Path.GetFileName(f));
 
-        Assert.Empty(choosers.Except(["InMemoryStore.cs", "ResponseBody.cs", "LabStore.cs"]));
+        Assert.Empty(choosers.Except(["InMemoryStore.cs"]));
     }
+
+    /// <summary>A message stands where it is said.</summary>
+    [Fact]
+    public void There_is_one_way_to_log() =>
+        Assert.Empty(Checkout.Sources("src").Where(f => File.ReadAllText(f).Contains("LoggerMessage", StringComparison.Ordinal)).Select(Checkout.Relative));
 
     [Fact]
     public void The_program_says_the_version_of_its_packages()

@@ -49,7 +49,7 @@ public sealed class CacheEntry
     /// <summary>Labels, read once when the object entered the cache.</summary>
     public LabelPairs Labels { get; }
 
-    /// <summary>Values of the resource's selectable fields, in the order of <see cref="ObjectIndexer.FieldPaths"/>.</summary>
+    /// <summary>Values of the resource's selectable fields, in the order of <see cref="CachedResource.FieldPaths"/>.</summary>
     internal string[] Fields { get; }
 
     /// <summary>Bytes of the object's Protobuf message, once a list has counted them: a list says its length first. Zero before.</summary>

@@ -3,16 +3,6 @@ using Trireme.Storage;
 
 namespace Trireme.ApiServer.Cacher;
 
-/// <summary>Why the server ends a watch by itself.</summary>
-internal enum WatchEnd
-{
-    /// <summary>It lagged behind by more than <see cref="WatchCache.WatcherQueueMax"/> events.</summary>
-    TooSlow,
-
-    /// <summary>The cache had to list the store again.</summary>
-    Relisted,
-}
-
 /// <summary>
 /// One client's watch: a filter and a bounded queue of events that are shared with all other watchers of the resource.
 /// </summary>
@@ -84,16 +74,6 @@ internal sealed class CacheWatcher : IDisposable
         return _queue.Writer.TryWrite(new WatcherEvent(WatchEventType.Bookmark, null, revision));
     }
 
-    /// <summary>Ends the watch after what is queued already.</summary>
-    public void End(WatchEnd reason)
-    {
-        Ended = reason;
-        Stop();
-    }
-
-    /// <summary>Why the server ended the watch; null while it has not.</summary>
-    public WatchEnd? Ended { get; private set; }
-
     /// <summary>Called when the client has not read what was queued a good while after the end: whoever waits for it holds all that in memory.</summary>
     public Action? Abandoned { get; set; }
 
@@ -123,7 +103,7 @@ internal sealed class CacheWatcher : IDisposable
     /// <summary>Waits until there is an event; false when the watch has ended. Allocates nothing, which a token would change: use <see cref="Stop"/>.</summary>
     public ValueTask<bool> WaitAsync() => _queue.Reader.WaitToReadAsync(CancellationToken.None);
 
-    /// <summary>Ends the watch from the client's side, or because its time is up.</summary>
+    /// <summary>Ends the watch after what is queued already: the client is gone or too slow, its time is up, or the cache lists anew.</summary>
     public void Stop()
     {
         if (_queue.Writer.TryComplete())

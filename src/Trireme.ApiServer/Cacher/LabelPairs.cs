@@ -10,8 +10,6 @@ public readonly struct LabelPairs
 
     public static LabelPairs None { get; } = new([]);
 
-    public int Count => _pairs.Length / 2;
-
     public bool TryGetValue(string key, [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out string? value)
     {
         for (var i = 0; i < _pairs.Length; i += 2)

@@ -14,19 +14,15 @@ internal sealed class ObjectFilter
     private readonly LabelRequirements _labels;
     private readonly FieldCondition[] _fields;
 
-    private ObjectFilter(string? @namespace, LabelRequirements labels, FieldCondition[] fields, string? name)
+    private ObjectFilter(string? @namespace, LabelRequirements labels, FieldCondition[] fields)
     {
         _namespace = @namespace;
         _labels = labels;
         _fields = fields;
-        Name = name;
     }
 
     /// <summary>Whether every object of the namespace is selected.</summary>
     public bool MatchesAll => _fields.Length == 0 && _labels.MatchesEverything;
-
-    /// <summary>The one name that can match; null when there is no such demand.</summary>
-    public string? Name { get; }
 
     /// <summary>Reads the selectors of a list or watch.</summary>
     /// <exception cref="ApiStatusException">A selector is malformed or names a field that cannot be selected.</exception>
@@ -42,8 +38,7 @@ internal sealed class ObjectFilter
         return new ObjectFilter(
             resource.Namespaced && info.Namespace.Length > 0 ? info.Namespace : null,
             labels,
-            [.. fields.Requirements.Select(r => FieldCondition.Of(resource, r))],
-            fields.MetadataName);
+            [.. fields.Requirements.Select(r => FieldCondition.Of(resource, r))]);
     }
 
     /// <summary>Whether the selectors match an object; its namespace is the caller's business.</summary>

@@ -25,15 +25,11 @@ public sealed class ObjectIndexer
     public ObjectIndexer(IReadOnlyList<string> fieldPaths)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(fieldPaths.Count, 64);
-        FieldPaths = fieldPaths;
         _paths = [.. fieldPaths.Select(path => Steps(JsonPath(path)).Select(Encoding.UTF8.GetBytes).ToArray())];
         _defaults = [.. fieldPaths.Select(AbsentValue)];
         _ofEvents = (fieldPaths.ToList().IndexOf("source"), fieldPaths.ToList().IndexOf("reportingComponent"));
         _internedBySpan = _interned.GetAlternateLookup<ReadOnlySpan<char>>();
     }
-
-    /// <summary>Order of <see cref="CacheEntry.Fields"/>.</summary>
-    public IReadOnlyList<string> FieldPaths { get; }
 
     /// <summary>Reads a stored value. Not thread-safe: strings that repeat are shared between objects.</summary>
     /// <exception cref="JsonException">The value is no object of the API.</exception>

@@ -45,27 +45,6 @@ public readonly struct ObjectRange
         return (count, length);
     }
 
-    /// <summary>The first <paramref name="count"/> objects of the range; all of it if there are fewer.</summary>
-    public ObjectRange Take(int count)
-    {
-        var chunks = _snapshot.Chunks;
-        int c = _chunk, i = _index;
-        while (c < chunks.Length && c <= _endChunk)
-        {
-            var to = c == _endChunk ? _endIndex : chunks[c].Items.Length;
-            if (to - i >= count)
-            {
-                return new ObjectRange(_snapshot, _chunk, _index, c, i + count);
-            }
-
-            count -= to - i;
-            c++;
-            i = 0;
-        }
-
-        return this;
-    }
-
     public Enumerator GetEnumerator() => new(this);
 
     /// <summary>Walks the range; may live across awaits.</summary>

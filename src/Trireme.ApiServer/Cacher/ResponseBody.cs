@@ -20,11 +20,8 @@ internal sealed class ResponseBody : IAsyncDisposable
     private Memory<byte> _buffer; // the connection's, of which the first _filled bytes are written
     private int _filled;
 
-    /// <summary>Clock of <see cref="Stalled"/>.</summary>
-    public TimeProvider Time { get; init; } = TimeProvider.System;
-
-    /// <summary>Called when the client has taken nothing for a minute. What waits for it holds memory: versions of objects that everybody else has forgotten.</summary>
-    public Action? Stalled { get; init; }
+    /// <summary>Whom to call when the client has taken nothing for a minute, and by which clock. What waits for it holds memory: versions of objects that everybody else has forgotten.</summary>
+    public (TimeProvider Time, Action Call)? Stalled { get; init; }
 
     /// <param name="writer">The connection.</param>
     /// <param name="compress">Whether what is written is compressed.</param>
@@ -61,12 +58,12 @@ internal sealed class ResponseBody : IAsyncDisposable
         _unflushed = 0;
         HandOver();
         var flush = _writer.FlushAsync(cancellationToken);
-        if (flush.IsCompleted || Stalled is null)
+        if (flush.IsCompleted || Stalled is not { } stalled)
         {
             return IsGoingOn(await flush);
         }
 
-        using var patience = Time.CreateTimer(static stalled => ((Action)stalled!)(), Stalled, s_patience, Timeout.InfiniteTimeSpan);
+        using var patience = stalled.Time.CreateTimer(static call => ((Action)call!)(), stalled.Call, s_patience, Timeout.InfiniteTimeSpan);
         return IsGoingOn(await flush);
     }
 

@@ -71,7 +71,7 @@ public sealed class WatchCache
     public Task Filled => _filled.Task;
 
     /// <summary>Number of watches that are open.</summary>
-    public int WatcherCount
+    internal int WatcherCount
     {
         get
         {
@@ -252,7 +252,7 @@ public sealed class WatchCache
             _ring.Reset(revision);
             foreach (var watcher in _watchers)
             {
-                watcher.End(WatchEnd.Relisted);
+                watcher.Stop();
             }
 
             _watchers.Clear();
@@ -361,7 +361,7 @@ public sealed class WatchCache
 
     private void EndSlow(int index)
     {
-        _watchers[index].End(WatchEnd.TooSlow);
+        _watchers[index].Stop();
         _watchers.RemoveAt(index);
     }
 
@@ -398,7 +398,7 @@ public sealed class WatchCache
             IsRetired = true;
             foreach (var watcher in _watchers)
             {
-                watcher.End(WatchEnd.Relisted);
+                watcher.Stop();
             }
 
             _watchers.Clear();

@@ -29,7 +29,7 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
 
         http.Response.ContentType = frames.ContentType;
         http.Features.Get<Microsoft.AspNetCore.Server.Kestrel.Core.Features.IHttpMinResponseDataRateFeature>()?.MinDataRate = null;
-        await using var body = new ResponseBody(http.Response.BodyWriter, compress: false, http.RequestAborted) { Time = time, Stalled = http.Abort };
+        await using var body = new ResponseBody(http.Response.BodyWriter, compress: false, http.RequestAborted) { Stalled = (time, http.Abort) };
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, context.Draining);
         using var timeout = new CancellationTokenSource(
             options.Timeout ?? DrawTimeout(), time);

@@ -46,7 +46,7 @@ internal sealed class ClusterModel(Inventory inventory)
 
     public ILookup<string?, Workload> WorkloadsIn => field ??= Workloads.ToLookup(w => w.Namespace);
 
-    public IReadOnlyList<Backend> Backends => field ??= [.. Backend.All(this)];
+    public IReadOnlyList<CalledBackend> Backends => field ??= [.. CalledBackend.All(this)];
 
     /// <summary>What answers behind the Service of cluster DNS.</summary>
     public IReadOnlyList<Workload> Dns => field ??= [.. In<Service>(System).Where(s => s.Name is "kube-dns" or "coredns" || s.Label("k8s-app") == "kube-dns").SelectMany(Behind).Distinct()];

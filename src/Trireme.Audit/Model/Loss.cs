@@ -54,7 +54,7 @@ internal sealed class Loss
     /// <summary>Workloads of which no pod would be left.</summary>
     public HashSet<Workload> Down { get; }
 
-    public IReadOnlyList<Backend> Backends { get; }
+    public IReadOnlyList<CalledBackend> Backends { get; }
 
     /// <summary>Once for each pod that would find no room.</summary>
     public IReadOnlyList<Workload> WithoutRoom { get; }

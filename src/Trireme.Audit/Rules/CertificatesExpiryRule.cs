@@ -12,7 +12,7 @@ internal sealed class CertificatesExpiryRule() : Rule(
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
         from certificate in cluster.Machines.Select(m => (What: $"a certificate of {m.Node.Name}", End: m.Facts.CertificatesEnd))
             .Concat(cluster.Inventory.Entry?.Certificates.Select(c => (What: c.Key, End: (DateTimeOffset?)c.Value)) ?? [])
-            .Concat(Backend.Webhooks(cluster).Select(w => (What: $"the authority of webhook {w.Hook.Name}", End: EndOf(w.Hook.ClientConfig?.CaBundle, cluster.Inventory.Now))))
+            .Concat(CalledBackend.Webhooks(cluster).Select(w => (What: $"the authority of webhook {w.Hook.Name}", End: EndOf(w.Hook.ClientConfig?.CaBundle, cluster.Inventory.Now))))
         let days = (certificate.End - cluster.Inventory.Now)?.TotalDays
         where days < 30
         select new Finding(

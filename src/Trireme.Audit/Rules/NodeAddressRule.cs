@@ -11,7 +11,7 @@ internal sealed class NodeAddressRule() : Rule(
     "Whoever is told the address of one node is lost with it. Looked at: the URLs of webhooks, the outside addresses of Services and Ingresses, and the images, variables and arguments of containers.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
-        (from webhook in Backend.Webhooks(cluster)
+        (from webhook in CalledBackend.Webhooks(cluster)
          where webhook.Hook.FailurePolicy != FailurePolicyType.Ignore
          from node in NodesIn(cluster, [webhook.Hook.ClientConfig?.Url])
          select Found(Level.Critical, Subject.Of(webhook.Owner), node, $"the writes that {webhook.Hook.Name} is asked about"))

@@ -10,7 +10,7 @@ internal sealed class WebhookTimeoutRule() : Rule(
     "A webhook that may take 30 s uses up nearly all the time of a request: many clients give up before `failurePolicy: Ignore` comes into play.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
-        from webhook in Backend.Webhooks(cluster)
+        from webhook in CalledBackend.Webhooks(cluster)
         where webhook.Hook.TimeoutSeconds > 29
         group webhook.Hook by webhook.Owner into hooks
         select new Finding(

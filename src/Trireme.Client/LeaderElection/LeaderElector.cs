@@ -33,7 +33,7 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
     private LeaseTerm? _term;
 
     /// <summary>Whether this candidate holds the Lease, as far as it knows.</summary>
-    public bool IsLeader => _isLeader;
+    internal bool IsLeader => _isLeader;
 
     /// <summary>Holder in the record that was seen last; empty when nobody holds it, null before the first look.</summary>
     public string? Holder => Volatile.Read(ref _observed)?.Spec?.HolderIdentity;

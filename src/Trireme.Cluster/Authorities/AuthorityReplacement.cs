@@ -54,7 +54,7 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
             (keys[wanted.Id], keys[signing.Id]) = (made.Pem.PrivateKeyPem, former.Pem.PrivateKeyPem);
             if (name == PkiDirectory.ClusterCa)
             {
-                var (next, now) = (ServiceAccountKeys.Create(), ServiceAccountKeys.Read(pki.Root));
+                var (next, now) = (TokenKeyPair.Create(), TokenKeyPair.Read(pki.Root));
                 (wanted, signing) = (wanted with { TokenKey = next.Public }, signing with { TokenKey = now.Public });
                 (keys[wanted.TokenKeyName], keys[signing.TokenKeyName]) = (next.Private, now.Private);
             }

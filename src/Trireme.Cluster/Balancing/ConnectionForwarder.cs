@@ -40,7 +40,7 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
     private Task _accepting = Task.CompletedTask;
 
     /// <summary>Whether the accept loops run; completes when every address is bound.</summary>
-    public Task Bound => _bound.Task;
+    internal Task Bound => _bound.Task;
 
     private readonly TaskCompletionSource _bound = new(TaskCreationOptions.RunContinuationsAsynchronously);
 

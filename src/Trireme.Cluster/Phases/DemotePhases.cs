@@ -14,7 +14,7 @@ namespace Trireme.Cluster.Phases;
 internal static class DemotePhases
 {
     private static readonly string[] s_workerFiles =
-        ["ca.crt", ServiceAccountKeys.PublicFile, PkiDirectory.PodSecretsKey, .. new[] { ServerCertificates.Kubelet, ServerCertificates.KubeletClient }.SelectMany(c => new[] { c + ".crt", c + ".key" })];
+        ["ca.crt", TokenKeyPair.PublicFile, PkiDirectory.PodSecretsKey, .. new[] { ServerCertificates.Kubelet, ServerCertificates.KubeletClient }.SelectMany(c => new[] { c + ".crt", c + ".key" })];
 
     public static Phase Leave() => new(
         "leave-control-plane",

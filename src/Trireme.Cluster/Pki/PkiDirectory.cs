@@ -55,7 +55,7 @@ public sealed class PkiDirectory(string root, TimeProvider time, ILogger logger)
             EnsureAuthority(name, commonName);
         }
 
-        if (ServiceAccountKeys.Ensure(Root))
+        if (TokenKeyPair.Ensure(Root))
         {
             logger.LogInformation("Made the service-account key");
         }

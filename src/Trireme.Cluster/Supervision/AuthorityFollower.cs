@@ -141,10 +141,10 @@ internal sealed class AuthorityFollower(
             return;
         }
 
-        PrivateFile.Write(_pki.PathOf(ServiceAccountKeys.PublicFile), string.Concat(trusted.Select(t => t.TokenKey)), durable: true);
-        if (signs && ServiceAccountKeys.Read(_pki.Root).Public != trusted[0].TokenKey)
+        PrivateFile.Write(_pki.PathOf(TokenKeyPair.PublicFile), string.Concat(trusted.Select(t => t.TokenKey)), durable: true);
+        if (signs && TokenKeyPair.Read(_pki.Root).Public != trusted[0].TokenKey)
         {
-            PrivateFile.Write(_pki.PathOf(ServiceAccountKeys.PrivateFileName), await channel.GetKeyAsync(trusted[0].TokenKeyName, cancellationToken), durable: true);
+            PrivateFile.Write(_pki.PathOf(TokenKeyPair.PrivateFileName), await channel.GetKeyAsync(trusted[0].TokenKeyName, cancellationToken), durable: true);
         }
     }
 

@@ -98,7 +98,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 ["DOTNET_HOSTBUILDER__RELOADCONFIGONCHANGE"] = "false",
                 [NodeLocalDnsVariable] = config.NodeLocalDns ? config.ClusterDomain : "",
                 [SecretsKeyVariable] = config.KeepsPodSecrets ? Pki(PkiDirectory.PodSecretsKey) : "",
-                [TokenKeysVariable] = Pki(ServiceAccountKeys.PublicFile),
+                [TokenKeysVariable] = Pki(TokenKeyPair.PublicFile),
             },
         };
     }
@@ -175,8 +175,8 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--kubelet-client-certificate", Pki("apiserver-kubelet-client.crt"),
         "--kubelet-client-key", Pki("apiserver-kubelet-client.key"),
         "--kubelet-certificate-authority", Pki("ca.crt"),
-        "--service-account-key-file", Pki(ServiceAccountKeys.PublicFile),
-        "--service-account-signing-key-file", Pki(ServiceAccountKeys.PrivateFileName),
+        "--service-account-key-file", Pki(TokenKeyPair.PublicFile),
+        "--service-account-signing-key-file", Pki(TokenKeyPair.PrivateFileName),
         "--service-account-issuer", $"https://kubernetes.default.svc.{config.ClusterDomain}",
         "--service-cluster-ip-range", config.ServiceCidr,
         "--namespace-max-bytes", (config.EtcdQuotaBytes / 8).ToString(System.Globalization.CultureInfo.InvariantCulture),

@@ -27,25 +27,6 @@ public sealed class SupervisorClient(MachineDirectory directory)
             throw new SupervisorUnavailableException($"No supervisor answers at {directory.SupervisorSocket}: {e.Message}", e);
         }
     }
-
-    /// <summary>Whether a supervisor answers.</summary>
-    public async Task<bool> IsRunningAsync(CancellationToken cancellationToken)
-    {
-        if (!File.Exists(directory.SupervisorSocket))
-        {
-            return false;
-        }
-
-        try
-        {
-            await SendAsync(new SupervisorRequest("list"), cancellationToken);
-            return true;
-        }
-        catch (SupervisorUnavailableException)
-        {
-            return false;
-        }
-    }
 }
 
 /// <summary>The machine's supervisor does not run or does not answer.</summary>

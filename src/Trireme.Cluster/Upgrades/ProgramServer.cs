@@ -24,7 +24,7 @@ internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndP
     private readonly TaskCompletionSource<IPEndPoint> _bound = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Where it listens, once it does.</summary>
-    public Task<IPEndPoint> Bound => _bound.Task;
+    internal Task<IPEndPoint> Bound => _bound.Task;
 
     /// <summary>Serves until cancelled.</summary>
     /// <exception cref="SocketException">The address is in use.</exception>

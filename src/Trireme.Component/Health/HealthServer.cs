@@ -15,7 +15,7 @@ public sealed record HealthServerOptions
 {
     public IPAddress BindAddress { get; init; } = IPAddress.Loopback;
 
-    /// <summary>Port; 0 picks a free one, see <see cref="HealthServer.Port"/>.</summary>
+    /// <summary>Port; 0 picks a free one.</summary>
     public required int Port { get; init; }
 
     /// <summary>HTTPS with a self-signed certificate made in memory, as Kubernetes' components do; false: plain HTTP.</summary>
@@ -33,7 +33,7 @@ public sealed class HealthServer : IAsyncDisposable
     private HealthServer(WebApplication app, int port) => (_app, Port) = (app, port);
 
     /// <summary>The port that it listens on.</summary>
-    public int Port { get; }
+    internal int Port { get; }
 
     /// <summary>Starts to listen.</summary>
     /// <param name="options">Address and transport.</param>

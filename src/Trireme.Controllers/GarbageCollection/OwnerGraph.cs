@@ -34,7 +34,7 @@ internal sealed class OwnerGraph
     private readonly Dictionary<string, Entry> _entries = new(StringComparer.Ordinal);
 
     /// <summary>Number of objects, virtual ones included.</summary>
-    public int Count
+    internal int Count
     {
         get
         {

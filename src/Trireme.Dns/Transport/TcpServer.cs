@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 namespace Trireme.Dns.Transport;
 
 /// <summary>Answers over TCP (RFC 7766): any number of queries per connection, one after another.</summary>
-internal sealed partial class TcpServer : IDisposable
+internal sealed class TcpServer : IDisposable
 {
     private const int MaxConnections = 500;
     private static readonly TimeSpan s_idleTimeout = TimeSpan.FromSeconds(10);
@@ -67,7 +67,7 @@ internal sealed partial class TcpServer : IDisposable
             catch (SocketException exception)
             {
                 // Out of file descriptors, most likely: do not spin.
-                LogFailed(exception);
+                _logger.LogWarning(exception, "TCP connection was not accepted");
                 await Task.Delay(TimeSpan.FromMilliseconds(100), _time, CancellationToken.None);
             }
         }
@@ -106,7 +106,4 @@ internal sealed partial class TcpServer : IDisposable
             // The client is done, too slow, or we are stopping.
         }
     }
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "TCP connection was not accepted")]
-    private partial void LogFailed(Exception exception);
 }

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 namespace Trireme.Dns.Transport;
 
 /// <summary>Answers over UDP. What is in memory is answered where it was received, without a task or an allocation; the rest in the background.</summary>
-internal sealed partial class UdpServer : IDisposable
+internal sealed class UdpServer : IDisposable
 {
     /// <summary>Queries that wait for an upstream; beyond this new ones for which one must be asked fail at once: names of the cluster must not wait behind them.</summary>
     public const int MaxPending = 2000;
@@ -82,7 +82,7 @@ internal sealed partial class UdpServer : IDisposable
             catch (SocketException exception)
             {
                 // For example an ICMP error for an earlier answer, whose client has gone.
-                LogFailed(exception);
+                _logger.LogDebug(exception, "UDP socket failed");
             }
         }
     }
@@ -110,7 +110,4 @@ internal sealed partial class UdpServer : IDisposable
             await _socket.SendToAsync(response.AsMemory(0, length), SocketFlags.None, to, cancellationToken);
         }
     }
-
-    [LoggerMessage(Level = LogLevel.Debug, Message = "UDP socket failed")]
-    private partial void LogFailed(Exception exception);
 }

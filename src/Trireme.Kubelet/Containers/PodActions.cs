@@ -48,10 +48,6 @@ internal sealed record PodActions
     /// <summary>Ephemeral containers that have not run yet. They wait for nothing but a sandbox.</summary>
     public IReadOnlyList<Container> EphemeralContainersToStart { get; init; } = [];
 
-    public bool IsEmpty =>
-        !KillPod && !CreateSandbox && ContainersToKill.Count == 0 && InitContainersToStart.Count == 0 && ContainersToStart.Count == 0
-        && EphemeralContainersToStart.Count == 0;
-
     /// <param name="pod">The pod as it should be.</param>
     /// <param name="runtime">The pod as the runtime has it.</param>
     /// <param name="probes">Results of liveness and startup probes.</param>

@@ -52,8 +52,6 @@ internal sealed record PodRuntimeStatus(
         }
     }
 
-    public static PodRuntimeStatus Empty(string uid) => new(uid, [], []);
-
     /// <summary>The newest container of that name in any sandbox: restart counts and the last state go on from it.</summary>
     public RuntimeContainer? Latest(string name) => Containers.FirstOrDefault(c => c.Name == name);
 

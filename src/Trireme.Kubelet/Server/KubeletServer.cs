@@ -24,7 +24,7 @@ internal sealed class KubeletServer : IAsyncDisposable
     private KubeletServer(WebApplication app) => _app = app;
 
     /// <summary>Port on which it listens.</summary>
-    public int Port => _app.Urls.Select(u => new Uri(u).Port).First();
+    internal int Port => _app.Urls.Select(u => new Uri(u).Port).First();
 
     /// <summary>Starts to listen.</summary>
     /// <exception cref="AddressUnavailableException">The address cannot be bound.</exception>

@@ -15,7 +15,7 @@ namespace Trireme.Kubelet.Streaming;
 /// The runtime speaks SPDY, so that a client that does too is joined to it byte by byte; only a remote command over WebSocket is translated
 /// (<see cref="RemoteCommandBridge"/>). Protocols: https://kubernetes.io/docs/reference/using-api/api-concepts/ and KEP-4006.
 /// </remarks>
-public sealed partial class StreamingEndpoints(ICri cri, TimeProvider time, ILogger<StreamingEndpoints> logger) : IStreamingEndpoints
+public sealed class StreamingEndpoints(ICri cri, TimeProvider time, ILogger<StreamingEndpoints> logger) : IStreamingEndpoints
 {
     private const string ProtocolHeader = "X-Stream-Protocol-Version";
     private const string TunnelPrefix = "SPDY/3.1+";
@@ -56,7 +56,8 @@ public sealed partial class StreamingEndpoints(ICri cri, TimeProvider time, ILog
         }
         catch (Exception e) when (e is IOException or RpcException or CriException or OperationCanceledException or WebSocketException)
         {
-            LogBroken(request.Verb, request.Pod.Metadata.Namespace, request.Pod.Metadata.Name, e.Message);
+            logger.LogDebug(
+                "Streaming session ended early: {Verb} of pod {Namespace}/{Name}: {Reason}", request.Verb, request.Pod.Metadata.Namespace, request.Pod.Metadata.Name, e.Message);
         }
     }
 
@@ -171,7 +172,4 @@ public sealed partial class StreamingEndpoints(ICri cri, TimeProvider time, ILog
         context.Response.ContentType = "text/plain";
         await context.Response.WriteAsync(message, context.RequestAborted);
     }
-
-    [LoggerMessage(Level = LogLevel.Debug, Message = "Streaming session ended early: {Verb} of pod {Namespace}/{Name}: {Reason}")]
-    private partial void LogBroken(StreamingVerb verb, string? @namespace, string? name, string reason);
 }

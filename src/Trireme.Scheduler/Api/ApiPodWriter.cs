@@ -12,7 +12,7 @@ using ConditionStatus = Trireme.Api.Models.Core.V1.ConditionStatus;
 namespace Trireme.Scheduler.Api;
 
 /// <summary>Writes what the scheduler decided to the API.</summary>
-internal sealed partial class ApiPodWriter(IApiClient client, IEventRecorder events, string schedulerName, TimeProvider time, ILogger logger)
+internal sealed class ApiPodWriter(IApiClient client, IEventRecorder events, string schedulerName, TimeProvider time, ILogger logger)
     : IPodWriter
 {
     // A server that fails again and again with this pod is no reason to wait for ever.
@@ -34,7 +34,10 @@ internal sealed partial class ApiPodWriter(IApiClient client, IEventRecorder eve
             await Task.Delay(Backoff.Exponential(s_firstPause, s_longestPause, tries++), time, cancellationToken);
         }
 
-        LogBound(pod.Metadata.Namespace, pod.Metadata.Name, nodeName);
+        if (logger.IsEnabled(LogLevel.Debug))
+        {
+            logger.LogDebug("Pod {Namespace}/{Name} was bound to node {Node}", pod.Metadata.Namespace, pod.Metadata.Name, nodeName);
+        }
 
         // False when it is open whether the pod was bound. Taking that for a no would give the room of a bound pod away: ask again until there is an answer.
         async Task<bool> TryBindAsync()
@@ -91,7 +94,12 @@ internal sealed partial class ApiPodWriter(IApiClient client, IEventRecorder eve
             await client.PatchStatusAsync(new PodStatusPatch(victim, condition), cancellationToken);
             await client.DeleteAsync<Pod>(
                 victim.Metadata.Namespace, victim.Metadata.Name!, new DeleteRequest(PreconditionUid: victim.Metadata.Uid), cancellationToken);
-            LogPreempted(victim.Metadata.Namespace, victim.Metadata.Name, preemptor.Metadata.Namespace, preemptor.Metadata.Name);
+            logger.LogInformation(
+                "Pod {Namespace}/{Name} was evicted in favor of pod {PreemptorNamespace}/{Preemptor}",
+                victim.Metadata.Namespace,
+                victim.Metadata.Name,
+                preemptor.Metadata.Namespace,
+                preemptor.Metadata.Name);
         }
         catch (ApiException exception) when (exception.IsNotFound || exception.IsConflict)
         {
@@ -124,10 +132,4 @@ internal sealed partial class ApiPodWriter(IApiClient client, IEventRecorder eve
 
     public void Record(Pod pod, bool warning, string reason, string action, string message) =>
         events.Event(pod, warning ? "Warning" : "Normal", reason, message);
-
-    [LoggerMessage(Level = LogLevel.Debug, Message = "Pod {Namespace}/{Name} was bound to node {Node}")]
-    private partial void LogBound(string? @namespace, string? name, string node);
-
-    [LoggerMessage(Level = LogLevel.Information, Message = "Pod {Namespace}/{Name} was evicted in favor of pod {PreemptorNamespace}/{Preemptor}")]
-    private partial void LogPreempted(string? @namespace, string? name, string? preemptorNamespace, string? preemptor);
 }

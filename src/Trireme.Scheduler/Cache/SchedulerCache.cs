@@ -83,14 +83,6 @@ internal sealed class SchedulerCache
         }
     }
 
-    public bool IsAssumed(PodInfo pod)
-    {
-        lock (_lock)
-        {
-            return _assumed.Contains(pod.Uid);
-        }
-    }
-
     /// <summary>Whether the pod is counted on a node.</summary>
     public bool Contains(string uid)
     {

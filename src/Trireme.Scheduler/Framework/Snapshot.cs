@@ -24,16 +24,6 @@ internal sealed class Snapshot
 
     public ReadOnlySpan<NodeInfo> NodeSpan => System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_nodes);
 
-    /// <summary>A snapshot of the given nodes, for tests and simulations.</summary>
-    public static Snapshot Of(IEnumerable<NodeInfo> nodes)
-    {
-        var snapshot = new Snapshot();
-        snapshot.Reset(nodes);
-        return snapshot;
-    }
-
-    public NodeInfo? Find(string name) => _index.TryGetValue(name, out var i) ? _nodes[i] : null;
-
     /// <summary>Index in <see cref="Nodes"/>, -1 when there is no such node.</summary>
     public int IndexOf(string name) => _index.TryGetValue(name, out var i) ? i : -1;
 

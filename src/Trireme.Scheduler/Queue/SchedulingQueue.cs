@@ -178,15 +178,6 @@ internal sealed class SchedulingQueue : IDisposable
         }
     }
 
-    /// <summary>As <see cref="PopAsync"/>, null when there is none.</summary>
-    public QueuedPodInfo? TryPop()
-    {
-        lock (_lock)
-        {
-            return TryPopLocked();
-        }
-    }
-
     /// <summary>The pod that was taken out has been bound, or needs no node any more.</summary>
     public void Done(string uid)
     {

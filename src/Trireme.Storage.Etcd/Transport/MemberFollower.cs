@@ -5,7 +5,7 @@ using Trireme.Storage.Etcd.Rpc;
 namespace Trireme.Storage.Etcd.Transport;
 
 /// <summary>Keeps the pool's members those of the cluster: who was told of one when the cluster was young survives its loss.</summary>
-internal sealed partial class MemberFollower(MemberPool pool, EtcdOptions options, TimeProvider time, ILogger logger)
+internal sealed class MemberFollower(MemberPool pool, EtcdOptions options, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_intervalUntilSeen = TimeSpan.FromSeconds(0.5);
@@ -28,7 +28,7 @@ internal sealed partial class MemberFollower(MemberPool pool, EtcdOptions option
                 }
                 catch (RpcException e) when (!cancellationToken.IsCancellationRequested)
                 {
-                    LogNotSeen(session.Member.Endpoint, e.Status.Detail);
+                    logger.LogDebug("Etcd member {Endpoint} did not say who the members are: {Reason}", session.Member.Endpoint, e.Status.Detail);
                 }
                 catch (RpcException)
                 {
@@ -57,7 +57,4 @@ internal sealed partial class MemberFollower(MemberPool pool, EtcdOptions option
             .OfType<Uri>();
         return [.. local.Concat(announced).Distinct()];
     }
-
-    [LoggerMessage(LogLevel.Debug, "Etcd member {Endpoint} did not say who the members are: {Reason}")]
-    private partial void LogNotSeen(Uri endpoint, string reason);
 }

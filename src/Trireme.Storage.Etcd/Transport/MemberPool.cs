@@ -8,7 +8,7 @@ namespace Trireme.Storage.Etcd.Transport;
 /// The members and the one that is in use. The choice is sticky: everything goes to one member until it fails, then to the first other one that
 /// proves itself; there is no automatic way back, which would only be another interruption.
 /// </summary>
-internal sealed partial class MemberPool : IDisposable
+internal sealed class MemberPool : IDisposable
 {
     // Members are probed in their order, a little apart, so that the preferred one wins unless it is slow or gone.
     private static readonly TimeSpan s_stagger = TimeSpan.FromMilliseconds(100);
@@ -97,7 +97,7 @@ internal sealed partial class MemberPool : IDisposable
         }
 
         gone.ForEach(m => m.Dispose());
-        LogMembers(string.Join(", ", endpoints.Select(e => e.Authority)));
+        _logger.LogInformation("Etcd members are {Members}", string.Join(", ", endpoints.Select(e => e.Authority)));
     }
 
     /// <summary>The member in use, or one that has just proved itself; waits until there is one.</summary>
@@ -148,8 +148,8 @@ internal sealed partial class MemberPool : IDisposable
             {
                 _current = null;
                 _first = (Array.IndexOf(_members, session.Member) + 1) % _members.Length;
-                LogAbandoned(
-                    session.Member.Endpoint, reason is null ? "silent" : EtcdErrors.Describe(session.Member.Endpoint, reason));
+                _logger.LogWarning(
+                    "Leaving etcd member {Endpoint}: {Reason}", session.Member.Endpoint, reason is null ? "silent" : EtcdErrors.Describe(session.Member.Endpoint, reason));
             }
         }
 
@@ -239,18 +239,9 @@ internal sealed partial class MemberPool : IDisposable
 
         if (selected is not null)
         {
-            LogSelected(selected.Member.Endpoint);
+            _logger.LogInformation("Using etcd member {Endpoint}", selected.Member.Endpoint);
         }
 
         return selected;
     }
-
-    [LoggerMessage(LogLevel.Information, "Etcd members are {Members}")]
-    private partial void LogMembers(string members);
-
-    [LoggerMessage(LogLevel.Information, "Using etcd member {Endpoint}")]
-    private partial void LogSelected(Uri endpoint);
-
-    [LoggerMessage(LogLevel.Warning, "Leaving etcd member {Endpoint}: {Reason}")]
-    private partial void LogAbandoned(Uri endpoint, string reason);
 }

@@ -13,9 +13,9 @@ internal static class DownCommand
         var name = LabOptions.Name();
         return new Command("down", "Remove a lab: its processes, namespaces, mounts, rules and data") { name }.Runs(async (parsed, cancellationToken) =>
         {
-            var store = LabStore.Default();
+            var store = LabStore.Default(TimeProvider.System);
             var lab = parsed.GetRequiredValue(name);
-            using (await store.LockLabAsync(lab, TimeProvider.System, cancellationToken))
+            using (await store.LockLabAsync(lab, cancellationToken))
             {
                 if (store.FindForRemoval(lab) is { } spec)
                 {

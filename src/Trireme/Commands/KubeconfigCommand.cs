@@ -16,7 +16,7 @@ internal static class KubeconfigCommand
         var server = new Option<string?>("--server") { Description = "Straight to this server instead of the highly available endpoint" };
         return new Command("kubeconfig", "Print the path of a kubeconfig for the lab") { name, server, output }.Runs(async (parsed, cancellationToken) =>
         {
-            var lab = LabHost.Open(parsed.GetRequiredValue(name));
+            var lab = LabHost.Open(parsed.GetRequiredValue(name), TimeProvider.System);
             var path = LabKubeconfig.Refresh(lab);
             if (!File.Exists(path))
             {

@@ -31,7 +31,7 @@ internal static class LabCommand
         var output = LabOptions.Output();
         return new Command("ls", "List machines, their state and components") { name, output }.Runs((parsed, _) =>
         {
-            var lab = LabHost.Open(parsed.GetRequiredValue(name));
+            var lab = LabHost.Open(parsed.GetRequiredValue(name), TimeProvider.System);
             var states = lab.Spec.Machines.Select(m => (Machine: m, IsOn: lab.IsOn(m), Components: lab.Machine(m.Name).Components())).ToList();
             if (parsed.GetValue(output) == "json")
             {
@@ -52,7 +52,7 @@ internal static class LabCommand
         var machine = new Argument<string>("MACHINE");
         var command = new Argument<string[]>("COMMAND") { Description = "Behind --; paths in it are absolute", Arity = ArgumentArity.OneOrMore };
         return new Command("exec", "Run a command on a machine, and end with its exit code") { machine, command, name }.Runs(async (parsed, _) =>
-            (ExitCode)await LabHost.OpenReal(parsed.GetRequiredValue(name)).Machine(parsed.GetRequiredValue(machine)).ExecAsync(parsed.GetRequiredValue(command)));
+            (ExitCode)await LabHost.OpenReal(parsed.GetRequiredValue(name), TimeProvider.System).Machine(parsed.GetRequiredValue(machine)).ExecAsync(parsed.GetRequiredValue(command)));
     }
 
     private static Command Load()
@@ -61,7 +61,7 @@ internal static class LabCommand
         var archive = new Argument<FileInfo>("ARCHIVE") { Description = "Images as 'docker save' writes them, or as an OCI layout" }.AcceptExistingOnly();
         return new Command("load", "Put the images of an archive on every node, without a registry") { archive, name }.Runs(async (parsed, cancellationToken) =>
         {
-            var lab = LabHost.OpenReal(parsed.GetRequiredValue(name));
+            var lab = LabHost.OpenReal(parsed.GetRequiredValue(name), TimeProvider.System);
             foreach (var machine in lab.Spec.Machines.Where(m => !m.Witness))
             {
                 await lab.Machine(machine.Name).LoadImagesAsync(parsed.GetRequiredValue(archive), cancellationToken);
@@ -80,7 +80,7 @@ internal static class LabCommand
         component.Description = string.Join(", ", ComponentProcesses.Names);
         return new Command(verb, description) { machine, component, name }.Runs(async (parsed, cancellationToken) =>
         {
-            var control = LabHost.OpenReal(parsed.GetRequiredValue(name)).Machine(parsed.GetRequiredValue(machine));
+            var control = LabHost.OpenReal(parsed.GetRequiredValue(name), TimeProvider.System).Machine(parsed.GetRequiredValue(machine));
             await control.SignalAsync(parsed.GetValue(component), signal, cancellationToken);
             return ExitCode.Done;
         });
@@ -93,7 +93,7 @@ internal static class LabCommand
         var other = new Argument<string?>("MACHINE2") { Arity = ArgumentArity.ZeroOrOne };
         return new Command(verb, description) { machine, other, name }.Runs(async (parsed, cancellationToken) =>
         {
-            var lab = LabHost.OpenReal(parsed.GetRequiredValue(name));
+            var lab = LabHost.OpenReal(parsed.GetRequiredValue(name), TimeProvider.System);
             var end = parsed.GetValue(other) is { } second ? lab.Spec.Machine(second) : null;
             var begin = lab.Spec.Machine(parsed.GetRequiredValue(machine));
             if (begin == end)
@@ -112,7 +112,7 @@ internal static class LabCommand
         var machine = new Argument<string>("MACHINE");
         return new Command(verb, description) { machine, name }.Runs(async (parsed, cancellationToken) =>
         {
-            await act(LabHost.OpenReal(parsed.GetRequiredValue(name)).Machine(parsed.GetRequiredValue(machine)), cancellationToken);
+            await act(LabHost.OpenReal(parsed.GetRequiredValue(name), TimeProvider.System).Machine(parsed.GetRequiredValue(machine)), cancellationToken);
             return ExitCode.Done;
         });
     }

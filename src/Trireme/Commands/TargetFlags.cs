@@ -55,7 +55,7 @@ internal sealed class TargetFlags
     /// <exception cref="PhaseException">No cluster is known, or a file is not there.</exception>
     public Target Locate(ParseResult parsed)
     {
-        var (given, context, store) = (parsed.GetValue(_kubeconfig), parsed.GetValue(_context), LabStore.Default());
+        var (given, context, store) = (parsed.GetValue(_kubeconfig), parsed.GetValue(_context), LabStore.Default(TimeProvider.System));
         if (parsed.GetValue(_directory) is { } path)
         {
             var directory = new MachineDirectory(Path.GetFullPath(path));
@@ -64,7 +64,7 @@ internal sealed class TargetFlags
 
         if (given is not null || LabOptions.IsNamed(parsed, _lab))
         {
-            return given is null ? Of(LabHost.Open(parsed.GetRequiredValue(_lab))) : new(Existing(given), context);
+            return given is null ? Of(LabHost.Open(parsed.GetRequiredValue(_lab), TimeProvider.System)) : new(Existing(given), context);
         }
 
         var here = new MachineDirectory(MachineDirectory.DefaultRoot);
@@ -79,7 +79,7 @@ internal sealed class TargetFlags
         {
             null => Kubeconfig.InCluster() is null ? throw new PhaseException("No cluster is known here: give --kubeconfig or --data-dir, or run 'trireme up'") : new(null, null),
             var file when file == here.AdminKubeconfig => new(file, context, here),
-            var file when Path.GetFileName(Path.GetDirectoryName(file)) is { } name && LabPlan.IsName(name) && file == store.KubeconfigOf(name) => Of(LabHost.Open(name)),
+            var file when Path.GetFileName(Path.GetDirectoryName(file)) is { } name && LabPlan.IsName(name) && file == store.KubeconfigOf(name) => Of(LabHost.Open(name, TimeProvider.System)),
             var file => new(file, context),
         };
     }

@@ -48,7 +48,7 @@ internal static class UpCommand
             throw new UsageException(e.Message);
         }
 
-        var store = LabStore.Default();
+        var store = LabStore.Default(time);
         var spec = store.Find(name);
         if (!(spec?.Simulated ?? plan.Simulated))
         {
@@ -59,7 +59,7 @@ internal static class UpCommand
             }
         }
 
-        using var guard = await store.LockLabAsync(name, time, cancellationToken);
+        using var guard = await store.LockLabAsync(name, cancellationToken);
         spec = store.Find(name);
         var created = spec is null;
         if (spec is not null)

@@ -44,15 +44,8 @@ public sealed class ObjectSnapshotTests
                 found.Add(entry);
             }
 
-            var few = new List<CacheEntry>();
-            foreach (var entry in range.Take(3))
-            {
-                few.Add(entry);
-            }
-
             return snapshot.Count == model.Count
                 && found.SequenceEqual(wanted)
-                && few.SequenceEqual(wanted.Take(3))
                 && range.Measure() == (wanted.Count, wanted.Sum(e => (long)e.Utf8.Length))
                 && model.All(e => snapshot.Find(e.Key) == e.Value);
         }, iter: 60);

@@ -11,7 +11,7 @@ public sealed class ResponseBodyTests
     {
         var time = new FakeTimeProvider();
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
-        var body = new ResponseBody(pipe.Writer, compress: false, TestContext.Current.CancellationToken) { Time = time, Stalled = () => pipe.Reader.Complete() };
+        var body = new ResponseBody(pipe.Writer, compress: false, TestContext.Current.CancellationToken) { Stalled = (time, () => pipe.Reader.Complete()) };
         body.Write("an event"u8);
         var flush = body.FlushAsync(TestContext.Current.CancellationToken).AsTask();
 

@@ -245,8 +245,8 @@ public sealed class WatchTests
         var abandoned = new List<string>();
         using var stuck = new CacheWatcher(cache.Pods, filter, default, false, time) { Abandoned = () => abandoned.Add("stuck") };
         var finished = new CacheWatcher(cache.Pods, filter, default, false, time) { Abandoned = () => abandoned.Add("finished") };
-        stuck.End(WatchEnd.TooSlow);
-        finished.End(WatchEnd.TooSlow);
+        stuck.Stop();
+        finished.Stop();
         finished.Dispose();
 
         time.Advance(TimeSpan.FromSeconds(59));

@@ -44,7 +44,7 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         second.Pki.EnsureLeaves(ServerCertificates.Of(second.Config));
         var former = CertificateInspection.PublicKeyHash(first.Pki.PathOf("ca.crt"));
         var (authority, recovery) = (File.ReadAllText(first.Pki.PathOf("ca.crt")), RecoveryKey.Of(first.Pki));
-        var formerTokens = ServiceAccountKeys.Read(first.Pki.Root).Public;
+        var formerTokens = TokenKeyPair.Read(first.Pki.Root).Public;
         var header = Base64Url.EncodeToString(Encoding.UTF8.GetBytes($$"""{"kid":"{{TokenKeyId.OfPem(formerTokens)}}"}"""));
         _api.Seed(new Secret
         {
@@ -63,8 +63,8 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         Assert.Equal(former, CertificateInspection.PublicKeyHash(first.Pki.PathOf("ca.crt")));
 
         await FollowAsync(second);
-        Assert.Equal(formerTokens, ServiceAccountKeys.Read(second.Pki.Root).Public);
-        var verifying = File.ReadAllText(second.Pki.PathOf(ServiceAccountKeys.PublicFile));
+        Assert.Equal(formerTokens, TokenKeyPair.Read(second.Pki.Root).Public);
+        var verifying = File.ReadAllText(second.Pki.PathOf(TokenKeyPair.PublicFile));
         await conductor.StepAsync(Token); // the new one signs
         Assert.Contains("token", _api.Peek<Secret>("default", "robot")!.Data!);
         await FollowAsync(first);
@@ -80,8 +80,8 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         Assert.NotEqual(recovery.Id, RecoveryKey.Of(second.Pki).Id);
 
         // The key of tokens was trusted before it signed, and Secrets are left to be filled by it.
-        var tokens = ServiceAccountKeys.Read(second.Pki.Root).Public;
-        Assert.Equal((formerTokens + tokens, tokens), (verifying, ServiceAccountKeys.Read(first.Pki.Root).Public));
+        var tokens = TokenKeyPair.Read(second.Pki.Root).Public;
+        Assert.Equal((formerTokens + tokens, tokens), (verifying, TokenKeyPair.Read(first.Pki.Root).Public));
         await conductor.StepAsync(Token);
         Assert.Empty(_api.Peek<Secret>("default", "robot")!.Data ?? []);
 
@@ -92,7 +92,7 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         await FollowAsync(second);
         await conductor.StepAsync(Token);
         Assert.All(CertificateInventory.Read(second.Directory, second.Config, _time.GetUtcNow()).Entries.Where(e => e.Name != "etcd/ca"), e => Assert.NotEqual("kubernetes", e.Issuer));
-        Assert.Equal(tokens, File.ReadAllText(first.Pki.PathOf(ServiceAccountKeys.PublicFile)));
+        Assert.Equal(tokens, File.ReadAllText(first.Pki.PathOf(TokenKeyPair.PublicFile)));
         Assert.Null(_api.Peek<Secret>("kube-system", "trireme-authorities"));
         await Assert.ThrowsAsync<PhaseException>(() => replacement.AbortAsync(Token));
     }

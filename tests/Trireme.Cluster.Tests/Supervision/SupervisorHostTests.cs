@@ -25,12 +25,25 @@ public sealed class SupervisorHostTests
         await UntilAsync(() => Task.FromResult(log.All.Any(l => l.Contains("control socket", StringComparison.Ordinal))));
         Directory.Delete(directory.SupervisorSocket);
 
-        await UntilAsync(() => new SupervisorClient(directory).IsRunningAsync(stop.Token));
+        await UntilAsync(AnswersAsync);
         var state = await new SupervisorClient(directory).SendAsync(new SupervisorRequest("list"), stop.Token);
         Assert.Contains(state.Faults, f => f.StartsWith("control socket: ", StringComparison.Ordinal));
 
         await stop.CancelAsync();
         await run;
+
+        async Task<bool> AnswersAsync()
+        {
+            try
+            {
+                await new SupervisorClient(directory).SendAsync(new SupervisorRequest("list"), stop.Token);
+                return true;
+            }
+            catch (SupervisorUnavailableException)
+            {
+                return false;
+            }
+        }
 
         async Task UntilAsync(Func<Task<bool>> condition)
         {

@@ -12,7 +12,7 @@ public sealed class PodActionsTests
     [Fact]
     public void A_new_pod_gets_a_sandbox_and_all_containers()
     {
-        var actions = Compute(Pods.Make("a", "b"), PodRuntimeStatus.Empty("uid-1"));
+        var actions = Compute(Pods.Make("a", "b"), Pods.NoSandbox());
 
         Assert.True(actions is { CreateSandbox: true, Attempt: 0, KillPod: false });
         Assert.Equal(["a", "b"], actions.ContainersToStart.Select(c => c.Name));
@@ -23,7 +23,7 @@ public sealed class PodActionsTests
     {
         var pod = Pods.Make("a");
 
-        Assert.True(Compute(pod, Pods.Runtime(Pods.Running(pod.Spec!.Containers![0]))).IsEmpty);
+        AssertNothingToDo(Compute(pod, Pods.Runtime(Pods.Running(pod.Spec!.Containers![0]))));
     }
 
     [Theory]
@@ -128,7 +128,7 @@ public sealed class PodActionsTests
         pod.Spec!.InitContainers = [Pods.Container("i1"), Pods.Container("i2")];
 
         Assert.Equal(["i1"], Compute(pod, Pods.Runtime()).InitContainersToStart.Select(c => c.Name));
-        Assert.True(Compute(pod, Pods.Runtime(Pods.Running(pod.Spec.InitContainers[0]))).IsEmpty);
+        AssertNothingToDo(Compute(pod, Pods.Runtime(Pods.Running(pod.Spec.InitContainers[0]))));
         Assert.Equal(["i2"], Compute(pod, Pods.Runtime(Pods.Exited(pod.Spec.InitContainers[0], 0))).InitContainersToStart.Select(c => c.Name));
         var done = Pods.Runtime(Pods.Exited(pod.Spec.InitContainers[0], 0), Pods.Exited(pod.Spec.InitContainers[1], 0));
         Assert.Equal(["main"], Compute(pod, done).ContainersToStart.Select(c => c.Name));
@@ -152,7 +152,7 @@ public sealed class PodActionsTests
         pod.Spec.InitContainers[0].StartupProbe = new Probe();
         var runtime = Pods.Runtime(Pods.Running(pod.Spec.InitContainers[0]));
 
-        Assert.True(Compute(pod, runtime).IsEmpty);
+        AssertNothingToDo(Compute(pod, runtime));
         _probes[ProbeType.Startup, "proxy-0"] = ProbeResult.Success;
         Assert.Equal(["i1"], Compute(pod, runtime).InitContainersToStart.Select(c => c.Name));
     }
@@ -170,6 +170,11 @@ public sealed class PodActionsTests
         Assert.Equal(["proxy"], actions.InitContainersToStart.Select(c => c.Name));
         Assert.False(actions.KillPod);
     }
+
+    private static void AssertNothingToDo(PodActions actions) => Assert.True(actions is
+    {
+        KillPod: false, CreateSandbox: false, ContainersToKill.Count: 0, InitContainersToStart.Count: 0, ContainersToStart.Count: 0, EphemeralContainersToStart.Count: 0,
+    });
 
     private PodActions Compute(Pod pod, PodRuntimeStatus runtime) => PodActions.Compute(pod, runtime, _probes);
 }

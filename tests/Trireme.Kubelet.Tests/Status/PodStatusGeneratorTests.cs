@@ -13,7 +13,7 @@ public sealed class PodStatusGeneratorTests
     [Fact]
     public void A_new_pod_is_pending_and_its_containers_are_being_created()
     {
-        var status = Generate(Pods.Make("a"), PodRuntimeStatus.Empty("uid-1"));
+        var status = Generate(Pods.Make("a"), Pods.NoSandbox());
 
         Assert.Equal(PodPhase.Pending, status.Phase);
         Assert.Equal("ContainerCreating", status.ContainerStatuses![0].State!.Waiting!.Reason);
@@ -112,7 +112,7 @@ public sealed class PodStatusGeneratorTests
         var pod = Pods.Make("a");
         pod.Spec!.HostNetwork = true;
 
-        Assert.Equal("10.99.0.1", Generate(pod, PodRuntimeStatus.Empty("uid-1")).PodIP);
+        Assert.Equal("10.99.0.1", Generate(pod, Pods.NoSandbox()).PodIP);
     }
 
     [Fact]
@@ -135,7 +135,7 @@ public sealed class PodStatusGeneratorTests
         pod.Spec!.RestartPolicy = "Never";
         var ended = Generate(pod, Pods.Runtime(Pods.Exited(pod.Spec.Containers![0], 0)));
 
-        var later = Generate(pod, PodRuntimeStatus.Empty("uid-1"), ended);
+        var later = Generate(pod, Pods.NoSandbox(), ended);
 
         Assert.Equal((PodPhase.Succeeded, 0), (later.Phase, later.ContainerStatuses![0].State!.Terminated!.ExitCode));
     }
@@ -157,7 +157,7 @@ public sealed class PodStatusGeneratorTests
     {
         var pod = Pods.Make("a");
         pod.Metadata.DeletionTimestamp = Pods.Noon;
-        var input = new PodStatusInput(PodRuntimeStatus.Empty("uid-1"), null, new Dictionary<string, WaitingReason>(), _probes, ["10.99.0.1"], _ => null, Pods.Noon);
+        var input = new PodStatusInput(Pods.NoSandbox(), null, new Dictionary<string, WaitingReason>(), _probes, ["10.99.0.1"], _ => null, Pods.Noon);
 
         Assert.Equal(PodPhase.Pending, PodStatusGenerator.Generate(pod, input).Phase);
         Assert.Equal(PodPhase.Failed, PodStatusGenerator.Generate(pod, input with { CouldHaveRunningContainers = false }).Phase);
@@ -170,7 +170,7 @@ public sealed class PodStatusGeneratorTests
         var runtime = Pods.Runtime(Pods.Running(pod.Spec!.Containers![0]));
 
         var going = Generate(pod, runtime, failure: new WaitingReason("Evicted", "low on memory") { IsDisruption = true });
-        var gone = Generate(pod, PodRuntimeStatus.Empty("uid-1"), going);
+        var gone = Generate(pod, Pods.NoSandbox(), going);
 
         Assert.Equal(PodPhase.Running, going.Phase);
         Assert.All([going, gone], s => Assert.Equal(

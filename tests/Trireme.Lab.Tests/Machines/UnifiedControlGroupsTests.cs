@@ -17,7 +17,7 @@ public sealed class UnifiedControlGroupsTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         await HostCommand.RunAsync("mount", ["-t", "cgroup2", "cgroup2", _mount], Cancelled);
-        var store = new LabStore(_folder);
+        var store = new LabStore(_folder, TimeProvider.System);
         var spec = new LabPlan($"u{Environment.ProcessId}", Servers: 1, Workers: 0, Zones: 1, Egress: false, Simulated: false).Lay(LabAddresses.MaxIndex - 1);
         Directory.CreateDirectory(store.FolderOf(spec.Name));
         _lab = new LabHost(store, spec, "/bin/true");

@@ -95,6 +95,5 @@ public sealed class ScoreTests
         Assert.Equal(2, constraint.CountOn(node, "default"));
         Assert.Equal(0, constraint.CountOn(node, "other"));
         Assert.Equal(2, node.PodGroups.Length);
-        Assert.Same(node, Snapshot.Of([node]).Find("n"));
     }
 }

@@ -5,7 +5,7 @@ using Trireme.Dns.Wire;
 namespace Trireme.Dns.Plugins.Errors;
 
 /// <summary>Sees every query first and every answer last: refuses what nobody serves, counts, and turns failures of those behind it into SERVFAIL.</summary>
-internal sealed partial class ErrorsPlugin(MetricsRegistry metrics, TimeProvider time, ILogger logger) : IDnsPlugin
+internal sealed class ErrorsPlugin(MetricsRegistry metrics, TimeProvider time, ILogger logger) : IDnsPlugin
 {
     private readonly CounterFamily _responses =
         metrics.Counter("coredns_dns_responses_total", "Answers by response code, as CoreDNS counts them.", "rcode");
@@ -58,7 +58,7 @@ internal sealed partial class ErrorsPlugin(MetricsRegistry metrics, TimeProvider
         }
         catch (Exception exception) when (exception is not OperationCanceledException)
         {
-            LogFailed(exception, DnsName.FromWire(exchange.Request.Name).ToString(), exchange.Request.Type);
+            logger.LogWarning(exception, "Query for {Name} {Type} failed", DnsName.FromWire(exchange.Request.Name).ToString(), exchange.Request.Type);
             exchange.Fail(Rcode.ServerFailure);
         }
 
@@ -82,7 +82,4 @@ internal sealed partial class ErrorsPlugin(MetricsRegistry metrics, TimeProvider
         Rcode.Refused => "REFUSED",
         _ => "OTHER",
     };
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Query for {Name} {Type} failed")]
-    private partial void LogFailed(Exception exception, string name, DnsType type);
 }

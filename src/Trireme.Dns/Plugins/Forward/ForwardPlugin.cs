@@ -7,7 +7,7 @@ using Trireme.Dns.Wire;
 namespace Trireme.Dns.Plugins.Forward;
 
 /// <summary>Asks the servers outside of the cluster. The one that answered last is asked first; one that does not answer is left out until a probe gets through.</summary>
-internal sealed partial class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProvider time, ILogger logger) : IDnsPlugin
+internal sealed class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProvider time, ILogger logger) : IDnsPlugin
 {
     /// <summary>Long enough for a resolver that has to ask around, short enough for a second try before a client's own five seconds are over.</summary>
     private static readonly TimeSpan s_attemptTimeout = TimeSpan.FromSeconds(2);
@@ -157,7 +157,7 @@ internal sealed partial class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, 
 
             if (state.Answered())
             {
-                LogUp(state.Upstream.Server);
+                logger.LogInformation("Upstream {Server} is up again", state.Upstream.Server);
             }
 
             Volatile.Write(ref _preferred, Array.IndexOf(_states, state));
@@ -168,18 +168,12 @@ internal sealed partial class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, 
         {
             if (state.Failed())
             {
-                LogDown(state.Upstream.Server, exception is OperationCanceledException ? "no answer in time" : exception.Message);
+                logger.LogWarning("Upstream {Server} is down: {Reason}", state.Upstream.Server, exception is OperationCanceledException ? "no answer in time" : exception.Message);
             }
 
             return null;
         }
     }
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Upstream {Server} is down: {Reason}")]
-    private partial void LogDown(System.Net.IPEndPoint server, string reason);
-
-    [LoggerMessage(Level = LogLevel.Information, Message = "Upstream {Server} is up again")]
-    private partial void LogUp(System.Net.IPEndPoint server);
 }
 
 /// <summary>What is known of an upstream's health. Thread-safe.</summary>

@@ -8,7 +8,7 @@ namespace Trireme.Dns.Plugins.Forward;
 /// Finds upstreams that forward to us. At the start each is asked for a name that nobody else can know; if a query for that name arrives here, asking that upstream would go round for ever.
 /// </summary>
 /// <remarks>Whoever knew such a name could turn an upstream off for the whole cluster: names are drawn so that none can be guessed, and count for seconds only.</remarks>
-internal sealed partial class LoopPlugin(ForwardPlugin forward, TimeProvider time, ILogger logger) : IDnsPlugin
+internal sealed class LoopPlugin(ForwardPlugin forward, TimeProvider time, ILogger logger) : IDnsPlugin
 {
     private static readonly DnsName s_suffix = DnsName.Parse("loop.trireme.invalid");
 
@@ -34,7 +34,7 @@ internal sealed partial class LoopPlugin(ForwardPlugin forward, TimeProvider tim
         }
 
         state.Loops = true;
-        LogLoop(state.Upstream.Server);
+        logger.LogError("Upstream {Server} forwards to this server and is not asked any more", state.Upstream.Server);
         exchange.Fail(Rcode.NameError);
         return ValueTask.CompletedTask;
     }
@@ -57,7 +57,4 @@ internal sealed partial class LoopPlugin(ForwardPlugin forward, TimeProvider tim
             }
         }
     }
-
-    [LoggerMessage(Level = LogLevel.Error, Message = "Upstream {Server} forwards to this server and is not asked any more")]
-    private partial void LogLoop(System.Net.IPEndPoint server);
 }

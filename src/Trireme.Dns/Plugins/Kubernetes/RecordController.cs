@@ -11,7 +11,7 @@ using Trireme.Primitives;
 namespace Trireme.Dns.Plugins.Kubernetes;
 
 /// <summary>Keeps the <see cref="RecordStore"/> equal to the services, endpoints and namespaces of the API, and the file on disk equal to the store.</summary>
-internal sealed partial class RecordController : IDisposable
+internal sealed class RecordController : IDisposable
 {
     private const string ByService = "dns.byService";
 
@@ -74,7 +74,7 @@ internal sealed partial class RecordController : IDisposable
     public bool IsReady => _synced || _restored;
 
     /// <summary>Whether it is of now.</summary>
-    public bool IsSynced => _synced;
+    internal bool IsSynced => _synced;
 
     public void Dispose() => _queue.Dispose();
 
@@ -93,7 +93,7 @@ internal sealed partial class RecordController : IDisposable
         }
 
         _restored = true;
-        LogRestored(_store.NameCount, _file);
+        _logger.LogInformation("Restored {Names} names from {File}", _store.NameCount, _file);
     }
 
     /// <summary>Follows the API until cancelled.</summary>
@@ -132,7 +132,7 @@ internal sealed partial class RecordController : IDisposable
 
             _store.RetainOwners(owners);
             _synced = true;
-            LogSynced(_store.NameCount);
+            _logger.LogInformation("Synced {Names} names with the API", _store.NameCount);
             while (true)
             {
                 var key = await _queue.GetAsync(cancellationToken);
@@ -252,17 +252,8 @@ internal sealed partial class RecordController : IDisposable
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            LogSaveFailed(exception, _file!);
+            _logger.LogWarning(exception, "Records were not saved to {File}", _file!);
             return saved;
         }
     }
-
-    [LoggerMessage(Level = LogLevel.Information, Message = "Restored {Names} names from {File}")]
-    private partial void LogRestored(int names, string file);
-
-    [LoggerMessage(Level = LogLevel.Information, Message = "Synced {Names} names with the API")]
-    private partial void LogSynced(int names);
-
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Records were not saved to {File}")]
-    private partial void LogSaveFailed(Exception exception, string file);
 }

@@ -12,7 +12,7 @@ using Trireme.Api.Models.Meta.V1;
 using Trireme.ApiServer.Requests;
 using Trireme.Storage;
 
-namespace Trireme.ApiServer.Bootstrap;
+namespace Trireme.ApiServer.Presence;
 
 /// <summary>
 /// Keeps this server's Lease in <c>kube-system</c> and the endpoints of <c>default/kubernetes</c> equal to the servers that renew theirs, so that

@@ -7,7 +7,7 @@ using Trireme.Api.Models.Meta.V1;
 using Trireme.ApiServer.Requests;
 using EndpointPort = Trireme.Api.Models.Core.V1.EndpointPort;
 
-namespace Trireme.ApiServer.Bootstrap;
+namespace Trireme.ApiServer.Presence;
 
 /// <summary>Endpoints and EndpointSlice of <c>default/kubernetes</c>, which have no selector and so no controller but us.</summary>
 /// <remarks>All servers write the same thing; a conflict means that another one was first, and the next round looks again.</remarks>

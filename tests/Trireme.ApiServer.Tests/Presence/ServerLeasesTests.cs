@@ -1,7 +1,7 @@
 using System.Net;
-using Trireme.ApiServer.Bootstrap;
+using Trireme.ApiServer.Presence;
 
-namespace Trireme.ApiServer.Tests.Bootstrap;
+namespace Trireme.ApiServer.Tests.Presence;
 
 public sealed class ServerLeasesTests
 {

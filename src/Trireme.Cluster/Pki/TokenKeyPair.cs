@@ -4,7 +4,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Pki;
 
 /// <summary>The key pair (ECDSA P-256, so tokens are ES256) that signs and verifies service-account tokens; the same on every server.</summary>
-internal static class ServiceAccountKeys
+internal static class TokenKeyPair
 {
     /// <summary>The key that signs.</summary>
     public const string PrivateFileName = "sa.key";

@@ -13,7 +13,7 @@ namespace Trireme.Audit.Model;
 /// <param name="Namespace">Of the Service.</param>
 /// <param name="Name">Of the Service.</param>
 /// <param name="Duty">What fails without it, for people.</param>
-internal sealed record Backend(IKubernetesObject Owner, string? Namespace, string? Name, string Duty)
+internal sealed record CalledBackend(IKubernetesObject Owner, string? Namespace, string? Name, string Duty)
 {
     /// <summary>Null when it is not there.</summary>
     public Service? Service { get; private init; }
@@ -26,15 +26,15 @@ internal sealed record Backend(IKubernetesObject Owner, string? Namespace, strin
     /// <summary>False for a webhook that is passed over when it fails, or never asked.</summary>
     public bool IsNeeded => Webhook is null or { FailurePolicy: not FailurePolicyType.Ignore, Rules.Count: > 0 };
 
-    public static IEnumerable<Backend> All(ClusterModel cluster) =>
-        from backend in (IEnumerable<Backend>)
+    public static IEnumerable<CalledBackend> All(ClusterModel cluster) =>
+        from backend in (IEnumerable<CalledBackend>)
         [
-            .. Webhooks(cluster).Select(w => new Backend(w.Owner, w.Hook.ClientConfig?.Service?.Namespace, w.Hook.ClientConfig?.Service?.Name, DutyOf(w.Hook)) { Webhook = w.Hook }),
-            .. cluster.All<APIService>().Select(a => new Backend(a, a.Spec?.Service?.Namespace, a.Spec?.Service?.Name, $"the API {a.Name}, and the deletion of namespaces")),
+            .. Webhooks(cluster).Select(w => new CalledBackend(w.Owner, w.Hook.ClientConfig?.Service?.Namespace, w.Hook.ClientConfig?.Service?.Name, DutyOf(w.Hook)) { Webhook = w.Hook }),
+            .. cluster.All<APIService>().Select(a => new CalledBackend(a, a.Spec?.Service?.Namespace, a.Spec?.Service?.Name, $"the API {a.Name}, and the deletion of namespaces")),
             .. from definition in cluster.All<CustomResourceDefinition>()
                where definition.Spec?.Versions?.Count > 1
                let service = definition.Spec?.Conversion?.Webhook?.ClientConfig?.Service
-               select new Backend(definition, service?.Namespace, service?.Name, $"reading and writing {definition.Name} in other versions than the stored one"),
+               select new CalledBackend(definition, service?.Namespace, service?.Name, $"reading and writing {definition.Name} in other versions than the stored one"),
         ]
         where backend.Name is not null
         let service = cluster.Find<Service>(backend.Namespace, backend.Name)
