@@ -82,7 +82,8 @@ internal static class JoinMaterial
             try
             {
                 return key.Decrypt(
-                    file, secret.Data?.GetValueOrDefault(SecretKeyOf(file)) ?? throw new PhaseException($"Secret {System}/{CertificatesName} lacks {file}: run 'trireme phase upload-certs' on a server"));
+                    file, secret.Data?.GetValueOrDefault(SecretKeyOf(file))
+                        ?? throw new PhaseException($"Secret {System}/{CertificatesName} lacks {file}: run 'trireme phase upload-certs' on a server"));
             }
             catch (CryptographicException e)
             {
