@@ -30,6 +30,9 @@ public readonly partial struct Quantity : IEquatable<Quantity>, IComparable<Quan
 
     private const decimal Cap = long.MaxValue;
 
+    // 19 before the point, 9 behind it and 60 for the powers of two decide an amount. Of further ones it counts only whether all are zero: to reckon with millions takes seconds.
+    private const int SignificantDigits = 100;
+
     private readonly string? _text;
 
     /// <summary>Keeps <paramref name="text"/>; it is checked when its value is first asked for.</summary>
@@ -102,7 +105,7 @@ public readonly partial struct Quantity : IEquatable<Quantity>, IComparable<Quan
 
         var fraction = point < 0 ? 0 : end - point - 1;
         value = digits <= 15 && power2 == 0 && power10 - fraction is >= -9 and <= 12
-            ? Shift(decimal.Parse(rest[..end], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture), power10)
+            ? Bound(Shift(decimal.Parse(rest[..end], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture), power10))
             : Exact(rest[..end], fraction, power10, power2);
         value = negative ? -value : value;
         return true;
@@ -161,19 +164,27 @@ public readonly partial struct Quantity : IEquatable<Quantity>, IComparable<Quan
     /// <summary>Any number of digits: in billionths as an integer, rounded away from zero, capped.</summary>
     private static decimal Exact(ReadOnlySpan<char> number, int fraction, int power10, int power2)
     {
-        var mantissa = BigInteger.Parse(number.ToString().Replace(".", "", StringComparison.Ordinal), CultureInfo.InvariantCulture);
-        if (mantissa.IsZero)
+        var digits = number.ToString().Replace(".", "", StringComparison.Ordinal).TrimStart('0');
+        if (digits.Length == 0)
         {
             return 0;
         }
 
-        mantissa <<= power2;
         var exponent = power10 - fraction + 9;
+        if (digits.Length > SignificantDigits)
+        {
+            exponent += digits.Length - SignificantDigits - 1;
+            digits = digits[..SignificantDigits] + (digits.AsSpan(SignificantDigits).ContainsAnyExcept('0') ? '1' : '0');
+        }
+
         if (exponent > 60)
         {
             return Cap;
         }
 
+        // Whatever is smaller still becomes one billionth all the same.
+        exponent = Math.Max(exponent, -2 * SignificantDigits);
+        var mantissa = BigInteger.Parse(digits, CultureInfo.InvariantCulture) << power2;
         if (exponent >= 0)
         {
             mantissa *= BigInteger.Pow(10, exponent);
@@ -194,9 +205,10 @@ public readonly partial struct Quantity : IEquatable<Quantity>, IComparable<Quan
             return "0";
         }
 
-        if (format == QuantityFormat.BinarySI && value is <= -1024 or >= 1024 && format == QuantityFormat.BinarySI)
+        // Powers of 1024 have no suffix for parts: 0.1Gi is written 107374182400m.
+        if (format == QuantityFormat.BinarySI && Math.Abs(value) >= 1024 && decimal.IsInteger(value))
         {
-            var whole = new BigInteger(value > 0 ? decimal.Ceiling(value) : decimal.Floor(value));
+            var whole = new BigInteger(value);
             var binary = 0;
             while (binary < 6 && (whole % 1024).IsZero)
             {

@@ -20,7 +20,9 @@ public sealed class QuantityTests
     [InlineData("0.1n", "1n")]
     [InlineData("0Gi", "0")]
     [InlineData("9999999999E", "9223372036854775807")]
-    [InlineData("1.123456789Ei", "1295257491534657012")]
+    [InlineData("1.123456789Ei", "1295257491534657011071320064n")]
+    [InlineData("0.1Gi", "107374182400m")]
+    [InlineData("999999999T", "9223372036854775807")]
     [InlineData("0.000000000000000000000001", "1n")]
     public void Quantities_have_one_canonical_text(string text, string canonical) => Assert.Equal(canonical, new Quantity(text).Canonical().ToString());
 
@@ -44,10 +46,7 @@ public sealed class QuantityTests
                 var text = (mantissa / (decimal)Math.Pow(10, scale)).ToString(System.Globalization.CultureInfo.InvariantCulture) + suffix;
                 var quantity = new Quantity(text);
                 var canonical = quantity.Canonical();
-                // Amounts in powers of 1024 have no parts: they round away from zero.
-                var isWhole = quantity.Format == QuantityFormat.BinarySI && Math.Abs(quantity.Value) >= 1024;
-                var expected = !isWhole ? quantity.Value : quantity.Value > 0 ? decimal.Ceiling(quantity.Value) : decimal.Floor(quantity.Value);
-                return canonical.Value == expected && canonical.Canonical().ToString() == canonical.ToString();
+                return canonical.Value == quantity.Value && canonical.Canonical().ToString() == canonical.ToString();
             });
 
     [Fact]

@@ -17,6 +17,8 @@ public sealed class FieldSet
 
     public bool IsEmpty => !IsMember && _children.Count == 0;
 
+    internal int MemberCount => (IsMember ? 1 : 0) + _children.Values.Sum(child => child.MemberCount);
+
     internal IEnumerable<KeyValuePair<string, FieldSet>> Children => _children;
 
     /// <summary>Reads <c>fieldsV1</c>.</summary>

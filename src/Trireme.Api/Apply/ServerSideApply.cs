@@ -303,15 +303,18 @@ public static class ServerSideApply
 
     private static ApiStatus Conflict(List<(FieldManagerEntry Entry, FieldSet Fields)> conflicts)
     {
-        var causes = conflicts.SelectMany(c => c.Fields.Paths().Select(p => new StatusCause("FieldManagerConflict", $"conflict with {c.Entry}", p))).ToList();
-        if (causes.Count == 1)
+        // Each path repeats the names above it, which may be long: all are counted, but named only as many as an answer has room for.
+        var (count, room) = (conflicts.Sum(c => c.Fields.MemberCount), 1 << 20);
+        var named = conflicts.SelectMany(c => c.Fields.Paths().Select(p => (Owner: c.Entry.ToString(), Path: p)))
+            .TakeWhile((c, index) => (room -= c.Owner.Length + c.Path.Length) >= 0 || index == 0).ToList();
+        var causes = named.ConvertAll(c => new StatusCause("FieldManagerConflict", $"conflict with {c.Owner}", c.Path));
+        if (count == 1)
         {
             return ApiStatus.ApplyConflict($"Apply failed with 1 conflict: {causes[0].Message}: {causes[0].Field}", causes);
         }
 
-        var lines = conflicts.GroupBy(c => c.Entry.ToString()).OrderBy(g => g.Key, StringComparer.Ordinal)
-            .SelectMany(g => g.SelectMany(c => c.Fields.Paths()).Select(p => "- " + p).Prepend($"conflicts with {g.Key}:"));
-        return ApiStatus.ApplyConflict($"Apply failed with {causes.Count} conflicts: {string.Join('\n', lines)}", causes);
+        var lines = named.GroupBy(c => c.Owner).OrderBy(g => g.Key, StringComparer.Ordinal).SelectMany(g => g.Select(c => "- " + c.Path).Prepend($"conflicts with {g.Key}:"));
+        return ApiStatus.ApplyConflict($"Apply failed with {count} conflicts: {string.Join('\n', lines)}", causes);
     }
 
     private static bool HasOwnedDrops(ApiNode value) => value switch

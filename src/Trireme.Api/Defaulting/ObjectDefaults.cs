@@ -19,31 +19,16 @@ public static class ObjectDefaults
     private static readonly Dictionary<string, DefaultRule> s_rules = BuildRules();
 
     /// <summary>Completes an object in place.</summary>
-    public static void Apply(ApiDocument document, ResourceDefinition resource) => Apply(document.Root, resource.Schema.Root);
+    /// <returns>False when a schema's defaults would make it larger than any that can be stored; only some of them are set then.</returns>
+    public static bool Apply(ApiDocument document, ResourceDefinition resource) => Apply(document.Root, resource.Schema.Root);
 
     /// <summary>Completes a value of a given type in place, for example the pod template of a custom workload.</summary>
-    public static void Apply(ApiNode value, SchemaNode schema)
+    /// <returns>As for a whole object.</returns>
+    public static bool Apply(ApiNode value, SchemaNode schema)
     {
-        switch (value)
-        {
-            case ApiObject o when schema.Kind == SchemaKind.Object:
-                ApplyObject(o, schema);
-                break;
-            case ApiObject o when schema is { Kind: SchemaKind.Map, Items: { } items } && MayHaveDefaults(items):
-                foreach (var (_, item) in o)
-                {
-                    Apply(item, items);
-                }
-
-                break;
-            case ApiArray a when schema is { Kind: SchemaKind.List, Items: { } items } && MayHaveDefaults(items):
-                foreach (var item in a)
-                {
-                    Apply(item, items);
-                }
-
-                break;
-        }
+        var room = Unfolding.Limit;
+        Apply(value, schema, ref room);
+        return room >= 0;
     }
 
     /// <summary>Sets a field that is missing.</summary>
@@ -55,7 +40,31 @@ public static class ObjectDefaults
         }
     }
 
-    private static void ApplyObject(ApiObject value, SchemaNode schema)
+    private static void Apply(ApiNode value, SchemaNode schema, ref long room)
+    {
+        switch (value)
+        {
+            case ApiObject o when schema.Kind == SchemaKind.Object:
+                ApplyObject(o, schema, ref room);
+                break;
+            case ApiObject o when schema is { Kind: SchemaKind.Map, Items: { } items } && MayHaveDefaults(items):
+                foreach (var (_, item) in o)
+                {
+                    Apply(item, items, ref room);
+                }
+
+                break;
+            case ApiArray a when schema is { Kind: SchemaKind.List, Items: { } items } && MayHaveDefaults(items):
+                foreach (var item in a)
+                {
+                    Apply(item, items, ref room);
+                }
+
+                break;
+        }
+    }
+
+    private static void ApplyObject(ApiObject value, SchemaNode schema, ref long room)
     {
         if (schema.TypeName is { } type)
         {
@@ -71,7 +80,12 @@ public static class ObjectDefaults
 
         foreach (var field in schema.Defaulted)
         {
-            if (!value.ContainsKey(field.Name))
+            if (room < 0)
+            {
+                return;
+            }
+
+            if (!value.ContainsKey(field.Name) && (room -= field.Name.Length + Unfolding.Weight(field.Default!)) >= 0)
             {
                 value.Set(field.Name, field.Default!.DeepClone());
             }
@@ -81,7 +95,7 @@ public static class ObjectDefaults
         {
             if (child is not ApiScalar && schema.TryGetField(name, out var field))
             {
-                Apply(child, field.Schema);
+                Apply(child, field.Schema, ref room);
             }
         }
     }

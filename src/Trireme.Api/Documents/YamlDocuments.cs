@@ -9,6 +9,8 @@ namespace Trireme.Api.Documents;
 /// <summary>YAML to documents and back, with the scalars that Kubernetes' tools read (YAML 1.1 booleans, 1.2 numbers). No reflection: parser events only.</summary>
 public static partial class YamlDocuments
 {
+    private const string Excessive = "error converting YAML to JSON: yaml: document contains excessive aliasing or nesting";
+
     /// <summary>Reads a stream of YAML documents; empty ones are skipped. JSON is YAML too.</summary>
     /// <param name="yaml">The text.</param>
     /// <param name="duplicateFields">Takes a message for each key given twice in one mapping: <c>line 10: key "env" already set in map</c>.</param>
@@ -59,6 +61,7 @@ public static partial class YamlDocuments
     private static List<ApiNode> ParseValues(string yaml, ICollection<string>? duplicates, bool asWritten, int repairs)
     {
         var roots = new List<ApiNode>();
+        var budget = Unfolding.Limit + yaml.Length;
         try
         {
             var parser = new Parser(new StringReader(yaml));
@@ -67,7 +70,6 @@ public static partial class YamlDocuments
             {
                 parser.Consume<DocumentStart>();
                 var anchors = new Dictionary<string, ApiNode>(StringComparer.Ordinal);
-                var budget = Math.Max(1_000_000, yaml.Length / 4);
                 var node = Read(parser, anchors, duplicates, asWritten, 0, ref budget);
                 parser.Consume<DocumentEnd>();
                 if (node.Kind != System.Text.Json.JsonValueKind.Null)
@@ -101,12 +103,12 @@ public static partial class YamlDocuments
         return roots;
     }
 
-    /// <remarks>The budget is the number of nodes that one document may still unfold to: aliases of aliases must not exhaust the memory.</remarks>
-    private static ApiNode Read(IParser parser, Dictionary<string, ApiNode> anchors, ICollection<string>? duplicates, bool asWritten, int depth, ref int budget)
+    /// <remarks>The budget is what aliases may still add, in all documents together: neither aliases of aliases nor those of long texts must exhaust the memory.</remarks>
+    private static ApiNode Read(IParser parser, Dictionary<string, ApiNode> anchors, ICollection<string>? duplicates, bool asWritten, int depth, ref long budget)
     {
-        if (depth > JsonDepth.Read || --budget < 0)
+        if (depth >= JsonDepth.Read)
         {
-            throw new ApiDocumentException("error converting YAML to JSON: yaml: document contains excessive aliasing or nesting");
+            throw new ApiDocumentException(Excessive);
         }
 
         if (parser.TryConsume<AnchorAlias>(out var alias))
@@ -114,12 +116,11 @@ public static partial class YamlDocuments
             var target = anchors.TryGetValue(alias.Value.Value, out var known)
                 ? known
                 : throw new ApiDocumentException($"error converting YAML to JSON: yaml: line {alias.Start.Line}: unknown anchor '{alias.Value.Value}' referenced");
-            if (target.IsDeeperThan(JsonDepth.Read - depth))
+            if (target.IsDeeperThan(JsonDepth.Read - depth) || (budget -= Unfolding.Weight(target)) < 0)
             {
-                throw new ApiDocumentException("error converting YAML to JSON: yaml: document contains excessive aliasing or nesting");
+                throw new ApiDocumentException(Excessive);
             }
 
-            budget -= CountNodes(target);
             return target.DeepClone();
         }
 
@@ -140,7 +141,7 @@ public static partial class YamlDocuments
                 var value = Read(parser, anchors, duplicates, asWritten, depth + 1, ref budget);
                 if (key.Value == "<<" && key.Style == ScalarStyle.Plain)
                 {
-                    merges.Add(value);
+                    merges.Add((budget -= Unfolding.Weight(value)) < 0 ? throw new ApiDocumentException(Excessive) : value);
                     continue;
                 }
 
@@ -181,13 +182,6 @@ public static partial class YamlDocuments
         return node;
     }
 
-    private static int CountNodes(ApiNode node) => node switch
-    {
-        ApiObject o => 1 + o.Sum(f => CountNodes(f.Value)),
-        ApiArray a => 1 + a.Sum(CountNodes),
-        _ => 1,
-    };
-
     private static void Merge(ApiObject target, List<ApiNode> merges)
     {
         foreach (var merge in merges)
@@ -216,7 +210,10 @@ public static partial class YamlDocuments
 
         if (tag == "tag:yaml.org,2002:binary")
         {
-            return ApiScalar.String(Encoding.UTF8.GetString(Convert.FromBase64String(text)));
+            var bytes = new byte[text.Length];
+            return Convert.TryFromBase64String(text, bytes, out var length)
+                ? ApiScalar.String(Encoding.UTF8.GetString(bytes, 0, length))
+                : throw new ApiDocumentException("error converting YAML to JSON: yaml: !!binary value contains invalid base64 data");
         }
 
         switch (text)
@@ -270,7 +267,7 @@ public static partial class YamlDocuments
                 return ApiScalar.Number(negative ? -n : n);
             }
         }
-        catch (Exception e) when (e is FormatException or OverflowException or ArgumentOutOfRangeException)
+        catch (Exception e) when (e is FormatException or OverflowException or ArgumentException)
         {
             return null;
         }

@@ -26,7 +26,8 @@ public static class StrategicMergePatch
     {
         try
         {
-            result = MergeObject(original.Clone(), patch, schema);
+            var room = Unfolding.Limit;
+            result = MergeObject(original.Clone(), patch, schema, ref room);
             error = "";
             return true;
         }
@@ -39,7 +40,7 @@ public static class StrategicMergePatch
     }
 
     /// <summary>Merges into <paramref name="target"/>, which the caller owns.</summary>
-    private static ApiObject MergeObject(ApiObject target, ApiObject patch, SchemaNode? schema)
+    private static ApiObject MergeObject(ApiObject target, ApiObject patch, SchemaNode? schema, ref long room)
     {
         if (patch.TryGetValue(Directive, out var directive))
         {
@@ -75,7 +76,7 @@ public static class StrategicMergePatch
             }
             else
             {
-                target.Set(name, MergeValue(target[name], change, ChildOf(schema, name)));
+                target.Set(name, MergeValue(target[name], change, ChildOf(schema, name), ref room));
             }
         }
 
@@ -83,16 +84,16 @@ public static class StrategicMergePatch
         return target;
     }
 
-    private static ApiNode MergeValue(ApiNode? current, ApiNode change, SchemaNode? schema) => (current, change) switch
+    private static ApiNode MergeValue(ApiNode? current, ApiNode change, SchemaNode? schema, ref long room) => (current, change) switch
     {
-        (ApiObject target, ApiObject patch) => MergeObject(target, patch, schema),
-        (ApiArray target, ApiArray patch) when IsMerged(schema) => MergeList(target, patch, schema!),
+        (ApiObject target, ApiObject patch) => MergeObject(target, patch, schema, ref room),
+        (ApiArray target, ApiArray patch) when IsMerged(schema) => MergeList(target, patch, schema!, ref room),
         _ => WithoutDirectives(change),
     };
 
     private static bool IsMerged(SchemaNode? schema) => schema is { Kind: SchemaKind.List } && schema.PatchStrategies.HasFlag(PatchStrategies.Merge);
 
-    private static ApiArray MergeList(ApiArray target, ApiArray patch, SchemaNode schema)
+    private static ApiArray MergeList(ApiArray target, ApiArray patch, SchemaNode schema, ref long room)
     {
         if (schema.PatchMergeKey is not { } key)
         {
@@ -132,6 +133,7 @@ public static class StrategicMergePatch
 
         var items = new ApiArray(target.Where(i => i[key] is not { } identity || !doomed.Contains(identity)));
         var places = new Places(items, key);
+        var merged = new HashSet<int>();
         foreach (var change in changes)
         {
             var wanted = KeyOf(change, key);
@@ -143,7 +145,13 @@ public static class StrategicMergePatch
             }
             else
             {
-                items[found] = MergeValue(items[found], change, schema.Items);
+                // Each merge may pass the whole element: a patch that names one again and again would take quadratic time.
+                if (!merged.Add(found) && (room -= Unfolding.Weight(items[found])) < 0)
+                {
+                    throw new FormatException($"the patch repeats the merge key {key} of one element too often");
+                }
+
+                items[found] = MergeValue(items[found], change, schema.Items, ref room);
             }
         }
 

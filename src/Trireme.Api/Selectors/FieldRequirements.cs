@@ -148,7 +148,7 @@ public sealed class FieldRequirements
         error = "";
         for (var i = 0; i < term.Length; i++)
         {
-            var (length, isEqual) = term[i..] switch
+            var (length, isEqual) = term.AsSpan(i) switch
             {
                 ['!', '=', ..] => (2, false),
                 ['=', '=', ..] => (2, true),

@@ -46,6 +46,12 @@ public sealed class JsonPath
     /// <summary>Every value at the path, JSON nulls left out.</summary>
     public IEnumerable<ApiNode> Find(ApiNode root)
     {
+        // Each step goes one level down, and takes stack: a path that is longer than any document is deep must not be walked.
+        if (_steps.Count > JsonDepth.Read)
+        {
+            return [];
+        }
+
         IEnumerable<ApiNode> nodes = [root];
         foreach (var step in _steps)
         {

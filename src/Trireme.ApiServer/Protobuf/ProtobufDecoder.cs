@@ -69,11 +69,6 @@ internal static class ProtobufDecoder
 
     private static void WriteMessage(Utf8JsonWriter json, ProtobufType type, ReadOnlySpan<byte> message, int depth)
     {
-        if (depth > MaxDepth)
-        {
-            throw new FormatException("Protobuf message is nested too deeply");
-        }
-
         json.WriteStartObject();
         WriteFields(json, type, message, depth);
         json.WriteEndObject();
@@ -81,6 +76,11 @@ internal static class ProtobufDecoder
 
     private static void WriteFields(Utf8JsonWriter json, ProtobufType type, ReadOnlySpan<byte> message, int depth)
     {
+        if (depth > MaxDepth)
+        {
+            throw new FormatException("Protobuf message is nested too deeply");
+        }
+
         foreach (var field in type.Fields)
         {
             WriteField(json, field, message, depth);
@@ -239,7 +239,8 @@ internal static class ProtobufDecoder
                 json.WriteNumberValue((long)value.Value);
                 break;
             case "double":
-                json.WriteNumberValue(BitConverter.UInt64BitsToDouble(value.Value));
+                var number = BitConverter.UInt64BitsToDouble(value.Value);
+                json.WriteNumberValue(double.IsFinite(number) ? number : throw new FormatException($"json: unsupported value: {(double.IsNaN(number) ? "NaN" : number > 0 ? "+Inf" : "-Inf")}"));
                 break;
             case "bytes":
                 json.WriteBase64StringValue(value.Bytes);
@@ -276,19 +277,20 @@ internal static class ProtobufDecoder
             {
                 seconds = (long)reader.Value;
             }
-            else if (reader.Number == 2)
+            else if (reader.Number == 2 && isMicro)
             {
-                nanoseconds = (long)reader.Value;
+                nanoseconds = (int)reader.Value;
             }
         }
 
-        if (message.IsEmpty || seconds is < -62135596800 or > 253402300799)
+        var ticks = DateTime.UnixEpoch.Ticks + ((Int128)seconds * TimeSpan.TicksPerSecond) + (nanoseconds / 100);
+        if (message.IsEmpty || ticks < 0 || ticks > DateTime.MaxValue.Ticks)
         {
             json.WriteNullValue();
             return;
         }
 
-        var time = DateTimeOffset.FromUnixTimeSeconds(seconds).AddTicks(nanoseconds / 100);
+        var time = new DateTimeOffset((long)ticks, TimeSpan.Zero);
         json.WriteStringValue(isMicro ? KubernetesTime.FormatMicro(time) : KubernetesTime.Format(time));
     }
 

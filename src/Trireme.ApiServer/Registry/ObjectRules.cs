@@ -14,7 +14,14 @@ internal static class ObjectRules
     private const int OwnershipDepth = 16;
 
     /// <summary>Sets what the client left to the server.</summary>
-    public static void ApplyDefaults(ApiDocument obj, ResourceDefinition resource) => ObjectDefaults.Apply(obj, resource);
+    /// <exception cref="ApiStatusException">413: it would be more than can be stored.</exception>
+    public static void ApplyDefaults(ApiDocument obj, ResourceDefinition resource)
+    {
+        if (!ObjectDefaults.Apply(obj, resource))
+        {
+            throw new ApiStatusException(ApiStatus.RequestEntityTooLarge("the object is too large with the defaults of its schema"));
+        }
+    }
 
     public static List<FieldError> ValidateCreate(ApiDocument obj, ResourceDefinition resource) =>
         [.. ObjectValidator.ValidateCreate(obj, resource)];

@@ -47,6 +47,29 @@ public sealed class ProtobufDecoderTests
         Assert.Throws<FormatException>(() => ProtobufDecoder.ToJson(Encoded("v1", "Nonsense", [])));
     }
 
+    [Fact]
+    public void Objects_within_objects_are_not_followed_without_end()
+    {
+        var nested = Enumerable.Range(0, 1100).Aggregate("{}"u8.ToArray(), (inner, _) => Encoded("apps/v1", "ControllerRevision", Message((2, Message((1, inner))))));
+        Assert.Contains("nested too deeply", Assert.Throws<FormatException>(() => ProtobufDecoder.ToJson(nested)).Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(253402300799UL, 2_000_000_000UL, "null")]
+    [InlineData(0UL, 0x7FFF_FFFF_0000_03E8UL, "\"1970-01-01T00:00:00.000001Z\"")]
+    public void Nanoseconds_lead_no_time_out_of_the_calendar(ulong seconds, ulong nanoseconds, string json) => Assert.Contains(
+        $"\"renewTime\":{json}",
+        Encoding.UTF8.GetString(ProtobufDecoder.ToJson(Encoded("coordination.k8s.io/v1", "Lease", Message((2, Message((4, Message((1, seconds), (2, nanoseconds))))))))),
+        StringComparison.Ordinal);
+
+    [Fact]
+    public void A_number_that_JSON_does_not_have_is_refused()
+    {
+        byte[] maximum = [(9 << 3) | 1, .. BitConverter.GetBytes(double.NaN)];
+        var definition = Encoded("apiextensions.k8s.io/v1", "CustomResourceDefinition", Message((2, Message((7, Message((4, Message((1, maximum)))))))));
+        Assert.Equal("json: unsupported value: NaN", Assert.Throws<FormatException>(() => ProtobufDecoder.ToJson(definition)).Message);
+    }
+
     private static byte[] Encoded(string apiVersion, string kind, byte[] raw) =>
         [.. "k8s\0"u8, .. Message((1, Message((1, apiVersion), (2, kind))), (2, raw))];
 

@@ -100,6 +100,17 @@ public sealed class IntakeTests
         }
     }
 
+    [Fact]
+    public async Task An_object_that_its_defaults_would_make_too_large_is_refused()
+    {
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        var list = """{"type":"array","items":{"type":"object","properties":{"a":{"type":"string","default":"LONG"}}}}""".Replace("LONG", new string('x', 10_000), StringComparison.Ordinal);
+        (await api.PostAsync(Definitions, CustomResources.CustomResourceTests.Definition.Replace(
+            "\"x-kubernetes-preserve-unknown-fields\":true", $"\"properties\":{{\"list\":{list}}}", StringComparison.Ordinal))).Demand(201);
+        var refused = await api.PostAsync(Widgets, $$"""{"metadata":{"name":"a"},"list":[{{string.Join(',', Enumerable.Repeat("{}", 1000))}}]}""");
+        Assert.Contains("with the defaults of its schema", refused.Demand(413).Message, StringComparison.Ordinal);
+    }
+
     private static string Nested(int depth)
     {
         var text = new StringBuilder();
