@@ -42,6 +42,16 @@ public sealed class HostileInputTests
         Assert.EndsWith("invalid base64 data", Assert.Throws<ApiDocumentException>(() => YamlDocuments.Parse("a: !!binary :==")).Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("0x-1")]
+    [InlineData("a *b")]
+    [InlineData("a\u0085b")]
+    public void An_odd_text_survives_yaml(string text)
+    {
+        var written = new ApiObject { { text, text }, { "b", "c" } };
+        Assert.Equal(written.ToString(), YamlDocuments.Parse(YamlDocuments.ToYaml(written)).ToString());
+    }
+
     [Fact]
     public void Aliases_are_counted_by_their_length_and_in_all_documents()
     {

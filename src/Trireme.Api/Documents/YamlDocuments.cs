@@ -285,7 +285,7 @@ public static partial class YamlDocuments
                 emitter.Emit(new MappingStart(AnchorName.Empty, TagName.Empty, isImplicit: true, o.Count == 0 ? MappingStyle.Flow : MappingStyle.Block));
                 foreach (var (name, value) in o)
                 {
-                    EmitString(emitter, name);
+                    EmitString(emitter, name, isKey: true);
                     Emit(emitter, value);
                 }
 
@@ -301,7 +301,7 @@ public static partial class YamlDocuments
                 emitter.Emit(new SequenceEnd());
                 break;
             case ApiScalar { Kind: System.Text.Json.JsonValueKind.String } text:
-                EmitString(emitter, text.Text);
+                EmitString(emitter, text.Text, isKey: false);
                 break;
             case ApiScalar scalar:
                 emitter.Emit(new Scalar(AnchorName.Empty, TagName.Empty, scalar.Text, ScalarStyle.Plain, isPlainImplicit: true, isQuotedImplicit: false));
@@ -309,11 +309,12 @@ public static partial class YamlDocuments
         }
     }
 
-    private static void EmitString(Emitter emitter, string text)
+    private static void EmitString(Emitter emitter, string text, bool isKey)
     {
-        // Whatever would be read as something else than this string is quoted.
+        // Whatever would be read as something else than this string is quoted. So is what YamlDotNet would fold into a line feed, and a key in which it would see an alias.
         var plain = new Scalar(AnchorName.Empty, TagName.Empty, text, ScalarStyle.Plain, isPlainImplicit: true, isQuotedImplicit: true);
         var style = text.Contains('\n', StringComparison.Ordinal) && IsLiteral(text) ? ScalarStyle.Literal
+            : text.AsSpan().ContainsAny('\u0085', '\u2028', '\u2029') || (isKey && text.Contains(" *", StringComparison.Ordinal)) ? ScalarStyle.DoubleQuoted
             : ReadScalar(plain) is { Kind: System.Text.Json.JsonValueKind.String } && text is not ("<<" or "=" or "y" or "n" or "Y" or "N") ? ScalarStyle.Any
             : ScalarStyle.DoubleQuoted;
         emitter.Emit(new Scalar(AnchorName.Empty, TagName.Empty, text, style, isPlainImplicit: true, isQuotedImplicit: true));
