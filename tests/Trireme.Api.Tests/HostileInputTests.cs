@@ -45,6 +45,8 @@ public sealed class HostileInputTests
     [Theory]
     [InlineData("0x-1")]
     [InlineData("a *b")]
+    [InlineData("a\t*b")]
+    [InlineData("a b\t\n")]
     [InlineData("a\u0085b")]
     public void An_odd_text_survives_yaml(string text)
     {

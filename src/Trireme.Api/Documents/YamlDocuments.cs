@@ -311,10 +311,10 @@ public static partial class YamlDocuments
 
     private static void EmitString(Emitter emitter, string text, bool isKey)
     {
-        // Whatever would be read as something else than this string is quoted. So is what YamlDotNet would fold into a line feed, and a key in which it would see an alias.
+        // Whatever would be read as something else than this string is quoted. So is what YamlDotNet would fold wrongly, and a key in which it would see an alias.
         var plain = new Scalar(AnchorName.Empty, TagName.Empty, text, ScalarStyle.Plain, isPlainImplicit: true, isQuotedImplicit: true);
         var style = text.Contains('\n', StringComparison.Ordinal) && IsLiteral(text) ? ScalarStyle.Literal
-            : text.AsSpan().ContainsAny('\u0085', '\u2028', '\u2029') || (isKey && text.Contains(" *", StringComparison.Ordinal)) ? ScalarStyle.DoubleQuoted
+            : text.Any(c => char.IsControl(c) || c is '\u2028' or '\u2029') || (isKey && text.Contains(" *", StringComparison.Ordinal)) ? ScalarStyle.DoubleQuoted
             : ReadScalar(plain) is { Kind: System.Text.Json.JsonValueKind.String } && text is not ("<<" or "=" or "y" or "n" or "Y" or "N") ? ScalarStyle.Any
             : ScalarStyle.DoubleQuoted;
         emitter.Emit(new Scalar(AnchorName.Empty, TagName.Empty, text, style, isPlainImplicit: true, isQuotedImplicit: true));
