@@ -48,7 +48,7 @@ public sealed record MachineDirectory(string Root)
 
     /// <summary>Where a file belongs that another machine has named by its place in its own directory.</summary>
     /// <exception cref="PhaseException">The name leads out of the directory.</exception>
-    public string Within(string file) => Path.GetFullPath(Path.Combine(Root, file)) is var path && path.StartsWith(Root + "/", StringComparison.Ordinal)
+    public string Within(string file) => Path.GetFullPath(Path.Combine(Root, file)) is var path && path.StartsWith(Path.TrimEndingDirectorySeparator(Root) + "/", StringComparison.Ordinal)
         ? path
         : throw new PhaseException($"A file {file} belongs to no machine: it is not written");
 

@@ -147,7 +147,7 @@ public class RunbookTests
         // A file from before there was such a setting.
         var config = lab.PathOn(Server, "config.yaml");
         await File.WriteAllLinesAsync(config, (await File.ReadAllLinesAsync(config)).Where(line => !line.StartsWith("snapshotKeep:", StringComparison.Ordinal)));
-        Assert.Contains("snapshotKeep: 28", await lab.RunAsync(Server, "config", "migrate", config));
+        Assert.Contains("snapshotKeep: \"28\"", await lab.RunAsync(Server, "config", "migrate", config));
 
         var place = lab.PathOn(Server, "../elsewhere");
         lab.Set(Server, "snapshotTarget", place);

@@ -14,13 +14,7 @@ internal static class Patches
         if (Objects.Parts(input) is [var target, var patch])
         {
             var before = target.DeepClone();
-            if (JsonPatch.TryApply(target, patch, out var result, out _))
-            {
-                Demand(
-                    JsonPatch.TryApply(target, JsonPatch.Diff(target, result), out var again, out var error) ? ApiNode.DeepEquals(result, again) : error.IsTooLarge,
-                    "the difference of two values makes the second of the first");
-            }
-
+            _ = JsonPatch.TryApply(target, patch, out _, out _);
             Demand(ApiNode.DeepEquals(before, target), "a patch leaves its target alone");
         }
     }

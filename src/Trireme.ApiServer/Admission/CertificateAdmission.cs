@@ -29,7 +29,7 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
         if (request is { Resource: { Group: Group, Plural: "clustertrustbundles" }, Object: { } bundle } && bundle.Spec?.GetString("signerName") is { Length: > 0 } attested
             && !IsCollected(bundle, request.OldObject) && !await MayAsync(request, "attest", attested, cancellationToken))
         {
-            throw Forbidden(request, $"user not permitted to attest for signerName \"{attested}\"");
+            throw request.Forbidden($"user not permitted to attest for signerName \"{attested}\"");
         }
 
         if (request.Resource is not { Group: Group, Plural: "certificatesigningrequests" } || request.Object is not { } obj)

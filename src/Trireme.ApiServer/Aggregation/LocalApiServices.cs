@@ -78,15 +78,14 @@ internal sealed class LocalApiServices(IResourceRegistry registry, Loopback loop
             // A server that is behind would undo what the others have done.
             await registry.WaitUntilCurrentAsync(s_definitions.Group, s_definitions.Plural, cancellationToken);
             await registry.WaitUntilCurrentAsync(s_services.Group, s_services.Plural, cancellationToken);
-            var needed = Needed();
-            _hasStarted = true;
-            await ChangeLoop.ForEachAsync(needed, async change =>
+            await ChangeLoop.ForEachAsync(Needed(), async change =>
             {
                 if (await loopback.SendAsync(change.Method, change.Path, change.Body.ToUtf8(), null, cancellationToken) is { Code: not (404 or 409) } answer)
                 {
                     answer.Demand();
                 }
             });
+            _hasStarted = true;
         }
     }
 

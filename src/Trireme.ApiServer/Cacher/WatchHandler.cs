@@ -129,11 +129,10 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
 
     private static async Task StreamAsync(HttpContext http, ResponseBody body, IWatchFrames frames, CacheWatcher watcher, WatchPace pace)
     {
-        var sent = 0;
         do
         {
-            await pace.WaitAsync(sent);
-            sent = 0;
+            await pace.WaitAsync();
+            var wrote = false;
             while (watcher.TryRead(out var next))
             {
                 if (next.Type == WatchEventType.Bookmark)
@@ -145,14 +144,14 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
                     return;
                 }
 
-                sent++;
+                wrote = true;
                 if (!await body.FlushIfDueAsync(http.RequestAborted))
                 {
                     return;
                 }
             }
 
-            if (sent > 0 && !await body.FlushAsync(http.RequestAborted))
+            if (wrote && !await body.FlushAsync(http.RequestAborted))
             {
                 return;
             }

@@ -1,7 +1,7 @@
 namespace Trireme.ApiServer.Cacher;
 
 /// <summary>
-/// Whose turn it is, of many watchers of a resource: what costs most is each sending, not what is in it, so with many watchers the events of a few milliseconds go together.
+/// Whose turn it is, of many watchers of a resource: what costs is each sending, not what is in it, so with many watchers the events of a few milliseconds go together.
 /// An event after a quiet time goes to all at once.
 /// </summary>
 /// <remarks>
@@ -13,11 +13,8 @@ internal sealed class WatchPace(TimeProvider time, int processors)
     /// <summary>As long as there are no more than these, every event is sent alone.</summary>
     public const int FewWatchers = 100;
 
-    // Most of what a processor can send: the rest is left to the writes that are watched. More shortens no delay, for these then wait.
-    private const double TurnsPerProcessorSecond = 14_000;
-
-    // So many events, and the writes behind them, take as much of the processors as a sending. More are not counted: rarer turns would only bring more for each.
-    private const int EventsPerTurn = 10;
+    // About half of what a processor can send: the rest is left to the writes that are watched. More shortens no delay, for these then wait.
+    private const double TurnsPerProcessorSecond = 7_500;
 
     // Whatever the number of watchers, none waits longer. People and controllers do not notice this.
     private static readonly TimeSpan s_longest = TimeSpan.FromMilliseconds(100);
@@ -38,8 +35,7 @@ internal sealed class WatchPace(TimeProvider time, int processors)
     public void Leave() => Interlocked.Decrement(ref _watchers);
 
     /// <summary>Completes when it is the caller's turn to send to its watcher all that has gathered for it.</summary>
-    /// <param name="sent">How many events it had in its last turn.</param>
-    public Task WaitAsync(int sent = 0)
+    public Task WaitAsync()
     {
         if (Volatile.Read(ref _watchers) <= FewWatchers)
         {
@@ -49,7 +45,6 @@ internal sealed class WatchPace(TimeProvider time, int processors)
         lock (_lock)
         {
             CountTurns();
-            _turns -= (double)Math.Clamp(sent - 1, 0, EventsPerTurn) / EventsPerTurn;
             if (_waiting.Count == 0 && _turns >= 1)
             {
                 _turns--;
@@ -90,12 +85,12 @@ internal sealed class WatchPace(TimeProvider time, int processors)
         }
     }
 
-    // One turn for each watcher can be saved up, for the event after a quiet time. A sending takes two at most.
+    // One turn for each watcher can be saved up, for the event after a quiet time.
     private void CountTurns()
     {
         var now = time.GetTimestamp();
         var watchers = Volatile.Read(ref _watchers);
-        var perSecond = Math.Max(TurnsPerProcessorSecond * processors, 2 * watchers / s_longest.TotalSeconds);
+        var perSecond = Math.Max(TurnsPerProcessorSecond * processors, watchers / s_longest.TotalSeconds);
         _turns = Math.Min(_turns + (time.GetElapsedTime(_countedAt, now).TotalSeconds * perSecond), Math.Max(watchers, 1));
         _countedAt = now;
     }

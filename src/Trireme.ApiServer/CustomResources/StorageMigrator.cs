@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Documents;
@@ -24,13 +25,16 @@ internal sealed class StorageMigrator(IResourceRegistry registry, Loopback loopb
     private const string Failed = "Failed";
     private const string MergePatch = "application/merge-patch+json";
 
+    // The versions that each migration has written, under one generation of the definition: another try does not begin again with the first object.
+    private readonly ConcurrentDictionary<(string? Uid, long? Generation), Dictionary<(string Namespace, string Name), string?>> _done = new();
+
     /// <summary>Follows migrations, where they are served, until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         if (registry.Definitions.Any(d => d is { IsCustom: false, Group: Group }))
         {
             await new ChangeLoop(registry, time, log).RunAsync(
-                "StorageVersionMigrations", [(Group, Plural)], stop => ChangeLoop.ForEachAsync(registry.List(Group, Plural), m => StepAsync(m, stop)), cancellationToken);
+                "StorageVersionMigrations", [(Group, Plural)], StepAllAsync, cancellationToken);
         }
 
         await Task.Delay(Timeout.InfiniteTimeSpan, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -44,15 +48,20 @@ internal sealed class StorageMigrator(IResourceRegistry registry, Loopback loopb
     private static string PathOf(ResourceDefinition resource, string @namespace, string name) =>
         $"{resource.ApiPath}{(@namespace.Length > 0 ? "/namespaces/" + @namespace : "")}/{resource.Plural}/{Uri.EscapeDataString(name)}";
 
-    /// <summary>Brings a migration to its next condition, whose arrival in the cache is the occasion for the step after it.</summary>
-    private async Task StepAsync(CachedObject cached, CancellationToken cancellationToken)
+    private Task StepAllAsync(CancellationToken cancellationToken)
     {
-        var migration = ApiDocument.Parse(cached.Json.Span);
-        if (IsOver(migration))
+        var open = registry.List(Group, Plural).Select(cached => ApiDocument.Parse(cached.Json.Span)).Where(migration => !IsOver(migration)).ToList();
+        foreach (var over in _done.Keys.Where(key => !open.Exists(migration => migration.Metadata.Uid == key.Uid)))
         {
-            return;
+            _done.TryRemove(over, out _);
         }
 
+        return ChangeLoop.ForEachAsync(open, migration => StepAsync(migration, cancellationToken));
+    }
+
+    /// <summary>Brings a migration to its next condition, whose arrival in the cache is the occasion for the step after it.</summary>
+    private async Task StepAsync(ApiDocument migration, CancellationToken cancellationToken)
+    {
         if (!Holds(migration, Running))
         {
             await SayAsync(migration, Running, "", cancellationToken);
@@ -88,7 +97,7 @@ internal sealed class StorageMigrator(IResourceRegistry registry, Loopback loopb
         }
 
         // The second round is for what a server has written meanwhile that had not yet heard of the new version.
-        var done = new Dictionary<(string Namespace, string Name), string?>();
+        var done = _done.GetOrAdd((migration.Metadata.Uid, before?.Metadata.Generation), _ => []);
         for (var round = 0; round < 2; round++)
         {
             await registry.WaitUntilCurrentAsync(target.Group, target.Resource, cancellationToken);
@@ -100,7 +109,7 @@ internal sealed class StorageMigrator(IResourceRegistry registry, Loopback loopb
                 }
 
                 var answer = await loopback.SendAsync("PATCH", PathOf(resource, obj.Namespace, obj.Name), "{}"u8.ToArray(), MergePatch, cancellationToken);
-                if (answer.Code is 400 or 403 or 422)
+                if (answer.Code is 400 or 403 or 413 or 422)
                 {
                     await SayAsync(migration, Failed, $"{$"{obj.Namespace}/{obj.Name}".TrimStart('/')} cannot be written: {ObjectScanner.GetString(answer.Body, "message")}", cancellationToken);
                     return;
@@ -108,6 +117,12 @@ internal sealed class StorageMigrator(IResourceRegistry registry, Loopback loopb
 
                 done[(obj.Namespace, obj.Name)] = answer.Code == 404 ? null : ObjectScanner.GetString(answer.Demand().Body, "metadata", "resourceVersion");
             }
+        }
+
+        // Another server may have their key. Until one has written them, the old version or key is needed.
+        if (registry.Unreadable(target.Group, target.Resource) is [var first, ..] unreadable)
+        {
+            throw ApiStatusException.Create(500, "InternalError", $"{unreadable.Count} of the objects cannot be read, the first is {first}");
         }
 
         if (resource.IsCustom)

@@ -65,6 +65,9 @@ public sealed partial class ResourceRegistry
         await (cache.Feed?.CatchUpAsync(cancellationToken) ?? Task.CompletedTask);
     }
 
+    /// <inheritdoc/>
+    public IReadOnlyList<string> Unreadable(string group, string resource) => Resource(group, resource).Cache.Unreadable("");
+
     private static List<CachedObject> List(WatchCache cache, string? @namespace)
     {
         var objects = new List<CachedObject>();

@@ -26,4 +26,7 @@ public interface IResourceRegistry : IResourceRequestHandler, IResourceReader
 
     /// <summary>How many objects each resource has.</summary>
     IEnumerable<(string Resource, int Count)> ObjectCounts { get; }
+
+    /// <summary>The objects of a resource that the store has and this server cannot read, as <c>NAMESPACE/NAME</c>. No list has them.</summary>
+    IReadOnlyList<string> Unreadable(string group, string resource);
 }

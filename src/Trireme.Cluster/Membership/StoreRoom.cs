@@ -189,7 +189,7 @@ internal sealed class StoreRoom(long quotaBytes, TimeProvider time, ILogger logg
         }
 
         (members, alarms) = await LookAsync(client, cancellationToken);
-        if (alarms.Count > 0 && Fullest(members) < quotaBytes)
+        if (alarms.Count > 0 && Fullest(members) < HardLimit(quotaBytes))
         {
             foreach (var alarm in alarms)
             {

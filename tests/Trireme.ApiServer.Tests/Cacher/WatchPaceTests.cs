@@ -42,17 +42,6 @@ public sealed class WatchPaceTests
         Assert.All(waiting, turn => Assert.True(turn.IsCompleted));
     }
 
-    [Theory]
-    [InlineData(1, 500)]
-    [InlineData(11, 250)]
-    [InlineData(1000, 250)]
-    public void Turns_are_up_to_twice_as_rare_when_each_has_many_events(int sent, int turns)
-    {
-        Enter(500);
-        _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.Equal(turns, Enumerable.Range(0, 500).Count(_ => _pace.WaitAsync(sent).IsCompleted));
-    }
-
     [Fact]
     public async Task Nobody_waits_longer_than_a_tenth_of_a_second_and_who_has_left_does_not_count()
     {

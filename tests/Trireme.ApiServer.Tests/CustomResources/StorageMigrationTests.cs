@@ -3,6 +3,7 @@ using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Registry;
 using Trireme.ApiServer.Tests.Registry;
+using Trireme.Storage;
 using Trireme.Storage.InMemory;
 using Trireme.TestKit;
 
@@ -64,6 +65,19 @@ public sealed class StorageMigrationTests
 
         (await api.MakeAsync(Migrations, OfThings)).Demand(201);
         await UntilAsync(api, "Failed", "default/a cannot be written");
+        Assert.Equal("""["v1","v2"]""", (await api.GetAsync(Definitions + "/things.ex.com")).Text("status.storedVersions"));
+    }
+
+    [Fact]
+    public async Task It_does_not_succeed_over_an_object_that_it_cannot_read()
+    {
+        await using var store = new InMemoryStore();
+        await using var api = await WithThingsAsync(store);
+        var broken = await store.CommitAsync(Transaction.Create("/registry/ex.com/things/default/broken", "no object"u8.ToArray()), TestContext.Current.CancellationToken);
+        Assert.True(broken.Succeeded);
+
+        (await api.MakeAsync(Migrations, OfThings)).Demand(201);
+        await UntilAsync(api, "Running", "cannot be read, the first is default/broken");
         Assert.Equal("""["v1","v2"]""", (await api.GetAsync(Definitions + "/things.ex.com")).Text("status.storedVersions"));
     }
 

@@ -54,7 +54,7 @@ public sealed class AuthorityUploadTests : IAsyncDisposable
     [Fact]
     public async Task A_server_that_joins_decides_as_the_others_do_unless_it_was_told_otherwise_and_a_witness_gets_nothing_of_it()
     {
-        var (server, witness, key) = (new MachineDirectory(_temporary["server"]), new MachineDirectory(_temporary["witness"]), CertificateKey.Create());
+        var (server, witness, key) = (new MachineDirectory(_temporary["server"] + "/"), new MachineDirectory(_temporary["witness"]), CertificateKey.Create());
         Array.ForEach([_first.AuthorizationConfig, _first.TokenWebhook, _first.AuditPolicy], file => PrivateFile.Write(file, "of the first"));
         PrivateFile.Write(server.AuditPolicy, "its own");
         await UploadAsync(key);
