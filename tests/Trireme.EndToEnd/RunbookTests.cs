@@ -150,18 +150,19 @@ public class RunbookTests
         Assert.Contains("snapshotKeep: \"28\"", await lab.RunAsync(Server, "config", "migrate", config));
 
         var place = lab.PathOn(Server, "../elsewhere");
-        lab.Set(Server, "snapshotTarget", place);
         lab.Set(Server, "snapshotKeep", "1");
-        await lab.RunAsync(Server, "snapshot", "save", "--for", "the earlier one");
-        await lab.RunAsync(Server, "snapshot", "save", "--for", "the later one");
-        Assert.Contains("the earlier one", await lab.RunAsync(Server, "snapshot", "ls"));
-        await lab.RunAsync(Server, "snapshot", "prune");
-        Assert.DoesNotContain("the earlier one", await lab.RunAsync(Server, "snapshot", "ls"));
-        await lab.RunAsync(Server, "snapshot", "verify", "--restore");
+        await lab.RunAsync(Server, "snapshot", "save", "--to", place, "--for", "the earlier one");
+        await lab.RunAsync(Server, "snapshot", "save", "--to", place, "--for", "the later one");
+        Assert.Contains("the earlier one", await lab.RunAsync(Server, "snapshot", "ls", "--from", place));
+        await lab.RunAsync(Server, "snapshot", "prune", "--from", place);
+        Assert.DoesNotContain("the earlier one", await lab.RunAsync(Server, "snapshot", "ls", "--from", place));
+        await lab.RunAsync(Server, "snapshot", "verify", "--restore", "--from", place);
     }
 
     private static async Task ChangeEnginesAsync(OwnLab lab)
     {
+        string[] engines = ["etcd", "containerd"];
+
         // A folder of this machine alone, which begins with the engines of the host.
         var host = JsonElement.Parse(await lab.RunAsync(Server, "engines", "list", "-o", "json")).GetProperty("folder").GetString()!;
         var (own, packages) = (Directory.CreateDirectory(lab.PathOn(Server, "../engines")).FullName, lab.PathOn(Server, "../packages"));
@@ -170,6 +171,9 @@ public class RunbookTests
 
         await LabFixture.TriremeAsync("engines", "download", packages);
         await lab.RunAsync(Server, "engines", "install", "--from", packages);
+
+        // Only what differs is restarted, and the archive has one version.
+        Array.ForEach(engines, engine => File.AppendAllText(Path.Combine(own, "current", "bin", engine), "another"));
         await RunsFromAsync(own);
         await lab.RunAsync(Server, "engines", "rollback");
         await RunsFromAsync(host);
@@ -179,7 +183,7 @@ public class RunbookTests
         {
             await lab.RunAsync(Server, "phase", "engines");
             await AwakeAsync(lab);
-            foreach (var engine in (string[])["etcd", "containerd"])
+            foreach (var engine in engines)
             {
                 Assert.StartsWith(folder + "/sets/", await lab.ProgramOfAsync(Server, engine));
             }

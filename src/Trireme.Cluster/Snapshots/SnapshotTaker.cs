@@ -32,13 +32,14 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         var pki = new PkiDirectory(directory.Pki, time, logger);
         var key = RecoveryKey.Of(pki);
         var database = work["saved"];
-        var created = time.GetUtcNow();
+        var cluster = CertificateInspection.PublicKeyHash(pki.PathOf(PkiDirectory.ClusterCa + ".crt"));
+        var created = await UnusedTimeAsync(target, cluster, cancellationToken);
         var version = await ReceiveAsync(database, cancellationToken);
         var contents = await Task.Run(() => StoreContents.Read(database, cancellationToken), cancellationToken);
         var length = new FileInfo(database).Length;
         var header = new SnapshotHeader
         {
-            Cluster = CertificateInspection.PublicKeyHash(pki.PathOf(PkiDirectory.ClusterCa + ".crt")),
+            Cluster = cluster,
             Created = created,
             Revision = contents.Revision.Value,
             Objects = contents.Count,
@@ -63,6 +64,19 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         var name = SnapshotName.Of(header.Cluster, created);
         await target.WriteAsync(name, (stream, stop) => SnapshotArchive.WriteAsync(stream, header, manifest, database, key, stop), cancellationToken);
         return new TakenSnapshot(name, header, (await target.ListAsync(cancellationToken)).FirstOrDefault(s => s.Name == name)?.Bytes ?? 0);
+    }
+
+    // Names tell seconds only, and a snapshot must not take the place of the one before.
+    private async Task<DateTimeOffset> UnusedTimeAsync(ISnapshotTarget target, string cluster, CancellationToken cancellationToken)
+    {
+        var names = (await target.ListAsync(cancellationToken)).Select(s => s.Name).ToHashSet();
+        DateTimeOffset now;
+        while (names.Contains(SnapshotName.Of(cluster, now = time.GetUtcNow())))
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(1000 - now.Millisecond), time, cancellationToken);
+        }
+
+        return now;
     }
 
     private async Task<string> ReceiveAsync(string database, CancellationToken cancellationToken)
