@@ -40,9 +40,9 @@ public class RunbookTests
         var count = 0;
         do
         {
-            written = await CreateAsync(lab, Large(greedy[count++ / 7]));
+            written = await CreateAsync(lab, Large(greedy[count++ / 7 % greedy.Length]));
         }
-        while (written.ExitCode == 0);
+        while (count < 120 && !written.Errors.Contains("kept for deletes and leases", StringComparison.Ordinal)); // an answer that is lost on the way is no refusal
 
         Assert.Contains("kept for deletes and leases", written.Errors);
         (await CreateAsync(lab, """{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"operator"}}""")).Succeeded("a lease");
