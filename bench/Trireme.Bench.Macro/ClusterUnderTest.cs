@@ -36,13 +36,13 @@ internal sealed partial class ClusterUnderTest : IDisposable
         Timeout = TimeSpan.FromMinutes(5),
     };
 
-    /// <summary>Sends JSON, for a PATCH a merge patch; anything but success is an error with the server's words.</summary>
-    public async Task SendAsync(HttpMethod method, string path, string? body)
+    /// <summary>Sends JSON, for a PATCH a merge patch unless told otherwise; anything but success is an error with the server's words.</summary>
+    public async Task SendAsync(HttpMethod method, string path, string? body, string patchType = "application/merge-patch+json")
     {
         using var request = new HttpRequestMessage(method, path);
         if (body is not null)
         {
-            request.Content = new StringContent(body, Encoding.UTF8, method == HttpMethod.Patch ? "application/merge-patch+json" : "application/json");
+            request.Content = new StringContent(body, Encoding.UTF8, method == HttpMethod.Patch ? patchType : "application/json");
         }
 
         using var response = await Http.SendAsync(request);

@@ -274,7 +274,7 @@ public sealed class ApiServerHost
         var builder = Component.Lifetime.Listening.CreateBuilder(_loggers);
         builder.Services.AddHttpForwarder();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
-        builder.WebHost.ConfigureKestrel(kestrel => ServerListener.Configure(kestrel, _options, certificate, halted));
+        builder.WebHost.ConfigureKestrel(kestrel => ServerListener.Configure(kestrel, _options, certificate, halted, _time));
         return builder.Build();
     }
 

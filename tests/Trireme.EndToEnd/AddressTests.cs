@@ -78,17 +78,6 @@ public class AddressTests(LabFixture lab)
     private Task<string> NodeAsync(string path) => lab.AskAsync(["get", "node", "server-3", "-o", $"jsonpath={path}"]);
 
     // The id of the member that the others reach at an address.
-    private static async Task<string> MemberAsync(IPAddress address)
-    {
-        var id = "";
-        await LabFixture.EventuallyAsync($"a member of the store is at {address}", TimeSpan.FromMinutes(2), async () =>
-        {
-            using var status = await LabFixture.StatusAsync();
-            var members = status.RootElement.GetProperty("members");
-            id = members.EnumerateArray().Where(m => m.GetProperty("peerUrls").EnumerateArray().Any(u => new Uri(u.GetString()!).Host == address.ToString()))
-                .Select(m => m.GetProperty("id").GetString()!).SingleOrDefault() ?? "";
-            return (id.Length > 0, members.ToString());
-        });
-        return id;
-    }
+    private static async Task<string> MemberAsync(IPAddress address) =>
+        (await LabFixture.MemberAsync($"is at {address}", m => m.GetProperty("peerUrls").EnumerateArray().Any(u => new Uri(u.GetString()!).Host == address.ToString()))).GetProperty("id").GetString()!;
 }

@@ -48,6 +48,11 @@ public class AuditTests
             await LabFixture.EventuallyAsync($"check finds {string.Join(", ", rules)}", TimeSpan.FromMinutes(2), async () =>
             {
                 var said = await Shell.TryAsync(Repository.Program, ["check", "--kubeconfig", lab.Kubeconfig, "--level", "warning", "-o", "json", .. flags]);
+                if (said.Output.Length == 0)
+                {
+                    return (false, said.ToString());
+                }
+
                 findings = JsonElement.Parse(said.Output).GetProperty("findings");
                 return (said.ExitCode == (rules.Length > 0 ? 5 : 0) && findings.EnumerateArray().Select(f => f.GetProperty("rule").GetString()).Distinct().SequenceEqual(rules), said.ToString());
             });
@@ -78,6 +83,7 @@ public class AuditTests
         await AssertAccessibleAsync(page);
 
         await lab.KubectlAsync("create", "clusterrolebinding", "ui", "--clusterrole=trireme:ui-viewer", "--serviceaccount=default:default");
+        await lab.KubectlAsync("get", "clusterrolebinding", "ui", "--server", $"https://{lab.AddressOf("server-2")}:6443"); // the page's server has seen it then
         await SignInAsync();
         await Expect(page.Locator("#verdict")).ToContainTextAsync("3 of 3 voters work");
         await Expect(page.GetByText("Power off")).ToHaveCountAsync(0);

@@ -15,12 +15,9 @@ public class EngineTests(LabFixture lab)
         string Version(string engine) => engines.Single(e => e.GetProperty("name").GetString() == engine).GetProperty("version").GetString()!;
 
         // A member that another test has killed says its version again when it is back.
-        await LabFixture.EventuallyAsync($"every member runs etcd {Version("etcd")}", TimeSpan.FromMinutes(1), async () =>
-        {
-            using var status = await LabFixture.StatusAsync();
-            var members = status.RootElement.GetProperty("members").EnumerateArray().Select(m => m.GetProperty("version").GetString()).ToList();
-            return (members.Count == 3 && members.All(m => m == Version("etcd")), string.Join(' ', members));
-        });
+        await LabFixture.StatusAsync(
+            $"every member runs etcd {Version("etcd")}",
+            status => status.GetProperty("members").EnumerateArray().Select(m => m.GetProperty("version").GetString()).SequenceEqual(Enumerable.Repeat(Version("etcd"), 3)));
         var runtimes = await lab.KubectlAsync("get", "nodes", "-o", "jsonpath={.items[*].status.nodeInfo.containerRuntimeVersion}");
         Assert.All(runtimes.Split(' '), r => Assert.StartsWith($"containerd://{Version("containerd")}", r, StringComparison.Ordinal));
     }

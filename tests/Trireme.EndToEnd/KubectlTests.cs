@@ -130,18 +130,24 @@ public class KubectlTests(LabFixture lab)
         {
             await lab.KubectlAsync("create", "configmap", "watched", "--from-literal=a=b");
             await lab.KubectlAsync("label", "configmap", "watched", "watched=yes");
+            await ShowsAsync("ADDED");
             await lab.KubectlAsync("delete", "configmap", "watched");
-            var seen = "";
-            while (!seen.Contains("DELETED", StringComparison.Ordinal))
-            {
-                seen += await watching.StandardOutput.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken) + "\n";
-            }
-
-            Assert.Contains("ADDED", seen, StringComparison.Ordinal);
+            await ShowsAsync("DELETED");
         }
         finally
         {
             watching.Kill();
+        }
+
+        async Task ShowsAsync(string type)
+        {
+            string? line;
+            do
+            {
+                line = await watching.StandardOutput.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
+                Assert.NotNull(line);
+            }
+            while (!line.Contains(type, StringComparison.Ordinal));
         }
     }
 

@@ -10,11 +10,7 @@ internal static class LabFaults
 
     public static IReadOnlyList<string> Servers { get; } = ["server-1", "server-2", "server-3"];
 
-    public static async Task<string> EtcdLeaderAsync()
-    {
-        using var status = await LabFixture.StatusAsync();
-        return status.RootElement.GetProperty("members").EnumerateArray().Single(m => m.GetProperty("leader").GetBoolean()).GetProperty("machine").GetString()!;
-    }
+    public static async Task<string> EtcdLeaderAsync() => (await LabFixture.MemberAsync("leads", m => m.GetProperty("leader").GetBoolean())).GetProperty("machine").GetString()!;
 
     /// <summary>The machine whose network interface has the virtual address.</summary>
     public static async Task<string> VirtualAddressHolderAsync()

@@ -99,8 +99,25 @@ public sealed class LabFixture : IAsyncLifetime, INotifyTestLifecycleAsync
     /// <summary><c>lab ls -o json</c>.</summary>
     internal static async Task<JsonDocument> DescribeAsync() => JsonDocument.Parse(await LabAsync("ls", "-o", "json"));
 
-    /// <summary><c>status -o json</c>.</summary>
-    internal static async Task<JsonDocument> StatusAsync() => JsonDocument.Parse(await TriremeAsync("status", "--name", Name, "-o", "json"));
+    /// <summary><c>status -o json</c>, as soon as it says something. One look proves nothing: who does not answer it within a second counts as silent.</summary>
+    internal static async Task<JsonElement> StatusAsync(string what, Func<JsonElement, bool> holds)
+    {
+        JsonElement status = default;
+        await EventuallyAsync(what, TimeSpan.FromMinutes(2), async () =>
+        {
+            var said = await Shell.TryAsync(Repository.Program, ["status", "--name", Name, "-o", "json"]);
+            return (said.ExitCode == 0 && holds(status = JsonElement.Parse(said.Output)), said.ToString());
+        });
+        return status;
+    }
+
+    /// <summary>The one member of the store of which something holds, as <c>status</c> shows it.</summary>
+    internal static async Task<JsonElement> MemberAsync(string what, Func<JsonElement, bool> holds) =>
+        (await StatusAsync($"one member {what}", status => status.GetProperty("members").EnumerateArray().Count(holds) == 1)).GetProperty("members").EnumerateArray().Single(holds);
+
+    /// <summary>Waits until so many members of the store work.</summary>
+    internal static Task WorkingAsync(int members) =>
+        StatusAsync($"{members} members work", status => status.GetProperty("quorum") is { ValueKind: JsonValueKind.Object } quorum && quorum.GetProperty("healthy").GetInt32() == members);
 
     /// <summary>Polls until a condition holds; what it last saw is in the failure.</summary>
     internal static async Task EventuallyAsync(string what, TimeSpan within, Func<Task<(bool Holds, string Seen)>> condition)

@@ -74,7 +74,7 @@ internal sealed class OwnLab(string name, string kubeconfig, Dictionary<string, 
         {
             var said = await TryAsync("server-1", "status", "-o", "json");
             status = said.ExitCode == 0 ? JsonElement.Parse(said.Output) : default;
-            return (said.ExitCode == 0 && status.GetProperty("members").GetArrayLength() == voters
+            return (said.ExitCode == 0 && status.GetProperty("members").GetArrayLength() == voters && status.GetProperty("nodes").GetArrayLength() > 0
                 && (Count("members", "healthy"), Count("members", "learner"), Count("apiServers", "ready"), Count("nodes", "standsBy")) == (voters, 0, servers, standingBy), said.ToString());
         });
         return status;

@@ -52,9 +52,14 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
                 var read = await Shell.TryAsync("kubectl", ["get", "nodes", "--request-timeout=10s"], lab.Environment);
                 return (read.ExitCode == 0 && read.Errors.Contains("served from cache", StringComparison.Ordinal), read.Output + read.Errors);
             });
-            var write = await Shell.TryAsync("kubectl", ["create", "configmap", "no-quorum"], lab.Environment);
-            Assert.Equal(1, write.ExitCode);
-            Assert.Contains("store", write.Errors, StringComparison.Ordinal);
+
+            // The machine gives the virtual address up meanwhile, and a connection with it.
+            await LabFixture.EventuallyAsync("a write fails in words", TimeSpan.FromMinutes(1), async () =>
+            {
+                var write = await Shell.TryAsync("kubectl", ["create", "configmap", "no-quorum"], lab.Environment);
+                Assert.Equal(1, write.ExitCode);
+                return (write.Errors.Contains("store", StringComparison.Ordinal), write.Errors);
+            });
         }
         finally
         {

@@ -45,10 +45,8 @@ public class RecoveryTests(LabFixture lab)
         await lab.AskAsync(["delete", "--ignore-not-found", "configmap", "precious"]);
         await SaveAsync("too-late");
         var revision = (await lab.AskAsync(["get", "configmap", "too-late", "-o", "jsonpath={.metadata.resourceVersion}"])).Trim();
-        using (var status = await LabFixture.StatusAsync())
-        {
-            Assert.Equal("server-1", status.RootElement.GetProperty("snapshot").GetProperty("machine").GetString());
-        }
+        await LabFixture.StatusAsync(
+            "the snapshot is known", status => status.TryGetProperty("snapshot", out var last) && last.ValueKind == JsonValueKind.Object && last.GetProperty("machine").GetString() == "server-1");
 
         // Without the word for it a store that lives is left alone.
         await Assert.ThrowsAnyAsync<Exception>(() => LabFaults.RunOnAsync("server-1", "restore"));

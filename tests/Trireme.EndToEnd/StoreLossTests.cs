@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using Microsoft.Win32.SafeHandles;
 using Trireme.EndToEnd.Traffic;
 
 namespace Trireme.EndToEnd;
@@ -12,18 +14,16 @@ public class StoreLossTests(LabFixture lab)
         await using var writer = new Writer(lab.Kubeconfig);
         await writer.AwaitWritesAsync(20);
         await LabFixture.LabAsync("poweroff", machine.Name);
+        var earlier = (await File.ReadAllTextAsync(machine["logs/supervisor.log"])).Length;
         Directory.Delete(machine["etcd/member"], recursive: true);
         await LabFixture.LabAsync("poweron", machine.Name);
 
         await LabFixture.EventuallyAsync("the machine says what is wrong", TimeSpan.FromMinutes(1), async () =>
         {
-            var log = await File.ReadAllTextAsync(machine["logs/supervisor.log"]);
+            var log = (await File.ReadAllTextAsync(machine["logs/supervisor.log"]))[earlier..];
             return (log.Contains("trireme phase etcd-join", StringComparison.Ordinal), log[^Math.Min(log.Length, 1000)..]);
         });
-        using (var status = await LabFixture.StatusAsync())
-        {
-            Assert.Equal(2, status.RootElement.GetProperty("quorum").GetProperty("healthy").GetInt32());
-        }
+        await LabFixture.WorkingAsync(2);
 
         await LabFaults.RunOnAsync(machine.Name, "phase", "etcd-join");
 
@@ -32,9 +32,9 @@ public class StoreLossTests(LabFixture lab)
     }
 
     [Theory]
-    [InlineData("server-2", "wal", "*.wal", 4096)]
-    [InlineData("server-3", "snap", "db", 0)]
-    public async Task A_member_whose_files_a_power_cut_has_damaged_joins_anew_by_itself(string name, string folder, string files, int offset)
+    [InlineData("server-2", "wal", "*.wal")]
+    [InlineData("server-3", "snap", "db")]
+    public async Task A_member_whose_files_a_power_cut_has_damaged_joins_anew_by_itself(string name, string folder, string files)
     {
         var machine = (await Attacks.LabMachineFiles.AllAsync()).Single(m => m.Name == name);
         await using var writer = new Writer(lab.Kubeconfig);
@@ -42,8 +42,8 @@ public class StoreLossTests(LabFixture lab)
         await LabFixture.LabAsync("poweroff", name);
         foreach (var path in Directory.GetFiles(machine[$"etcd/member/{folder}"], files))
         {
-            using var file = File.OpenHandle(path, access: FileAccess.Write);
-            await RandomAccess.WriteAsync(file, Enumerable.Repeat((byte)0x55, 8192).ToArray(), offset);
+            using var file = File.OpenHandle(path, access: FileAccess.ReadWrite);
+            await RandomAccess.WriteAsync(file, Enumerable.Repeat((byte)0x55, 8192).ToArray(), folder == "wal" ? WithinRecord(file) : 0);
         }
 
         await LabFixture.LabAsync("poweron", name);
@@ -74,10 +74,24 @@ public class StoreLossTests(LabFixture lab)
         Assert.Contains("was interrupted when it began anew", await File.ReadAllTextAsync(machine["logs/supervisor.log"]));
         await writer.ConcludeAsync("a member is killed while it joins anew");
 
-        async Task<string?> MemberAsync()
+        async Task<string?> MemberAsync() =>
+            (await LabFixture.MemberAsync($"is on {machine.Name}", m => m.GetProperty("machine").GetString() == machine.Name)).GetProperty("id").GetString();
+    }
+
+    // A place in the data of an early record of etcd's log. A wrong length etcd may take for a torn end, which it cuts off without anybody's help.
+    private static long WithinRecord(SafeFileHandle file)
+    {
+        var word = new byte[8];
+        for (long at = 0; ;)
         {
-            using var status = await LabFixture.StatusAsync();
-            return status.RootElement.GetProperty("members").EnumerateArray().Single(m => m.GetProperty("machine").GetString() == machine.Name).GetProperty("id").GetString();
+            RandomAccess.Read(file, word, at);
+            var length = BinaryPrimitives.ReadInt64LittleEndian(word) & 0xFF_FFFF_FFFF_FFFF;
+            if (length is 0 or > 128)
+            {
+                return at + 40;
+            }
+
+            at += 8 + ((length + 7) & ~7L);
         }
     }
 }

@@ -53,14 +53,14 @@ public class WorkloadTests(LabFixture lab, ITestOutputHelper output)
                 Assert.Equal(job.GetProperty("spec").GetProperty("completions").GetInt32(), status.GetProperty("succeeded").GetInt32());
                 Assert.False(status.TryGetProperty("failed", out _));
             });
-            var pods = (await lab.KubectlAsync("get", "pods", "-n", "crowd", "-o", "jsonpath={range .items[*]}{.metadata.labels.job-name}{.metadata.labels.apps\\.kubernetes\\.io/pod-index} {end}"))
+            var pods = (await lab.AskAsync(["get", "pods", "-n", "crowd", "-o", "jsonpath={range .items[*]}{.metadata.labels.job-name}{.metadata.labels.apps\\.kubernetes\\.io/pod-index} {end}"]))
                 .Split(' ', StringSplitOptions.RemoveEmptyEntries);
             Assert.Equal(s_completions + (2 * StatefulSets), pods.Length);
             Assert.All(Enumerable.Range(0, Jobs), n => Assert.Equal(Completions(n), pods.Count(p => p == $"job-{n}")));
         }
         finally
         {
-            await lab.KubectlAsync("delete", "namespace", "crowd", "--wait=false");
+            await lab.AskAsync(["delete", "namespace", "crowd", "--wait=false", "--ignore-not-found"]);
         }
 
         await GoneAsync("crowd");
@@ -98,16 +98,16 @@ public class WorkloadTests(LabFixture lab, ITestOutputHelper output)
         const int Namespaces = 8;
         for (var n = 0; n < Namespaces; n++)
         {
-            await lab.KubectlAsync("create", "namespace", $"brief-{n}");
-            await Shell.RunAsync("kubectl", ["apply", "-n", $"brief-{n}", "-f", "-"], lab.Environment, Job(n));
+            await lab.AskAsync(["apply", "-f", "-"], $$$"""{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"brief-{{{n}}}"}}""");
+            await lab.AskAsync(["apply", "-n", $"brief-{n}", "-f", "-"], Job(n));
 
             // Every second one only when its pods have a node, and so in the middle of their start.
             await LabFixture.EventuallyAsync("the pods have nodes", TimeSpan.FromMinutes(1), async () =>
             {
-                var nodes = n % 2 == 0 ? "any" : await lab.KubectlAsync("get", "pods", "-n", $"brief-{n}", "-o", "jsonpath={.items[*].spec.nodeName}");
+                var nodes = n % 2 == 0 ? "any" : await lab.AskAsync(["get", "pods", "-n", $"brief-{n}", "-o", "jsonpath={.items[*].spec.nodeName}"]);
                 return (nodes.Length > 0, nodes);
             });
-            await lab.KubectlAsync("delete", "namespace", $"brief-{n}", "--wait=false");
+            await lab.AskAsync(["delete", "namespace", $"brief-{n}", "--wait=false", "--ignore-not-found"]);
         }
 
         for (var n = 0; n < Namespaces; n++)

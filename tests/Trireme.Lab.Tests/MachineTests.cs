@@ -1,4 +1,5 @@
 using Trireme.Lab.Machines;
+using Trireme.TestKit;
 
 namespace Trireme.Lab.Tests;
 
@@ -117,6 +118,40 @@ public sealed class MachineTests : IAsyncLifetime
 
         var starters = Directory.EnumerateDirectories("/proc").Count(d => Words(d).Contains(Path.Combine(_lab.Store.HostSideOf(_lab.Spec.Name, "server-3"), "init.sh"), StringComparison.Ordinal));
         Assert.Equal(2, starters); // the one that holds the namespaces, and process 1 in them
+    }
+
+    [Fact]
+    public async Task A_supervisor_is_started_again_when_it_has_ended_and_not_when_it_has_become_another_program()
+    {
+        var program = Path.Combine(_folder, "program");
+        await File.WriteAllTextAsync(program, """
+            #!/bin/sh
+            mkdir -p "$3/run"
+            echo $$ "$(cut -d' ' -f22 /proc/$$/stat)" > "$3/run/supervisor.pid"
+            echo $$ >> "$3/starts"
+            exec sleep 4321
+            """);
+        File.SetUnixFileMode(program, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        var machine = new LabHost(_lab.Store, _lab.Spec, program).Machine("server-3");
+        await machine.PowerOffAsync(Cancelled);
+        await machine.PowerOnAsync(Cancelled);
+        Directory.CreateDirectory(Path.Combine(machine.DataDirectory, "logs"));
+        await File.WriteAllTextAsync(Path.Combine(_lab.Store.HostSideOf(_lab.Spec.Name, "server-3"), "set-up"), "", Cancelled);
+        var starts = Path.Combine(machine.DataDirectory, "starts");
+        await Eventually.HoldsAsync(() => File.Exists(starts), "the supervisor has started");
+
+        // Between two of these the machine has looked for its supervisor.
+        HashSet<string> pauses = [];
+        await Eventually.HoldsAsync(
+            async () =>
+            {
+                pauses.Add((await machine.TryRunAsync(["pgrep", "-f", "^sleep 0.25"], Cancelled)).Output);
+                return pauses.Count(p => p.Length > 0) >= 3;
+            },
+            "the machine has looked twice");
+
+        await machine.RunAsync(["kill", "-KILL", Assert.Single(await File.ReadAllLinesAsync(starts, Cancelled))], Cancelled);
+        await Eventually.HoldsAsync(() => File.ReadAllLines(starts).Length == 2, "the supervisor has started again");
     }
 
     [Fact]

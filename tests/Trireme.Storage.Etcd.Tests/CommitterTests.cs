@@ -129,7 +129,7 @@ public sealed class CommitterTests : IAsyncLifetime
             Changes(request) && dropped++ < 3 ? Task.FromResult(Reply.Error(StatusCode.Unknown, "raft proposal dropped")) : pass();
 
         Assert.True((await _store.CommitAsync(Transaction.Create("/k", Value("mine")))).Succeeded);
-        Assert.Equal(4, dropped);
+        Assert.InRange(dropped, 4, int.MaxValue); // more when the attempt that got through was slow
     }
 
     [Fact]
@@ -146,6 +146,7 @@ public sealed class CommitterTests : IAsyncLifetime
     private Task<Func<Task<Reply>>> HoldFirst(Func<Func<Task<Reply>>, Task>? onSeal = null)
     {
         var held = new TaskCompletionSource<Func<Task<Reply>>>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var beforeSeal = new Lazy<Task>(async () => await onSeal!(await held.Task)); // a seal that is slow is tried again
         _faulty.OnTxn = async (request, pass) =>
         {
             if (Changes(request) && held.TrySetResult(pass))
@@ -156,7 +157,7 @@ public sealed class CommitterTests : IAsyncLifetime
             var seals = request.Success.Any(o => o.RequestPut?.Value.ToStringUtf8().EndsWith("sealed", StringComparison.Ordinal) == true);
             if (seals && onSeal is not null)
             {
-                await onSeal(await held.Task);
+                await beforeSeal.Value;
             }
 
             return await pass();

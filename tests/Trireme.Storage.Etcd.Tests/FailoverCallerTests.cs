@@ -71,7 +71,7 @@ public sealed class FailoverCallerTests
         await using var cluster = await EtcdCluster.StartAsync();
         await using var store = new EtcdStore(
             new EtcdOptions { Endpoints = cluster.Endpoints, TotalTimeout = TimeSpan.FromSeconds(1) }, TimeProvider.System);
-        Assert.True((await store.CommitAsync(Transaction.Create("/a", new byte[1]))).Succeeded);
+        await Eventually.HoldsAsync(CommitsAsync, "a first commit, connecting included, fits into the second");
         cluster.Members[0].Kill();
 
         StoreUnavailableException? last = null;
@@ -85,19 +85,19 @@ public sealed class FailoverCallerTests
         Assert.False(last!.MayHaveApplied);
 
         cluster.Members[0].Start();
-        await Eventually.HoldsAsync(
-            async () =>
+        await Eventually.HoldsAsync(CommitsAsync, "commits succeed again");
+
+        async Task<bool> CommitsAsync()
+        {
+            try
             {
-                try
-                {
-                    return (await store.CommitAsync(Transaction.Create("/c", new byte[1]))).Succeeded;
-                }
-                catch (StoreUnavailableException)
-                {
-                    return false;
-                }
-            },
-            "commits succeed again");
+                return (await store.CommitAsync(new Transaction([], [Operation.Put("/a", new byte[1])]))).Succeeded;
+            }
+            catch (StoreUnavailableException)
+            {
+                return false;
+            }
+        }
     }
 
     [Fact]

@@ -6,13 +6,20 @@ using Trireme.Storage;
 namespace Trireme.ApiServer.Cacher;
 
 /// <summary>
-/// Where a limited list goes on: the form is that of Kubernetes, <c>{"v":"meta.k8s.io/v1","rv":N,"start":"KEY\u0000"}</c> in base64url.
+/// Where a limited list goes on: the form is that of Kubernetes, <c>{"v":"meta.k8s.io/v1","rv":N,"start":"KEY\u0000"}</c> in base64url, with the time in <c>"t"</c>.
 /// </summary>
 /// <param name="Revision">Revision of the first page; null goes on with the newest state, consistently no more.</param>
 /// <param name="Start">First key that may follow, relative to the resource's prefix.</param>
-internal readonly record struct ContinueToken(Revision? Revision, string Start)
+/// <param name="MadeAt">When it was given out, in seconds since 1970; null when it does not say.</param>
+internal readonly record struct ContinueToken(Revision? Revision, string Start, long? MadeAt = null)
 {
     private const string Version = "meta.k8s.io/v1";
+
+    // Kubernetes' last five to ten minutes, and its conformance suite waits for that.
+    private const long LifeSeconds = 8 * 60;
+
+    /// <summary>Whether it is too old to go on consistently, even if a server still knows that state.</summary>
+    public bool HasExpired(DateTimeOffset now) => MadeAt < now.ToUnixTimeSeconds() - LifeSeconds;
 
     public string Encode()
     {
@@ -23,6 +30,11 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start)
             writer.WriteString("v"u8, Version);
             writer.WriteNumber("rv"u8, Revision?.Value ?? -1);
             writer.WriteString("start"u8, Start);
+            if (MadeAt is { } madeAt)
+            {
+                writer.WriteNumber("t"u8, madeAt);
+            }
+
             writer.WriteEndObject();
         }
 
@@ -36,6 +48,7 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start)
         string? version = null;
         string? start = null;
         var revision = 0L;
+        long? madeAt = null;
         try
         {
             var reader = new Utf8JsonReader(Base64Url.DecodeFromChars(text.AsSpan().TrimEnd('=')));
@@ -59,6 +72,9 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start)
                     case "start":
                         start = reader.GetString();
                         break;
+                    case "t":
+                        madeAt = reader.GetInt64();
+                        break;
                     default:
                         reader.Skip();
                         break;
@@ -79,7 +95,7 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start)
             _ when start.Contains("..", StringComparison.Ordinal) || start.StartsWith('/') => "continue key is not valid: " + start,
             _ => "",
         };
-        token = new ContinueToken(revision < 0 ? null : new Revision(revision), start ?? "");
+        token = new ContinueToken(revision < 0 ? null : new Revision(revision), start ?? "", madeAt);
         return error.Length == 0;
     }
 

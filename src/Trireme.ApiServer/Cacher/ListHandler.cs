@@ -47,7 +47,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
     }
 
     /// <summary>The token of the next page, for which the state is kept; null after the last.</summary>
-    private static string? ContinueAfter(Page page, WatchCache cache, ObjectSnapshot snapshot, Revision revision)
+    private string? ContinueAfter(Page page, WatchCache cache, ObjectSnapshot snapshot, Revision revision)
     {
         if (!page.More)
         {
@@ -55,7 +55,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         }
 
         cache.Pin(revision, snapshot);
-        return new ContinueToken(revision, page.LastKey![cache.Resource.Prefix.Length..] + '\0').Encode();
+        return new ContinueToken(revision, page.LastKey![cache.Resource.Prefix.Length..] + '\0', time.GetUtcNow().ToUnixTimeSeconds()).Encode();
     }
 
     private static IEnumerable<CacheEntry> Matching(ObjectRange range, ObjectFilter filter)
@@ -109,6 +109,11 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
             await reads.WaitAsync(http, cache, VersionMatch.Consistent, default, http.RequestAborted);
             var (newest, newestRevision) = cache.Read();
             return (newest, newestRevision, start);
+        }
+
+        if (token.HasExpired(time.GetUtcNow()))
+        {
+            throw Expired(token);
         }
 
         try

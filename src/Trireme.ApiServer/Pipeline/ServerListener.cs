@@ -18,7 +18,7 @@ internal static class ServerListener
 
     private static readonly List<SslApplicationProtocol> s_protocols = [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11];
 
-    public static void Configure(KestrelServerOptions kestrel, ApiServerOptions options, CertificateFiles certificate, HaltedConnections halted)
+    public static void Configure(KestrelServerOptions kestrel, ApiServerOptions options, CertificateFiles certificate, HaltedConnections halted, TimeProvider time)
     {
         kestrel.AddServerHeader = false;
         kestrel.AllowSynchronousIO = false;
@@ -48,11 +48,11 @@ internal static class ServerListener
             {
                 listen.Protocols = HttpProtocols.Http1AndHttp2;
                 halted.Follow(listen);
-                listen.UseHttps(new TlsHandshakeCallbackOptions
+                new LingeringClose(time).Around(listen, () => listen.UseHttps(new TlsHandshakeCallbackOptions
                 {
                     HandshakeTimeout = TimeSpan.FromSeconds(10),
                     OnConnection = _ => ValueTask.FromResult(tls.Current),
-                });
+                }));
             });
         }
     }

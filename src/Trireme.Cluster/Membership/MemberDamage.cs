@@ -11,7 +11,7 @@ internal static class MemberDamage
     private static readonly string[] s_signs =
     [
         // Its log.
-        "crc mismatch", "wal: max entry size limit exceeded", "wal: slice bounds out of range", "wal: snapshot not found", "wal: file not found", "proto: illegal", "proto: wrong wireType",
+        "crc mismatch", "max entry size limit exceeded", "wal: slice bounds out of range", "wal: snapshot not found", "wal: file not found", "proto: illegal", "proto: wrong wireType",
         "proto: Record:", "Was the raft log corrupted",
 
         // Its database.

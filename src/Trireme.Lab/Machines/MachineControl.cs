@@ -324,11 +324,12 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         : > "{_hostSide}/up"
         while :; do
           # No process but the one that waits: this runs four times a second on every machine.
-          id= words=
-          [ -e "{DataDirectory}/run/supervisor.pid" ] && read -r id rest < "{DataDirectory}/run/supervisor.pid"
-          [ -n "$id" ] && [ -e "/proc/$id/cmdline" ] && read -r words < "/proc/$id/cmdline"
-          case "$words" in
-            *supervisor*) ;;
+          id= since= stat=
+          [ -e "{DataDirectory}/run/supervisor.pid" ] && read -r id since < "{DataDirectory}/run/supervisor.pid"
+          # By its start time: it has no command line while it becomes another program, and a second one would take its place.
+          [ -n "$id" ] && [ -e "/proc/$id/stat" ] && read -r stat < "/proc/$id/stat"
+          case "$stat" in
+            *") "*" 0 $since "*) ;;
             *) if [ -e "{_hostSide}/set-up" ]; then
                  setsid "{program}" supervisor --data-dir "{DataDirectory}" >> "{new MachineDirectory(DataDirectory).LogOf("supervisor")}" 2>&1 < /dev/null &
                  sleep 2 & wait $!

@@ -106,6 +106,22 @@ public sealed class ListTests
     }
 
     [Fact]
+    public async Task A_token_expires_within_ten_minutes_although_nothing_has_changed()
+    {
+        await using var cache = new CacheHarness();
+        await cache.PutAsync("pod-1");
+        await cache.PutAsync("pod-2");
+        var (_, first) = await cache.ListAsync("limit=1");
+        Assert.True(ContinueToken.TryDecode(first.GetProperty("metadata").GetProperty("continue").GetString()!, out var token, out _));
+        string Aged(int minutes) => (token with { MadeAt = token.MadeAt - (minutes * 60) }).Encode();
+
+        Assert.Equal(["pod-2"], (await cache.ListAsync($"continue={Aged(5)}")).Item2.Names());
+        var refused = await Assert.ThrowsAsync<ApiStatusException>(() => cache.ListAsync($"continue={Aged(9)}"));
+        Assert.Equal(410, refused.Status.Code);
+        Assert.Equal(["pod-2"], (await cache.ListAsync($"continue={refused.Status.Continue}")).Item2.Names());
+    }
+
+    [Fact]
     public async Task Exact_gives_the_past_and_expired_history_is_410()
     {
         await using var cache = new CacheHarness();

@@ -31,7 +31,7 @@ public sealed class EtcdMembershipTests : IAsyncLifetime
         var third = Create(3);
         await Task.WhenAll(JoinAsync(second, first), JoinAsync(third, first));
         using var members = Connect(first);
-        var three = await members.ListAsync(stop);
+        var three = await WellAsync(members);
         Assert.Equal((3, 3), (three.Count, three.Count(m => m is { IsHealthy: true, IsLearner: false })));
         Assert.Equal(1, Quorum.Of(three).Margin);
 
@@ -40,7 +40,7 @@ public sealed class EtcdMembershipTests : IAsyncLifetime
         var reborn = third.WithIdentity("ffffffffffff0000ffffffffffff0000");
         _members.Add(reborn);
         await JoinAsync(reborn, first);
-        var again = await members.ListAsync(stop);
+        var again = await WellAsync(members);
         Assert.Equal((3, 3), (again.Count, again.Count(m => m.IsHealthy)));
         Assert.DoesNotContain(again, third.Machine.Owns);
 
@@ -68,7 +68,7 @@ public sealed class EtcdMembershipTests : IAsyncLifetime
         await last.StopAsync(deleteData: true);
         await JoinAsync(last, first);
 
-        var after = Assert.Single(await members.ListAsync(stop), last.Machine.Owns);
+        var after = Assert.Single(await WellAsync(members), last.Machine.Owns);
         Assert.True(after is { IsHealthy: true, IsLearner: false });
 
         // Of two the one that is left knows everything, and can let nobody in alone.
@@ -95,7 +95,7 @@ public sealed class EtcdMembershipTests : IAsyncLifetime
         });
 
         using var connection = Connect(first);
-        var now = await connection.ListAsync(stop);
+        var now = await WellAsync(connection);
         Assert.Equal((3, 3), (now.Count, now.Count(m => m is { IsHealthy: true, IsLearner: false })));
         Assert.DoesNotContain(now, lost.Machine.Owns);
         Assert.Contains(heard, text => text.Contains("trireme replace server-2", StringComparison.Ordinal));
@@ -115,7 +115,7 @@ public sealed class EtcdMembershipTests : IAsyncLifetime
             Silent = new SilentMembers(TimeProvider.System) { LearnerPatience = TimeSpan.FromSeconds(1) },
         });
 
-        Assert.Equal(2, (await members.ListAsync(stop)).Count(m => m is { IsHealthy: true, IsLearner: false }));
+        Assert.Equal(2, (await WellAsync(members)).Count(m => m is { IsHealthy: true, IsLearner: false }));
     }
 
     public async ValueTask DisposeAsync()
@@ -126,6 +126,14 @@ public sealed class EtcdMembershipTests : IAsyncLifetime
         }
 
         _temporary.Dispose();
+    }
+
+    // One look proves nothing: a member has a second to answer it.
+    private static async Task<IReadOnlyList<EtcdMember>> WellAsync(EtcdMembers members)
+    {
+        IReadOnlyList<EtcdMember> list = [];
+        await Eventually.HoldsAsync(async () => (list = await members.ListAsync(TestContext.Current.CancellationToken)).All(m => m.IsHealthy), "all members answer");
+        return list;
     }
 
     private static MembershipExecutor Executor(IEtcdMembers members) => new(members, TimeProvider.System, NullLogger.Instance);

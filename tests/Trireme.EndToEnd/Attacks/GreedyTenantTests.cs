@@ -40,8 +40,7 @@ public class GreedyTenantTests(LabFixture lab)
                 return (answer.Output.StartsWith("Hello", StringComparison.Ordinal), answer.Errors);
             });
             await lab.KubectlAsync("get", "secrets", "-A");
-            using var status = await LabFixture.StatusAsync();
-            Assert.Equal(3, status.RootElement.GetProperty("quorum").GetProperty("healthy").GetInt32());
+            await LabFixture.WorkingAsync(3);
         }
         finally
         {

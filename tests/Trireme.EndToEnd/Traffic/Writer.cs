@@ -11,7 +11,8 @@ internal sealed class Writer : IAsyncDisposable
     private readonly Kubernetes _client;
     private readonly CancellationTokenSource _stop = new();
     private readonly ConcurrentDictionary<string, string> _acknowledged = new();
-    private readonly Task _loop;
+    private readonly Task _writing;
+    private readonly Task _reading;
     private readonly Kubernetes _reader;
     private readonly Gaps _writeGaps = new();
     private readonly Gaps _readGaps = new();
@@ -26,7 +27,7 @@ internal sealed class Writer : IAsyncDisposable
         var configuration = KubernetesClientConfiguration.BuildConfigFromConfigFile(kubeconfig);
         _client = new Kubernetes(configuration) { HttpClient = { Timeout = patience ?? TimeSpan.FromSeconds(3) } };
         _reader = new Kubernetes(configuration) { HttpClient = { Timeout = _client.HttpClient.Timeout } };
-        _loop = Task.WhenAll(Task.Run(RunAsync), Task.Run(ReadAsync));
+        (_writing, _reading) = (Task.Run(RunAsync), Task.Run(ReadAsync));
     }
 
     /// <summary>Writes that were acknowledged so far.</summary>
@@ -39,7 +40,11 @@ internal sealed class Writer : IAsyncDisposable
     public Task AwaitWritesAsync(int more)
     {
         var target = Writes + more;
-        return LabFixture.EventuallyAsync($"{more} more acknowledged writes", TimeSpan.FromMinutes(2), () => Task.FromResult((Writes >= target, $"{Writes} of {target}")));
+        return LabFixture.EventuallyAsync($"{more} more acknowledged writes", TimeSpan.FromMinutes(2), async () =>
+        {
+            await (_writing.IsFaulted ? _writing : Task.CompletedTask);
+            return (Writes >= target, $"{Writes} of {target}");
+        });
     }
 
     /// <summary>A scenario begins: what was before does not count.</summary>
@@ -66,7 +71,11 @@ internal sealed class Writer : IAsyncDisposable
     public async Task VerifyAsync()
     {
         var expected = new Dictionary<string, string>(_acknowledged);
-        var found = await LabRetry.RunAsync(() => _client.CoreV1.ListNamespacedConfigMapAsync("default", labelSelector: "writer=e2e"));
+        var found = await LabRetry.RunAsync(async () =>
+        {
+            using var list = await _client.CoreV1.ListNamespacedConfigMapWithHttpMessagesAsync("default", labelSelector: "writer=e2e");
+            return IsUnconfirmed(list.Response) ? throw new HttpRequestException("served from cache") : list.Body;
+        });
         var content = found.Items.ToDictionary(i => i.Metadata.Name, i => i.Data["n"]);
         foreach (var (name, value) in expected)
         {
@@ -78,7 +87,7 @@ internal sealed class Writer : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        await _loop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(_writing, _reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _client.Dispose();
         _reader.Dispose();
         _stop.Dispose();
@@ -141,9 +150,16 @@ internal sealed class Writer : IAsyncDisposable
             await _client.CoreV1.CreateNamespacedConfigMapAsync(map, "default", cancellationToken: _stop.Token);
         }
 
-        var read = await _client.CoreV1.ReadNamespacedConfigMapAsync(name, "default", cancellationToken: _stop.Token);
-        Assert.Equal(value, read.Data["n"]);
+        using var read = await _client.CoreV1.ReadNamespacedConfigMapWithHttpMessagesAsync(name, "default", cancellationToken: _stop.Token);
+        if (!IsUnconfirmed(read.Response))
+        {
+            Assert.Equal(value, read.Body.Data["n"]);
+        }
     }
+
+    // A server that cannot ask the store answers from its cache, and says that this may be old.
+    private static bool IsUnconfirmed(HttpResponseMessage response) =>
+        response.Headers.TryGetValues("Warning", out var warnings) && warnings.Any(w => w.Contains("served from cache", StringComparison.Ordinal));
 }
 
 /// <summary>Repeats a read while a fault still shows.</summary>
@@ -157,7 +173,7 @@ internal static class LabRetry
             {
                 return await read();
             }
-            catch (Exception e) when (attempt < 40 && e is HttpRequestException or k8s.Autorest.HttpOperationException or OperationCanceledException)
+            catch (Exception e) when (attempt < 40 && e is HttpRequestException or k8s.Autorest.HttpOperationException or OperationCanceledException or IOException)
             {
                 await Task.Delay(250);
             }

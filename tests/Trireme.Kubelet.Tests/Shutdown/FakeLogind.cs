@@ -64,8 +64,12 @@ internal sealed partial class FakeLogind : IPathMethodHandler, IAsyncDisposable
             <!DOCTYPE busconfig PUBLIC "-//freedesktop//DTD D-Bus Bus Configuration 1.0//EN" "http://www.freedesktop.org/standards/dbus/1.0/busconfig.dtd">
             <busconfig><listen>unix:path={socket}</listen><policy context="default"><allow send_destination="*"/><allow receive_sender="*"/><allow own="*"/><allow user="*"/></policy></busconfig>
             """);
-        var daemon = Process.Start(new ProcessStartInfo("dbus-daemon", ["--config-file=" + settings, "--nofork", "--nopidfile"]) { RedirectStandardError = true })!;
-        await Eventually.HoldsAsync(() => File.Exists(socket) && !daemon.HasExited, "the message bus runs");
+        var start = new ProcessStartInfo("dbus-daemon", ["--config-file=" + settings, "--nofork", "--nopidfile", "--print-address"]) { RedirectStandardOutput = true, RedirectStandardError = true };
+        var daemon = Process.Start(start)!;
+
+        // Its socket is there before it listens; its address it says after that.
+        using var deadline = Eventually.Deadline();
+        Assert.NotNull(await daemon.StandardOutput.ReadLineAsync(deadline.Token));
         var logind = new FakeLogind(configuration, daemon, new DBusConnection("unix:path=" + socket)) { _preparing = preparing };
         await logind._bus.ConnectAsync();
         logind._bus.AddMethodHandler(logind);
