@@ -83,9 +83,12 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
         ["properties"] = new ApiObject
         {
             ["apiVersion"] = Field("", "apiVersion", new() { ["type"] = "string", ["omit"] = "e" }),
-            ["items"] = new ApiObject { ["type"] = "array", ["items"] = Reference(OpenApiNames.OfKind(resource)) },
+            ["items"] = new ApiObject
+            {
+                ["type"] = "array", ["items"] = Reference(OpenApiNames.OfKind(resource)), ["description"] = TypeDescriptions.Of(TypeDescriptions.AnyList, "items"),
+            },
             ["kind"] = Field("", "kind", new() { ["type"] = "string", ["omit"] = "e" }),
-            ["metadata"] = Field("", "metadata", new() { ["type"] = "meta.v1.ListMeta", ["ptr"] = true }),
+            ["metadata"] = Field(TypeDescriptions.AnyList, "metadata", new() { ["type"] = "meta.v1.ListMeta", ["ptr"] = true }),
         },
         [Kinds] = new ApiArray { Describe(resource.GroupVersionKind with { Kind = resource.ListKind }) },
     };
@@ -98,12 +101,14 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
             fields[implied] ??= new ApiObject { ["type"] = "string", ["omit"] = "e" };
         }
 
-        schema.SetOrRemove("description", TypeDescriptions.Of(type));
+        // All lists are described alike.
+        var listed = facts["gvk"] is not null && fields.Find("items", "type")?.AsString() is { } items ? items[(items.LastIndexOf('.') + 1)..] : null;
+        schema.SetOrRemove("description", listed is null ? TypeDescriptions.Of(type) : $"{type[(type.LastIndexOf('.') + 1)..]} is a list of {listed}.");
         schema["type"] = "object";
         schema["required"] = fields.Where(f => f.Value["required"] is not null).Select(f => f.Key).ToList() is [_, ..] required ? ApiArray.OfStrings(required) : null;
         foreach (var (name, field) in fields.OrderBy(f => f.Key, StringComparer.Ordinal))
         {
-            schema.GetOrAddObject("properties")[name] = Field(type, name, field.AsObject()!);
+            schema.GetOrAddObject("properties")[name] = Field(listed is null ? type : TypeDescriptions.AnyList, name, field.AsObject()!);
         }
 
         schema[Kinds] = KindsOf(type, facts["gvk"]?.AsArray()?.Strings.ToList()) is [_, ..] kinds ? new ApiArray(kinds.Select(Describe)) : null;
@@ -132,7 +137,8 @@ internal sealed class OpenApiSchemaWriter(Utf8JsonWriter writer, bool isVersion3
             schema["default"] = facts["default"] ?? (facts["ptr"] is null ? Zero(type, isOptional: facts["omit"] is not null) : null);
         }
 
-        schema.SetOrRemove("description", facts["deprecated"] is null ? text : text.Length == 0 ? "Deprecated." : $"Deprecated: {text}");
+        text = SchemaCatalog.IsOff(facts.GetString("gate")) ? $"{text} Its feature is off, so it is not stored." : text;
+        schema.SetOrRemove("description", facts["deprecated"] is null ? text : $"Deprecated: {text}");
         foreach (var (fact, extension) in s_extensions)
         {
             schema[extension] ??= facts[fact];

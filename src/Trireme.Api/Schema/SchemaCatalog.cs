@@ -190,8 +190,9 @@ internal static class SchemaCatalog
         return second is null ? SchemaNode.AnyValue : new SchemaNode(SchemaKind.Any) { PreserveUnknownFields = true, Alternatives = [Resolve(SchemaProps)!, second] };
     }
 
-    // The first two are off in Kubernetes and work here. Without the third a claim loses its whole source, not only the namespace: its strategy sees to that.
-    private static bool IsOff(string? gate) => gate is not (null or "MaxUnavailableStatefulSet" or "CoordinatedLeaderElection" or "CrossNamespaceVolumeDataSource")
+    /// <summary>Whether the fields behind a feature gate are dropped.</summary>
+    /// <remarks>The first two are off in Kubernetes and work here. Without the third a claim loses its whole source, not only the namespace: its strategy sees to that.</remarks>
+    internal static bool IsOff(string? gate) => gate is not (null or "MaxUnavailableStatefulSet" or "CoordinatedLeaderElection" or "CrossNamespaceVolumeDataSource")
         && ApiFacts.Root.GetProperty("gates").TryGetProperty(gate, out var facts) && !Flag(facts, "default");
 
     private static string Embedding(JsonElement type, JsonElement[] steps) =>

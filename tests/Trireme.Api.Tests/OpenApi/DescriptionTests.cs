@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Trireme.Api.Documents;
 using Trireme.Api.OpenApi;
 using Trireme.Api.Schema;
 
@@ -7,6 +8,8 @@ namespace Trireme.Api.Tests.OpenApi;
 /// <summary>What <c>kubectl explain</c> shows.</summary>
 public sealed class DescriptionTests
 {
+    private static readonly ResourceDefinition[] s_served = [.. BuiltInResources.All.Union(BuiltInResources.Optional)];
+
     [Fact]
     public void Types_and_fields_are_described_also_where_a_field_refers_to_a_type()
     {
@@ -32,30 +35,69 @@ public sealed class DescriptionTests
     }
 
     [Fact]
-    public void Every_description_is_of_a_field_that_exists()
+    public void Every_type_and_field_that_is_served_is_described_in_both_versions()
     {
-        using var stream = typeof(ApiFacts).Assembly.GetManifestResourceStream("Trireme.Api.Facts.descriptions.txt")!;
-        using var reader = new StreamReader(stream);
-        var type = "*";
-        while (reader.ReadLine() is { } line)
-        {
-            if (line.Length == 0 || line[0] is '#' or '*')
-            {
-                continue;
-            }
+        var documents = s_served.Select(r => r.GroupVersion).Distinct()
+            .Select(version => ApiNode.Parse(OpenApiDocuments.Version3(version, s_served)!).Find("components", "schemas"))
+            .Append(ApiNode.Parse(OpenApiDocuments.Version2(s_served))["definitions"]);
+        var schemas = documents.SelectMany(document => document!.AsObject()!).ToList();
+        var general = ((string[])["apiVersion", "kind", "spec", "status"]).Select(field => TypeDescriptions.Of(null, field)).ToList();
 
-            var name = line[..line.IndexOf(": ", StringComparison.Ordinal)].Trim();
-            if (line[0] != ' ')
+        var missing = schemas.Where(s => string.IsNullOrEmpty(s.Value["description"]?.AsString())).Select(s => s.Key).ToList();
+        foreach (var (type, schema) in schemas)
+        {
+            foreach (var (field, property) in schema["properties"]?.AsObject() ?? [])
             {
-                type = name;
-                Assert.True(SchemaCatalog.Find(type) is not null, type);
-            }
-            else if (type != "*")
-            {
-                Assert.True(SchemaCatalog.Find(type)!.TryGetField(name, out _), $"{type}.{name}");
+                // What is added from the facts is no description, and what holds for all kinds is none of a reference's kind or of a condition's status.
+                var text = property["description"]?.AsString()?.Replace("Deprecated: ", "", StringComparison.Ordinal) ?? "";
+                if (text is "" or [' ', ..] || (schema["x-kubernetes-group-version-kind"] is null && general.Contains(text)))
+                {
+                    missing.Add($"{type}.{field}");
+                }
             }
         }
+
+        Assert.Contains(schemas, s => s.Key.EndsWith(".ClusterTrustBundleSpec", StringComparison.Ordinal));
+        Assert.True(missing.Count == 0, string.Join('\n', missing.Distinct()));
     }
+
+    [Fact]
+    public void Every_description_is_of_a_type_or_field_that_exists()
+    {
+        var assembly = typeof(ApiFacts).Assembly;
+        var files = assembly.GetManifestResourceNames().Where(name => name.Contains(".Descriptions.", StringComparison.Ordinal)).ToList();
+        Assert.NotEmpty(files);
+        foreach (var file in files)
+        {
+            using var reader = new StreamReader(assembly.GetManifestResourceStream(file)!);
+            var type = "";
+            while (reader.ReadLine() is { Length: > 0 } line)
+            {
+                var names = line.Split(": ")[0].Trim().Split(" like ");
+                if (line[0] != ' ')
+                {
+                    type = names[0];
+                    Assert.True(type == "*" || names.All(name => SchemaCatalog.Find(name) is not null), line);
+                }
+                else
+                {
+                    Assert.True(type == "*" || SchemaCatalog.Find(type)!.TryGetField(names[0], out _), $"{type}.{names[0]}");
+                }
+            }
+
+            Assert.True(reader.EndOfStream, $"{file} has an empty line");
+        }
+    }
+
+    [Theory]
+    [InlineData("EphemeralContainer", "image", "Image that the container runs.")]
+    [InlineData("EphemeralContainer", "ports", "Not allowed in an ephemeral container.")]
+    [InlineData("SecretProjection", "items", "Entries to show")]
+    [InlineData("PodList", "metadata", "The revision at which the list was read")]
+    [InlineData("PodSpec", "serviceAccount", "Deprecated: Old name")]
+    [InlineData("Lifecycle", "stopSignal", "Its feature is off")]
+    public void A_field_has_its_own_words_or_those_of_a_like_type_and_what_the_facts_add(string type, string field, string words) => Assert.Contains(
+        words, Schemas("/openapi/v3/api/v1").GetProperty("io.k8s.api.core.v1." + type).GetProperty("properties").GetProperty(field).GetProperty("description").GetString(), StringComparison.Ordinal);
 
     private static JsonElement Schemas(string path) =>
         JsonDocument.Parse(OpenApiDocuments.Find(path, BuiltInResources.All)!).RootElement.GetProperty("components").GetProperty("schemas");
