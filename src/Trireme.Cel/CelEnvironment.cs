@@ -11,6 +11,8 @@ namespace Trireme.Cel;
 /// <param name="Variables">In the order in which an evaluation is given their values.</param>
 public sealed record CelEnvironment(Library Library, params IReadOnlyList<(string Name, CelType Type)> Variables)
 {
+    private const int LongestLineShown = 16_384;
+
     /// <summary>The type of an object that may be made (<c>Name{field: 1}</c>), or null for a name that is none.</summary>
     public Func<string, CelType?>? Objects { get; init; }
 
@@ -29,18 +31,29 @@ public sealed record CelEnvironment(Library Library, params IReadOnlyList<(strin
         var (compiler, outer) = (new Compiler(this), Work.Begin());
         try
         {
-            var compiled = compiler.Compile(Parser.Parse(source));
-            return new CelProgram(compiled with { Type = compiler.Types.Resolve(compiled.Type, isFinal: true) }, compiler.Slots, compiler.Used, null);
+            var expr = Parser.Parse(source, compiler.Errors);
+            if (compiler.Errors.Count == 0 && compiler.Compile(expr) is var compiled && compiler.Errors.Count == 0)
+            {
+                return new CelProgram(compiled with { Type = compiler.Types.Resolve(compiled.Type, isFinal: true) }, compiler.Slots, compiler.Used, null);
+            }
         }
-        catch (Exception e) when (e is CelException or CostException)
+        catch (CelException e)
         {
-            var error = e is CelException wrong ? Locate(source, wrong) : "ERROR: <input>:1:1: expression is too complex";
-            return new CelProgram(new(new Constant(Value.Error("compilation failed: " + error)), CelType.Dyn, 0), compiler.Slots, [], error);
+            compiler.Errors.Add(e);
+        }
+        catch (CostException)
+        {
+            // Told below, unless something was found to be wrong before.
         }
         finally
         {
             Work.End(outer);
         }
+
+        var error = compiler.Errors.Count == 0
+            ? "ERROR: <input>:1:1: expression is too complex"
+            : string.Join('\n', compiler.Errors.OrderBy(e => e.Offset).Select(e => Locate(source, e)));
+        return new CelProgram(new(new Constant(Value.Error("compilation failed: " + error)), CelType.Dyn, 0), compiler.Slots, [], error);
     }
 
     private static string Locate(string source, CelException error)
@@ -51,7 +64,11 @@ public sealed record CelEnvironment(Library Library, params IReadOnlyList<(strin
         }
 
         var lines = source[..error.Offset].Split('\n');
-        var column = lines[^1].EnumerateRunes().Count();
-        return $"ERROR: <input>:{lines.Length}:{column + 1}: {error.Message}\n | {source.Split('\n')[lines.Length - 1].Replace('\t', ' ')}\n | {new string('.', column)}^";
+        var (line, before) = (source.Split('\n')[lines.Length - 1], lines[^1].EnumerateRunes().ToList());
+        var head = $"ERROR: <input>:{lines.Length}:{before.Count + 1}: {error.Message}";
+
+        // Under what is not ASCII the marks are wide.
+        var caret = error.Offset < source.Length && !char.IsAscii(source[error.Offset]) ? '\uff3e' : '^';
+        return line.Length > LongestLineShown ? head : $"{head}\n | {line.Replace('\t', ' ')}\n | {string.Concat(before.Select(rune => rune.IsAscii ? '.' : '\uff0e'))}{caret}";
     }
 }

@@ -20,7 +20,10 @@ public sealed class ApiException(HttpStatusCode code, Status status, Exception? 
 
     public bool IsNotFound => Code == HttpStatusCode.NotFound;
 
-    public bool IsConflict => Code == HttpStatusCode.Conflict && Reason != "AlreadyExists";
+    /// <summary>The object is not as it was seen. A patch that names the uid of an earlier object of the name is refused as a change of that field.</summary>
+    public bool IsConflict => Code == HttpStatusCode.Conflict
+        ? Reason != "AlreadyExists"
+        : Code == HttpStatusCode.UnprocessableEntity && Status.Details?.Causes?.Exists(cause => cause.Field == "metadata.uid") == true;
 
     public bool IsAlreadyExists => Reason == "AlreadyExists";
 

@@ -18,8 +18,8 @@ public sealed class SpecificationTests
     [Fact]
     public void All_cases_hold_but_those_that_are_named()
     {
-        // One makes a message of protobuf. Two take an IPv4 address inside IPv6, which Kubernetes refuses however it is written.
-        string[] others = ["Value{null_value: NullValue.NULL_VALUE}", "ip('::ffff:c0a8:1') == ip('192.168.0.1')", "ip('::ffff:c0a8:1') == ip('192.168.10.1')"];
+        // These take an IPv4 address inside IPv6, which Kubernetes refuses however it is written.
+        string[] others = ["ip('::ffff:c0a8:1') == ip('192.168.0.1')", "ip('::ffff:c0a8:1') == ip('192.168.10.1')"];
 
         Assert.Equal(1739, Cases.Count);
         Assert.Equal(others, Cases.Where(c => !Holds(c)).Select(c => (string)c["expr"]!).ToList());

@@ -48,8 +48,8 @@ internal sealed class FieldWalker(bool isCustom)
             return result;
         }
 
-        // A null is there, and has no parts.
-        var shape = ShapeOf(IsNull(old) ? updated : old, schema);
+        // A null is there, and has no parts; an empty list in its place is a change all the same.
+        var shape = IsNull(old) && updated is ApiArray { Count: 0 } ? Shape.Leaf : ShapeOf(IsNull(old) ? updated : old, schema);
         if (shape == Shape.Leaf || (!IsNull(updated) && shape != ShapeOf(updated, schema)))
         {
             if (!ApiNode.DeepEquals(old, updated))

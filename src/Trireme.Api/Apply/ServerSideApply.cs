@@ -142,7 +142,7 @@ public static partial class ServerSideApply
                 var own = new FieldManagerEntry(manager, FieldManagerEntry.Update, resource.ApiVersion, subresource ?? "", ManagedFields.Format(now), new FieldSet());
                 var previous = entries.Find(e => e.Identity == own.Identity);
                 var mine = previous?.Fields ?? new FieldSet();
-                own = changed.IsEmpty || (subresource == "scale" && previous is null) ? own with { Time = previous?.Time } : own;
+                own = changed.IsEmpty || subresource == "scale" ? own with { Time = previous?.Time } : own;
                 entries = [.. entries.Where(e => e.Identity != own.Identity).Select(e => e.Without(SeenBy(e, resource, comparison, elsewhere)!))];
                 entries.Add(own with { Fields = mine.Difference(comparison.Removed).Union(changed) });
             }

@@ -93,7 +93,7 @@ internal static class PodDefaults
         var requests = resources.GetOrAddObject("requests");
         foreach (var (name, amount) in limits)
         {
-            if (requests.ContainsKey(name))
+            if (requests.ContainsKey(name) || !(name is "cpu" or "memory" || name.StartsWith("hugepages-", StringComparison.Ordinal)))
             {
                 continue;
             }

@@ -165,7 +165,10 @@ public static class DiscoveryDocuments
         var families = (extension?.Resources ?? Describe(version, resources)).Where(r => !string.IsNullOrEmpty(r.Name)).GroupBy(r => r.Name!.Split('/')[0]);
         var node = new ApiObject();
         node.Set("version", version.Version);
-        node.Set("resources", new ApiArray(families.Select(f => AggregatedResource(version, f))));
+
+        // Built-in kinds name their version only where it is not that of their resource.
+        var named = extension is null && !resources.Any(r => r.IsCustom && r.Group == version.Group && r.Version == version.Version) ? new GroupVersion("", "") : version;
+        node.Set("resources", new ApiArray(families.Select(f => AggregatedResource(named, f))));
         node.Set("freshness", extension is { IsCurrent: false } ? "Stale" : "Current");
         return node;
     }

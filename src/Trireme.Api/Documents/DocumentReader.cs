@@ -36,24 +36,17 @@ internal static class DocumentReader
         }
         catch (JsonException e)
         {
-            throw new ApiDocumentException(Describe(e), e);
+            throw new ApiDocumentException(GoJsonSyntax.Complaint(utf8) ?? Describe(e), e);
         }
     }
 
+    /// <summary>For what only our parser refuses: nesting that is too deep.</summary>
     private static string Describe(JsonException e)
     {
         var message = e.Message;
         var end = message.IndexOf(" LineNumber:", StringComparison.Ordinal);
         message = end > 0 ? message[..end].TrimEnd('.', ' ') : message;
-        return message switch
-        {
-            ['\'', var found, '\'', ..] when Says("invalid start of a value") => $"invalid character '{found}' looking for beginning of value",
-            ['\'', var found, '\'', ..] when Says("after a single JSON value") => $"invalid character '{found}' after top-level value",
-            _ when Says("end of the JSON payload") || Says("any JSON tokens") || Says("reached end of data") => "unexpected end of JSON input",
-            _ => $"invalid JSON at line {e.LineNumber + 1}, byte {e.BytePositionInLine}: {message}",
-        };
-
-        bool Says(string words) => message.Contains(words, StringComparison.Ordinal);
+        return $"invalid JSON at line {e.LineNumber + 1}, byte {e.BytePositionInLine}: {message}";
     }
 
     private static ApiNode ReadValue(ref Utf8JsonReader reader, List<string>? path, ICollection<string>? duplicates)

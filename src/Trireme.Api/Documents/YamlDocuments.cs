@@ -315,7 +315,7 @@ public static partial class YamlDocuments
         var plain = new Scalar(AnchorName.Empty, TagName.Empty, text, ScalarStyle.Plain, isPlainImplicit: true, isQuotedImplicit: true);
         var style = text.Contains('\n', StringComparison.Ordinal) && IsLiteral(text) ? ScalarStyle.Literal
             : text.Any(c => char.IsControl(c) || c is '\u2028' or '\u2029') || (isKey && text.Contains(" *", StringComparison.Ordinal)) ? ScalarStyle.DoubleQuoted
-            : ReadScalar(plain) is { Kind: System.Text.Json.JsonValueKind.String } && text is not ("<<" or "=" or "y" or "n" or "Y" or "N") ? ScalarStyle.Any
+            : ReadScalar(plain) is { Kind: System.Text.Json.JsonValueKind.String } && text is not ("<<" or "=" or "y" or "n" or "Y" or "N") && !YamlTime().IsMatch(text) ? ScalarStyle.Any
             : ScalarStyle.DoubleQuoted;
         emitter.Emit(new Scalar(AnchorName.Empty, TagName.Empty, text, style, isPlainImplicit: true, isQuotedImplicit: true));
     }
@@ -329,4 +329,8 @@ public static partial class YamlDocuments
 
     [GeneratedRegex("^[-+]?(\\.[0-9]+|[0-9]+(\\.[0-9]*)?)([eE][-+]?[0-9]+)?\\z", RegexOptions.CultureInvariant)]
     private static partial Regex YamlFloat();
+
+    /// <summary>What readers of YAML 1.1 take for a date, or for a number in base 60.</summary>
+    [GeneratedRegex(@"^([0-9]{4}-[0-9]{1,2}-[0-9]{1,2}([Tt ][0-9]{1,2}:[0-9]{1,2}:[0-9]{1,2}[-+:.0-9Z]*)?|[-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?)\z", RegexOptions.CultureInvariant)]
+    private static partial Regex YamlTime();
 }

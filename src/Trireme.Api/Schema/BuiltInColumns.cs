@@ -37,5 +37,6 @@ internal static class BuiltInColumns
         {
             Format = column.TryGetProperty("format", out var format) ? format.GetString()! : "",
             Priority = column.TryGetProperty("priority", out var priority) ? priority.GetInt32() : 0,
+            IsDescribed = !column.TryGetProperty("described", out var described) || described.GetBoolean(),
         };
 }

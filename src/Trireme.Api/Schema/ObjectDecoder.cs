@@ -9,7 +9,11 @@ namespace Trireme.Api.Schema;
 /// <summary>What decoding an object found.</summary>
 /// <param name="UnknownFields">Paths of the fields that the schema does not know (<c>spec.containers[0].imagee</c>); they have been dropped.</param>
 /// <param name="Error">Why the object cannot be read as its kind at all, for a 400; null when it can.</param>
-public sealed record DecodeFindings(IReadOnlyList<string> UnknownFields, string? Error);
+public sealed record DecodeFindings(IReadOnlyList<string> UnknownFields, string? Error)
+{
+    /// <summary>The <see cref="Error"/> in the words that Kubernetes has for it after a strategic merge patch, whose result it converts and does not parse.</summary>
+    public string? ConversionError { get; init; } = Error;
+}
 
 /// <summary>
 /// Brings a parsed object into the form in which Kubernetes would write it: unknown fields and nulls gone, empty optional values left out, numbers, quantities,
@@ -53,11 +57,14 @@ public static class ObjectDecoder
         }
         catch (DecodeException e)
         {
-            return new DecodeFindings(run.Unknown, e.Message);
+            return new DecodeFindings(run.Unknown, e.Message) { ConversionError = e.OfConversion ?? e.Message };
         }
     }
 
-    private sealed class DecodeException(string message) : Exception(message);
+    private sealed class DecodeException(string message, string? ofConversion = null) : Exception(message)
+    {
+        public string? OfConversion => ofConversion;
+    }
 
     private sealed class Run(bool isCustom, bool isPartial)
     {
@@ -188,6 +195,9 @@ public static class ObjectDecoder
         {
             switch (schema.Kind)
             {
+                case SchemaKind.Any when value is ApiScalar && schema.Alternatives is [_, { Items.Kind: SchemaKind.String }]:
+                    // Go passes over a scalar among the dependencies of a schema; validation refuses them all.
+                    return value;
                 case SchemaKind.Any:
                     return schema.Alternatives.Count == 0 || value.Kind == JsonValueKind.Null ? Untyped(value) : DecodeValue(value, Choose(value, schema, owner), owner);
                 case SchemaKind.Bytes when value is ApiArray { Count: > 0 } items && items[0].Kind != JsonValueKind.Number:
@@ -427,7 +437,30 @@ public static class ObjectDecoder
             var found = value.Kind == JsonValueKind.Number && schema.Kind is SchemaKind.Int32 or SchemaKind.Int64 or SchemaKind.IntOrString ? $"number {value}" : value.GoKind;
             var type = owner.TypeName?[(owner.TypeName.LastIndexOf('.') + 1)..] ?? "";
             var field = string.Concat(_path.Where(p => p.Field is not null).Skip(isCustom ? 1 : 0).Select(p => $"{p.Field!.Embedding}.{p.Field.Name}"));
-            throw new DecodeException($"json: cannot unmarshal {found} into Go struct field {type}{field} of type {GoType(schema)}");
+            throw new DecodeException($"json: cannot unmarshal {found} into Go struct field {type}{field} of type {GoType(schema)}", Unconvertible(value, schema));
+        }
+
+        /// <summary>Null for the types that read JSON themselves.</summary>
+        private static string? Unconvertible(ApiNode value, SchemaNode schema)
+        {
+            var found = value.Kind switch
+            {
+                JsonValueKind.Number => value.AsInt64() is null ? "float64" : "int64",
+                JsonValueKind.Object => "map",
+                JsonValueKind.Array => "slice",
+                _ => value.GoKind,
+            };
+            return (schema.Kind, found) switch
+            {
+                (SchemaKind.Object, _) => $"cannot restore struct from: {found}",
+                (SchemaKind.Map, _) => $"cannot restore map from {found}",
+                (SchemaKind.List, _) => $"cannot restore slice from {found}",
+                (SchemaKind.String, "int64") or (SchemaKind.Int32 or SchemaKind.Int64, "float64") => $"cannot convert {found} to {GoType(schema)}",
+                (SchemaKind.String, _) => "unrecognized type: string",
+                (SchemaKind.Boolean, _) => "unrecognized type: bool",
+                (SchemaKind.Int32 or SchemaKind.Int64, not "int64") => $"unrecognized type: {(schema.Kind == SchemaKind.Int32 ? "int32" : "int64")}",
+                _ => null,
+            };
         }
 
         private static string GoType(SchemaNode schema) => schema.Kind switch

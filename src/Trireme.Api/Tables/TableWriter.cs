@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
+using Trireme.Api.Defaulting;
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 
@@ -29,6 +30,7 @@ public sealed class TableWriter
     private readonly IReadOnlyList<PrinterColumn> _columns;
     private readonly CellFormula[] _formulas;
     private readonly bool _isPod;
+    private readonly bool _isDaemonSet;
 
     /// <summary>A writer for the objects of one resource.</summary>
     public TableWriter(ResourceDefinition resource)
@@ -38,6 +40,7 @@ public sealed class TableWriter
             ? [.. _columns.Select(CustomFormula)]
             : s_builtIn.GetOrAdd((resource.Group, resource.Kind), _ => [.. resource.Columns.Select(CellFormulas.Read)]);
         _isPod = resource is { Group: "", Kind: "Pod" };
+        _isDaemonSet = resource is { Group: "apps", Kind: "DaemonSet" };
     }
 
     /// <summary>The cells of one object, in the order of the columns.</summary>
@@ -49,13 +52,14 @@ public sealed class TableWriter
         writer.WriteStartArray("columnDefinitions"u8);
         if (withColumns)
         {
-            foreach (var column in _columns)
+            foreach (var column in _columns.Where(column => column.Name.Length > 0))
             {
                 writer.WriteStartObject();
                 writer.WriteString("name"u8, column.Name);
                 writer.WriteString("type"u8, column.Type);
                 writer.WriteString("format"u8, column.Format);
-                writer.WriteString("description"u8, column.Description.Length > 0 ? column.Description : column.Source is ['@', ..] ? "Worked out from the object." : "From " + column.Source);
+                var description = column.Description.Length > 0 ? column.Description : column.Source is ['@', ..] ? "Worked out from the object." : "From " + column.Source;
+                writer.WriteString("description"u8, column.IsDescribed ? description : "");
                 writer.WriteNumber("priority"u8, column.Priority);
                 writer.WriteEndObject();
             }
@@ -64,8 +68,8 @@ public sealed class TableWriter
         writer.WriteEndArray();
     }
 
-    /// <summary>Writes the row of one object, for tables that are sent row by row.</summary>
-    public void WriteRow(Utf8JsonWriter writer, ReadOnlySpan<byte> utf8, DateTimeOffset now, IncludeObject include)
+    /// <summary>Writes the row of one object, for tables that are sent row by row; <paramref name="tableVersion"/> is the apiVersion of the table.</summary>
+    public void WriteRow(Utf8JsonWriter writer, ReadOnlySpan<byte> utf8, DateTimeOffset now, IncludeObject include, string tableVersion = "meta.k8s.io/v1")
     {
         var item = (ApiObject)ApiNode.Parse(utf8);
         writer.WriteStartObject();
@@ -86,9 +90,9 @@ public sealed class TableWriter
             case IncludeObject.Metadata:
                 writer.WriteStartObject("object"u8);
                 writer.WriteString("kind"u8, "PartialObjectMetadata"u8);
-                writer.WriteString("apiVersion"u8, "meta.k8s.io/v1"u8);
+                writer.WriteString("apiVersion"u8, tableVersion);
                 writer.WritePropertyName("metadata"u8);
-                var metadata = ObjectScanner.GetRaw(utf8, "metadata");
+                var metadata = _isDaemonSet ? WithoutTemplateGeneration(item) : ObjectScanner.GetRaw(utf8, "metadata");
                 writer.WriteRawValue(metadata.IsEmpty ? "{}"u8 : metadata, skipInputValidation: true);
                 writer.WriteEndObject();
                 break;
@@ -102,6 +106,18 @@ public sealed class TableWriter
         }
 
         writer.WriteEndObject();
+    }
+
+    /// <summary>Kubernetes prints a DaemonSet in a form of its own, in which that number is no annotation.</summary>
+    private static byte[] WithoutTemplateGeneration(ApiObject set)
+    {
+        var metadata = set.GetOrAddObject("metadata");
+        if (metadata.GetObject("annotations") is { } annotations && annotations.Remove(ObjectDefaults.TemplateGeneration) && annotations.Count == 0)
+        {
+            metadata.Remove("annotations");
+        }
+
+        return metadata.ToUtf8();
     }
 
     /// <summary>Lets clients hide pods that are done.</summary>

@@ -131,7 +131,8 @@ internal static class Checks
         metadata["annotations"].Annotations();
         foreach (var (name, _) in metadata.Value?.AsObject() ?? [])
         {
-            metadata[name].Forbid("cannot be set", name is not ("labels" or "annotations"));
+            // Kubernetes makes the path of its own name for the field, UID, with a small first letter.
+            metadata[name].At(metadata[name == "uid" ? "uID" : name]).Forbid("cannot be set", name is not ("labels" or "annotations"));
         }
     }
 

@@ -45,6 +45,12 @@ internal static partial class JobValidation
         var (spec, old, status) = (job["spec"], stored["spec"], stored["status"]);
         var completions = spec["completions"];
         spec.Again(SpecAndSelector);
+        if (!spec["selector"].IsSet && !spec["manualSelector"].IsTrue)
+        {
+            // Only a new job is given one.
+            spec.Twice(RequireSelector);
+        }
+
         spec.Keep(old, "selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy");
         if (completions.Differs(old["completions"]) && completions.InvalidIf(!IsIndexed(spec), Checks.Immutable))
         {
@@ -107,9 +113,14 @@ internal static partial class JobValidation
         Spec(spec);
         if (spec["selector"].IsSet || spec["manualSelector"].IsTrue)
         {
-            spec["selector"].Require();
-            WorkloadValidation.Selector(spec, null);
+            RequireSelector(spec);
         }
+    }
+
+    private static void RequireSelector(Place spec)
+    {
+        spec["selector"].Require();
+        WorkloadValidation.Selector(spec, null);
     }
 
     private static void Spec(Place spec)

@@ -108,10 +108,16 @@ public static class ObjectValidator
         if (resource.IsCustom)
         {
             Custom(root, existing, resource, warn);
+            return subresource == "status" ? root.Errors.ConvertAll(WithinStatus) : root.Errors;
         }
 
         return root.Errors;
     }
+
+    /// <summary>Kubernetes checks a status against its own part of the schema, and the text names the field from there.</summary>
+    private static FieldError WithinStatus(FieldError error) => error.Field.StartsWith("status.", StringComparison.Ordinal)
+        ? error with { Body = error.Body.Replace($": {error.Field} in body ", $": {error.Field["status.".Length..]} in body ", StringComparison.Ordinal) }
+        : error;
 
     private static void Custom(Place root, ApiDocument? existing, ResourceDefinition resource, Action<string>? warn)
     {

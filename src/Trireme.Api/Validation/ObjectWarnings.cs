@@ -193,10 +193,16 @@ public sealed class ObjectWarnings
             Say(true, port, $"hostIP set without hostPort: {{{string.Join(' ', fields)}}}");
         }
 
-        foreach (var (first, port) in Twins(port => $"{port["containerPort"].Number}/{port["protocol"].Text}"))
+        // Each with all before it; an answer has room for far fewer warnings than these.
+        var alike = ports.Count < 2 ? [] : ports.GroupBy(port => (port["containerPort"].Number, port["protocol"].Text));
+        foreach (var (first, port) in alike.SelectMany(same => same.SelectMany((port, index) => same.Take(index).Select(first => (first, port)))).Take(1000))
         {
-            var isSame = !port.Without("name").Differs(first.Without("name"));
-            Say(isSame || !port["hostPort"].IsSet || !first["hostPort"].IsSet, port, $"{(isSame ? "duplicate" : "overlapping")} port definition with {first.Path}");
+            var isSameHostPort = !port["hostPort"].Differs(first["hostPort"]);
+            var how = isSameHostPort && !port["hostIP"].Differs(first["hostIP"]) ? "duplicate"
+                : !port["hostPort"].IsSet || !first["hostPort"].IsSet ? "overlapping"
+                : isSameHostPort && port["hostIP"].IsSet != first["hostIP"].IsSet ? "dangerously ambiguous"
+                : null;
+            Say(how is not null, port, $"{how} port definition with {first.Path}");
         }
 
         foreach (var (first, port) in Twins(port => port["name"].Text))

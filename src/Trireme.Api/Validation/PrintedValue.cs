@@ -8,13 +8,6 @@ namespace Trireme.Api.Validation;
 /// <summary>Values as Kubernetes prints them in messages: with every field of the server's own types, under the names that they have there.</summary>
 internal static class PrintedValue
 {
-    private const int Context = 3;
-
-    /// <summary>Of pairs of lines: beyond it two texts are said to have nothing in common.</summary>
-    private const int MaxComparisons = 4_000_000;
-
-    private const int MaxDifferenceLines = 1000;
-
     private static readonly ILookup<string, string> s_fields = ApiFacts.Table("printed.txt");
 
     public static ApiNode Show(ApiNode? value, SchemaNode? schema, bool isPointer) => IsLarge(value) ? value! : Of(value, schema, isPointer);
@@ -38,32 +31,7 @@ internal static class PrintedValue
     };
 
     /// <summary>What has changed, as a unified diff.</summary>
-    public static string Difference(Place old, Place now)
-    {
-        if (IsLarge(old.Value) || IsLarge(now.Value))
-        {
-            return "";
-        }
-
-        var (lines, budget) = (new List<string>(), (long)MaxComparisons);
-        Compare(Lines(old.Shown), Lines(now.Shown), lines, ref budget);
-        var changes = Enumerable.Range(0, lines.Count).Where(i => lines[i][0] != ' ').Take(MaxDifferenceLines).ToList();
-        var text = new StringBuilder();
-        for (int first = 0, last = 0; last < changes.Count; last++)
-        {
-            if (last + 1 == changes.Count || changes[last + 1] - changes[last] > (2 * Context) + 1)
-            {
-                var from = Math.Max(changes[first] - Context, 0);
-                var hunk = lines[from..Math.Min(changes[last] + Context + 1, lines.Count)];
-                text.AppendJoin('\n', hunk.Prepend($"@@ -{Span('+')} +{Span('-')} @@")).Append('\n');
-                first = last + 1;
-
-                string Span(char other) => $"{lines.Take(from).Count(l => l[0] != other) + 1},{hunk.Count(l => l[0] != other)}";
-            }
-        }
-
-        return text.ToString();
-    }
+    public static string Difference(Place old, Place now) => IsLarge(old.Value) || IsLarge(now.Value) ? "" : UnifiedDiff.Of(Lines(old.Shown), Lines(now.Shown));
 
     private static ApiObject Fields(IEnumerable<KeyValuePair<string, ApiNode>> fields, SchemaNode schema)
     {
@@ -80,10 +48,13 @@ internal static class PrintedValue
     {
         var result = schema.Field("metadata") is { } metadata ? Fields(value?["metadata"]?.AsObject() ?? [], metadata) : [];
         var listed = s_fields[schema.TypeName!];
+
+        // What may be left out of these is a plain value in the server's type.
+        var hasPointers = schema.TypeName is not ("apps.v1.RollingUpdateDaemonSet" or "apps.v1.RollingUpdateDeployment");
         foreach (var names in (listed.Any() ? listed : schema.Fields.Select(f => f.Name).Except(["metadata"])).Select(name => name.Split('=')))
         {
             var field = schema.Fields.FirstOrDefault(f => f.Name.Equals(names[^1], StringComparison.OrdinalIgnoreCase));
-            var shown = field is null ? ApiScalar.Null : value?.AsObject()?.WasEmpty(field.Name) == true ? Empty(field.Schema) : Of(value?[field.Name], field.Schema, field.IsPointer);
+            var shown = field is null ? ApiScalar.Null : value?.AsObject()?.WasEmpty(field.Name) == true ? Empty(field.Schema) : Of(value?[field.Name], field.Schema, field.IsPointer && hasPointers);
             result.Set(char.ToUpperInvariant(names[0][0]) + names[0][1..], shown);
         }
 
@@ -108,30 +79,5 @@ internal static class PrintedValue
         }
 
         return Encoding.UTF8.GetString(bytes.ToArray()).Split('\n');
-    }
-
-    /// <summary>Keeps the longest run that both have, and does the same on either side of it (Ratcliff and Obershelp).</summary>
-    private static void Compare(string[] a, string[] b, List<string> lines, ref long budget)
-    {
-        var (longest, endA, endB, runs) = (0, 0, 0, new int[b.Length + 1]);
-        budget -= (long)a.Length * b.Length;
-        for (var i = 1; i <= a.Length && budget >= 0; i++)
-        {
-            for (int j = 1, diagonal = 0; j <= b.Length; j++)
-            {
-                (diagonal, runs[j]) = (runs[j], a[i - 1] == b[j - 1] ? diagonal + 1 : 0);
-                (longest, endA, endB) = runs[j] > longest ? (runs[j], i, j) : (longest, endA, endB);
-            }
-        }
-
-        if (longest == 0)
-        {
-            lines.AddRange([.. a.Select(line => "-" + line), .. b.Select(line => "+" + line)]);
-            return;
-        }
-
-        Compare(a[..(endA - longest)], b[..(endB - longest)], lines, ref budget);
-        lines.AddRange(a[(endA - longest)..endA].Select(line => " " + line));
-        Compare(a[endA..], b[endB..], lines, ref budget);
     }
 }

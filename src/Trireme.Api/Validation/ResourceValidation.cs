@@ -147,11 +147,12 @@ internal static class ResourceValidation
 
     private static void Scopes(Place blamed, List<string> scopes, List<string> limited)
     {
-        foreach (var scope in scopes.Where(IsScope).Distinct())
+        var all = scopes.ToHashSet();
+        foreach (var scope in scopes.Where(IsScope))
         {
             string[] fitting = scope switch { "BestEffort" => ["pods"], "VolumeAttributesClass" => ["persistentvolumeclaims", "requests.storage"], _ => ["pods", .. s_computing] };
             limited.ForEach(name => blamed.InvalidIf(!fitting.Contains(name), "unsupported scope applied to resource"));
-            blamed.InvalidIf(scopes.Contains("Not" + scope), "conflicting scopes");
+            blamed.InvalidIf(all.Remove("Not" + scope), "conflicting scopes");
         }
     }
 

@@ -41,6 +41,11 @@ internal sealed class SchemaRuleValidation(List<FieldError> errors)
             if ((WrongField(rule, rules, at) ?? WrongProgram(rule, program, message, at, withoutPast)) is { } error)
             {
                 errors.Add(error);
+                if (rule.OptionalOldSelf && program.Error is not null && WrongField(rule, rules, at) is null)
+                {
+                    errors.Add(NeedlessOldSelf(at));
+                }
+
                 continue;
             }
 
@@ -104,9 +109,11 @@ internal sealed class SchemaRuleValidation(List<FieldError> errors)
         (_, { Type.Kind: not ValueKind.String }) => FieldError.Invalid(at.Child("messageExpression"), Shown(rule), "messageExpression must evaluate to a string"),
         _ when withoutPast is not null && program.Uses("oldSelf") =>
             FieldError.Invalid(at.Child("rule"), rule.Rule, $"oldSelf cannot be used on the uncorrelatable portion of the schema within {withoutPast}"),
-        _ when rule.OptionalOldSelf && !program.Uses("oldSelf") => FieldError.Invalid(at.Child("optionalOldSelf"), true, "may not be set if oldSelf is not used in rule"),
+        _ when rule.OptionalOldSelf && !program.Uses("oldSelf") => NeedlessOldSelf(at),
         _ => null,
     };
+
+    private static FieldError NeedlessOldSelf(FieldPath at) => FieldError.Invalid(at.Child("optionalOldSelf"), true, "may not be set if oldSelf is not used in rule");
 
     private void Count(FieldPath rule, string field, double cost)
     {

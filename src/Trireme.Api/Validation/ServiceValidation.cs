@@ -31,7 +31,10 @@ internal static class ServiceValidation
         var (spec, old) = (service["spec"], stored["spec"]);
         foreach (var list in spec.Given(spec["clusterIP"].Text == "None" ? ["clusterIPs"] : ["clusterIPs", "ipFamilies"]).Where(list => !old[list].IsEmpty && !spec[list].IsEmpty))
         {
-            spec[list].At(spec[list].Items[0]).InvalidIf(spec[list].Items[0].Differs(old[list].Items[0]), SetOnce);
+            // What is no address has been called so already.
+            var first = spec[list].Items[0];
+            var isMalformed = list == "clusterIPs" && first.Text == spec["clusterIP"].Text && first.Text is not ("" or "None") && !AddressRules.TryParse(first.Text, out _);
+            spec[list].At(first).InvalidIf(!isMalformed && first.Differs(old[list].Items[0]), SetOnce);
         }
 
         var (balancer, health) = (spec["loadBalancerClass"], spec["healthCheckNodePort"]);

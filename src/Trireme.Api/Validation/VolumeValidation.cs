@@ -45,6 +45,12 @@ internal static partial class VolumeValidation
             return null;
         }
 
+        // A PersistentVolume may have a flexVolume beside an earlier source: Kubernetes takes that, and what it has stored must be taken here.
+        if (isPersistent && given.IndexOf("flexVolume") > 0 && given.Remove("flexVolume"))
+        {
+            Source(volume.Without([.. given]), isPersistent);
+        }
+
         // Kubernetes spells two of them thus.
         given[1..].ForEach(extra => volume[extra switch { "cephfs" => "cephFS", "downwardAPI" => "downwarAPI", _ => extra }].ForbiddenIf(true, "may not specify more than 1 volume type"));
         var (kind, source) = (given[0], volume[given[0]]);

@@ -95,7 +95,8 @@ internal static class WorkloadValidation
         }
     }
 
-    public static void RevisionData(Place root) => _ = root["data"].Require("data is mandatory") && root["data"].RequiredIf(root["data"].Value is not ApiObject, "data must be a valid JSON object");
+    public static void RevisionData(Place root) =>
+        _ = root["data"].RequiredIf(!root["data"].IsSet, "data is mandatory") && root["data"].RequiredIf(root["data"].Value is not ApiObject, "data must be a valid JSON object");
 
     /// <summary>It must select the pods of the template: a missing one selects nothing.</summary>
     /// <returns>Whether it can be read.</returns>

@@ -11,8 +11,16 @@ internal sealed class Priority(ResourceLookup lookup) : IAdmissionPlugin
     /// <inheritdoc/>
     public async ValueTask MutateAsync(AdmissionRequest request, CancellationToken cancellationToken)
     {
-        if (request.Operation != AdmissionOperation.Create || !request.IsCore("pods") || request.Object?.Spec is not { } spec)
+        if (!request.IsCore("pods") || request.Object?.Spec is not { } spec)
         {
+            return;
+        }
+
+        if (request.Operation != AdmissionOperation.Create)
+        {
+            // Who replaces a pod by its manifest need not repeat what was filled in here.
+            spec["priority"] ??= request.OldObject?.Spec?["priority"];
+            spec["preemptionPolicy"] ??= request.OldObject?.Spec?["preemptionPolicy"];
             return;
         }
 

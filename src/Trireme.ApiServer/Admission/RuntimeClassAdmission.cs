@@ -17,14 +17,13 @@ internal sealed class RuntimeClassAdmission(ResourceLookup lookup) : IAdmissionP
             return;
         }
 
-        ApiDocument? runtime = null;
-        if (spec.GetString("runtimeClassName") is { Length: > 0 } name)
+        var runtime = await ClassOfAsync(request, spec, cancellationToken);
+        if (OverheadOf(runtime) is { Count: > 0 } overhead)
         {
-            runtime = await lookup.FindAsync("node.k8s.io", "runtimeclasses", null, name, cancellationToken)
-                ?? throw request.Forbidden($"pod rejected: RuntimeClass \"{name}\" not found");
+            DemandOverhead(request, spec, overhead);
+            spec.Set("overhead", overhead.DeepClone());
         }
 
-        SetOverhead(request, spec, runtime);
         if (runtime?["scheduling"]?.AsObject() is { } scheduling)
         {
             SetNodeSelector(request, spec, scheduling);
@@ -38,20 +37,29 @@ internal sealed class RuntimeClassAdmission(ResourceLookup lookup) : IAdmissionP
         }
     }
 
-    private static void SetOverhead(AdmissionRequest request, ApiObject spec, ApiDocument? runtime)
+    /// <summary>Neither the pod's author nor a webhook may make up an overhead.</summary>
+    public async ValueTask ValidateAsync(AdmissionRequest request, CancellationToken cancellationToken)
     {
-        var wanted = runtime?["overhead"]?["podFixed"]?.AsObject();
+        if (request.Operation == AdmissionOperation.Create && request.IsCore("pods") && request.Object?.Spec is { } spec && spec["overhead"] is not null)
+        {
+            DemandOverhead(request, spec, OverheadOf(await ClassOfAsync(request, spec, cancellationToken)));
+        }
+    }
+
+    private async ValueTask<ApiDocument?> ClassOfAsync(AdmissionRequest request, ApiObject spec, CancellationToken cancellationToken) =>
+        spec.GetString("runtimeClassName") is not { Length: > 0 } name ? null
+        : await lookup.FindAsync("node.k8s.io", "runtimeclasses", null, name, cancellationToken) ?? throw request.Forbidden($"pod rejected: RuntimeClass \"{name}\" not found");
+
+    private static ApiObject? OverheadOf(ApiDocument? runtime) => runtime?["overhead"]?["podFixed"]?.AsObject();
+
+    private static void DemandOverhead(AdmissionRequest request, ApiObject spec, ApiObject? wanted)
+    {
         var given = spec.GetObject("overhead");
         if (given is { Count: > 0 } && !ApiNode.DeepEquals(given, wanted))
         {
             throw request.Forbidden(wanted is null
                 ? "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead"
                 : "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
-        }
-
-        if (wanted is { Count: > 0 })
-        {
-            spec.Set("overhead", wanted.DeepClone());
         }
     }
 

@@ -10,7 +10,7 @@ internal sealed class GetHandler(CacheReads reads, TimeProvider time)
     public async Task HandleAsync(HttpContext http, WatchCache cache, RequestInfo info, TableWriter tables)
     {
         var options = ReadOptions.Parse(http.Request.Query, watch: false, isGet: true);
-        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom);
+        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom).Fitting(cache.Resource.Definition, isList: false);
         var entry = await reads.FindAsync(http, cache, info, options.Match, options.Revision, http.RequestAborted);
         if (ProtobufShape.For(format, cache.Resource)?.Encode(entry) is { } encoded)
         {
@@ -18,7 +18,7 @@ internal sealed class GetHandler(CacheReads reads, TimeProvider time)
             return;
         }
 
-        using var writer = new ShapeWriter(format.Json(), cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time);
+        using var writer = new ShapeWriter(format.Json(), cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time) { TableVersion = format.TableVersion };
         http.Response.ContentType = JsonAnswer.ContentType;
         var length = writer.LengthOf(entry);
         var compress = Compression.Begin(http, length ?? 0);

@@ -16,7 +16,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
     {
         var options = ReadOptions.Parse(http.Request.Query, watch: false);
         var filter = ObjectFilter.Create(cache.Resource, info);
-        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom, isCollection: true);
+        var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom, isCollection: true).Fitting(cache.Resource.Definition, isList: true);
         var (snapshot, revision, start) = await SelectAsync(http, cache, options);
         CacheReads.WarnOfUnreadable(http, cache, info.Namespace);
 
@@ -32,7 +32,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         }
 
         var shape = format.Json();
-        using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time, isList: true);
+        using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time, isList: true) { TableVersion = format.TableVersion };
         var page = Page.Measure(range, filter, options.Limit, writer);
         var head = writer.ListHead(revision, ContinueAfter(page, cache, snapshot, revision), filter.MatchesAll ? page.Remaining : null);
         var length = page.Utf8Length + head.Length + Math.Max(page.Count - 1, 0) + ShapeWriter.ListTail.Length;

@@ -51,12 +51,15 @@ internal sealed class ShapeWriter : IDisposable
         }
     }
 
+    /// <summary>The apiVersion of tables.</summary>
+    public required string TableVersion { get; init; }
+
     /// <summary>Everything of a list before its first item.</summary>
     public byte[] ListHead(Revision revision, string? continueToken, long? remaining)
     {
         var (kind, version) = _shape switch
         {
-            ResponseShape.Table => ("Table", "meta.k8s.io/v1"),
+            ResponseShape.Table => ("Table", TableVersion),
             ResponseShape.PartialObjectMetadata => ("PartialObjectMetadataList", "meta.k8s.io/v1"),
             _ => (_resource.Definition.ListKind, _resource.Definition.ApiVersion),
         };
@@ -155,7 +158,7 @@ internal sealed class ShapeWriter : IDisposable
     private void WriteTableHead(ResponseBody body, Revision revision)
     {
         body.Write(Encoding.UTF8.GetBytes(
-            $"{{\"kind\":\"Table\",\"apiVersion\":\"meta.k8s.io/v1\",\"metadata\":{{\"resourceVersion\":\"{revision.Value}\"}},"));
+            $"{{\"kind\":\"Table\",\"apiVersion\":\"{TableVersion}\",\"metadata\":{{\"resourceVersion\":\"{revision.Value}\"}},"));
         _buffer!.ResetWrittenCount();
         WriteColumns();
         body.Write(_buffer.WrittenSpan);
@@ -175,7 +178,7 @@ internal sealed class ShapeWriter : IDisposable
     {
         _buffer!.ResetWrittenCount();
         _json!.Reset(_buffer);
-        _tables!.WriteRow(_json, entry.Utf8, _time.GetUtcNow(), _include);
+        _tables!.WriteRow(_json, entry.Utf8, _time.GetUtcNow(), _include, TableVersion);
         _json.Flush();
         body.Write(_buffer.WrittenSpan);
     }

@@ -38,7 +38,9 @@ internal sealed class ProxyTarget(IResourceReader reader, ReachableAddresses add
         var pod = ModelJson.Read<Pod>(cached.Json.Span);
         var number = port.Length > 0 ? Number(port, info.Name, "pod")
             : (pod.Spec?.Containers ?? []).SelectMany(c => c.Ports ?? []).FirstOrDefault()?.ContainerPortValue ?? (scheme == "https" ? 443 : 80);
-        return new ConnectTarget(scheme, addresses.Demand(pod.Status?.PodIP, number));
+        return pod.Status?.PodIP is { Length: > 0 } address
+            ? new ConnectTarget(scheme, addresses.Demand(address, number))
+            : throw new ApiStatusException(ApiStatus.BadRequest("address not allowed"));
     }
 
     /// <summary>One of the service's ready endpoints, by chance.</summary>

@@ -55,6 +55,9 @@ internal sealed class DispatchStage(
     {
         ("", "v1", "pods", var subresource) when LongRunning.IsStream(subresource) => ConnectAsync(http, info, user),
         ("", "v1", "nodes" or "services", "proxy") => ConnectAsync(http, info, user),
+
+        // A name that a client has left empty must not make the next segment a name.
+        _ when info.Path.AsSpan().Trim('/').Contains("//", StringComparison.Ordinal) => throw new ApiStatusException(ApiStatus.NotFoundPath()),
         ("", "v1", "serviceaccounts", "token") => tokenRequests.HandleAsync(http, info, user),
         (MetricsHandler.Group, "v1beta1", "nodes" or "pods", "") => usage.HandleAsync(http, info),
         ("authorization.k8s.io", "v1", "selfsubjectaccessreviews" or "subjectaccessreviews" or "localsubjectaccessreviews" or "selfsubjectrulesreviews", "") =>

@@ -69,7 +69,7 @@ internal sealed class ChangeReader(TimeProvider time)
                 _ => old => ApplyStrategic(request, old, patch),
             };
             return old => new(Patched(
-                request, old, apply, () => mediaType == Strategic ? PatchedText.OfStrategic(patch) : PatchedText.OfResult(apply(old!), patch, request.Resource.Definition)));
+                request, old, mediaType == Strategic, apply, () => mediaType == Strategic ? PatchedText.OfStrategic(patch) : PatchedText.OfResult(apply(old!), patch, request.Resource.Definition)));
         }
         catch (ApiDocumentException e)
         {
@@ -139,7 +139,7 @@ internal sealed class ChangeReader(TimeProvider time)
         return projected;
     }
 
-    private static ApiDocument Patched(WriteRequest request, ApiDocument? old, Func<ApiDocument, ApiDocument> apply, Func<string> shown)
+    private static ApiDocument Patched(WriteRequest request, ApiDocument? old, bool isStrategic, Func<ApiDocument, ApiDocument> apply, Func<string> shown)
     {
         if (old is null)
         {
@@ -150,10 +150,11 @@ internal sealed class ChangeReader(TimeProvider time)
         RequestBody.CheckCustomKind(request, obj);
         if (obj.Kind != old.Kind || obj.ApiVersion != old.ApiVersion)
         {
-            throw ObjectRules.Refused(request.Resource.Definition, "a patch may not change kind or apiVersion", shown);
+            var unreadable = isStrategic || request.Resource.Definition.IsCustom ? null : RequestBody.WhyUnreadable(obj);
+            throw ObjectRules.Refused(request.Resource.Definition, unreadable ?? "a patch may not change kind or apiVersion", shown);
         }
 
-        ObjectRules.CheckSchema(request, obj, [], shown);
+        ObjectRules.CheckSchema(request, obj, [], shown, isStrategic);
         RequestBody.CheckIdentity(request, obj);
         return Project(request, old, obj);
     }

@@ -116,7 +116,7 @@ internal sealed record DeleteOptions
 
         if (options.Kind is not ("" or "DeleteOptions"))
         {
-            throw new ApiStatusException(ApiStatus.BadRequest("decoded object cannot be converted to DeleteOptions"));
+            throw new ApiStatusException(ApiStatus.BadRequest(RequestBody.NotRegistered(options, "k8s.io/apimachinery/pkg/apis/meta/internalversion/scheme/register.go:27")));
         }
 
         return Of(options.Root, http.Request.Query["dryRun"].ToString());

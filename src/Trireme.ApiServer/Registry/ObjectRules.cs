@@ -34,14 +34,15 @@ internal static class ObjectRules
     /// <param name="obj">The object; changed in place.</param>
     /// <param name="duplicateFields">Fields that the body gave twice.</param>
     /// <param name="patched">For an object that a patch made: what to show of it in an error. Null for one that came whole.</param>
+    /// <param name="isConverted">Whether that patch was a strategic one.</param>
     /// <exception cref="ApiStatusException">The object has values of wrong types, or unknown or repeated fields where the client is strict.</exception>
-    public static void CheckSchema(WriteRequest request, ApiDocument obj, IReadOnlyList<string> duplicateFields, Func<string>? patched = null)
+    public static void CheckSchema(WriteRequest request, ApiDocument obj, IReadOnlyList<string> duplicateFields, Func<string>? patched = null, bool isConverted = false)
     {
         var definition = request.Resource.Definition;
         var decoded = ObjectDecoder.Decode(obj, definition);
         if (decoded.Error is { Length: > 0 } error)
         {
-            throw Refused(definition, error, patched);
+            throw Refused(definition, isConverted ? decoded.ConversionError! : error, patched);
         }
 
         if (obj.Metadata.OwnerReferences is { Count: > 1 } owners && owners.GroupBy(owner => owner.ToString()).SelectMany(same => same.Skip(1)).ToHashSet() is { Count: > 0 } twins)

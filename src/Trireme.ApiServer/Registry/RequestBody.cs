@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
+using Trireme.Api.Schema;
 using Trireme.Api.Validation;
 using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Requests;
@@ -57,6 +58,12 @@ internal static class RequestBody
             obj.ApiVersion = apiVersion;
         }
 
+        if ((obj.ApiVersion != apiVersion || obj.Kind != kind) && BuiltInResources.All.Any(known => known.ApiVersion == apiVersion && known.Kind == kind)
+            && WhyUnreadable(obj) is { } why)
+        {
+            throw new ApiStatusException(ApiStatus.BadRequest($"{obj.Kind} in version \"{obj.ApiVersion.Split('/')[^1]}\" cannot be handled as a {kind}: {why}"));
+        }
+
         if (obj.ApiVersion != apiVersion)
         {
             throw new ApiStatusException(ApiStatus.BadRequest(
@@ -70,6 +77,23 @@ internal static class RequestBody
                 $"{obj.Kind} in version \"{version}\" cannot be handled as a {kind}: converting ({version}.{obj.Kind}) to ({group}.{kind}): unknown conversion"));
         }
     }
+
+    /// <summary>Why an object cannot be read as the built-in kind that it claims to be; null when it can, and where Kubernetes may know a kind that is not served.</summary>
+    public static string? WhyUnreadable(ApiDocument obj)
+    {
+        if (BuiltInResources.All.FirstOrDefault(known => known.ApiVersion == obj.ApiVersion && known.Kind == obj.Kind) is { } claimed)
+        {
+            return ObjectDecoder.Decode(obj.Clone(), claimed).Error;
+        }
+
+        // Old versions, lists, options and the kinds of subresources are registered there.
+        var mayBeKnown = obj.ApiVersion.Contains("alpha", StringComparison.Ordinal) || obj.ApiVersion.Contains("beta", StringComparison.Ordinal)
+            || obj.Kind is "" or "Status" or "Scale" or "Eviction" or "TokenRequest" || obj.Kind.EndsWith("List", StringComparison.Ordinal) || obj.Kind.EndsWith("Options", StringComparison.Ordinal);
+        return mayBeKnown ? null : NotRegistered(obj, "pkg/api/legacyscheme/scheme.go:30");
+    }
+
+    /// <summary>The words by which clients know that a kind is none. Kubernetes calls a scheme by the place where it is made.</summary>
+    public static string NotRegistered(ApiDocument obj, string scheme) => $"no kind \"{obj.Kind}\" is registered for version \"{obj.ApiVersion}\" in scheme \"{scheme}\"";
 
     /// <summary>A custom resource is decoded whatever kind it claims to be: another one is a matter of validation.</summary>
     /// <exception cref="ApiStatusException">422: it is of another kind.</exception>

@@ -354,9 +354,10 @@ internal sealed partial class ResourceStore(
     private static void CheckVersion(WriteRequest request, string name, ApiDocument obj, ApiDocument old)
     {
         var resource = request.Resource.Definition.GroupResource;
-        if (obj.Metadata.Uid is { Length: > 0 } uid && uid != old.Metadata.Uid)
+        var otherUid = obj.Metadata.Uid is { Length: > 0 } uid && uid != old.Metadata.Uid ? uid : null;
+        if (otherUid is not null && request.Info.Verb != "patch")
         {
-            throw new ApiStatusException(ApiStatus.PreconditionFailed(resource, name, "UID", uid, old.Metadata.Uid ?? ""));
+            throw new ApiStatusException(ApiStatus.PreconditionFailed(resource, name, "UID", otherUid, old.Metadata.Uid ?? ""));
         }
 
         var version = obj.Metadata.ResourceVersion;
@@ -371,6 +372,13 @@ internal sealed partial class ResourceStore(
         else if (version != old.Metadata.ResourceVersion)
         {
             throw new ApiStatusException(ApiStatus.ObjectModified(resource, name));
+        }
+
+        if (otherUid is not null)
+        {
+            // In a patch it is no precondition but a change. Kubernetes checks metadata twice.
+            var changed = FieldError.Invalid(FieldPath.Of("metadata", "uid"), otherUid, "field is immutable");
+            Demand(request, old, [changed, changed]);
         }
     }
 
@@ -394,9 +402,9 @@ internal sealed partial class ResourceStore(
         }
     }
 
-    /// <summary>An apply has said already who owns what.</summary>
+    /// <summary>An apply has said already who owns what; a binding and the scale of a ReplicationController own nothing.</summary>
     private ValueTask TrackFieldsAsync(WriteRequest request, ApiDocument obj, ApiDocument old) =>
-        !request.IsApply && request.Info.Subresource != "binding" && (old.Metadata.ManagedFields is not null || obj.Metadata.ManagedFields is not null)
+        !request.IsApply && request.Info is not ({ Subresource: "binding" } or { Subresource: "scale", Group: "" }) && (old.Metadata.ManagedFields is not null || obj.Metadata.ManagedFields is not null)
             ? FieldOwners.TrackUpdateAsync(request, old, obj, time)
             : default;
 

@@ -3,7 +3,6 @@ using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.ApiServer.Cacher;
 using Trireme.ApiServer.Requests;
-using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry;
 
@@ -72,10 +71,14 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
         var options = await DeleteOptions.ReadAsync(request.Http);
         var cache = request.Resource.Cache;
         var filter = ObjectFilter.Create(cache.Resource, request.Info);
+        var page = ReadOptions.Parse(request.Http.Request.Query, watch: false);
+        var start = page.Continue.Length == 0 ? null
+            : ContinueToken.TryDecode(page.Continue, out var token, out var error) ? cache.Resource.Prefix + token.Start
+            : throw new ApiStatusException(ApiStatus.BadRequest("invalid continue token: " + error));
         await reads.WaitAsync(request.Http, cache, VersionMatch.Consistent, default, request.Cancelled);
         var (snapshot, revision) = cache.Read();
         var selected = new List<CacheEntry>();
-        foreach (var entry in snapshot.Range(cache.Resource.PrefixOf(request.Info.Namespace)))
+        foreach (var entry in snapshot.Range(cache.Resource.PrefixOf(request.Info.Namespace), start))
         {
             if (filter.Matches(entry))
             {
@@ -83,12 +86,22 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
             }
         }
 
+        var (next, remaining) = ((string?)null, (long?)null);
+        if (page.Limit > 0 && selected.Count > page.Limit)
+        {
+            (next, remaining) = (new ContinueToken(revision, selected[page.Limit - 1].Key[cache.Resource.Prefix.Length..] + '\0').Encode(), filter.MatchesAll ? selected.Count - page.Limit : null);
+            selected = selected[..page.Limit];
+        }
+
         // What cannot be answered must not be done.
         var protobuf = ProtobufShape.For(request.Format, cache.Resource);
         var isProtobuf = protobuf is not null && selected.TrueForAll(entry => protobuf.Encode(entry) is not null);
         using var json = isProtobuf
             ? null
-            : new ShapeWriter(request.Format.Json(), cache.Resource, request.Resource.Tables, request.Http.Request.Query["includeObject"].ToString(), time, isList: true);
+            : new ShapeWriter(request.Format.Json(), cache.Resource, request.Resource.Tables, request.Http.Request.Query["includeObject"].ToString(), time, isList: true)
+            {
+                TableVersion = request.Format.TableVersion,
+            };
 
         var parallel = new ParallelOptions { MaxDegreeOfParallelism = DeleteWorkers, CancellationToken = request.Cancelled };
         await Parallel.ForEachAsync(selected, parallel, async (entry, _) =>
@@ -102,16 +115,16 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
                 // Deleted, or deleted and made again, by somebody else meanwhile.
             }
         });
-        await (json is null ? protobuf!.TryWriteListAsync(request.Http, selected, revision, continueToken: null, remaining: null) : WriteDeletedAsync(request, json, selected, revision));
+        await (json is null ? protobuf!.TryWriteListAsync(request.Http, selected, revision, next, remaining) : WriteDeletedAsync(request, json, selected, json.ListHead(revision, next, remaining)));
     }
 
     /// <summary>Answers with what was deleted, copied from the cached bytes: a namespace may hold more than the server has memory for.</summary>
-    private static async Task WriteDeletedAsync(WriteRequest request, ShapeWriter writer, List<CacheEntry> deleted, Revision revision)
+    private static async Task WriteDeletedAsync(WriteRequest request, ShapeWriter writer, List<CacheEntry> deleted, byte[] head)
     {
         var http = request.Http;
         http.Response.ContentType = JsonAnswer.ContentType;
         await using var body = new ResponseBody(http.Response.BodyWriter, compress: false, request.Cancelled);
-        body.Write(writer.ListHead(revision, continueToken: null, remaining: null));
+        body.Write(head);
         for (var i = 0; i < deleted.Count; i++)
         {
             body.Write(i > 0 ? ","u8 : []);

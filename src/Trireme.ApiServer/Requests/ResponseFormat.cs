@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
+using Trireme.Api.Schema;
 using Trireme.ApiServer.Protobuf;
 
 namespace Trireme.ApiServer.Requests;
@@ -31,6 +32,29 @@ internal readonly struct ResponseFormat
     /// <summary>Whether the client takes JSON, be it as its second choice.</summary>
     public bool TakesJson => _json is not null;
 
+    /// <summary>The apiVersion of a table.</summary>
+    public string TableVersion => IsBeta ? "meta.k8s.io/v1beta1" : "meta.k8s.io/v1";
+
+    private bool IsBeta { get; init; }
+
+    /// <summary>Whether the metadata that is liked best is that of a list; null when another shape is.</summary>
+    private bool? IsOfList { get; init; }
+
+    /// <summary>The same, unless metadata is wanted of one object and the answer is a list, or the other way round.</summary>
+    /// <exception cref="ApiStatusException">406.</exception>
+    public ResponseFormat Fitting(ResourceDefinition resource, bool isList)
+    {
+        if (IsOfList != !isList)
+        {
+            return this;
+        }
+
+        var type = resource.IsCustom ? "unstructured.Unstructured" : $"{(resource.Group.Length == 0 ? "core" : resource.Group.Split('.')[0])}.{resource.Kind}";
+        throw ApiStatusException.Create(406, "NotAcceptable", isList
+            ? $"you requested PartialObjectMetadata, but the requested object is a list (*{type}List)"
+            : $"you requested PartialObjectMetadataList, but the requested object is not a list (*{type})");
+    }
+
     /// <summary>The shape that is wanted in JSON.</summary>
     /// <exception cref="ApiStatusException">406, when the client takes no JSON.</exception>
     public ResponseShape Json() => _json ?? throw NotAcceptable(hasMessage: false, _isStream);
@@ -42,7 +66,7 @@ internal readonly struct ResponseFormat
     /// <param name="isCollection">Whether the path is one that could be watched.</param>
     /// <exception cref="ApiStatusException">406, when the client accepts nothing that the server can make.</exception>
     public static ResponseFormat Negotiate(HttpRequest request, bool hasMessage, bool isStream = false, bool isCollection = false) =>
-        Read(request, hasMessage, isStream, hasShapes: true) is var format && (format.TakesJson || format.Protobuf is not null) ? format
+        Read(request, hasMessage, isStream, hasShapes: true) is var format && (format.TakesJson || format.Protobuf is not null) && !(hasMessage && NamesOnlyAFamily(request)) ? format
         : throw (hasMessage && !NamesAnEncoding(request) ? NoRepresentation(isStream || isCollection) : NotAcceptable(hasMessage, isStream));
 
     /// <summary>Whether Protobuf is wanted of what has one shape only: a Status, a review.</summary>
@@ -76,11 +100,14 @@ internal readonly struct ResponseFormat
             }
         }
 
-        return new ResponseFormat(json?.Shape, protobuf?.Shape, isStream);
+        return new ResponseFormat(json?.Shape, protobuf?.Shape, isStream) { IsBeta = json?.IsBeta == true, IsOfList = (protobuf ?? json)?.IsOfList };
     }
 
+    /// <summary>The routes of built-in kinds know no wildcard but that for everything.</summary>
+    private static bool NamesOnlyAFamily(HttpRequest request) => request.Headers.Accept.ToString().Contains("application/*", StringComparison.Ordinal) && !NamesAnEncoding(request);
+
     private static bool NamesAnEncoding(HttpRequest request) =>
-        request.Headers.Accept.ToString().Split(',').Any(type => new MediaRange(type) is { IsWildcard: true } or { Type: "application/json" or "application/yaml" or ProtobufDecoder.MediaType });
+        request.Headers.Accept.ToString().Split(',').Any(type => new MediaRange(type) is { Type: "*/*" or "application/json" or "application/yaml" or ProtobufDecoder.MediaType });
 
     /// <summary>For built-in kinds Kubernetes says this in other words than that a shape cannot be had.</summary>
     private static ApiStatusException NoRepresentation(bool withStreams) => new(ApiStatus.OfRoute(
@@ -98,7 +125,7 @@ internal readonly struct ResponseFormat
     }
 
     /// <summary>One media range that the server can serve.</summary>
-    private readonly record struct Choice(ResponseShape Shape, bool IsProtobuf, (float Quality, bool IsNamed) Rank)
+    private readonly record struct Choice(ResponseShape Shape, bool IsProtobuf, (float Quality, bool IsNamed) Rank, bool IsBeta, bool? IsOfList)
     {
         public bool IsBetterThan(Choice? earlier) => earlier is not { } other || Rank.CompareTo(other.Rank) > 0;
 
@@ -113,13 +140,14 @@ internal readonly struct ResponseFormat
             ResponseShape? shape = range.Kind switch
             {
                 "" => ResponseShape.Object,
-                _ when range.Group is not "meta.k8s.io" || range.Version is not "v1" => null,
+                _ when range.Group is not "meta.k8s.io" || !(range.Version is "v1" || (range.Version is "v1beta1" && range.Kind is "Table")) => null,
                 "Table" => ResponseShape.Table,
                 "PartialObjectMetadata" or "PartialObjectMetadataList" => ResponseShape.PartialObjectMetadata,
                 _ => null,
             };
             var isProtobuf = range.Type is ProtobufDecoder.MediaType;
-            return shape is null || (range.Rank.Quality <= 0 && isProtobuf) ? null : new Choice(shape.Value, isProtobuf, range.Rank);
+            bool? isOfList = shape == ResponseShape.PartialObjectMetadata ? range.Kind is "PartialObjectMetadataList" : null;
+            return shape is null || (range.Rank.Quality <= 0 && isProtobuf) ? null : new Choice(shape.Value, isProtobuf, range.Rank, range.Version is "v1beta1", isOfList);
         }
     }
 }

@@ -43,14 +43,15 @@ internal sealed class MetricsHandler(IResourceReader reader, UsageCollector coll
             throw new ApiStatusException(ApiStatus.NotFoundPath());
         }
 
-        var shape = ResponseFormat.Negotiate(http.Request, hasMessage: false).Json();
+        var format = ResponseFormat.Negotiate(http.Request, hasMessage: false);
+        var shape = format.Json();
         var items = definition.Namespaced ? await PodsAsync(definition, info, http.RequestAborted) : await NodesAsync(definition, info, http.RequestAborted);
         if (info.IsNamed && items.Count == 0)
         {
             throw new ApiStatusException(ApiStatus.NotFound(definition.GroupResource, definition.Namespaced ? $"{info.Namespace}/{info.Name}" : info.Name));
         }
 
-        var body = Write(definition, shape, items, info.IsNamed, http.Request.Query["includeObject"].ToString());
+        var body = Write(definition, shape, format.TableVersion, items, info.IsNamed, http.Request.Query["includeObject"].ToString());
         http.Response.ContentType = JsonAnswer.ContentType;
         await JsonAnswer.WriteAsync(http, Compression.Begin(http, body.Length) ? Compression.Gzip(body) : body);
     }
@@ -124,7 +125,7 @@ internal sealed class MetricsHandler(IResourceReader reader, UsageCollector coll
         ];
     }
 
-    private byte[] Write(ResourceDefinition definition, ResponseShape shape, List<byte[]> items, bool isSingle, string includeObject)
+    private byte[] Write(ResourceDefinition definition, ResponseShape shape, string tableVersion, List<byte[]> items, bool isSingle, string includeObject)
     {
         if (isSingle && shape == ResponseShape.Object)
         {
@@ -142,7 +143,7 @@ internal sealed class MetricsHandler(IResourceReader reader, UsageCollector coll
 
         writer.WriteStartObject();
         writer.WriteString("kind"u8, shape switch { ResponseShape.Table => "Table", ResponseShape.Object => definition.ListKind, _ => "PartialObjectMetadataList" });
-        writer.WriteString("apiVersion"u8, shape == ResponseShape.Object ? definition.ApiVersion : "meta.k8s.io/v1");
+        writer.WriteString("apiVersion"u8, shape == ResponseShape.Object ? definition.ApiVersion : tableVersion);
         writer.WriteStartObject("metadata"u8);
         writer.WriteEndObject();
         var table = new TableWriter(definition);
@@ -158,7 +159,7 @@ internal sealed class MetricsHandler(IResourceReader reader, UsageCollector coll
             switch (shape)
             {
                 case ResponseShape.Table:
-                    table.WriteRow(writer, item, time.GetUtcNow(), include);
+                    table.WriteRow(writer, item, time.GetUtcNow(), include, tableVersion);
                     break;
                 case ResponseShape.PartialObjectMetadata:
                     WritePartial(writer, item);

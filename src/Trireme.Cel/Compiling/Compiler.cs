@@ -24,10 +24,14 @@ internal sealed partial class Compiler(CelEnvironment environment)
 
     public int Slots { get; private set; } = environment.Variables.Count;
 
-    /// <exception cref="CelException">A name or a type is wrong.</exception>
+    /// <summary>Wrong names and types. A part that has one is taken for <c>dyn</c>, so that it is not the cause of more.</summary>
+    public List<CelException> Errors { get; } = [];
+
+    /// <exception cref="CelException">There are more <see cref="Errors"/> than are told.</exception>
     public Compiled Compile(Expr expr)
     {
         Work.Spend(1);
+        var scope = _scope.Count;
         try
         {
             var compiled = expr.Form switch
@@ -35,13 +39,19 @@ internal sealed partial class Compiler(CelEnvironment environment)
                 Form.Literal => new Compiled(new Constant(expr.Value), CelType.Own[expr.Value.Kind], 0) { Size = expr.Value.Size },
                 Form.Name => Named(expr.Name) ?? throw Undeclared(expr),
                 Form.Field => (expr is { DottedName: { } name, IsOptional: false } ? Named(name) : null) ?? Field(expr, isTest: false),
-                Form.List or Form.Map => Collection(expr),
+                Form.List or Form.Map => WellKnownMessage(expr) ?? Collection(expr),
                 _ => Macro(expr) ?? Call(expr),
             };
             return compiled with { Type = environment.IsChecked ? Types.Resolve(compiled.Type) : CelType.Dyn };
         }
-        catch (CelException e) when (!environment.IsChecked)
+        catch (CelException e) when (!environment.IsChecked || Errors.Count < CelException.MostTold)
         {
+            _scope.RemoveRange(scope, _scope.Count - scope);
+            if (environment.IsChecked)
+            {
+                Errors.Add(e);
+            }
+
             return new(new Constant(Value.Error(e.Message)), CelType.Dyn, 0);
         }
     }
@@ -66,7 +76,9 @@ internal sealed partial class Compiler(CelEnvironment environment)
             }
         }
 
-        return environment.Library.HasType(name) ? new(new Constant(Value.Type(name)), CelType.Type, 0) : null;
+        return environment.Library.HasType(name) ? new(new Constant(Value.Type(name)), CelType.Type, 0)
+            : WellKnownName(name) == "NullValue.NULL_VALUE" ? new(new Constant(0L), CelType.Int, 0)
+            : null;
     }
 
     private Compiled Field(Expr expr, bool isTest)
@@ -93,7 +105,7 @@ internal sealed partial class Compiler(CelEnvironment environment)
         var values = parts.Where((_, i) => isList || i % 2 == 1).ToList();
         var type = isList ? CelType.List(Common(values))
             : expr.Name.Length == 0 ? CelType.Map(Common(keys), Common(values))
-            : environment.Objects?.Invoke(expr.Name) ?? throw Undeclared(expr);
+            : environment.Objects?.Invoke(expr.Name) ?? throw (Named(expr.Name) is { Node: Variable } other ? new($"'{Print(other.Type)}' is not a type", expr.Offset) : Undeclared(expr));
         foreach (var (key, value) in keys.Zip(values).Where(_ => type.Fields is not null))
         {
             if (type.Fields!(key.Expr.Value.Text) is var field && (field is null || !Types.TryUnify((field, ContentOf(value)))))

@@ -57,7 +57,8 @@ public sealed class Library
             var (open, colon) = (signature.IndexOf('(', StringComparison.Ordinal), signature.LastIndexOf(':'));
             var name = signature[..open].TrimStart('.');
             _functions.TryAdd(name, []);
-            _functions[name].Add(new(signature[0] == '.', [.. Parser.Parse("f" + signature[open..colon]).Parts.Select(TypeOf)], TypeOf(Parser.Parse(signature[(colon + 1)..])), body, cost, size));
+            _functions[name].Add(new(
+                signature[0] == '.', [.. Parser.Parse("f" + signature[open..colon], []).Parts.Select(TypeOf)], TypeOf(Parser.Parse(signature[(colon + 1)..], [])), body, cost, size));
         }
     }
 

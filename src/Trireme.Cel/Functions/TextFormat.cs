@@ -30,7 +30,7 @@ internal sealed partial class TextFormat(bool ofSpecification)
         ("s", _) or ("d", ValueKind.Int or ValueKind.Uint or ValueKind.Double) => Plain(value),
         ("f" or "e", ValueKind.Double) when !double.IsFinite(value.Double) => Plain(value),
         ("f", _) when value.IsNumber => (precision < 16 ? RoundTie(value.Double, precision) : value.Double).ToString($"F{precision}", CultureInfo.InvariantCulture),
-        ("e", _) when value.IsNumber => Value.Scientific(value.Double, precision),
+        ("e", _) when value.IsNumber => ofSpecification ? Value.Scientific(value.Double, precision) : AsPowerOfTen(Value.Scientific(value.Double, precision)),
         ("X", _) => Format("x", precision, value).ToUpperInvariant(),
         ("b" or "o" or "x", ValueKind.Int or ValueKind.Uint) or ("b", ValueKind.Bool) =>
             (value.Whole < 0 ? "-" : "") + Convert.ToString((long)Int128.Abs(value.Whole), verb switch { "b" => 2, "o" => 8, _ => 16 }),
@@ -38,6 +38,11 @@ internal sealed partial class TextFormat(bool ofSpecification)
         ("d" or "f" or "e" or "b" or "o" or "x", _) => throw new CelException($"error during formatting: %{verb} cannot be used on {value.TypeName}"),
         _ => throw new CelException($"could not parse formatting clause: unrecognized formatting clause \"{verb}\""),
     };
+
+    // Kubernetes' version prints for people: 1.5×10⁻⁰³.
+    private static string AsPowerOfTen(string scientific) => scientific.Split('e') is [var digits, var exponent]
+        ? $"{digits}×10{string.Concat(exponent.TrimStart('+').Select(c => c == '-' ? '⁻' : "⁰¹²³⁴⁵⁶⁷⁸⁹"[c - '0']))}"
+        : scientific;
 
     // What lies exactly between goes to the even digit.
     private static double RoundTie(double number, int precision) => double.IsInteger(Math.ScaleB(number, precision + 1)) ? Math.Round(number, precision, MidpointRounding.ToEven) : number;

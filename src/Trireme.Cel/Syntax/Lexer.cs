@@ -17,17 +17,26 @@ internal readonly record struct Token(string Text, int Offset, Value? Quoted = n
 
 internal static partial class Lexer
 {
-    /// <exception cref="CelException">Something is no word of CEL.</exception>
-    public static List<Token> Split(string source)
+    /// <summary>What is no word of CEL is left out, and added to <paramref name="errors"/>.</summary>
+    /// <exception cref="CelException">There are more of them than are told.</exception>
+    public static List<Token> Split(string source, List<CelException> errors)
     {
         var tokens = new List<Token>();
         for (var at = Blank().Match(source).Length; at < source.Length; at += Blank().Match(source, at).Length)
         {
             var word = Word().Match(source, at);
-            tokens.Add(!word.Success ? throw Unknown(source, at, at + (source[at] is '=' or '&' or '|' ? 2 : 1))
-                : word.Groups["quote"].Success ? Quoted(source, at, word.Value.ToLowerInvariant(), word.Groups["quote"].Value)
-                : new Token(word.Value, at));
-            at += tokens[^1].Text.Length;
+            try
+            {
+                tokens.Add(!word.Success ? throw Unknown(source, at, at + (source[at] is '=' or '&' or '|' ? 2 : 1))
+                    : word.Groups["quote"].Success ? Quoted(source, at, word.Value.ToLowerInvariant(), word.Groups["quote"].Value)
+                    : new Token(word.Value, at));
+                at += tokens[^1].Text.Length;
+            }
+            catch (CelException e) when (errors.Count < CelException.MostTold)
+            {
+                errors.Add(e);
+                at += e.Length;
+            }
         }
 
         return [.. tokens, new(Token.End, source.Length)];
@@ -66,7 +75,11 @@ internal static partial class Lexer
         return new Token(source[start..(at + quote.Length)], start, isBytes ? (Value)bytes.ToArray() : Encoding.UTF8.GetString([.. bytes]));
     }
 
-    private static CelException Unknown(string source, int start, int end) => new($"Syntax error: token recognition error at: '{source[start..Math.Min(end, source.Length)]}'", start);
+    private static CelException Unknown(string source, int start, int end)
+    {
+        end = end < source.Length && char.IsLowSurrogate(source[end]) ? end + 1 : Math.Min(end, source.Length);
+        return new($"Syntax error: token recognition error at: '{source[start..end]}'", start) { Length = end - start };
+    }
 
     [GeneratedRegex(@"\G(?>[ \t\r\n\f]+|//[^\n]*)*")]
     private static partial Regex Blank();

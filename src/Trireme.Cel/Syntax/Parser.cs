@@ -55,10 +55,13 @@ internal sealed class Parser(List<Token> tokens)
 
     private Token Next => tokens[_next];
 
-    /// <exception cref="CelException">It is no expression.</exception>
-    public static Expr Parse(string source)
+    /// <summary>Reads the words of an expression; what is none is added to <paramref name="errors"/>.</summary>
+    /// <exception cref="CelException">They are no expression.</exception>
+    public static Expr Parse(string source, List<CelException> errors)
     {
-        var parser = new Parser(source.Length <= MaxLength ? Lexer.Split(source) : throw new CelException($"expression code point size exceeds limit: size: {source.Length}, limit {MaxLength}"));
+        var parser = new Parser(source.Length <= MaxLength
+            ? Lexer.Split(source, errors)
+            : throw new CelException($"expression code point size exceeds limit: size: {source.Length}, limit {MaxLength}"));
         var expr = parser.Expression();
         return parser.Next.Text == Token.End ? expr : throw parser.Surplus();
     }

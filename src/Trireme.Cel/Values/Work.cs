@@ -7,7 +7,13 @@ namespace Trireme.Cel.Values;
 /// <param name="offset">Where in the expression.</param>
 public sealed class CelException(string message, int offset = 0) : Exception(message)
 {
+    /// <summary>After so many errors in one expression the next ends the search.</summary>
+    internal const int MostTold = 20;
+
     internal int Offset { get; } = offset;
+
+    /// <summary>Of what is no word: its characters.</summary>
+    internal int Length { get; init; }
 }
 
 /// <summary>An evaluation has used up what it may. Nothing in an expression can pass over that.</summary>

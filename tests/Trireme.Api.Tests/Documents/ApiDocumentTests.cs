@@ -13,6 +13,26 @@ public sealed class ApiDocumentTests
         Assert.Equal(json.Replace("\\u00e9", "é", StringComparison.Ordinal), ApiDocument.Parse(json).ToString());
     }
 
+    [Theory]
+    [InlineData("", "unexpected end of JSON input")]
+    [InlineData("""{"a":[1,"b""", "unexpected end of JSON input")]
+    [InlineData("{a:1}", "invalid character 'a' looking for beginning of object key string")]
+    [InlineData("{'a':1}", @"invalid character '\'' looking for beginning of object key string")]
+    [InlineData("""{"a":1,}""", "invalid character '}' looking for beginning of object key string")]
+    [InlineData("""{"a" 1}""", "invalid character '1' after object key")]
+    [InlineData("""{"a":{} "b":2}""", "invalid character '\"' after object key:value pair")]
+    [InlineData("[[],01]", "invalid character '1' after array element")]
+    [InlineData("[1,]", "invalid character ']' looking for beginning of value")]
+    [InlineData("[nope]", "invalid character 'o' in literal null (expecting 'u')")]
+    [InlineData("tru", "invalid character ' ' in literal true (expecting 'e')")]
+    [InlineData("[1.e]", "invalid character 'e' after decimal point in numeric literal")]
+    [InlineData("\"a\nb\"", @"invalid character '\n' in string literal")]
+    [InlineData("\"\\\"\\q\"", "invalid character 'q' in string escape code")]
+    [InlineData("\"\\u00e9\\u12\"", "invalid character '\"' in \\u hexadecimal character escape")]
+    [InlineData("{} {}", "invalid character '{' after top-level value")]
+    public void What_is_no_JSON_is_refused_in_the_words_of_Go(string text, string why) =>
+        Assert.Equal(why, Assert.Throws<ApiDocumentException>(() => ApiNode.Parse(Encoding.UTF8.GetBytes(text))).Message);
+
     [Fact]
     public void Random_documents_survive_a_round_trip() =>
         RandomJson.Node.Sample(node => ApiNode.DeepEquals(node, ApiNode.Parse(node.ToUtf8())) && ApiNode.DeepEquals(node, node.DeepClone()));

@@ -42,6 +42,7 @@ public sealed class HttpSemanticsTests : IAsyncLifetime
     [InlineData("GET", "/api/v1/nope", 404)]
     [InlineData("GET", "/apis/apps/v9", 404)]
     [InlineData("GET", "/api/v1/pods/x", 404)]
+    [InlineData("DELETE", "/api/v1/namespaces//kube-node-lease", 404)]
     [InlineData("GET", "/api/v1/namespaces/default/nodes", 404)]
     [InlineData("DELETE", "/api/v1/namespaces/default/nodes/server-1", 404)]
     [InlineData("DELETE", "/api/v1/namespaces/default/namespaces/kube-node-lease", 404)]

@@ -16,15 +16,16 @@ internal sealed class PersistentVolumeClaimStrategy : ResourceStrategy
         base.PrepareForUpdate(request, obj, old);
         if (ApiNode.DeepEquals(old.Spec?["dataSource"], old.Spec?["dataSourceRef"]))
         {
-            MirrorSource(obj.Spec ?? []);
+            MirrorSource(obj.Spec ?? [], hadSource: old.Spec?["dataSource"] is not null);
         }
     }
 
-    private static void MirrorSource(ApiObject spec)
+    /// <summary>A source of an unknown kind in the older field alone is dropped, unless the claim has had one.</summary>
+    private static void MirrorSource(ApiObject spec, bool hadSource = false)
     {
         var (source, reference) = (spec.GetObject("dataSource"), spec.Find("dataSourceRef", "namespace") is null ? spec["dataSourceRef"] : null);
         var isKnown = (source?.GetString("apiGroup") ?? "", source?.GetString("kind")) is ("", "PersistentVolumeClaim") or ("snapshot.storage.k8s.io", "VolumeSnapshot");
-        spec["dataSource"] = reference is null && !isKnown ? null : source ?? reference?.DeepClone();
+        spec["dataSource"] = reference is null && !isKnown && !hadSource ? null : source ?? reference?.DeepClone();
         spec["dataSourceRef"] = reference ?? spec["dataSource"]?.DeepClone();
     }
 }

@@ -53,6 +53,12 @@ internal sealed class PodStrategy(TimeProvider time) : ResourceStrategy
                     status.Set("qosClass", qos);
                 }
 
+                // Where the two fields disagree the older one counts: its writer may not know the other.
+                if (result.Status?.GetString("podIP") is { Length: > 0 } address && result.Status.GetArray("podIPs") is [var first, ..] && first["ip"]?.AsString() != address)
+                {
+                    result.Status.Set("podIPs", new ApiArray([new ApiObject { { "ip", address } }]));
+                }
+
                 return result;
             case "ephemeralcontainers":
                 var debugged = old.Clone();
