@@ -381,7 +381,7 @@ public static class ObjectDecoder
         {
             ApiArray a => a.Count == 0,
             ApiObject o => o.Count == 0 && (field.Schema.Kind == SchemaKind.Map || (field.OmitZero && !field.IsPointer)),
-            ApiScalar s when !field.IsPointer => s.Kind switch
+            ApiScalar s when !field.IsPointer && field.Schema.Kind != SchemaKind.Any => s.Kind switch
             {
                 JsonValueKind.String => s.Text.Length == 0,
                 JsonValueKind.False => true,

@@ -45,7 +45,7 @@ internal static partial class VolumeValidation
             return null;
         }
 
-        // A PersistentVolume may have a flexVolume beside an earlier source: Kubernetes takes that, and what it has stored must be taken here.
+        // Kubernetes takes a flexVolume beside an earlier source of a PersistentVolume, and checks both.
         if (isPersistent && given.IndexOf("flexVolume") > 0 && given.Remove("flexVolume"))
         {
             Source(volume.Without([.. given]), isPersistent);

@@ -23,7 +23,9 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
         var filter = ObjectFilter.Create(cache.Resource, info);
         var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom, isStream: true);
         var protobuf = cache.Resource.HadObjectWithoutMessage && format.TakesJson ? null : ProtobufShape.For(format, cache.Resource);
-        using var writer = protobuf is null ? new ShapeWriter(format.Json(), cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time) { TableVersion = format.TableVersion } : null;
+        using var writer = protobuf is null
+            ? new ShapeWriter(format.Json(), cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time) { TableVersion = format.TableVersion }
+            : null;
         IWatchFrames frames = protobuf is null ? new JsonFrames(writer!) : new ProtobufFrames(protobuf);
         await WaitForStartAsync(http, cache, options);
 

@@ -402,9 +402,9 @@ internal sealed partial class ResourceStore(
         }
     }
 
-    /// <summary>An apply has said already who owns what; a binding and the scale of a ReplicationController own nothing.</summary>
+    /// <summary>An apply has said already who owns what.</summary>
     private ValueTask TrackFieldsAsync(WriteRequest request, ApiDocument obj, ApiDocument old) =>
-        !request.IsApply && request.Info is not ({ Subresource: "binding" } or { Subresource: "scale", Group: "" }) && (old.Metadata.ManagedFields is not null || obj.Metadata.ManagedFields is not null)
+        !request.IsApply && request.Info.Subresource != "binding" && (old.Metadata.ManagedFields is not null || obj.Metadata.ManagedFields is not null)
             ? FieldOwners.TrackUpdateAsync(request, old, obj, time)
             : default;
 
