@@ -58,10 +58,10 @@ public sealed class ApiDocumentTests
     }
 
     [Fact]
-    public void A_syntax_error_says_where_it_is()
+    public void A_syntax_error_says_what_it_follows()
     {
         Assert.False(ApiDocument.TryParse("{\"a\":1,\n\"b\" 2}"u8, out _, out var error));
-        Assert.Contains("line 2", error, StringComparison.Ordinal);
+        Assert.Contains("'2' after object key", error, StringComparison.Ordinal);
         Assert.False(ApiDocument.TryParse("[1]"u8, out _, out _));
         Assert.False(ApiDocument.TryParse("{} x"u8, out _, out _));
         Assert.False(ApiDocument.TryParse(""u8, out _, out _));
