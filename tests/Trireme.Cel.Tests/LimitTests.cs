@@ -32,7 +32,7 @@ public sealed class LimitTests
     [InlineData("url('https://a@b@[::1]:80/c d?x=1').getHostname() == '::1' && url('/c d').getEscapedPath() == '/c%20d' && !isURL('a/b') && !isURL('https://a:b:c')")]
     [InlineData("semver('1.0.0-2').isLessThan(semver('1.0.0-11')) && semver('1.0.0-a').isLessThan(semver('1.0.0')) && !isSemver('01.0.0') && isSemver('v01', true)")]
     [InlineData("[3, 1, 2].sortBy(x, -x) == [3, 2, 1] && '%s'.format([['a']]) == '[\"a\"]' && !isIP('010.0.0.1')")]
-    [InlineData("'%.1e %.0e'.format([1250.5, 0.002]) == '1.3×10⁰³ 2×10⁻⁰³'")]
+    [InlineData("'%.1e %.0e'.format([1250.5, 0.002]) == '1.250500×10⁰³ 2.000000×10⁻⁰³'")]
     [InlineData("google.protobuf.Int64Value{value: 2} + 1 == 3 && google.protobuf.Value{string_value: 'a'} == 'a' && google.protobuf.Value{} == null")]
     public void Libraries_answer_as_those_of_Go(string expression) => Assert.Equal("true", Evaluate(expression).ToString());
 

@@ -144,12 +144,7 @@ public static partial class ServerSideApply
                 var mine = previous?.Fields ?? new FieldSet();
                 own = changed.IsEmpty || subresource == "scale" ? own with { Time = previous?.Time } : own;
                 entries = [.. entries.Where(e => e.Identity != own.Identity).Select(e => e.Without(SeenBy(e, resource, comparison, elsewhere)!))];
-
-                // The scale of a ReplicationController takes the number from its owners and keeps nothing.
-                if (subresource != "scale" || resource.Group.Length > 0)
-                {
-                    entries.Add(own with { Fields = mine.Difference(comparison.Removed).Union(changed) });
-                }
+                entries.Add(own with { Fields = mine.Difference(comparison.Removed).Union(changed) });
             }
 
             ManagedFields.Write(updated, entries);

@@ -32,6 +32,8 @@ internal static class PluginTable
             new PodTopologyLabels(lookup),
             new DefaultClasses(lookup),
             new StorageObjectInUseProtection(),
+            new PersistentVolumeClaimResize(lookup),
+            new PodResizeValidator(lookup),
             new NodeRestriction(lookup),
             new PodSecurityAdmission(lookup, reader),
             new CertificateAdmission(),

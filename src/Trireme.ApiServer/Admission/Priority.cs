@@ -1,6 +1,8 @@
+using Trireme.Api.Documents;
+
 namespace Trireme.ApiServer.Admission;
 
-/// <summary>Turns the name of a pod's priority class into its number.</summary>
+/// <summary>Turns the name of a pod's priority class into its number, and lets one class be the default.</summary>
 internal sealed class Priority(ResourceLookup lookup) : IAdmissionPlugin
 {
     private const string Group = "scheduling.k8s.io";
@@ -42,6 +44,17 @@ internal sealed class Priority(ResourceLookup lookup) : IAdmissionPlugin
         spec["preemptionPolicy"] ??= preemption;
     }
 
+    /// <inheritdoc/>
+    public ValueTask ValidateAsync(AdmissionRequest request, CancellationToken cancellationToken) =>
+        request is { Resource: { Group: Group, Plural: "priorityclasses" }, Object: { } wanted } && IsDefault(wanted) && Default()?.Metadata.Name is { } first && first != request.Name
+            ? throw request.Forbidden($"PriorityClass {first} is already marked as default. Only one default can exist")
+            : ValueTask.CompletedTask;
+
+    private static bool IsDefault(ApiDocument priorityClass) => priorityClass["globalDefault"]?.AsBoolean() == true;
+
+    // Two that are made at once may both get through.
+    private ApiDocument? Default() => lookup.List(Group, "priorityclasses").Where(IsDefault).MinBy(c => c["value"]?.AsInt64() ?? 0);
+
     private async ValueTask<(string Name, long Priority, string Preemption)> ResolveAsync(
         AdmissionRequest request, string name, CancellationToken cancellationToken)
     {
@@ -60,7 +73,7 @@ internal sealed class Priority(ResourceLookup lookup) : IAdmissionPlugin
         var found = name.Length > 0
             ? await lookup.FindAsync(Group, "priorityclasses", null, name, cancellationToken)
                 ?? throw request.Forbidden($"no PriorityClass with name {name} was found")
-            : lookup.List(Group, "priorityclasses").Where(c => c["globalDefault"]?.AsBoolean() == true).MinBy(c => c["value"]?.AsInt64() ?? 0);
+            : Default();
         return found is null
             ? ("", 0, "PreemptLowerPriority")
             : (found.Metadata.Name!, found["value"]?.AsInt64() ?? 0, found["preemptionPolicy"]?.AsString() ?? "PreemptLowerPriority");

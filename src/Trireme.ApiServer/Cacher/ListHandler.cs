@@ -20,10 +20,12 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         var (snapshot, revision, start) = await SelectAsync(http, cache, options);
         CacheReads.WarnOfUnreadable(http, cache, info.Namespace);
 
+        // Whatever the cache has comes in one piece: an informer's next page might go to a server that is behind.
+        var limit = options is { Match: VersionMatch.Any, Continue: "" } ? 0 : options.Limit;
         var range = snapshot.Range(cache.Resource.PrefixOf(info.Namespace), start);
         if (ProtobufShape.For(format, cache.Resource) is { } protobuf)
         {
-            var counted = Page.Measure(range, filter, options.Limit, null);
+            var counted = Page.Measure(range, filter, limit, null);
             var token = ContinueAfter(counted, cache, snapshot, revision);
             if (await protobuf.TryWriteListAsync(http, Matching(range, filter).Take(counted.Count), revision, token, filter.MatchesAll ? counted.Remaining : null))
             {
@@ -33,7 +35,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
 
         var shape = format.Json();
         using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time, isList: true) { TableVersion = format.TableVersion };
-        var page = Page.Measure(range, filter, options.Limit, writer);
+        var page = Page.Measure(range, filter, limit, writer);
         var head = writer.ListHead(revision, ContinueAfter(page, cache, snapshot, revision), filter.MatchesAll ? page.Remaining : null);
         var length = page.Utf8Length + head.Length + Math.Max(page.Count - 1, 0) + ShapeWriter.ListTail.Length;
         var compress = Compression.Begin(http, shape == ResponseShape.Table ? page.Count * 512L : length);

@@ -80,9 +80,7 @@ internal sealed record ReadOptions
         {
             Match = match,
             Revision = new Revision(version),
-
-            // Whatever the cache has comes in one piece: an informer's next page might go to a server that is behind.
-            Limit = match == VersionMatch.Any && continueText.Length == 0 ? 0 : (int)Math.Min(limit, int.MaxValue),
+            Limit = (int)Math.Min(limit, int.MaxValue),
             Continue = continueText,
             AllowWatchBookmarks = ParseBoolean(query, "allowWatchBookmarks") ?? false,
             SendInitialEvents = sendInitialEvents,

@@ -53,11 +53,11 @@ internal sealed class DispatchStage(
     // What has no objects in the store, or leads to a node, is answered here; everything else is the registry's.
     private Task ResourceAsync(HttpContext http, RequestInfo info, UserInfo user) => (info.Group, info.Version, info.Resource, info.Subresource) switch
     {
+        // A name that a client has left empty must not make the next segment a name. What follows a proxy is somebody else's path.
+        _ when (info.Subresource == "proxy" ? info.Path.AsSpan(0, info.Path.IndexOf("/proxy", StringComparison.Ordinal) + 1) : info.Path).Trim('/').Contains("//", StringComparison.Ordinal) =>
+            throw new ApiStatusException(ApiStatus.NotFoundPath()),
         ("", "v1", "pods", var subresource) when LongRunning.IsStream(subresource) => ConnectAsync(http, info, user),
         ("", "v1", "nodes" or "services", "proxy") => ConnectAsync(http, info, user),
-
-        // A name that a client has left empty must not make the next segment a name.
-        _ when info.Path.AsSpan().Trim('/').Contains("//", StringComparison.Ordinal) => throw new ApiStatusException(ApiStatus.NotFoundPath()),
         ("", "v1", "serviceaccounts", "token") => tokenRequests.HandleAsync(http, info, user),
         (MetricsHandler.Group, "v1beta1", "nodes" or "pods", "") => usage.HandleAsync(http, info),
         ("authorization.k8s.io", "v1", "selfsubjectaccessreviews" or "subjectaccessreviews" or "localsubjectaccessreviews" or "selfsubjectrulesreviews", "") =>

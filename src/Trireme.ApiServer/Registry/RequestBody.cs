@@ -87,7 +87,8 @@ internal static class RequestBody
         }
 
         // Old versions, lists, options and the kinds of subresources are registered there.
-        var mayBeKnown = obj.ApiVersion.Contains("alpha", StringComparison.Ordinal) || obj.ApiVersion.Contains("beta", StringComparison.Ordinal)
+        var version = obj.ApiVersion.Split('/')[^1];
+        var mayBeKnown = version.Contains("alpha", StringComparison.Ordinal) || version.Contains("beta", StringComparison.Ordinal)
             || obj.Kind is "" or "Status" or "Scale" or "Eviction" or "TokenRequest" || obj.Kind.EndsWith("List", StringComparison.Ordinal) || obj.Kind.EndsWith("Options", StringComparison.Ordinal);
         return mayBeKnown ? null : NotRegistered(obj, "pkg/api/legacyscheme/scheme.go:30");
     }

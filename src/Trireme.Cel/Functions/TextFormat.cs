@@ -30,7 +30,7 @@ internal sealed partial class TextFormat(bool ofSpecification)
         ("s", _) or ("d", ValueKind.Int or ValueKind.Uint or ValueKind.Double) => Plain(value),
         ("f" or "e", ValueKind.Double) when !double.IsFinite(value.Double) => Plain(value),
         ("f", _) when value.IsNumber => (precision < 16 ? RoundTie(value.Double, precision) : value.Double).ToString($"F{precision}", CultureInfo.InvariantCulture),
-        ("e", _) when value.IsNumber => ofSpecification ? Value.Scientific(value.Double, precision) : AsPowerOfTen(Value.Scientific(value.Double, precision)),
+        ("e", _) when value.IsNumber => ofSpecification ? Value.Scientific(value.Double, precision) : AsPowerOfTen(Value.Scientific(value.Double, 6)).PadLeft(precision),
         ("X", _) => Format("x", precision, value).ToUpperInvariant(),
         ("b" or "o" or "x", ValueKind.Int or ValueKind.Uint) or ("b", ValueKind.Bool) =>
             (value.Whole < 0 ? "-" : "") + Convert.ToString((long)Int128.Abs(value.Whole), verb switch { "b" => 2, "o" => 8, _ => 16 }),
@@ -39,7 +39,7 @@ internal sealed partial class TextFormat(bool ofSpecification)
         _ => throw new CelException($"could not parse formatting clause: unrecognized formatting clause \"{verb}\""),
     };
 
-    // Kubernetes' version prints for people: 1.5×10⁻⁰³.
+    // Kubernetes' version prints for people, 1.500000×10⁻⁰³, and takes the precision for a width.
     private static string AsPowerOfTen(string scientific) => scientific.Split('e') is [var digits, var exponent]
         ? $"{digits}×10{string.Concat(exponent.TrimStart('+').Select(c => c == '-' ? '⁻' : "⁰¹²³⁴⁵⁶⁷⁸⁹"[c - '0']))}"
         : scientific;

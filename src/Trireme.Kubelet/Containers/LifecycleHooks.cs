@@ -30,9 +30,10 @@ internal sealed class LifecycleHooks(ICri cri, HttpActions http, TimeProvider ti
             if (hook.Sleep is { } sleep)
             {
                 await Task.Delay(TimeSpan.FromSeconds(sleep.Seconds), time, cancellationToken);
+                return null;
             }
 
-            return null;
+            return "invalid handler: only exec, httpGet and sleep can be run";
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested || e is not OperationCanceledException)
         {

@@ -98,6 +98,20 @@ public sealed class AdmissionTests
     }
 
     [Fact]
+    public async Task One_priority_class_is_the_default()
+    {
+        const string Classes = "/apis/scheduling.k8s.io/v1/priorityclasses";
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        (await api.PostAsync(Classes, """{"metadata":{"name":"first"},"value":1,"globalDefault":true}""")).Demand(201);
+        (await api.GetAsync(Classes)).Demand(200); // the cache has it then
+
+        var refused = (await api.PostAsync(Classes, """{"metadata":{"name":"second"},"value":2,"globalDefault":true}""")).Demand(403);
+
+        Assert.EndsWith("PriorityClass first is already marked as default. Only one default can exist", refused.Message, StringComparison.Ordinal);
+        (await api.MergeAsync(Classes + "/first", """{"description":"d"}""")).Demand(200);
+    }
+
+    [Fact]
     public async Task A_negative_grace_period_becomes_a_second_and_a_host_name_is_overridden_only_by_a_name_and_where_the_pod_has_its_own()
     {
         await using var api = await new RegistryHarness().WithNamespaceAsync();

@@ -54,6 +54,7 @@ public sealed class AlikeAnswerTests
 
         Assert.Equal(["a"], Names(await api.GetAsync(Maps + "?limit=1")));
         Assert.Equal(["a", "b", "c"], Names(await api.GetAsync(Maps + "?limit=1&resourceVersion=0")));
+        Assert.Equal(["a"], Names(await api.DeleteAsync(Maps + "?limit=1&resourceVersion=0&dryRun=All")));
         var first = await api.DeleteAsync(Maps + "?limit=1&dryRun=All");
         Assert.Equal(["b"], Names(await api.DeleteAsync($"{Maps}?limit=1&continue={Uri.EscapeDataString(first.Text("metadata.continue"))}")));
         Assert.Equal(["a", "c"], Names(await api.GetAsync(Maps)));

@@ -115,6 +115,11 @@ public sealed class ProberTests : IDisposable
     }
 
     [Fact]
+    public async Task A_hook_of_a_kind_that_only_probes_have_fails() =>
+        Assert.NotNull(await new LifecycleHooks(_cri, _http, _time).RunAsync(
+            new LifecycleHandler { TcpSocket = new TCPSocketAction { Port = Port } }, Pods.Container("a"), "a-0", "127.0.0.1", TestContext.Current.CancellationToken));
+
+    [Fact]
     public async Task An_exec_probe_says_nothing_while_the_runtime_is_down()
     {
         var probe = new Probe { Exec = new ExecAction { Command = ["ok"] } };
