@@ -16,6 +16,7 @@ using Trireme.ApiServer.Connect;
 using Trireme.ApiServer.Discovery;
 using Trireme.ApiServer.FlowControl;
 using Trireme.ApiServer.Health;
+using Trireme.ApiServer.Peers;
 using Trireme.ApiServer.Pipeline;
 using Trireme.ApiServer.Presence;
 using Trireme.ApiServer.Requests;
@@ -39,7 +40,7 @@ namespace Trireme.ApiServer;
 /// The pipeline, in order:
 /// <code>
 /// render -> recover -> balance -> authenticate -> trace -> audit -> deadline -> impersonate -> flow control -> authorize
-///   -> aggregate -> decode -> dispatch -> resources | connect | reviews | discovery
+///   -> aggregate -> peers -> decode -> dispatch -> resources | connect | reviews | discovery
 /// </code>
 /// Shutdown, once <see cref="RunAsync"/> is cancelled:
 /// <list type="number">
@@ -146,7 +147,10 @@ public sealed class ApiServerHost
         // Other servers that serve a part of the API.
         var loopback = new Loopback(_registry, authorizer);
         var reachable = new ReachableAddresses(_registry, _options);
-        var frontProxy = new FrontProxy(_options.RequestHeader ?? new() { ClientCaFile = "" }, ClientCertificate(_options.ProxyClientCertificateFile, _options.ProxyClientKeyFile));
+        var proxyClient = ClientCertificate(_options.ProxyClientCertificateFile, _options.ProxyClientKeyFile);
+        var frontProxy = new FrontProxy(_options.RequestHeader ?? new() { ClientCaFile = "" }, proxyClient);
+        using var peers = PeerProxy.Create(_options, proxyClient, clientAuthorities, _registry, _time, _loggers);
+        authenticators.AddRange(peers is null ? [] : [peers.Identity]);
         var extensions = new ApiServices(_registry, loopback, spec => new ExtensionServer(spec, _registry, reachable.Find, frontProxy, _time), _time, Log<ApiServices>());
         ServerMetrics.AddTo(_metrics, flows, extensions, _registry);
 
@@ -189,6 +193,7 @@ public sealed class ApiServerHost
             new DiscoveryHandler(() => _registry.Definitions, address, paths)
             {
                 Extensions = extensions.Versions,
+                OfPeers = peers is null ? null : peers.Directory.Resources,
             },
             health,
             _metrics,
@@ -200,7 +205,8 @@ public sealed class ApiServerHost
         };
 
         // The pipeline, from its end.
-        var aggregation = new AggregationStage(extensions, frontProxy, forwarder, new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync);
+        RequestHandler local = new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync;
+        var aggregation = new AggregationStage(extensions, frontProxy, forwarder, peers?.Before(local, forwarder, _metrics) ?? local);
         var authorization = new AuthorizationStage(authorizer, () => rbac.HasSynced && graph.HasSynced, AuditedBodies.Before(aggregation.InvokeAsync));
         var flowControl = new FlowControlStage(flows, _metrics, _time, authorization.InvokeAsync);
         var impersonation = new ImpersonationStage(authorizer, flowControl.HoldAsync, flowControl.InvokeAsync);
@@ -226,13 +232,15 @@ public sealed class ApiServerHost
             _registry.RunAsync,
             probe.RunAsync,
             extensions.RunAsync,
+            stop => peers?.Directory.RunAsync(stop) ?? Task.CompletedTask,
             spans.RunAsync,
             new FlowSchemaConditions(_registry, loopback, _time, Log<FlowSchemaConditions>()).RunAsync,
             new LocalApiServices(_registry, loopback, _time, Log<LocalApiServices>()).RunAsync,
             async failed =>
             {
                 using var stopped = CancellationTokenSource.CreateLinkedTokenSource(stopping, failed);
-                await Loops.RunTogetherAsync(stopped.Token, hooks.RunAsync, stop => AnnounceWhenReadyAsync(health, stop), stop => LeasesAsync(loopback, port, stop), FailReadinessOnStopAsync);
+                await Loops.RunTogetherAsync(
+                    stopped.Token, hooks.RunAsync, stop => AnnounceWhenReadyAsync(health, stop), stop => LeasesAsync(loopback, port, peers?.Directory.Digest, stop), FailReadinessOnStopAsync);
                 failed.ThrowIfCancellationRequested();
                 await DrainAsync(app, draining);
                 await served.CancelAsync();
@@ -290,7 +298,7 @@ public sealed class ApiServerHost
     }
 
     /// <summary>Announces the server to the cluster once it is ready, and takes it out again when it stops.</summary>
-    private async Task LeasesAsync(Loopback loopback, int port, CancellationToken stopping)
+    private async Task LeasesAsync(Loopback loopback, int port, string? resourcesDigest, CancellationToken stopping)
     {
         if (_options.AdvertiseAddress is not { } address)
         {
@@ -298,7 +306,7 @@ public sealed class ApiServerHost
         }
 
         await _ready.Task.WaitAsync(stopping);
-        var leases = new ServerLeases(new ServerAddress(address, port), loopback, _registry, _time, Log<ServerLeases>());
+        var leases = new ServerLeases(new ServerAddress(address, port), loopback, _registry, _time, Log<ServerLeases>()) { ResourcesDigest = resourcesDigest };
         await leases.RunAsync(stopping);
     }
 

@@ -1,5 +1,6 @@
 using System.Net.Http.Headers;
 using Microsoft.AspNetCore.Http;
+using Trireme.ApiServer.Requests;
 using Yarp.ReverseProxy.Forwarder;
 
 namespace Trireme.ApiServer.Connect;
@@ -44,6 +45,12 @@ internal sealed class PassThroughTransformer(Uri target, ProxiedLinks? links) : 
     public override async ValueTask<bool> TransformResponseAsync(HttpContext httpContext, HttpResponseMessage? proxyResponse, CancellationToken cancellationToken)
     {
         var copy = await base.TransformResponseAsync(httpContext, proxyResponse, cancellationToken);
+        if (proxyResponse is { IsSuccessStatusCode: true } && httpContext.Features.Get<RequestContext>() is { Info.Verb: "watch" })
+        {
+            // Also without a first event the client must learn now that its watch stands.
+            await httpContext.Response.Body.FlushAsync(cancellationToken);
+        }
+
         if (links is null || proxyResponse is null)
         {
             return copy;

@@ -16,7 +16,16 @@ namespace Trireme.ApiServer.Discovery;
 /// </summary>
 internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> definitions, string serverAddress, IReadOnlyList<string> otherPaths)
 {
-    private volatile Generation _generation = new([], []);
+    /// <summary>Asks for the aggregated form without custom resources and extensions, which all servers share: what a peer wants to know.</summary>
+    public const string BuiltInProfile = "profile=builtin";
+
+    /// <summary>Asks for the aggregated form without what only other API servers serve.</summary>
+    private const string NoPeerProfile = "profile=nopeer";
+
+    private volatile Generation _generation = new([], [], []);
+
+    /// <summary>What only other API servers serve, for the aggregated form; the same list for as long as nothing changes.</summary>
+    public Func<IReadOnlyList<ResourceDefinition>>? OfPeers { get; init; }
 
     /// <summary>What other servers serve; the same list for as long as nothing changes.</summary>
     public Func<IReadOnlyList<ExtensionVersion>> Extensions { get; init; } = static () => [];
@@ -31,10 +40,11 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
         // One document has one path, however many slashes a client puts into it.
         path = "/" + string.Join('/', path.Split('/', StringSplitOptions.RemoveEmptyEntries));
         var (current, extensions) = (definitions(), Extensions());
+        var ofPeers = OfPeers?.Invoke() ?? Array.Empty<ResourceDefinition>();
         var generation = _generation;
-        if (!ReferenceEquals(generation.Definitions, current) || !ReferenceEquals(generation.Extensions, extensions))
+        if (!ReferenceEquals(generation.Definitions, current) || !ReferenceEquals(generation.Extensions, extensions) || !ReferenceEquals(generation.OfPeers, ofPeers))
         {
-            _generation = generation = new Generation(current, extensions);
+            _generation = generation = new Generation(current, extensions, ofPeers);
         }
 
         var mediaType = path switch
@@ -43,9 +53,17 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
             "/openapi/v2" when WantsProtobuf(http.Request) => OpenApiDocuments.ProtobufMediaTypes[^1],
             _ => JsonAnswer.ContentType,
         };
-        var key = (path, mediaType);
+        var profile = mediaType == DiscoveryDocuments.AggregatedMediaType ? ProfileOf(http.Request.Headers.Accept.ToString()) : NoPeerProfile;
+        var key = (path, mediaType, profile);
         if (!generation.Documents.TryGetValue(key, out var document))
         {
+            (current, extensions) = profile switch
+            {
+                NoPeerProfile => (current, extensions),
+                BuiltInProfile => ([.. current.Where(r => !r.IsCustom)], []),
+                _ => ([.. current.UnionBy(ofPeers, r => (r.GroupVersion, r.Plural))], extensions),
+            };
+
             // Only paths that exist are kept: clients cannot fill the memory with others.
             if (Make(path, mediaType, current, extensions) is not { } bytes)
             {
@@ -133,13 +151,21 @@ internal sealed class DiscoveryHandler(Func<IReadOnlyList<ResourceDefinition>> d
             : false;
     }
 
-    private sealed class Generation(IReadOnlyList<ResourceDefinition> definitions, IReadOnlyList<ExtensionVersion> extensions)
+    /// <summary>The profile of the media type for which <see cref="WantsAggregated"/> holds; null for none that is known.</summary>
+    private static string? ProfileOf(string accept) => !accept.Contains("profile=", StringComparison.Ordinal) ? null : accept.Split(',')
+        .Select(type => type.Split(';', StringSplitOptions.TrimEntries))
+        .FirstOrDefault(parameters => parameters[0] is JsonAnswer.ContentType or "*/*" or "application/*" && parameters.Contains("v=v2"))?
+        .FirstOrDefault(parameter => parameter is NoPeerProfile or BuiltInProfile);
+
+    private sealed class Generation(IReadOnlyList<ResourceDefinition> definitions, IReadOnlyList<ExtensionVersion> extensions, IReadOnlyList<ResourceDefinition> ofPeers)
     {
+        public IReadOnlyList<ResourceDefinition> OfPeers { get; } = ofPeers;
+
         public IReadOnlyList<ResourceDefinition> Definitions { get; } = definitions;
 
         public IReadOnlyList<ExtensionVersion> Extensions { get; } = extensions;
 
-        public ConcurrentDictionary<(string Path, string MediaType), Document> Documents { get; } = new();
+        public ConcurrentDictionary<(string Path, string MediaType, string? Profile), Document> Documents { get; } = new();
     }
 
     private sealed class Document(byte[] utf8)

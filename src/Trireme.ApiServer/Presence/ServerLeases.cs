@@ -27,8 +27,10 @@ internal sealed class ServerLeases
     public const string IdentityLabel = "apiserver.kubernetes.io/identity";
     public const string AddressAnnotation = "apiserver.trireme.io/advertise-address";
     public const string PortAnnotation = "apiserver.trireme.io/secure-port";
-    private const string Namespace = "kube-system";
-    private const string Group = "coordination.k8s.io";
+    public const string ResourcesAnnotation = "apiserver.trireme.io/resources";
+    public const string NamePrefix = "apiserver-";
+    public const string Namespace = "kube-system";
+    public const string Group = "coordination.k8s.io";
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_forgetAfter = TimeSpan.FromSeconds(60);
@@ -59,12 +61,15 @@ internal sealed class ServerLeases
     /// <summary>Name of this server's Lease: the same after a restart.</summary>
     public string Name { get; }
 
+    /// <summary>Tells the other servers whether this one serves the same resources as they; null for a server that takes no requests from them.</summary>
+    public string? ResourcesDigest { get; init; }
+
     /// <summary>
     /// Name of the Lease of the server at an address. That is what the lease is about, and no two servers share one; host names are shared by machines that
     /// were cloned.
     /// </summary>
     public static string NameOf(ServerAddress server) =>
-        "apiserver-" + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(new IPEndPoint(server.Address, server.Port).ToString())))[..26];
+        NamePrefix + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(new IPEndPoint(server.Address, server.Port).ToString())))[..26];
 
     /// <summary>Renews and reconciles until cancelled; then takes this server out of the endpoints, which is what balancers watch.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -151,6 +156,12 @@ internal sealed class ServerLeases
         lease.Metadata.Labels[WellKnownLabels.Hostname] = Environment.MachineName.ToLowerInvariant();
         (lease.Metadata.Annotations ??= [])[AddressAnnotation] = _self.Address.ToString();
         lease.Metadata.Annotations[PortAnnotation] = _self.Port.ToString(CultureInfo.InvariantCulture);
+        lease.Metadata.Annotations.Remove(ResourcesAnnotation);
+        if (ResourcesDigest is not null)
+        {
+            lease.Metadata.Annotations[ResourcesAnnotation] = ResourcesDigest;
+        }
+
         lease.Spec ??= new LeaseSpec();
         lease.Spec.HolderIdentity = _holder;
         lease.Spec.LeaseDurationSeconds = (int)LeaseDuration.TotalSeconds;
@@ -167,7 +178,7 @@ internal sealed class ServerLeases
     }
 
     private IEnumerable<Lease> Leases() => _reader.List(Group, "leases", Namespace)
-        .Where(l => l.Name.StartsWith("apiserver-", StringComparison.Ordinal))
+        .Where(l => l.Name.StartsWith(NamePrefix, StringComparison.Ordinal))
         .Select(l => ModelJson.Read<Lease>(l.Json.Span))
         .Where(l => l.Metadata.Labels?.GetValueOrDefault(IdentityLabel) == "kube-apiserver");
 

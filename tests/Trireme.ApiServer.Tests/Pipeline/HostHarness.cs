@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api.Schema;
 using Trireme.ApiServer.Registry;
 using Trireme.Component.Metrics;
 using Trireme.Storage;
@@ -51,7 +52,8 @@ internal sealed class HostHarness : IAsyncDisposable
             ServiceAccountSigningKeyFile = PathOf("sa.key"),
         };
         options = change?.Invoke(options) ?? options;
-        var registry = new ResourceRegistry(new ResourceRegistryOptions(), store, time ?? TimeProvider.System, NullLoggerFactory.Instance);
+        var served = new ResourceRegistryOptions { OptionalResources = BuiltInResources.SwitchedOn(options.RuntimeConfig) };
+        var registry = new ResourceRegistry(served, store, time ?? TimeProvider.System, NullLoggerFactory.Instance);
         var host = new ApiServerHost(options, store, registry, new MetricsRegistry(), NullLoggerFactory.Instance, time ?? TimeProvider.System, new Random(1));
         var running = new RunningHost(host);
         _hosts.Add(running);
