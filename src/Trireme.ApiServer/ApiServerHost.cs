@@ -7,11 +7,13 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.ApiServer.Aggregation;
 using Trireme.ApiServer.Audit;
 using Trireme.ApiServer.Authn;
 using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Bootstrap;
+using Trireme.ApiServer.Cbor;
 using Trireme.ApiServer.Connect;
 using Trireme.ApiServer.Discovery;
 using Trireme.ApiServer.FlowControl;
@@ -207,7 +209,8 @@ public sealed class ApiServerHost
         // The pipeline, from its end.
         RequestHandler local = new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync;
         var aggregation = new AggregationStage(extensions, frontProxy, forwarder, peers?.Before(local, forwarder, _metrics) ?? local);
-        var authorization = new AuthorizationStage(authorizer, () => rbac.HasSynced && graph.HasSynced, AuditedBodies.Before(aggregation.InvokeAsync));
+        var (authorized, servesCbor) = (AuditedBodies.Before(aggregation.InvokeAsync), _options.FeatureGates.HasFlag(FeatureGates.Cbor));
+        var authorization = new AuthorizationStage(authorizer, () => rbac.HasSynced && graph.HasSynced, servesCbor ? new CborBodyStage(authorized).InvokeAsync : authorized);
         var flowControl = new FlowControlStage(flows, _metrics, _time, authorization.InvokeAsync);
         var impersonation = new ImpersonationStage(authorizer, flowControl.HoldAsync, flowControl.InvokeAsync);
         var deadline = new DeadlineStage(_time, impersonation.InvokeAsync);
@@ -218,7 +221,7 @@ public sealed class ApiServerHost
             authenticators, path => _options.AnonymousAuth && configured.Current?.AdmitsStrangers(path) != false, Log<AuthenticationStage>(), tracing.InvokeAsync);
         var balance = new ConnectionBalanceStage(_options.GoawayChance, _random, authentication.InvokeAsync, draining.Token);
         var recovery = new PanicRecoveryStage(authorizer, new RequestMetrics(_metrics, () => _registry.Definitions), _time, Log<PanicRecoveryStage>(), balance.InvokeAsync, draining.Token);
-        app.Run(new RenderingStage(recovery.InvokeAsync).InvokeAsync);
+        app.Run(new RenderingStage(servesCbor ? new CborAnswerStage(_time, recovery.InvokeAsync).InvokeAsync : recovery.InvokeAsync).InvokeAsync);
 
         await app.ListenAsync(stopping);
         var port = PortOf(app);

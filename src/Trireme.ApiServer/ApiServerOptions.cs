@@ -77,6 +77,9 @@ public sealed record ApiServerOptions
     /// <summary>Which beta kinds are served besides the others, as <c>GROUP/VERSION=true</c>.</summary>
     public IReadOnlyList<string> RuntimeConfig { get; init; } = [];
 
+    /// <summary>What is done besides that which Kubernetes does by default.</summary>
+    public FeatureGates FeatureGates { get; init; }
+
     /// <summary>Bytes that all objects of one namespace may take together, but for the cluster's own namespaces; 0 for no bound.</summary>
     public long NamespaceBytesMax { get; init; } = Registry.ResourceRegistryOptions.DefaultNamespaceBytesMax;
 

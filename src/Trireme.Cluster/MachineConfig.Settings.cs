@@ -41,6 +41,8 @@ public sealed partial record MachineConfig
             c => c.KeepsPodSecrets ? null : "memory", (c, v) => c with { KeepsPodSecrets = IsFirst(v, "disk", "memory") }),
         new("runtimeConfig", Scope.Cluster, "Beta kinds to serve, separated by commas: storagemigration.k8s.io/v1beta1, certificates.k8s.io/v1beta1",
             c => c.RuntimeConfig, (c, v) => c with { RuntimeConfig = BuiltInResources.SwitchedOn([v]).Count > 0 ? v : null }),
+        new("featureGates", Scope.Cluster, $"What API servers do besides Kubernetes' defaults, separated by commas: {FeatureGateNames.Cbor}, {FeatureGateNames.Shards}",
+            c => c.FeatureGates, (c, v) => c with { FeatureGates = FeatureGateNames.SwitchedOn([v]) != default ? v : null }),
         new("etcdQuota", Scope.Cluster, "Size at which the store refuses writes",
             c => c.Role == MachineRole.Worker ? null : c.EtcdQuota, (c, v) => c with { EtcdQuota = Checked(v, "size of at least 16Mi", IsQuota) }),
         new("replaceAfter", Scope.Cluster, "How long a store member may be away before a server that joins or stands by takes its place",

@@ -95,6 +95,9 @@ public sealed partial record MachineConfig
     /// <summary>Beta kinds that the API servers serve, as in their <c>--runtime-config</c>; null for none.</summary>
     public string? RuntimeConfig { get; init; }
 
+    /// <summary>What the API servers do besides Kubernetes' defaults, as in their <c>--feature-gates</c>; null for nothing.</summary>
+    public string? FeatureGates { get; init; }
+
     /// <summary>Path of a program that switches off the machine whose node it is given; null for none. Not a setting of the cluster: who can write a ConfigMap runs nothing as root.</summary>
     public string? FenceProgram { get; init; }
 

@@ -10,9 +10,12 @@ internal static class Compression
     private const long ThresholdBytes = 128 * 1024;
 
     /// <summary>Whether an answer of this size is to be compressed; says so in the answer's headers.</summary>
-    public static bool Begin(HttpContext http, long length)
+    public static bool Begin(HttpContext http, long length) => length > ThresholdBytes && Accepts(http.Request) && BeginAccepted(http, length);
+
+    /// <summary>As <see cref="Begin"/>, for a client that is known to take gzip.</summary>
+    public static bool BeginAccepted(HttpContext http, long length)
     {
-        if (length <= ThresholdBytes || !Accepts(http.Request))
+        if (length <= ThresholdBytes)
         {
             return false;
         }
@@ -34,7 +37,8 @@ internal static class Compression
         return output.ToArray();
     }
 
-    private static bool Accepts(HttpRequest request)
+    /// <summary>Whether the client takes gzip.</summary>
+    public static bool Accepts(HttpRequest request)
     {
         foreach (var value in request.Headers.AcceptEncoding)
         {

@@ -181,6 +181,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--service-cluster-ip-range", config.ServiceCidr,
         "--namespace-max-bytes", (config.EtcdQuotaBytes / 8).ToString(System.Globalization.CultureInfo.InvariantCulture),
         .. config.RuntimeConfig is { } beta ? ["--runtime-config", beta] : Array.Empty<string>(),
+        .. config.FeatureGates is { } gates ? ["--feature-gates", gates] : Array.Empty<string>(),
         "--proxy-client-cert-file", Pki(ServerCertificates.FrontProxyClient + ".crt"),
         "--proxy-client-key-file", Pki(ServerCertificates.FrontProxyClient + ".key"),
         "--requestheader-client-ca-file", Pki("front-proxy-ca.crt"),

@@ -82,6 +82,8 @@ internal static class ApiServerCommand
 
     private static readonly Option<string[]> s_runtimeConfig = ApiServerProcess.RuntimeConfigFlag();
 
+    private static readonly Option<string[]> s_featureGates = ApiServerProcess.FeatureGatesFlag();
+
     private static readonly Option<string[]> s_admissionPlugins = ComponentFlags.List(
         "--enable-admission-plugins", "Admission plugins to run besides those that always do: DenyServiceExternalIPs");
 
@@ -146,7 +148,7 @@ internal static class ApiServerCommand
             s_encryptionConfig, s_advertiseAddress, s_bindAddresses, s_securePort, s_tlsCertFile, s_tlsKeyFile,
             s_clientCaFile, s_tokenAuthFile, s_anonymousAuth, s_serviceAccountKeyFiles, s_signingKeyFile, s_issuers, s_audiences, s_maxTokenExpiration, s_serviceRange,
             s_nodePortRange, s_admissionPlugins, s_namespaceBytes, s_kubeletCert, s_kubeletKey, s_kubeletCa, s_kubeletAddressTypes, s_requestHeaderCa, s_requestHeaderNames, s_requestHeaderUsers,
-            s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_goawayChance, s_runtimeConfig,
+            s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_goawayChance, s_runtimeConfig, s_featureGates,
             s_maxReads, s_maxWrites, s_authenticationConfig, s_auditPolicy, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_tracingConfig, s_verbosity,
         };
         WebhookFlags.AddTo(command);
@@ -239,6 +241,7 @@ internal static class ApiServerCommand
             ServiceClusterIPRange = result.GetValue(s_serviceRange)!,
             ServiceNodePortRange = result.GetValue(s_nodePortRange)!,
             RuntimeConfig = result.GetValue(s_runtimeConfig)!,
+            FeatureGates = ApiServerProcess.FeatureGatesOf(result.GetValue(s_featureGates)),
             EnabledAdmissionPlugins = result.GetValue(s_admissionPlugins)!,
             NamespaceBytesMax = result.GetValue(s_namespaceBytes) is >= 0 and var bytes ? bytes : throw new UsageException("--namespace-max-bytes must not be negative"),
             KubeletClientCertificateFile = result.GetValue(s_kubeletCert),

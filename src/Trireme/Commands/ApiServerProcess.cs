@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Api.Schema;
 using Trireme.ApiServer;
 using Trireme.ApiServer.Registry;
@@ -28,7 +29,7 @@ internal static class ApiServerProcess
             NodePortMin = min,
             NodePortMax = max,
             AdmissionPlugins = options.EnabledAdmissionPlugins,
-            OptionalResources = SwitchedOn(options.RuntimeConfig),
+            OptionalResources = OfFlag(() => BuiltInResources.SwitchedOn(options.RuntimeConfig)),
             NamespaceBytesMax = options.NamespaceBytesMax,
             StoreSpace = space,
         };
@@ -44,11 +45,19 @@ internal static class ApiServerProcess
     public static Option<string[]> RuntimeConfigFlag() =>
         ComponentFlags.List("--runtime-config", "Beta kinds to serve: storagemigration.k8s.io/v1beta1=true, certificates.k8s.io/v1beta1=true (ClusterTrustBundles)");
 
-    private static IReadOnlyList<ResourceDefinition> SwitchedOn(IReadOnlyList<string> runtimeConfig)
+    /// <summary>The flag for <see cref="ApiServerOptions.FeatureGates"/>.</summary>
+    public static Option<string[]> FeatureGatesFlag() =>
+        ComponentFlags.List("--feature-gates", $"What to do besides Kubernetes' defaults: {FeatureGateNames.Cbor}=true, {FeatureGateNames.Shards}=true");
+
+    /// <summary>The gates that the values of that flag switch on.</summary>
+    /// <exception cref="UsageException">One is not known.</exception>
+    public static FeatureGates FeatureGatesOf(string[]? entries) => OfFlag(() => FeatureGateNames.SwitchedOn(entries ?? []));
+
+    private static T OfFlag<T>(Func<T> read)
     {
         try
         {
-            return BuiltInResources.SwitchedOn(runtimeConfig);
+            return read();
         }
         catch (FormatException e)
         {

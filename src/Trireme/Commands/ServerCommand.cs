@@ -54,6 +54,8 @@ internal static class ServerCommand
 
     private static readonly Option<string[]> s_runtimeConfig = ApiServerProcess.RuntimeConfigFlag();
 
+    private static readonly Option<string[]> s_featureGates = ApiServerProcess.FeatureGatesFlag();
+
     private static readonly Option<bool> s_apiOnly = new("--api-only") { Description = "Run the API server alone, without controllers and scheduler" };
 
     private static readonly Option<int> s_verbosity = ComponentFlags.Verbosity();
@@ -64,7 +66,7 @@ internal static class ServerCommand
             "server",
             "Runs a whole control plane in one process over an embedded store. Exit codes: 0 stopped, 1 failed, 2 wrong usage, 3 address not available, 4 data directory not usable")
         {
-            s_dataDirectory, s_store, s_bindAddresses, s_securePort, s_serviceRange, s_clusterRange, s_encryptionConfig, s_rotateEncryptionKey, s_runtimeConfig, s_apiOnly, s_verbosity,
+            s_dataDirectory, s_store, s_bindAddresses, s_securePort, s_serviceRange, s_clusterRange, s_encryptionConfig, s_rotateEncryptionKey, s_runtimeConfig, s_featureGates, s_apiOnly, s_verbosity,
         };
         return command.Runs(RunAsync);
     }
@@ -180,6 +182,7 @@ internal static class ServerCommand
         ServiceAccountSigningKeyFile = pki.PathOf("sa.key"),
         ServiceClusterIPRange = result.GetValue(s_serviceRange)!,
         RuntimeConfig = result.GetValue(s_runtimeConfig)!,
+        FeatureGates = ApiServerProcess.FeatureGatesOf(result.GetValue(s_featureGates)),
         KubeletClientCertificateFile = pki.PathOf(ServerCertificates.ApiServerKubeletClient + ".crt"),
         KubeletClientKeyFile = pki.PathOf(ServerCertificates.ApiServerKubeletClient + ".key"),
         KubeletCertificateAuthorityFile = pki.PathOf("ca.crt"),
