@@ -26,6 +26,9 @@ public sealed class CachedResource
     /// <summary>Selectable fields beside metadata.name and metadata.namespace.</summary>
     public IReadOnlyList<string> FieldPaths => Definition.FieldSelectors;
 
+    /// <summary>Whether a <c>shardSelector</c> counts; else it is ignored, as by Kubernetes without its gate.</summary>
+    public bool HasShards { get; init; }
+
     /// <summary>Makes the served form of a stored value, for a version that is not the stored one; null when they are the same.</summary>
     public Func<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>>? Transform { get; init; }
 

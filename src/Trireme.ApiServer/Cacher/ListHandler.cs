@@ -25,7 +25,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         {
             var counted = Page.Measure(range, filter, options.Limit, null);
             var token = ContinueAfter(counted, cache, snapshot, revision);
-            if (await protobuf.TryWriteListAsync(http, Matching(range, filter).Take(counted.Count), revision, token, filter.MatchesAll ? counted.Remaining : null))
+            if (await protobuf.TryWriteListAsync(http, Matching(range, filter).Take(counted.Count), revision, token, filter.MatchesAll ? counted.Remaining : null, filter.Shard))
             {
                 return;
             }
@@ -34,7 +34,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         var shape = format.Json();
         using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time, isList: true);
         var page = Page.Measure(range, filter, options.Limit, writer);
-        var head = writer.ListHead(revision, ContinueAfter(page, cache, snapshot, revision), filter.MatchesAll ? page.Remaining : null);
+        var head = writer.ListHead(revision, ContinueAfter(page, cache, snapshot, revision), filter.MatchesAll ? page.Remaining : null, filter.Shard);
         var length = page.Utf8Length + head.Length + Math.Max(page.Count - 1, 0) + ShapeWriter.ListTail.Length;
         var compress = Compression.Begin(http, shape == ResponseShape.Table ? page.Count * 512L : length);
         http.Response.ContentType = JsonAnswer.ContentType;

@@ -5,7 +5,7 @@ using Trireme.ApiServer.Requests;
 namespace Trireme.ApiServer.Cacher;
 
 /// <summary>
-/// Which objects a list or watch is about: namespace, label selector and field selector, answered from what is kept beside the bytes.
+/// Which objects a list or watch is about: namespace, labels, fields and shard, answered from what is kept beside the bytes.
 /// Immutable; matching allocates nothing.
 /// </summary>
 internal sealed class ObjectFilter
@@ -21,16 +21,21 @@ internal sealed class ObjectFilter
         _fields = fields;
     }
 
+    /// <summary>Null for all shards.</summary>
+    public ShardSelector? Shard { get; private init; }
+
     /// <summary>Whether every object of the namespace is selected.</summary>
-    public bool MatchesAll => _fields.Length == 0 && _labels.MatchesEverything;
+    public bool MatchesAll => _fields.Length == 0 && _labels.MatchesEverything && Shard is null;
 
     /// <summary>Reads the selectors of a list or watch.</summary>
     /// <exception cref="ApiStatusException">A selector is malformed or names a field that cannot be selected.</exception>
     public static ObjectFilter Create(CachedResource resource, RequestInfo info)
     {
+        ShardSelector? shard = null;
         if (!LabelRequirements.TryParse(info.LabelSelector, out var labels, out var error)
             || !FieldRequirements.TryParse(info.FieldSelector, out var fields, out error)
-            || !fields.TryBind(resource.Definition, out fields, out error))
+            || !fields.TryBind(resource.Definition, out fields, out error)
+            || (resource.HasShards && info.ShardSelector.Length > 0 && !ShardSelector.TryParse(info.ShardSelector, out shard, out error)))
         {
             throw new ApiStatusException(ApiStatus.BadRequest(error));
         }
@@ -38,7 +43,10 @@ internal sealed class ObjectFilter
         return new ObjectFilter(
             resource.Namespaced && info.Namespace.Length > 0 ? info.Namespace : null,
             labels,
-            [.. fields.Requirements.Select(r => FieldCondition.Of(resource, r))]);
+            [.. fields.Requirements.Select(r => FieldCondition.Of(resource, r))])
+        {
+            Shard = shard,
+        };
     }
 
     /// <summary>Whether the selectors match an object; its namespace is the caller's business.</summary>
@@ -50,6 +58,11 @@ internal sealed class ObjectFilter
             {
                 return false;
             }
+        }
+
+        if (Shard?.Matches(entry.Metadata) == false)
+        {
+            return false;
         }
 
         if (_labels.MatchesEverything)

@@ -1,5 +1,6 @@
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using Trireme.Api.Selectors;
 using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Requests;
 using Trireme.Storage;
@@ -52,7 +53,7 @@ internal sealed class ProtobufShape
 
     /// <summary>Answers with a list, one item at a time. Its length comes first, so <paramref name="items"/> are gone through twice.</summary>
     /// <returns>False when an item has no message: nothing has been sent then.</returns>
-    public async Task<bool> TryWriteListAsync(HttpContext http, IEnumerable<CacheEntry> items, Revision revision, string? continueToken, long? remaining)
+    public async Task<bool> TryWriteListAsync(HttpContext http, IEnumerable<CacheEntry> items, Revision revision, string? continueToken, long? remaining, ShardSelector? shard = null)
     {
         using var wire = new WireWriter();
         if (Measure(wire, items, http.RequestAborted) is not { } itemsLength)
@@ -61,7 +62,7 @@ internal sealed class ProtobufShape
         }
 
         wire.Clear();
-        _listKind.TryWriteMessage(wire, Encoding.UTF8.GetBytes(ShapeWriter.ListMetadata(revision, continueToken, remaining)), isMetadata: true);
+        _listKind.TryWriteMessage(wire, Encoding.UTF8.GetBytes(ShapeWriter.ListMetadata(revision, continueToken, remaining, shard)), isMetadata: true);
         var metadata = wire.Written.ToArray();
         wire.Clear();
         _listKind.WriteHead(wire, metadata.Length + itemsLength);

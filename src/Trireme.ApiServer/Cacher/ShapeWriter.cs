@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using System.Text.Json;
 using Trireme.Api.Documents;
+using Trireme.Api.Selectors;
 using Trireme.Api.Tables;
 using Trireme.ApiServer.Requests;
 using Trireme.Storage;
@@ -52,7 +53,7 @@ internal sealed class ShapeWriter : IDisposable
     }
 
     /// <summary>Everything of a list before its first item.</summary>
-    public byte[] ListHead(Revision revision, string? continueToken, long? remaining)
+    public byte[] ListHead(Revision revision, string? continueToken, long? remaining, ShardSelector? shard = null)
     {
         var (kind, version) = _shape switch
         {
@@ -63,7 +64,7 @@ internal sealed class ShapeWriter : IDisposable
         var head = new StringBuilder();
         head.Append("{\"kind\":\"").Append(kind).Append("\",\"apiVersion\":\"").Append(version)
             .Append("\",\"metadata\":")
-            .Append(ListMetadata(revision, continueToken ?? (_resource.Definition.IsCustom && _shape == ResponseShape.Object ? "" : null), remaining)).Append(',');
+            .Append(ListMetadata(revision, continueToken ?? (_resource.Definition.IsCustom && _shape == ResponseShape.Object ? "" : null), remaining, shard)).Append(',');
         if (_shape != ResponseShape.Table)
         {
             return Encoding.UTF8.GetBytes(head.Append("\"items\":[").ToString());
@@ -77,8 +78,9 @@ internal sealed class ShapeWriter : IDisposable
     }
 
     /// <summary>The metadata of a list, as JSON.</summary>
-    public static string ListMetadata(Revision revision, string? continueToken, long? remaining) =>
-        $"{{\"resourceVersion\":\"{revision.Value}\"{(continueToken is null ? "" : $",\"continue\":\"{continueToken}\"")}{(remaining is > 0 ? $",\"remainingItemCount\":{remaining}" : "")}}}";
+    public static string ListMetadata(Revision revision, string? continueToken, long? remaining, ShardSelector? shard) =>
+        $"{{\"resourceVersion\":\"{revision.Value}\"{(continueToken is null ? "" : $",\"continue\":\"{continueToken}\"")}{(remaining is > 0 ? $",\"remainingItemCount\":{remaining}" : "")}"
+        + (shard is null ? "}" : $",\"shardInfo\":{{\"selector\":\"{shard}\"}}}}");
 
     /// <summary>The metadata of a bookmark's object, as JSON.</summary>
     public static string BookmarkMetadata(Revision revision, bool initialEventsEnd) =>

@@ -195,6 +195,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         var converter = ConverterOf(definition);
         var cache = _reflector.Add(new CachedResource(definition, _options.StoreRoot)
         {
+            HasShards = _options.HasShards,
             Transform = converter is null or CustomConverter { HasWebhook: true } ? null : converter.ToServed,
             Convert = converter is CustomConverter { HasWebhook: true } custom ? custom.ToServedAsync : null,
         });

@@ -27,6 +27,9 @@ public sealed record ResourceRegistryOptions
     /// <summary>Those of <see cref="BuiltInResources.Optional"/> that are served.</summary>
     public IReadOnlyList<ResourceDefinition> OptionalResources { get; init; } = [];
 
+    /// <summary>Whether <see cref="FeatureGates.Shards"/> is on.</summary>
+    public bool HasShards { get; init; }
+
     /// <summary>How long an Event is kept after its last change.</summary>
     public TimeSpan EventTtl { get; init; } = TimeSpan.FromHours(1);
 

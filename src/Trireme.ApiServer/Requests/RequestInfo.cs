@@ -48,6 +48,9 @@ public sealed record RequestInfo
     /// <summary>Raw <c>fieldSelector</c> of the query; empty when absent.</summary>
     public string FieldSelector { get; init; } = "";
 
+    /// <summary>Raw <c>shardSelector</c> of the query; empty when absent.</summary>
+    public string ShardSelector { get; init; } = "";
+
     /// <summary><c>v1</c> or <c>apps/v1</c>.</summary>
     public string ApiVersion => Group.Length == 0 ? Version : $"{Group}/{Version}";
 

@@ -30,6 +30,7 @@ internal static class ApiServerProcess
             NodePortMax = max,
             AdmissionPlugins = options.EnabledAdmissionPlugins,
             OptionalResources = OfFlag(() => BuiltInResources.SwitchedOn(options.RuntimeConfig)),
+            HasShards = options.FeatureGates.HasFlag(FeatureGates.Shards),
             NamespaceBytesMax = options.NamespaceBytesMax,
             StoreSpace = space,
         };

@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Registry;
 using Trireme.Component.Metrics;
@@ -52,7 +53,7 @@ internal sealed class HostHarness : IAsyncDisposable
             ServiceAccountSigningKeyFile = PathOf("sa.key"),
         };
         options = change?.Invoke(options) ?? options;
-        var served = new ResourceRegistryOptions { OptionalResources = BuiltInResources.SwitchedOn(options.RuntimeConfig) };
+        var served = new ResourceRegistryOptions { OptionalResources = BuiltInResources.SwitchedOn(options.RuntimeConfig), HasShards = options.FeatureGates.HasFlag(FeatureGates.Shards) };
         var registry = new ResourceRegistry(served, store, time ?? TimeProvider.System, NullLoggerFactory.Instance);
         var host = new ApiServerHost(options, store, registry, new MetricsRegistry(), NullLoggerFactory.Instance, time ?? TimeProvider.System, new Random(1));
         var running = new RunningHost(host);
