@@ -7,6 +7,7 @@ namespace Trireme.ApiServer.Peers;
 /// <summary>Another API server, whose built-in resources are not those of this one. But for its health it changes under the lock of the <see cref="PeerDirectory"/>.</summary>
 internal sealed class Peer(ConnectTarget target, string digest, long seenAt)
 {
+    private readonly CancellationTokenSource _replaced = new();
     private long _renewedAt = seenAt;
     private volatile bool _hasFailed;
 
@@ -25,6 +26,9 @@ internal sealed class Peer(ConnectTarget target, string digest, long seenAt)
     /// <summary>Whether such a question has come to an end, answered or not.</summary>
     public bool WasAsked { get; set; }
 
+    /// <summary>Cancelled when its Lease has come to say something else: an answer is of no use then.</summary>
+    public CancellationToken Replaced => _replaced.Token;
+
     /// <summary>Runs since its Lease is gone.</summary>
     public ITimer? Leaving { get; set; }
 
@@ -41,4 +45,7 @@ internal sealed class Peer(ConnectTarget target, string digest, long seenAt)
         (Leaving, _hasFailed) = (null, false);
         Volatile.Write(ref _renewedAt, timestamp);
     }
+
+    /// <summary>Ends the question that is open.</summary>
+    public void Replace() => _ = _replaced.CancelAsync();
 }

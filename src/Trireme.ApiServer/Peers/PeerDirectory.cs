@@ -70,6 +70,7 @@ internal sealed class PeerDirectory(IResourceRegistry registry, HttpMessageInvok
             peer?.Renewed(time.GetTimestamp());
             if (peer is not null && (peer.Digest != digest || peer.Target != target))
             {
+                peer.Replace();
                 _peers.Remove(obj.Name);
                 peer = null;
                 Publish();
@@ -96,9 +97,12 @@ internal sealed class PeerDirectory(IResourceRegistry registry, HttpMessageInvok
 
     private static string? Annotation(CachedObject lease, string name) => ObjectScanner.GetString(lease.Json.Span, "metadata", "annotations", name);
 
+    // Only a Lease as servers write it: those are one for each address, and are removed when nobody renews them.
     private static ConnectTarget? TargetOf(CachedObject lease) =>
         IPAddress.TryParse(Annotation(lease, ServerLeases.AddressAnnotation), out var address)
         && ushort.TryParse(Annotation(lease, ServerLeases.PortAnnotation), CultureInfo.InvariantCulture, out var port)
+        && lease.Name == ServerLeases.NameOf(new ServerAddress(address, port))
+        && ObjectScanner.GetString(lease.Json.Span, "metadata", "labels", ServerLeases.IdentityLabel) == ServerLeases.Identity
             ? new ConnectTarget("https", new IPEndPoint(address, port))
             : null;
 
@@ -108,7 +112,7 @@ internal sealed class PeerDirectory(IResourceRegistry registry, HttpMessageInvok
         try
         {
             using var patience = new CancellationTokenSource(s_patience, time);
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(_stopping, patience.Token);
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(_stopping, patience.Token, peer.Replaced);
             var told = await PeerResources.AskAsync(connections, peer.Target, either.Token);
             more = [.. told.ExceptBy(registry.Definitions.Where(d => !d.IsCustom).Select(PeerView.KeyOf), PeerView.KeyOf)];
             log.LogInformation("The API server at {Address} serves {Count} resources that this one does not", peer.Target.Endpoint, more.Count);
@@ -116,7 +120,7 @@ internal sealed class PeerDirectory(IResourceRegistry registry, HttpMessageInvok
         catch (Exception e)
         {
             // No peer is worth this server. One that goes on failing is named once.
-            var level = peer.WasAsked || _stopping.IsCancellationRequested ? LogLevel.Debug : LogLevel.Warning;
+            var level = peer.WasAsked || _stopping.IsCancellationRequested || peer.Replaced.IsCancellationRequested ? LogLevel.Debug : LogLevel.Warning;
             log.Log(level, "The API server at {Address} serves other resources, and does not tell which: {Cause}", peer.Target.Endpoint, e.GetBaseException().Message);
         }
 

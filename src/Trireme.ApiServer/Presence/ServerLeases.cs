@@ -25,6 +25,7 @@ namespace Trireme.ApiServer.Presence;
 internal sealed class ServerLeases
 {
     public const string IdentityLabel = "apiserver.kubernetes.io/identity";
+    public const string Identity = "kube-apiserver";
     public const string AddressAnnotation = "apiserver.trireme.io/advertise-address";
     public const string PortAnnotation = "apiserver.trireme.io/secure-port";
     public const string ResourcesAnnotation = "apiserver.trireme.io/resources";
@@ -152,7 +153,7 @@ internal sealed class ServerLeases
 
         var exists = _own is not null;
         var lease = _own ?? new Lease { Metadata = new ObjectMeta { Namespace = Namespace, Name = Name } };
-        (lease.Metadata.Labels ??= [])[IdentityLabel] = "kube-apiserver";
+        (lease.Metadata.Labels ??= [])[IdentityLabel] = Identity;
         lease.Metadata.Labels[WellKnownLabels.Hostname] = Environment.MachineName.ToLowerInvariant();
         (lease.Metadata.Annotations ??= [])[AddressAnnotation] = _self.Address.ToString();
         lease.Metadata.Annotations[PortAnnotation] = _self.Port.ToString(CultureInfo.InvariantCulture);
@@ -180,7 +181,7 @@ internal sealed class ServerLeases
     private IEnumerable<Lease> Leases() => _reader.List(Group, "leases", Namespace)
         .Where(l => l.Name.StartsWith(NamePrefix, StringComparison.Ordinal))
         .Select(l => ModelJson.Read<Lease>(l.Json.Span))
-        .Where(l => l.Metadata.Labels?.GetValueOrDefault(IdentityLabel) == "kube-apiserver");
+        .Where(l => l.Metadata.Labels?.GetValueOrDefault(IdentityLabel) == Identity);
 
     /// <summary>How long ago this server saw the lease change.</summary>
     private TimeSpan Observe(Lease lease)

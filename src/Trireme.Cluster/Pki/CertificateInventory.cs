@@ -61,7 +61,7 @@ public sealed record CertificateInventory(IReadOnlyList<CertificateEntry> Entrie
         [ServerCertificates.ApiServer] = "API server",
         [ServerCertificates.ApiServerKubeletClient] = "API server to kubelets",
         [ServerCertificates.ApiServerEtcdClient] = "API server to store",
-        [ServerCertificates.FrontProxyClient] = "API server to extension servers",
+        [ServerCertificates.FrontProxyClient] = "API server to extension servers and peers",
         [ServerCertificates.EtcdServer] = "store member",
         [ServerCertificates.EtcdPeer] = "store member to the others",
         [ServerCertificates.EtcdHealthcheckClient] = "supervisor to store",

@@ -23,10 +23,12 @@ public sealed class PeerDirectoryTests
         using var connections = new HttpMessageInvoker(peer);
         var directory = new PeerDirectory(api.Registry, connections, time, NullLogger<PeerDirectory>.Instance);
 
-        // The usual peer, one of a version that does not say, and a Lease of anybody's.
+        // The usual peer, one of a version that does not say, and Leases of anybody's.
         directory.OnChange(ResourceChangeType.Set, Lease(PeerResources.Digest(BuiltInResources.All.Reverse())));
         directory.OnChange(ResourceChangeType.Set, Lease(null));
         directory.OnChange(ResourceChangeType.Set, Lease("other") with { Namespace = "default" });
+        directory.OnChange(ResourceChangeType.Set, Lease("other") with { Name = "apiserver-2" });
+        directory.OnChange(ResourceChangeType.Set, Lease("other", identity: "somebody"));
         Assert.Null(directory.View);
 
         // One that does not answer is asked once for each renewal, and is no reason to wait after the first.
@@ -57,10 +59,11 @@ public sealed class PeerDirectoryTests
         Assert.Null(directory.View);
     }
 
-    private static CachedObject Lease(string? digest)
+    private static CachedObject Lease(string? digest, string identity = ServerLeases.Identity)
     {
         var annotations = new ApiObject { { ServerLeases.AddressAnnotation, "10.0.0.2" }, { ServerLeases.PortAnnotation, "6443" }, { ServerLeases.ResourcesAnnotation, digest } };
-        return new("kube-system", "apiserver-2", 1, new ApiObject { { "metadata", new ApiObject { { "annotations", annotations } } } }.ToUtf8());
+        var metadata = new ApiObject { { "annotations", annotations }, { "labels", new ApiObject { { ServerLeases.IdentityLabel, identity } } } };
+        return new("kube-system", ServerLeases.NameOf(new ServerAddress(IPAddress.Parse("10.0.0.2"), 6443)), 1, new ApiObject { { "metadata", metadata } }.ToUtf8());
     }
 
     private sealed class StandIn : HttpMessageHandler

@@ -57,7 +57,7 @@ public sealed class PeerProxyTests : IAsyncDisposable
 
         var first = await StartAsync(Beta);
         var lease = await LeaseAsync(root, first);
-        Assert.Equal(HttpStatusCode.OK, (await root.GetAsync(Migrations)).StatusCode);
+        await ServedAsync(root);
         var second = await StartAsync(Beta);
         await LeaseAsync(root, second);
 
@@ -81,6 +81,7 @@ public sealed class PeerProxyTests : IAsyncDisposable
 
         // As if it had been killed a moment ago: its Lease is there and fresh, so it is tried first.
         await first.StopAsync();
+        await ServedAsync(root);
         lease["metadata"]!.AsObject()!.Remove("resourceVersion");
         Assert.Equal(HttpStatusCode.Created, (await root.PostAsync(Leases, Json(lease.ToString()))).StatusCode);
         await LeaseAsync(root, first);
@@ -97,7 +98,7 @@ public sealed class PeerProxyTests : IAsyncDisposable
     {
         var (plain, serving) = (await StartAsync(), await StartAsync(Beta));
         using var root = Client(plain, "root");
-        await LeaseAsync(root, serving);
+        await ServedAsync(root);
         var master = (PeerIdentity.Header, PeerIdentity.Of(new UserInfo("mallory", UserInfo.SystemMasters)));
 
         // Admission runs at the peer only: what it says of the user is what has arrived there.
@@ -180,6 +181,8 @@ public sealed class PeerProxyTests : IAsyncDisposable
 
     private static async Task<string> DiscoveryAsync(HttpClient client, string profile) =>
         await (await SendAsync(client, "/apis", ("Accept", $"{DiscoveryDocuments.AggregatedMediaType}{profile},application/json"))).Content.ReadAsStringAsync();
+
+    private static Task ServedAsync(HttpClient client) => Eventually.HoldsAsync(async () => (await client.GetAsync(Migrations)).IsSuccessStatusCode, "a peer that lives has told what it serves");
 
     /// <summary>Waits until the client's server has seen the Lease of another.</summary>
     private static async Task<ApiNode> LeaseAsync(HttpClient client, RunningHost of)
