@@ -58,6 +58,10 @@ public sealed class LabFixture : IAsyncLifetime, INotifyTestLifecycleAsync
     /// <summary>Runs a subcommand of <c>trireme lab</c> on this lab.</summary>
     internal static Task<string> LabAsync(params string[] arguments) => TriremeAsync(["lab", .. arguments, "--name", Name]);
 
+    /// <summary>For each server a kubeconfig that leads to it alone.</summary>
+    internal static Task<string[]> StraightKubeconfigsAsync() =>
+        Task.WhenAll(LabFaults.Servers.Select(async server => (await TriremeAsync("kubeconfig", "--name", Name, "--server", server)).Trim()));
+
     /// <summary>Runs kubectl against the highly available endpoint; it must succeed.</summary>
     internal Task<string> KubectlAsync(params string[] arguments) => Shell.RunAsync("kubectl", arguments, Environment);
 

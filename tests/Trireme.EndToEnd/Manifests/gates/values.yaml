@@ -1,0 +1,2 @@
+edition: first
+width: 1
