@@ -47,7 +47,7 @@ public class ClientTests(LabFixture lab)
         var read = DoAsync($"wait {notes}/a --for=jsonpath={{.status.read}}=true --timeout=2m");
         await RefusedAsync("spec.text: Too long", "apply --server-side -f -", Note(new string('x', 101)));
         Assert.Matches(@"^NAME +COLOUR\na +yellow\n$", await DoAsync($"get {notes}"));
-        Assert.Contains("What is not to be forgotten.", await DoAsync($"explain {notes}.spec.text --api-version={space}.trireme.test/v1"), StringComparison.Ordinal);
+        Assert.Contains("What is not to be forgotten.", await DoAsync($"explain notes.spec.text --api-version={space}.trireme.test/v1"), StringComparison.Ordinal);
         await DoAsync($"patch {notes} a --subresource=status --type=merge -p " + """{"status":{"read":true}}""");
         await read;
 

@@ -40,8 +40,9 @@ check.assertIsNotNone(pod.metadata.creation_timestamp.tzinfo)
 definition = extensions.create_custom_resource_definition(json.load(sys.stdin))
 
 # Its models refuse an answer that lacks a field which was required in their day.
-for listing in (core.list_node, core.list_service_for_all_namespaces, core.list_endpoints_for_all_namespaces, client.RbacAuthorizationV1Api().list_cluster_role):
-    check.assertTrue(listing().items)
+check.assertEqual("linux", core.read_node("server-1").status.node_info.operating_system)
+check.assertEqual(443, core.read_namespaced_service("kubernetes", "default").spec.ports[0].port)
+check.assertTrue(client.RbacAuthorizationV1Api().read_cluster_role("cluster-admin").rules)
 check.assertEqual("1", client.VersionApi().get_code().major)
 
 # Patches of every kind, and a watch that sees each.

@@ -13,7 +13,7 @@ metadata: {name: site-operator, namespace: operator}
 rules:
   - {apiGroups: [operator.trireme.test], resources: [sites], verbs: [get, list, watch, update]}
   - {apiGroups: [operator.trireme.test], resources: [sites/status, sites/finalizers], verbs: [update]}
-  - {apiGroups: [""], resources: [configmaps], verbs: [watch, create, patch, delete]}
+  - {apiGroups: [""], resources: [configmaps], verbs: [list, watch, create, patch]}
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

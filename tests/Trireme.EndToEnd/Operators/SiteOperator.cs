@@ -88,7 +88,10 @@ internal sealed class SiteOperator : IAsyncDisposable
 
         async Task FollowOwnedAsync(CancellationToken stop)
         {
-            await foreach (var (_, owned) in _client.CoreV1.WatchListNamespacedConfigMapAsync(_space, labelSelector: "site", cancellationToken: stop))
+            // What has gone while nobody watched is in no list.
+            var from = (await _client.CoreV1.ListNamespacedConfigMapAsync(_space, labelSelector: "site", cancellationToken: stop)).Metadata.ResourceVersion;
+            _directory.Keys.ToList().ForEach(name => queue.Writer.TryWrite(name));
+            await foreach (var (_, owned) in _client.CoreV1.WatchListNamespacedConfigMapAsync(_space, labelSelector: "site", resourceVersion: from, cancellationToken: stop))
             {
                 queue.Writer.TryWrite(owned.GetLabel("site"));
             }
