@@ -27,7 +27,7 @@ internal sealed class WriteMeasurements(ClusterUnderTest cluster, int count, int
     public async Task RunAsync()
     {
         await Measurements.PrepareAsync(cluster);
-        Measurements.Print("no work", $"{await RateAsync(_ => cluster.SendAsync(HttpMethod.Get, "/version", null)):0} requests/s: what client, TLS and this machine allow");
+        Measurements.Print("no work", $"{await RateAsync(_ => cluster.SendAsync(HttpMethod.Get, "/version", null)):0} requests/s for /version, which needs no store");
         await MeasureAsync("plain");
         await UnderAsync(
             "policy",

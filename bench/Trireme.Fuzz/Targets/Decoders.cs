@@ -1,6 +1,9 @@
+using System.Buffers;
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
+using Trireme.ApiServer.Cbor;
 using Trireme.ApiServer.Protobuf;
+using Trireme.ApiServer.Requests;
 using Trireme.Dns.Wire;
 using static Trireme.Fuzz.Engine.Target;
 
@@ -55,6 +58,32 @@ internal static class Decoders
     public static IEnumerable<byte[]> ProtobufSeeds() => Objects.OfEachKind().Select(Encoded).OfType<byte[]>();
 
     public static byte[]? GrowProtobuf(byte[] input, Random random, Func<string> word) => Decoded(input) is { } json && Objects.Grow(json, random, word) is { } grown ? Encoded(grown) : null;
+
+    public static void Cbor(byte[] input)
+    {
+        byte[] json;
+        try
+        {
+            json = CborDecoder.ToJson(input);
+        }
+        catch (Exception e) when (e is FormatException or ApiStatusException)
+        {
+            return;
+        }
+
+        // Whatever came in may have to go out again.
+        if (json[0] == '{')
+        {
+            CborDecoder.ToJson(AsCbor(json));
+        }
+    }
+
+    public static byte[] AsCbor(byte[] json)
+    {
+        var cbor = new ArrayBufferWriter<byte>();
+        Demand(new CborEncoder(isWatch: false).Take(json, cbor) == json.Length, "a whole object is encoded whole");
+        return cbor.WrittenSpan.ToArray();
+    }
 
     /// <summary>The input is read as a query and as another server's answer, whose records then answer the query.</summary>
     public static void Dns(byte[] input)

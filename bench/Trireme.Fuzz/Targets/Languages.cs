@@ -37,6 +37,14 @@ internal static class Languages
         }
     }
 
+    public static void Shards(byte[] input)
+    {
+        if (ShardSelector.TryParse(Encoding.UTF8.GetString(input), out var selector, out _))
+        {
+            Demand(ShardSelector.TryParse(selector.ToString(), out var again, out _) && again.ToString() == selector.ToString(), "a selector that was written selects the same");
+        }
+    }
+
     public static void Quantities(byte[] input)
     {
         var text = Encoding.UTF8.GetString(input);

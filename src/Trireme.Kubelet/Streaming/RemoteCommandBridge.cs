@@ -42,10 +42,7 @@ internal static class RemoteCommandBridge
         int? resize = streams.Tty ? await OpenAsync(spdy, "resize", stop.Token) : null;
 
         var fromClient = FromClientAsync(client, spdy, stdin, resize, stop.Token);
-        var fromRuntime = Task.WhenAll(
-            isPlain ? TellErrorAsync(client, spdy, error, stop.Token) : client.SendAllAsync(Error, spdy.ReadAllAsync(error, stop.Token), stop.Token),
-            stdout is { } o ? client.SendAllAsync(Stdout, spdy.ReadAllAsync(o, stop.Token), stop.Token) : Task.CompletedTask,
-            stderr is { } e ? client.SendAllAsync(Stderr, spdy.ReadAllAsync(e, stop.Token), stop.Token) : Task.CompletedTask);
+        var fromRuntime = FromRuntimeAsync();
         await Task.WhenAny(fromClient, fromRuntime);
         if (fromRuntime.IsCompletedSuccessfully && client.IsOpen)
         {
@@ -54,6 +51,15 @@ internal static class RemoteCommandBridge
 
         await stop.CancelAsync();
         await Task.WhenAll(fromClient, fromRuntime, receiving).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // The status comes last: clients take it for the end of the output.
+        async Task FromRuntimeAsync()
+        {
+            await Task.WhenAll(
+                stdout is { } o ? client.SendAllAsync(Stdout, spdy.ReadAllAsync(o, stop.Token), stop.Token) : Task.CompletedTask,
+                stderr is { } e ? client.SendAllAsync(Stderr, spdy.ReadAllAsync(e, stop.Token), stop.Token) : Task.CompletedTask);
+            await (isPlain ? TellErrorAsync(client, spdy, error, stop.Token) : client.SendAllAsync(Error, spdy.ReadAllAsync(error, stop.Token), stop.Token));
+        }
     }
 
     private static Task<int> OpenAsync(SpdyClient spdy, string streamType, CancellationToken cancellationToken) =>

@@ -73,6 +73,9 @@ await watch('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', { fieldSe
 const notes = { group: definition.spec.group, version: 'v1', namespace, plural: 'notes' };
 const note = (name, words) => ({ apiVersion: `${notes.group}/v1`, kind: 'Note', metadata: { name, namespace }, spec: { text: words } });
 assert.equal((await custom.createNamespacedCustomObject({ ...notes, body: note('a', 'milk') })).spec.colour, 'yellow');
+while (!(await objects.resource(`${notes.group}/v1`, 'Note').catch(() => null))) {
+  await setTimeout(100); // discovery follows on each server in its own time
+}
 await objects.patch(note('b', 'bread'), undefined, undefined, 'scenario', false, k8s.PatchStrategy.ServerSideApply);
 const long = await refused(422, 'Invalid', custom.createNamespacedCustomObject({ ...notes, body: note('c', 'x'.repeat(101)) }));
 assert.equal(long.details.causes[0].field, 'spec.text');

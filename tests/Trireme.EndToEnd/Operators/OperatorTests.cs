@@ -108,7 +108,7 @@ public class OperatorTests(LabFixture lab)
             return seen;
         }
 
-        Task ShowsAsync(string expected, Func<Task<string>> look) => LabFixture.EventuallyAsync($"'{expected}' is seen", TimeSpan.FromMinutes(1), async () =>
+        Task ShowsAsync(string expected, Func<Task<string>> look) => LabFixture.EventuallyAsync($"'{expected}' is seen", TimeSpan.FromMinutes(2), async () =>
         {
             try
             {

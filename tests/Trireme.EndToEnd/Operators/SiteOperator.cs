@@ -52,9 +52,9 @@ internal sealed class SiteOperator : IAsyncDisposable
     {
         using var elector = new LeaderElector(new LeaderElectionConfig(new LeaseLock(_client, _space, Lease, _name))
         {
-            LeaseDuration = TimeSpan.FromSeconds(3),
-            RenewDeadline = TimeSpan.FromSeconds(2),
-            RetryPeriod = TimeSpan.FromMilliseconds(300),
+            LeaseDuration = TimeSpan.FromSeconds(6),
+            RenewDeadline = TimeSpan.FromSeconds(4),
+            RetryPeriod = TimeSpan.FromSeconds(1),
         });
         using var term = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var working = Task.CompletedTask;
