@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;

@@ -146,7 +146,7 @@ public sealed class CommitterTests : IAsyncLifetime
     private Task<Func<Task<Reply>>> HoldFirst(Func<Func<Task<Reply>>, Task>? onSeal = null)
     {
         var held = new TaskCompletionSource<Func<Task<Reply>>>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var beforeSeal = new Lazy<Task>(async () => await onSeal!(await held.Task)); // a seal that is slow is tried again
+        var (sealings, told) = (0, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
         _faulty.OnTxn = async (request, pass) =>
         {
             if (Changes(request) && held.TrySetResult(pass))
@@ -157,7 +157,14 @@ public sealed class CommitterTests : IAsyncLifetime
             var seals = request.Success.Any(o => o.RequestPut?.Value.ToStringUtf8().EndsWith("sealed", StringComparison.Ordinal) == true);
             if (seals && onSeal is not null)
             {
-                await beforeSeal.Value;
+                // A seal that is slow is tried again, and waits for the same.
+                if (Interlocked.Increment(ref sealings) == 1)
+                {
+                    await onSeal(await held.Task);
+                    told.SetResult();
+                }
+
+                await told.Task;
             }
 
             return await pass();

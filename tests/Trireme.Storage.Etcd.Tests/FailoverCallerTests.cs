@@ -87,7 +87,7 @@ public sealed class FailoverCallerTests
         cluster.Members[0].Start();
         await Eventually.HoldsAsync(CommitsAsync, "commits succeed again");
 
-        async Task<bool> CommitsAsync()
+        async ValueTask<bool> CommitsAsync()
         {
             try
             {
