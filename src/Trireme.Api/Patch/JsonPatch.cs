@@ -95,9 +95,9 @@ public static class JsonPatch
                 return error.Length == 0;
             case "copy":
             case "move":
-                if (operation.GetString("from") is not { } from)
+                if (operation.GetString("from") is not { } from || (from.Length > 0 && from[0] != '/'))
                 {
-                    error = $"{op} operation does not apply: missing \"from\"";
+                    error = $"{op} operation does not apply: missing or invalid \"from\"";
                     return false;
                 }
 

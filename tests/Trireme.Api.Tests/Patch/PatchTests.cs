@@ -45,6 +45,7 @@ public sealed class PatchTests
     [InlineData("""[{"op":"remove","path":"/b/c"}]""", "remove operation does not apply: doc is missing path: \"/b/c\": missing value")]
     [InlineData("""[{"op":"replace","path":"/a/2","value":1}]""", "replace operation does not apply: doc is missing key: /a/2: missing value")]
     [InlineData("""[{"op":"add","path":"/b/c","value":1}]""", "add operation does not apply: doc is missing path: \"/b/c\": missing value")]
+    [InlineData("""[{"op":"move","from":"xa","path":"/b"}]""", "move operation does not apply: missing or invalid \"from\"")]
     [InlineData("""[{"op":"jump","path":"/b"}]""", "Unexpected kind: jump")]
     public void Json_patch_that_does_not_apply_says_why(string patch, string message)
     {
