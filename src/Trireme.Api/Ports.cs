@@ -26,4 +26,10 @@ public static class Ports
     public const int ControllerManager = 10257;
     public const int Scheduler = 10259;
     public const int ProxyHealthz = 10256;
+
+    /// <summary>UDP: tunnels between the pods of machines in different networks.</summary>
+    public const int Vxlan = 8472;
+
+    /// <summary>UDP: the same, encrypted. Not WireGuard's usual port, which a machine's owner may use.</summary>
+    public const int WireGuard = 51884;
 }

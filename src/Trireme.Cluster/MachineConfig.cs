@@ -65,6 +65,12 @@ public sealed partial record MachineConfig
     /// <summary>Whether pods ask a DNS server of their own node before the replicas of cluster DNS.</summary>
     public bool NodeLocalDns { get; init; } = true;
 
+    /// <summary>When pods of two machines reach each other through a tunnel: <c>auto</c>, <c>always</c> or <c>never</c>.</summary>
+    public string Overlay { get; init; } = "auto";
+
+    /// <summary>Whether the proxy tells its health at the machine's address too.</summary>
+    public bool AnswersBalancers { get; init; }
+
     /// <summary>Whether a node keeps the Secrets and tokens of its pods on its disk, encrypted; else in memory, and after a power cut these pods wait for the API.</summary>
     public bool KeepsPodSecrets { get; init; } = true;
 

@@ -1,12 +1,14 @@
 using System.Diagnostics.Metrics;
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Primitives;
 using Trireme.Proxy.Nftables;
+using Trireme.Proxy.Overlay;
 using Trireme.Proxy.PodNetwork;
 using Trireme.Proxy.Services;
 
@@ -23,6 +25,12 @@ namespace Trireme.Proxy;
 public sealed class Proxier(
     ProxyOptions options, IInformerFactory informers, IHostTools host, IEventRecorder events, TimeProvider time, ILogger<Proxier> logger)
 {
+    /// <summary>With more rules than these the disk gets them at checks only: they are written as a whole.</summary>
+    private const int SavedAtOnce = 200;
+
+    /// <summary>So many syncs in a row may be refused by the kernel before load balancers are told.</summary>
+    private const int ToleratedRefusals = 3;
+
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_maxRetryPeriod = TimeSpan.FromSeconds(10);
 
@@ -36,18 +44,28 @@ public sealed class Proxier(
     private readonly ISharedInformer<Node> _nodes = informers.For<Node>();
     private readonly RouteTable _routes = new(host);
     private readonly SavedState _saved = new(options.StateFolder, host);
+    private readonly RuleCache _cache = new(options.NodeName);
     private readonly SemaphoreSlim _dirty = new(0);
     private HashSet<(string? Uid, string Message)> _refusals = [];
-    private IReadOnlyList<ServicePortRule>? _rules;
-    private Ruleset? _applied;
+    private volatile IReadOnlyList<ServicePortRule>? _rules;
+    private WantedRules? _applied;
     private bool _unsaved;
-    private bool _refused;
+    private int _refused;
     private int _pending;
     private int _check;
     private volatile bool _synced;
 
     /// <summary>Null once rules from the API are in force; before that, what is awaited.</summary>
     public string? NotReadyReason => _synced ? null : "rules from the API are not applied yet";
+
+    /// <summary>Whose ranges get no plain route, and who knows the pods' MTU; null for nobody.</summary>
+    public OverlayKeeper? Overlay { get; init; }
+
+    /// <summary>The rules that were last put in force; null before the first.</summary>
+    internal IReadOnlyList<ServicePortRule>? Rules => _rules;
+
+    /// <summary>Whether the kernel's rules follow the API.</summary>
+    internal bool IsServing => _synced && Volatile.Read(ref _refused) <= ToleratedRefusals;
 
     /// <summary>Syncs on every change until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -60,6 +78,7 @@ public sealed class Proxier(
         }
 
         await _routes.ReadAsync(cancellationToken);
+        Overlay?.Changed += MarkDirty;
         _services.AddEventHandler(OnChange<Service>());
         _slices.AddEventHandler(OnChange<EndpointSlice>());
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => MarkDirty(), OnNodeUpdate, _ => MarkDirty()));
@@ -98,15 +117,16 @@ public sealed class Proxier(
         // (1)
         var nodes = _nodes.Indexer.List();
         var machines = ReservedAddresses.Of(options, nodes, _slices.Indexer.Get("default", "kubernetes"));
-        var (rules, ofServices) = ServiceMap.Build(_services.Indexer.List(), _slices.Indexer.List(), options.NodeName, machines);
+        var (rules, ofServices) = _cache.Build(_services.Indexer.List(), _slices.Indexer.List(), machines, ZoneOf(_nodes.Indexer.Get(null, options.NodeName)));
         rules = NodeLocalDns.WithFallBack(rules, options.ServiceCidr); // also where it is off: pods may be older than that
         var ranges = PodRanges.Of(nodes, options.NodeName, options.ClusterCidr);
-        var routes = NodeRoutes.Build(ranges.Others);
-        var wanted = Ruleset.Build(rules, options.ClusterCidr, options.ServiceCidr, ranges.Own);
+        var routes = NodeRoutes.Build(ranges.Others.Where(o => Overlay?.Carries(o.Range) != true));
+        var wanted = new WantedRules(rules, some => Ruleset.Build(some, options.ClusterCidr, options.ServiceCidr, ranges.Own));
         Report(ofServices.Concat(ranges.Refusals));
 
         // (2)
-        if (Interlocked.Exchange(ref _check, 0) == 1)
+        var isCheck = Interlocked.Exchange(ref _check, 0) == 1;
+        if (isCheck)
         {
             await CheckAsync(cancellationToken);
         }
@@ -130,9 +150,11 @@ public sealed class Proxier(
         if (ofRules is null)
         {
             (_rules, _synced) = (rules, true);
-            _unsaved |= !_saved.Holds(routes);
-            ofDisk = _unsaved ? _saved.Save(wanted, routes) : null;
-            _unsaved = ofDisk is not null;
+            if (!_saved.Holds(routes) || (_unsaved && (isCheck || rules.Count <= SavedAtOnce)))
+            {
+                ofDisk = _saved.Save(wanted.Whole, routes);
+                _unsaved = ofDisk is not null;
+            }
         }
 
         string?[] complaints = [ofRules, ofRoutes, ofNetwork, ofDisk];
@@ -179,7 +201,7 @@ public sealed class Proxier(
         }
     }
 
-    private async Task<string?> ApplyAsync(Ruleset wanted, int count, CancellationToken cancellationToken)
+    private async Task<string?> ApplyAsync(WantedRules wanted, int count, CancellationToken cancellationToken)
     {
         var script = await ScriptAsync(wanted, cancellationToken);
         if (script.Length > 0)
@@ -188,7 +210,7 @@ public sealed class Proxier(
             {
                 // Someone may have changed the table under us: the next attempt makes it anew.
                 _applied = null;
-                _refused = true;
+                _refused++;
                 return complaint;
             }
 
@@ -197,20 +219,20 @@ public sealed class Proxier(
         }
 
         _applied = wanted;
-        _refused = false;
+        _refused = 0;
         return null;
     }
 
     /// <summary>The difference to what is in force; over what an earlier process left, everything but the clients that stay with a backend.</summary>
-    private async Task<string> ScriptAsync(Ruleset wanted, CancellationToken cancellationToken)
+    private async Task<string> ScriptAsync(WantedRules wanted, CancellationToken cancellationToken)
     {
         if (_applied is not null)
         {
             return wanted.ToScriptFrom(_applied);
         }
 
-        var present = _refused ? [] : await host.ReadDefinitionsAsync(cancellationToken);
-        return present.Count > 0 ? wanted.ToScriptOver(present) : wanted.ToScript();
+        var present = _refused > 0 ? [] : await host.ReadDefinitionsAsync(cancellationToken);
+        return present.Count > 0 ? wanted.Whole().ToScriptOver(present) : wanted.Whole().ToScript();
     }
 
     /// <summary>Null when the configuration is there, else why not.</summary>
@@ -224,7 +246,7 @@ public sealed class Proxier(
         try
         {
             var path = Path.Combine(folder, CniConfig.FileName);
-            var content = CniConfig.Build(podCidr, options.CniStateFolder, options.Mtu);
+            var content = CniConfig.Build(podCidr, options.CniStateFolder, options.Mtu > 0 ? options.Mtu : Overlay?.PodMtu ?? 0);
             if (File.Exists(path) && File.ReadAllBytes(path).AsSpan().SequenceEqual(content))
             {
                 return null;
@@ -243,10 +265,12 @@ public sealed class Proxier(
 
     private ResourceEventHandler<T> OnChange<T>() => new(_ => MarkDirty(), (_, _) => MarkDirty(), _ => MarkDirty());
 
-    // A node's heartbeat changes it every few seconds; only its range and addresses matter here.
+    private static string? ZoneOf(Node? node) => node?.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.Zone);
+
+    // A node's heartbeat changes it every few seconds; only its range, zone and addresses matter here.
     private void OnNodeUpdate(Node before, Node after)
     {
-        if (before.Spec?.PodCIDR != after.Spec?.PodCIDR || !AddressesOf(before).SequenceEqual(AddressesOf(after)))
+        if (before.Spec?.PodCIDR != after.Spec?.PodCIDR || ZoneOf(before) != ZoneOf(after) || !AddressesOf(before).SequenceEqual(AddressesOf(after)))
         {
             MarkDirty();
         }

@@ -1,10 +1,15 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
+using Trireme.Proxy.Balancers;
+using Trireme.Proxy.Overlay;
+using Trireme.Proxy.Resets;
+using Trireme.Proxy.Services;
 
 namespace Trireme.Proxy;
 
@@ -14,17 +19,22 @@ public static class ProxyHost
     /// <summary>Runs until cancelled. What is in force then stays in force: services outlive the proxy.</summary>
     /// <param name="options">How to run.</param>
     /// <param name="client">The API.</param>
+    /// <param name="asNode">The API under the node's own identity, which alone may write its Node.</param>
     /// <param name="beside">What else runs in the process, on the proxy's copies of services and endpoints and with its metrics.</param>
     /// <param name="loggers">Logs.</param>
     /// <param name="time">Clock.</param>
     /// <param name="cancellationToken">Stops.</param>
     public static async Task RunAsync(
-        ProxyOptions options, IApiClient client, Func<IInformerFactory, MetricsRegistry, CancellationToken, Task> beside,
+        ProxyOptions options, IApiClient client, IApiClient asNode, Func<IInformerFactory, MetricsRegistry, CancellationToken, Task> beside,
         ILoggerFactory loggers, TimeProvider time, CancellationToken cancellationToken)
     {
         var informers = new InformerFactory(client, loggers, time);
         var events = new EventRecorder(client, "kube-proxy", options.NodeName, loggers.CreateLogger<EventRecorder>(), time);
-        var proxier = new Proxier(options, informers, new HostTools(loggers.CreateLogger<HostTools>()), events, time, loggers.CreateLogger<Proxier>());
+        var overlay = new OverlayKeeper(options, asNode, time, loggers.CreateLogger<OverlayKeeper>());
+        var proxier = new Proxier(options, informers, new HostTools(loggers.CreateLogger<HostTools>()), events, time, loggers.CreateLogger<Proxier>()) { Overlay = overlay };
+        var (nodes, slices) = (informers.For<Node>(), new ServiceSlices(informers));
+        var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, new HostConnections(time), time, loggers.CreateLogger<ConnectionResetter>());
+        var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing, events, time, loggers.CreateLogger<BalancerChecks>());
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);
         await using var health = await HealthServer.StartAsync(
@@ -35,6 +45,8 @@ public static class ProxyHost
             loggers,
             time,
             cancellationToken);
-        await Loops.RunTogetherAsync(cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync);
+        await Loops.RunTogetherAsync(
+            cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync,
+            stop => overlay.RunAsync(nodes, stop), resets.RunAsync, checks.RunAsync);
     }
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using Trireme.Api;
+using Trireme.Proxy.Overlay;
 
 namespace Trireme.Proxy;
 
@@ -30,8 +31,14 @@ public sealed record ProxyOptions
     /// <summary>Whether pods are led to a DNS server of this node, see <see cref="Services.NodeLocalDns"/>.</summary>
     public bool NodeLocalDns { get; init; }
 
-    /// <summary>Largest packet of the pod network's bridge; 0 leaves it to the kernel.</summary>
+    /// <summary>Largest packet of the pod network's bridge; 0 has it found out.</summary>
     public int Mtu { get; init; }
+
+    /// <summary>When pods of other nodes are reached through tunnels.</summary>
+    public OverlayMode Overlay { get; init; }
+
+    /// <summary>An address at which load balancers get <c>/healthz</c> and <c>/livez</c> of <see cref="HealthPort"/>, and nothing else; null for none.</summary>
+    public IPAddress? BalancerHealthAddress { get; init; }
 
     /// <summary>Shortest time between two changes of the rules; what happens in between goes together.</summary>
     public TimeSpan MinSyncPeriod { get; init; } = TimeSpan.FromMilliseconds(50);

@@ -44,7 +44,7 @@ internal sealed class SavedState(string? folder, IHostTools host)
     public bool Holds(IReadOnlyDictionary<IPNetwork, IPAddress> routes) => folder is null || _savedRoutes == NodeRoutes.ToBatch(routes);
 
     /// <summary>Keeps a state. Null when it is kept, else why not.</summary>
-    public string? Save(Ruleset rules, IReadOnlyDictionary<IPNetwork, IPAddress> routes)
+    public string? Save(Func<Ruleset> rules, IReadOnlyDictionary<IPNetwork, IPAddress> routes)
     {
         if (folder is null)
         {
@@ -55,7 +55,7 @@ internal sealed class SavedState(string? folder, IHostTools host)
         {
             Directory.CreateDirectory(folder);
             var batch = NodeRoutes.ToBatch(routes);
-            foreach (var (name, text) in new[] { (Rules, rules.ToScript()), (Routes, batch) })
+            foreach (var (name, text) in new[] { (Rules, rules().ToScript()), (Routes, batch) })
             {
                 var path = Path.Combine(folder, name);
                 File.WriteAllText(path + ".new", text);

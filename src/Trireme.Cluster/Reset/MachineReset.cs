@@ -33,6 +33,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         ["nft", "delete", "table", "ip", "trireme-proxy"], ["nft", "delete", "table", "arp", NeighbourRules.Table], ["nft", "delete", "table", "ip", StorePortRules.Table],
         ["nft", "delete", "table", "ip", PeerDetours.Table], ["nft", "delete", "table", "ip", "trireme-dns"], ["ip", "route", "del", "local", $"{ClusterDefaults.NodeLocalDns}", "dev", "lo"],
         ["ip", "link", "delete", "cni0"], ["ip", "route", "flush", "proto", "84"],
+        ["ip", "link", "delete", "trireme-vxlan"], ["ip", "link", "delete", "trireme-wg"], ["nft", "delete", "table", "inet", "trireme-overlay"],
     ];
 
     private readonly ILogger _logger = loggerFactory.CreateLogger("Reset");

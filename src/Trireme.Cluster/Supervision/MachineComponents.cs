@@ -22,6 +22,12 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     /// <summary>Stands for the proxy's <c>--node-local-dns</c>: during an upgrade or a rollback it may be of a version that would refuse the flag.</summary>
     public const string NodeLocalDnsVariable = "TRIREME_NODE_LOCAL_DNS";
 
+    /// <summary>Stands for the proxy's <c>--overlay</c>, for the same reason.</summary>
+    public const string OverlayVariable = "TRIREME_OVERLAY";
+
+    /// <summary>Stands for the proxy's <c>--node-kubeconfig</c>, for the same reason.</summary>
+    public const string NodeKubeconfigVariable = "TRIREME_NODE_KUBECONFIG";
+
     /// <summary>Stands for the kubelet's <c>--secrets-key-file</c>, for the same reason.</summary>
     public const string SecretsKeyVariable = "TRIREME_SECRETS_KEY_FILE";
 
@@ -67,6 +73,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 "--kubeconfig", directory.ProxyKubeconfig, "--hostname-override", config.Name, "--cluster-cidr", config.PodCidr,
                 "--service-cluster-ip-range", config.ServiceCidr, "--cni-conf-dir", directory.CniConfig, "--cni-state-dir", directory.CniState,
                 "--state-dir", Path.Combine(directory.Root, "proxy"),
+                .. config.AnswersBalancers ? (string[])["--balancer-healthz-address", config.AdvertiseAddress.ToString()] : [],
                 .. config.VirtualIP is { } address ? (string[])["--virtual-ip", address.ToString()] : [],
             ],
             -999),
@@ -97,6 +104,8 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 // Settings come by flags; watching for settings files that never change costs a descriptor per directory.
                 ["DOTNET_HOSTBUILDER__RELOADCONFIGONCHANGE"] = "false",
                 [NodeLocalDnsVariable] = config.NodeLocalDns ? config.ClusterDomain : "",
+                [OverlayVariable] = config.Overlay,
+                [NodeKubeconfigVariable] = config.IsServer ? directory.KubeletKubeconfig : "",
                 [SecretsKeyVariable] = config.KeepsPodSecrets ? Pki(PkiDirectory.PodSecretsKey) : "",
                 [TokenKeysVariable] = Pki(TokenKeyPair.PublicFile),
             },

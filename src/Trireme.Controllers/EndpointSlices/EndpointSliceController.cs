@@ -1,7 +1,9 @@
+using System.Collections.Concurrent;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Client;
+using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Controllers.Runtime;
 
@@ -18,11 +20,14 @@ internal sealed class EndpointSliceController : Controller
     private readonly ISharedInformer<Node> _nodes;
     private readonly ISharedInformer<EndpointSlice> _slices;
     private readonly SliceWriter _writer;
+    private readonly IEventRecorder _events;
+    private readonly ConcurrentDictionary<NamespacedName, bool> _hasHints = new();
 
     public EndpointSliceController(ControllerContext context)
         : base("endpointslice-controller", context, context.Options.Workers("service-endpoint", 5))
     {
         _writer = new SliceWriter(context);
+        _events = context.EventRecorder(Name);
         _services = context.Informers.For<Service>();
         _pods = context.Informers.For<Pod>();
         _nodes = context.Informers.For<Node>();
@@ -31,7 +36,7 @@ internal sealed class EndpointSliceController : Controller
         _services.AddEventHandler(new ResourceEventHandler<Service>(Enqueue, (_, now) => Enqueue(now), Enqueue));
         _pods.AddEventHandler(ServicePods.Handler(_services.Indexer, Queue));
         _slices.AddEventHandler(new ResourceEventHandler<EndpointSlice>(EnqueueService, (_, now) => EnqueueService(now), EnqueueService));
-        _nodes.AddEventHandler(new ResourceEventHandler<Node>(node => OnNode(null, node), OnNode));
+        _nodes.AddEventHandler(new ResourceEventHandler<Node>(node => OnNode(null, node), OnNode, node => OnNode(node, null)));
     }
 
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
@@ -40,6 +45,7 @@ internal sealed class EndpointSliceController : Controller
         {
             // The garbage collector removes the slices with their owner.
             _writer.Forget(key);
+            _hasHints.TryRemove(key, out _);
             return ReconcileResult.Done;
         }
 
@@ -57,12 +63,30 @@ internal sealed class EndpointSliceController : Controller
             return ReconcileResult.After(TimeSpan.FromSeconds(1));
         }
 
-        var plan = SlicePlan.Of(service, [.. ServicePods.Select(service, _pods.Indexer)], existing, ZoneOf);
+        var plan = SlicePlan.Of(service, [.. ServicePods.Select(service, _pods.Indexer)], existing, ZoneOf, () => _nodes.Indexer.List());
         await _writer.ApplyAsync(key, plan.Create, plan.Update, plan.Delete, cancellationToken);
+        TellOfHints(key, service, plan.WhyNoHints);
         return ReconcileResult.Done;
     }
 
     protected override void OnTermStarted() => _writer.Clear();
+
+    /// <summary>A Service that wants its endpoints shared out is told when that begins, and when it ends.</summary>
+    private void TellOfHints(NamespacedName key, Service service, string? whyNot)
+    {
+        if (!TopologyHints.IsAuto(service))
+        {
+            _hasHints.TryRemove(key, out _);
+        }
+        else if (!_hasHints.TryGetValue(key, out var had) || had != whyNot is null)
+        {
+            _hasHints[key] = whyNot is null;
+            var (type, reason, message) = whyNot is null
+                ? ("Normal", "TopologyAwareHintsEnabled", "Each zone is served by endpoints of its own")
+                : ("Warning", "TopologyAwareHintsDisabled", $"All endpoints serve all zones: {whyNot}");
+            _events.Event(service, type, reason, message);
+        }
+    }
 
     private string? ZoneOf(string node) =>
         _nodes.Indexer.Get(null, node)?.Metadata.Labels is { } labels && labels.TryGetValue(WellKnownLabels.Zone, out var zone) ? zone : null;
@@ -75,13 +99,14 @@ internal sealed class EndpointSliceController : Controller
         }
     }
 
-    /// <summary>Endpoints carry their node's zone; a pod may be heard of before its node.</summary>
-    private void OnNode(Node? old, Node now)
+    /// <summary>Endpoints carry their node's zone; a pod may be heard of before its node. Shares of zones follow the nodes that are ready.</summary>
+    private void OnNode(Node? old, Node? now)
     {
         static string? Zone(Node? node) => node?.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.Zone);
-        if (Zone(old) != Zone(now))
+        var hasMoved = now is not null && Zone(old) != Zone(now);
+        if (hasMoved || TopologyHints.WeightOf(old) != TopologyHints.WeightOf(now))
         {
-            foreach (var service in _services.Indexer.List())
+            foreach (var service in _services.Indexer.List().Where(s => hasMoved || TopologyHints.IsAuto(s)))
             {
                 Enqueue(service);
             }

@@ -19,12 +19,16 @@ internal sealed record SlicePlan(List<EndpointSlice> Create, List<EndpointSlice>
     public const string Manager = "endpointslice-controller.k8s.io";
     public const string HeadlessLabel = "service.kubernetes.io/headless";
 
+    /// <summary>Why a Service that wants its endpoints shared out among zones gets no hints; else null.</summary>
+    public string? WhyNoHints { get; private set; }
+
     /// <summary>Plans by comparing, with as few changed slices as can be: endpoints stay in the slice they are in, new ones fill gaps.</summary>
     /// <param name="service">With its selector.</param>
     /// <param name="pods">The pods that it selects.</param>
     /// <param name="existing">The slices that this controller made for it.</param>
     /// <param name="zoneOf">Zone of a node, or null.</param>
-    public static SlicePlan Of(Service service, IEnumerable<Pod> pods, IReadOnlyCollection<EndpointSlice> existing, Func<string, string?> zoneOf)
+    /// <param name="nodes">All nodes, asked for only where endpoints are shared out among zones.</param>
+    public static SlicePlan Of(Service service, IEnumerable<Pod> pods, IReadOnlyCollection<EndpointSlice> existing, Func<string, string?> zoneOf, Func<IEnumerable<Node>>? nodes = null)
     {
         var plan = new SlicePlan([], [], []);
         var wanted = new Dictionary<string, (string Family, List<EndpointPort> Ports, Dictionary<string, Endpoint> Endpoints)>(StringComparer.Ordinal);
@@ -34,6 +38,9 @@ internal sealed record SlicePlan(List<EndpointSlice> Create, List<EndpointSlice>
             {
                 Add(family, pod);
             }
+
+            var whyNoHints = TopologyHints.Give(service, wanted.Values.Where(w => w.Family == family).SelectMany(w => w.Endpoints.Values), nodes ?? (() => []));
+            plan.WhyNoHints ??= whyNoHints;
 
             // A Service without pods still gets a slice: it says 'nobody', which is more than saying nothing.
             if (!wanted.Values.Any(w => w.Family == family))

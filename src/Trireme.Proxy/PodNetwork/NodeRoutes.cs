@@ -5,7 +5,7 @@ using Trireme.Api.Validation;
 namespace Trireme.Proxy.PodNetwork;
 
 /// <summary>How a node reaches the pods of every other node: by a route to it. Pure.</summary>
-/// <remarks>Nodes share a link (a lab, a rack); for nodes behind a router the router must know the routes too, as with any host-gateway network.</remarks>
+/// <remarks>For nodes that share a link (a lab, a rack). Those behind a router are reached through a tunnel, or the router knows the routes.</remarks>
 public static class NodeRoutes
 {
     /// <summary>Number by which the kernel's table tells our routes from others.</summary>

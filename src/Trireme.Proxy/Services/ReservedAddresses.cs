@@ -19,7 +19,7 @@ public sealed record ReservedAddresses(IPNetwork ClusterCidr, IPNetwork ServiceC
     private static readonly HashSet<int> s_reserved =
     [
         22, 10249, Ports.EtcdClient, Ports.EtcdPeer, Ports.EtcdMetrics, Ports.ApiServer, Ports.Programs, Ports.Search,
-        Ports.Kubelet, Ports.KubeletHealthz, Ports.ProxyHealthz, Ports.ControllerManager, Ports.Scheduler,
+        Ports.Kubelet, Ports.KubeletHealthz, Ports.ProxyHealthz, Ports.ControllerManager, Ports.Scheduler, Ports.Vxlan, Ports.WireGuard,
     ];
 
     /// <summary>The addresses as the API knows them.</summary>

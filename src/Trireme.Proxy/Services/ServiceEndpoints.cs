@@ -13,24 +13,47 @@ internal sealed class ServiceEndpoints
 
     /// <param name="slices">The service's slices.</param>
     /// <param name="nodeName">The node whose endpoints are local.</param>
+    /// <param name="zone">Its zone; null when it has none.</param>
     /// <param name="maxPerPort">Endpoints that one port gets at most.</param>
-    public ServiceEndpoints(IEnumerable<EndpointSlice> slices, string nodeName, int maxPerPort)
+    public ServiceEndpoints(IEnumerable<EndpointSlice> slices, string nodeName, string? zone, int maxPerPort)
     {
         _maxPerPort = maxPerPort;
 
         // By name, so that every node leaves out the same ones, and the same ones each time.
-        _slices = [.. slices.OrderBy(s => s.Metadata.Name, StringComparer.Ordinal).Select(s => new Slice(s, nodeName, maxPerPort))];
+        _slices = [.. slices.OrderBy(s => s.Metadata.Name, StringComparer.Ordinal).Select(s => new Slice(s, nodeName, zone, maxPerPort))];
+    }
+
+    private enum Sort
+    {
+        Ready,
+        Terminating,
+        LocalReady,
+        LocalTerminating,
+        ForNode,
+        ForZone,
     }
 
     /// <summary>Whether a port had more endpoints than it got.</summary>
     public bool AreCut { get; private set; }
 
     /// <summary>Where traffic to a port goes: to what is ready, else to what terminates but still serves; sorted.</summary>
+    /// <remarks>Of the ready ones those come first that hints give to this node, then to its zone. Hints count only when all have them: else they are just being given or taken.</remarks>
     /// <param name="port">The port.</param>
     /// <param name="local">Whether only endpoints on the node count.</param>
-    public IReadOnlyList<ServiceBackend> Of(ServicePort port, bool local) => Choose(port, ready: true, local) is { Count: > 0 } ready ? ready : Choose(port, ready: false, local);
+    public IReadOnlyList<ServiceBackend> Of(ServicePort port, bool local)
+    {
+        var slices = _slices.FindAll(s => s.Ports.ContainsKey((port.Name ?? "", port.Protocol ?? "TCP")));
+        var sort = local ? (Any(Sort.LocalReady) ? Sort.LocalReady : Sort.LocalTerminating)
+            : Any(Sort.ForNode) && slices.TrueForAll(s => s.AllHaveNodeHints) ? Sort.ForNode
+            : Any(Sort.ForZone) && slices.TrueForAll(s => s.AllHaveZoneHints) ? Sort.ForZone
+            : Any(Sort.Ready) ? Sort.Ready
+            : Sort.Terminating;
+        return Choose(port, sort);
 
-    private List<ServiceBackend> Choose(ServicePort port, bool ready, bool local)
+        bool Any(Sort sort) => slices.Exists(s => s.Addresses(sort).Count > 0);
+    }
+
+    private List<ServiceBackend> Choose(ServicePort port, Sort sort)
     {
         var chosen = new SortedSet<ServiceBackend>();
         foreach (var slice in _slices)
@@ -40,7 +63,7 @@ internal sealed class ServiceEndpoints
                 continue;
             }
 
-            foreach (var address in slice.Addresses(ready, local))
+            foreach (var address in slice.Addresses(sort))
             {
                 if (chosen.Add(new ServiceBackend(address, number)) && chosen.Count > _maxPerPort)
                 {
@@ -57,9 +80,9 @@ internal sealed class ServiceEndpoints
     /// <summary>A slice as far as it may be used: of each sort of address one more than a port gets, which tells that there are more.</summary>
     private sealed class Slice
     {
-        private readonly HashSet<IPAddress>[] _addresses = [[], [], [], []];
+        private readonly HashSet<IPAddress>[] _addresses = [[], [], [], [], [], []];
 
-        public Slice(EndpointSlice slice, string nodeName, int maxPerPort)
+        public Slice(EndpointSlice slice, string nodeName, string? zone, int maxPerPort)
         {
             foreach (var port in slice.Ports ?? [])
             {
@@ -75,9 +98,12 @@ internal sealed class ServiceEndpoints
                 var ready = endpoint.Conditions?.Ready is not false;
                 if (ready || endpoint.Conditions is { Serving: true, Terminating: true })
                 {
+                    AllHaveNodeHints &= !ready || endpoint.Hints?.ForNodes is { Count: > 0 };
+                    AllHaveZoneHints &= !ready || endpoint.Hints?.ForZones is { Count: > 0 };
+                    var sorts = SortsOf(endpoint, ready, nodeName, zone).ToList();
                     foreach (var text in endpoint.Addresses ?? [])
                     {
-                        Add(text, ready, endpoint.NodeName == nodeName, maxPerPort);
+                        Add(text, sorts, maxPerPort);
                     }
                 }
             }
@@ -86,19 +112,43 @@ internal sealed class ServiceEndpoints
         /// <summary>Number of a port by its name and protocol.</summary>
         public Dictionary<(string Name, string Protocol), int> Ports { get; } = [];
 
-        /// <summary>The addresses that are ready, or those that terminate but still serve; of the whole cluster, or of the node.</summary>
-        public HashSet<IPAddress> Addresses(bool ready, bool local) => _addresses[(ready ? 0 : 1) + (local ? 2 : 0)];
+        /// <summary>Whether every ready endpoint is meant for some node.</summary>
+        public bool AllHaveNodeHints { get; } = true;
 
-        private void Add(string text, bool ready, bool isLocal, int maxPerPort)
+        /// <summary>Whether every ready endpoint is meant for some zone.</summary>
+        public bool AllHaveZoneHints { get; } = true;
+
+        public HashSet<IPAddress> Addresses(Sort sort) => _addresses[(int)sort];
+
+        private static IEnumerable<Sort> SortsOf(Endpoint endpoint, bool ready, string nodeName, string? zone)
+        {
+            yield return ready ? Sort.Ready : Sort.Terminating;
+            if (endpoint.NodeName == nodeName)
+            {
+                yield return ready ? Sort.LocalReady : Sort.LocalTerminating;
+            }
+
+            if (ready && endpoint.Hints?.ForNodes?.Exists(n => n.Name == nodeName) == true)
+            {
+                yield return Sort.ForNode;
+            }
+
+            if (ready && zone is { Length: > 0 } && endpoint.Hints?.ForZones?.Exists(z => z.Name == zone) == true)
+            {
+                yield return Sort.ForZone;
+            }
+        }
+
+        private void Add(string text, List<Sort> sorts, int maxPerPort)
         {
             if (!AddressRules.TryParseIPv4(text, out var address) || !AddressRules.IsGlobalUnicast(address))
             {
                 return;
             }
 
-            foreach (var local in isLocal ? (ReadOnlySpan<bool>)[false, true] : [false])
+            foreach (var sort in sorts)
             {
-                if (Addresses(ready, local) is { } addresses && addresses.Count <= maxPerPort)
+                if (Addresses(sort) is { } addresses && addresses.Count <= maxPerPort)
                 {
                     addresses.Add(address);
                 }

@@ -39,9 +39,10 @@ public static class ServiceMap
     /// <param name="slices">All endpoint slices.</param>
     /// <param name="nodeName">The node, for traffic policies that keep to it.</param>
     /// <param name="machines">What services may not take from the cluster's machines.</param>
+    /// <param name="zone">The node's zone, for endpoints with hints.</param>
     /// <returns>The rules, and what services ask for and do not get.</returns>
     public static (IReadOnlyList<ServicePortRule> Rules, IReadOnlyList<Refusal> Refusals) Build(
-        IEnumerable<Service> services, IEnumerable<EndpointSlice> slices, string nodeName, ReservedAddresses machines)
+        IEnumerable<Service> services, IEnumerable<EndpointSlice> slices, string nodeName, ReservedAddresses machines, string? zone = null)
     {
         var slicesByService = slices
             .Where(s => s.AddressType == "IPv4" && s.Metadata.Labels?.ContainsKey(WellKnownLabels.ServiceName) == true)
@@ -53,7 +54,7 @@ public static class ServiceMap
             if (service.Spec is { Type: not "ExternalName" } spec && AddressRules.TryParseIPv4(spec.ClusterIP, out var address))
             {
                 var own = slicesByService[(service.Metadata.Namespace, service.Metadata.Name!)];
-                wanted.AddRange(RulesOf(service, spec, address, own, nodeName, cuts).Select(rule => (service, rule)));
+                wanted.AddRange(RulesOf(service, spec, address, own, nodeName, zone, cuts).Select(rule => (service, rule)));
             }
         }
 
@@ -62,7 +63,7 @@ public static class ServiceMap
     }
 
     private static List<ServicePortRule> RulesOf(
-        Service service, ServiceSpec spec, IPAddress address, IEnumerable<EndpointSlice> slices, string nodeName, List<Refusal> cuts)
+        Service service, ServiceSpec spec, IPAddress address, IEnumerable<EndpointSlice> slices, string nodeName, string? zone, List<Refusal> cuts)
     {
         var ports = (spec.Ports ?? []).Where(p => IsPort(p.Port) && TryReadProtocol(p.Protocol, out _)).ToList();
         if (ports.Count > MaxPorts)
@@ -73,7 +74,7 @@ public static class ServiceMap
 
         var share = MaxEntries / Math.Max(1, ports.Count);
         var endpointShare = spec.SessionAffinity == "ClientIP" ? MaxAffinityEntries / Math.Max(1, ports.Count) : share;
-        var endpoints = new ServiceEndpoints(slices, nodeName, endpointShare);
+        var endpoints = new ServiceEndpoints(slices, nodeName, zone, endpointShare);
         var balancers = (service.Status?.LoadBalancer?.Ingress ?? [])
             .Where(i => i.IpMode is null or "VIP").Select(i => IPv4(i.Ip)).OfType<IPAddress>().Distinct().ToList();
         var external = Cut([.. (spec.ExternalIPs ?? []).Select(IPv4).OfType<IPAddress>().Concat(balancers).Distinct()], "external addresses");

@@ -34,6 +34,9 @@ public sealed record ServicePortRule
     /// <summary>Namespace and name of the service, name and number of the port: <c>default/web:http/80</c>. Told apart by it and the protocol.</summary>
     public required string Name { get; init; }
 
+    /// <summary>Namespace and name of the service: <c>default/web</c>.</summary>
+    public string Service => string.Join('/', Name.Split('/', ':').Take(2));
+
     public required ServiceProtocol Protocol { get; init; }
 
     /// <summary>Port at the service's addresses.</summary>

@@ -1,10 +1,13 @@
 using System.CommandLine;
 using System.Net;
 using Trireme.Api;
+using Trireme.Client;
+using Trireme.Client.Configuration;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
 using Trireme.Dns;
 using Trireme.Proxy;
+using Trireme.Proxy.Overlay;
 
 namespace Trireme.Commands;
 
@@ -27,14 +30,27 @@ internal static class ProxyCommand
             HelpName = "DOMAIN",
             DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.NodeLocalDnsVariable),
         };
-        var mtu = new Option<int>("--mtu") { Description = "Largest packet of the pod network; 0 leaves it to the kernel" };
+        var mtu = new Option<int>("--mtu") { Description = "Largest packet of the pod network; 0 has it found out" };
+        var overlay = new Option<OverlayMode>("--overlay")
+        {
+            Description = "When pods of other nodes are reached through tunnels",
+            DefaultValueFactory = _ => Enum.TryParse<OverlayMode>(Environment.GetEnvironmentVariable(MachineComponents.OverlayVariable), ignoreCase: true, out var mode) ? mode : default,
+        };
+        var asNode = new Option<string?>("--node-kubeconfig")
+        {
+            Description = "File with the node's own identity, to tell the others of its tunnels; that of --kubeconfig by default",
+            HelpName = "FILE",
+            DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.NodeKubeconfigVariable),
+        };
+        var balancers = ComponentFlags.Address("--balancer-healthz-address", "Address at which load balancers get /healthz and /livez");
         var healthAddress = ComponentFlags.Address("--healthz-bind-address", "Address of the health endpoints", IPAddress.Loopback);
         var healthPort = new Option<int>("--healthz-port") { Description = "Port of the health endpoints", DefaultValueFactory = _ => Ports.ProxyHealthz };
         var verbosity = ComponentFlags.Verbosity();
         return new Command("proxy", "Run the network proxy of a node")
         {
             kubeconfig, node, clusterCidr, serviceCidr, virtualIP, cniConfig, cniState, state, localDns, mtu, healthAddress, healthPort, verbosity,
-        }.RunsComponent(kubeconfig, verbosity, (parsed, process, stop) =>
+            overlay, asNode, balancers,
+        }.RunsComponent(kubeconfig, verbosity, async (parsed, process, stop) =>
         {
             var options = new ProxyOptions
             {
@@ -47,13 +63,19 @@ internal static class ProxyCommand
                 StateFolder = parsed.GetValue(state),
                 NodeLocalDns = parsed.GetValue(localDns) is { Length: > 0 },
                 Mtu = parsed.GetValue(mtu),
+                Overlay = parsed.GetValue(overlay),
+                BalancerHealthAddress = parsed.GetValue(balancers),
                 HealthAddress = parsed.GetRequiredValue(healthAddress),
                 HealthPort = parsed.GetValue(healthPort),
             };
             var dns = new DnsOptions { ClusterDomain = parsed.GetValue(localDns) ?? "", ClusterCidr = options.ClusterCidr, ServiceCidr = options.ServiceCidr, CacheDirectory = options.StateFolder };
-            return ProxyHost.RunAsync(
+            using var nodeClient = parsed.GetValue(asNode) is { Length: > 0 } file && Kubeconfig.Load(file).ToOptions() is { } identity
+                ? ApiClient.Create(identity, process.Loggers, process.Time, ProductVersion.UserAgent("proxy"))
+                : null;
+            await ProxyHost.RunAsync(
                 options,
                 process.Client,
+                nodeClient ?? process.Client,
                 (informers, metrics, token) => options.NodeLocalDns ? DnsHost.RunOnNodeAsync(dns, informers, metrics, process.Loggers, process.Time, token) : Task.CompletedTask,
                 process.Loggers,
                 process.Time,

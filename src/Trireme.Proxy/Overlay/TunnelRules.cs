@@ -1,0 +1,54 @@
+using System.Net;
+using System.Net.Sockets;
+using Trireme.Api;
+using Trireme.Proxy.PodNetwork;
+
+namespace Trireme.Proxy.Overlay;
+
+/// <summary>Who may send into the tunnels, and that TCP fits through them. Pure.</summary>
+/// <remarks>
+/// VXLAN believes whatever arrives at its port, so only peers may send there. What a pod sends to another machine leaves with its node's address, and would pass for
+/// that node's: so no node forwards anything to that port of a machine, and none takes what a node port or host port has led there.
+/// The tunnel's own packets are kept from connection tracking: they carry the marks of what is inside, and would be translated for them.
+/// </remarks>
+internal static class TunnelRules
+{
+    private const string Table = "trireme-overlay";
+
+    /// <summary>For <c>nft -f</c>: takes the rules away, if there are any.</summary>
+    public const string Removal = $"table inet {Table}\ndelete table inet {Table}\n";
+
+    /// <summary>For <c>nft -f</c>: the rules, whatever there was.</summary>
+    public static string Script(OverlayPlan plan, string vxlan, string wireGuard)
+    {
+        var (ip, type) = plan.Address.AddressFamily == AddressFamily.InterNetwork ? ("ip", "ipv4_addr") : ("ip6", "ipv6_addr");
+        return Removal + $$"""
+            table inet {{Table}} {
+            set peers { type {{type}}; {{Elements(plan.Peers.Where(p => p.Way == Way.Vxlan).Select(p => p.Address))}} }
+            set machines { type {{type}}; {{Elements(plan.Peers.Select(p => p.Address))}} }
+            chain arrival {
+            iifname { "{{CniConfig.Bridge}}", "{{vxlan}}", "{{wireGuard}}" } drop
+            ct status dnat drop
+            {{ip}} saddr @peers {{ip}} daddr {{plan.Address}} accept
+            drop
+            }
+            chain input {
+            type filter hook input priority -5
+            udp dport {{Ports.Vxlan}} goto arrival
+            }
+            chain forward {
+            type filter hook forward priority -5
+            udp dport {{Ports.Vxlan}} {{ip}} daddr @machines drop
+            oifname { "{{vxlan}}", "{{wireGuard}}" } tcp flags & (syn | rst) == syn tcp option maxseg size set rt mtu
+            }
+            chain output {
+            type filter hook output priority -300
+            udp dport {{Ports.Vxlan}} {{ip}} daddr @peers notrack
+            }
+            }
+
+            """;
+    }
+
+    private static string Elements(IEnumerable<IPAddress> addresses) => string.Join(", ", addresses.Distinct()) is { Length: > 0 } list ? $"elements = {{ {list} }};" : "";
+}

@@ -1,0 +1,185 @@
+using System.Net;
+using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Discovery.V1;
+using Trireme.Api.Pods;
+using Trireme.Api.Validation;
+using Trireme.Client.Informers;
+using Trireme.Proxy.Services;
+
+namespace Trireme.Proxy.Resets;
+
+/// <summary>Ends TCP connections through services to backends that will never answer, so that no client waits for them.</summary>
+/// <remarks>
+/// A backend is suspect when it is in no slice of its service, or when its node is silent; never for being unready or terminating. What the API says is not enough: a
+/// pod that lost a label still works, and so do the pods of a node whose kubelet is gone. So after a moment the backend is tried, see <see cref="IsLost"/>.
+/// Only connections through the service itself are ended: whoever writes a slice may name any address in it.
+/// </remarks>
+/// <param name="options">How to run.</param>
+/// <param name="slices">The endpoints.</param>
+/// <param name="nodes">The nodes.</param>
+/// <param name="rules">The rules in force; null while there are none.</param>
+/// <param name="host">The connections.</param>
+/// <param name="time">Clock.</param>
+/// <param name="logger">Log.</param>
+internal sealed class ConnectionResetter(
+    ProxyOptions options, ServiceSlices slices, ISharedInformer<Node> nodes, Func<IReadOnlyList<ServicePortRule>?> rules, IHostConnections host, TimeProvider time, ILogger logger)
+{
+    /// <summary>An endpoint that moves from one slice to another is in none for a moment, and an API server that stops listens for two seconds more.</summary>
+    public static readonly TimeSpan Grace = TimeSpan.FromSeconds(3);
+
+    /// <summary>How long a backend that takes no new connections may work on those that it has.</summary>
+    public static readonly TimeSpan DrainTime = TimeSpan.FromSeconds(60);
+
+    /// <summary>Backends that are tried in one look; the others' turn comes in the next ones.</summary>
+    private const int MaxKnocks = 256;
+
+    private static readonly TimeSpan s_sparedPeriod = TimeSpan.FromSeconds(10);
+
+    private Dictionary<(string Service, IPEndPoint Backend), Suspect> _suspects = [];
+
+    private enum Standing
+    {
+        Good,
+        Left,
+        OnSilentNode,
+    }
+
+    /// <summary>Looks whenever an endpoint has left or a node has fallen silent, and for as long as suspects have connections.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        var wakeup = new Wakeup(time);
+        slices.Informer.AddEventHandler(new ResourceEventHandler<EndpointSlice>(
+            null,
+            (before, after) => WakeIf(AddressesIn(before).Except(AddressesIn(after)).Any() || (after.Endpoints ?? []).Exists(e => IsSilent(e.NodeName))),
+            slice => WakeIf(AddressesIn(slice).Any())));
+        nodes.AddEventHandler(new ResourceEventHandler<Node>(null, (before, after) => WakeIf(after.Readiness() == "Unknown" && before.Readiness() != "Unknown")));
+        await Task.WhenAll(slices.Informer.WaitForSyncAsync(cancellationToken), nodes.WaitForSyncAsync(cancellationToken));
+        while (true)
+        {
+            var began = time.GetTimestamp();
+            var next = await LookAsync(cancellationToken);
+
+            // The kernel lists all its flows for a look: however many pods come and go, that gets a part of the time.
+            await Task.Delay(TimeSpan.FromSeconds(Math.Clamp(time.GetElapsedTime(began).TotalSeconds, 1, 10)), time, cancellationToken);
+            await wakeup.WaitAsync(next is { } wait ? TimeSpan.FromTicks(Math.Max(0, (wait - TimeSpan.FromSeconds(1)).Ticks)) : Timeout.InfiniteTimeSpan, cancellationToken);
+        }
+
+        void WakeIf(bool matters)
+        {
+            if (matters)
+            {
+                wakeup.Call();
+            }
+        }
+
+        static IEnumerable<string> AddressesIn(EndpointSlice slice) => (slice.Endpoints ?? []).SelectMany(e => e.Addresses ?? []);
+    }
+
+    /// <summary>One look at all connections. Says when the next is due; null when nothing is suspect.</summary>
+    internal async Task<TimeSpan?> LookAsync(CancellationToken cancellationToken)
+    {
+        if (rules() is not { } inForce)
+        {
+            return Grace;
+        }
+
+        var flows = await host.ReadAsync(cancellationToken);
+        var serviceOf = ServicesOf(flows.Count == 0 ? [] : inForce);
+        var standings = new Dictionary<string, Dictionary<IPAddress, Standing>>(StringComparer.Ordinal);
+        var suspects = new Dictionary<(string Service, IPEndPoint Backend), Suspect>();
+        foreach (var same in flows.GroupBy(f => (Service: serviceOf(f.Destination), f.Backend)))
+        {
+            if (same.Key is ({ } service, var backend))
+            {
+                var endpoints = standings.TryGetValue(service, out var known) ? known : standings[service] = StandingsIn(service);
+                if (endpoints.GetValueOrDefault(backend.Address, Standing.Left) is var standing and not Standing.Good)
+                {
+                    var suspect = suspects[(service, backend)] = _suspects.GetValueOrDefault((service, backend)) is { } old && old.Standing == standing ? old : new(standing, time.GetTimestamp());
+                    suspect.Flows = [.. same];
+                }
+            }
+        }
+
+        _suspects = suspects;
+        var due = suspects.Where(s => WaitOf(s.Value) <= TimeSpan.Zero).OrderBy(s => s.Value.KnockedAt ?? long.MinValue).Take(MaxKnocks).ToList();
+        var knocks = await Task.WhenAll(due.Select(s => host.KnockAsync(s.Key.Backend, cancellationToken)));
+        var lost = new List<TcpFlow>();
+        foreach (var ((key, suspect), knock) in due.Zip(knocks))
+        {
+            suspect.KnockedAt = time.GetTimestamp();
+            suspect.RefusesSince = knock == Knock.Refused ? suspect.RefusesSince ?? suspect.KnockedAt : null;
+            if (IsLost(key.Backend, suspect, knock) && StandingsIn(key.Service).GetValueOrDefault(key.Backend.Address, Standing.Left) != Standing.Good)
+            {
+                logger.LogInformation("Resetting {Count} connections of service {Service} to {Backend}, which is gone", suspect.Flows.Count, key.Service, key.Backend);
+                lost.AddRange(suspect.Flows);
+            }
+        }
+
+        // They stay suspects: the next look shows whether they are gone, and finds those that were made meanwhile.
+        if (lost.Count > 0 && await host.ResetAsync(lost, cancellationToken) is { } complaint)
+        {
+            logger.LogWarning("Clients that only wait for a backend that is gone were not told: {Reason}", complaint);
+        }
+
+        return suspects.Count == 0 ? null : suspects.Values.Min(WaitOf);
+    }
+
+    /// <summary>The service that a destination belongs to, as <c>default/web</c>; null for what others have translated, such as host ports.</summary>
+    private static Func<IPEndPoint, string?> ServicesOf(IReadOnlyList<ServicePortRule> rules)
+    {
+        var services = new Dictionary<(IPAddress? Address, int Port), ServicePortRule>();
+        foreach (var rule in rules.Where(r => r.Protocol == ServiceProtocol.Tcp))
+        {
+            services[(null, rule.NodePort)] = rule;
+            foreach (var address in rule.ExternalAddresses.Append(rule.ClusterAddress))
+            {
+                services[(address, rule.Port)] = rule;
+            }
+        }
+
+        return to => (services.GetValueOrDefault((to.Address, to.Port)) ?? services.GetValueOrDefault((null, to.Port)))?.Service;
+    }
+
+    /// <summary>
+    /// Who does not answer is lost. Who refuses has a kernel that ends his connections with him, and gets time to finish. Who accepts lives, if it is a pod;
+    /// anything else that has left its slices was taken out by somebody who knows better, as a hung API server is, whose kernel accepts for it.
+    /// </summary>
+    private bool IsLost(IPEndPoint backend, Suspect suspect, Knock knock) => knock switch
+    {
+        Knock.Unanswered => true,
+        Knock.Refused => suspect.Standing == Standing.Left && time.GetElapsedTime(suspect.RefusesSince!.Value) >= DrainTime,
+        _ => suspect.Standing == Standing.Left && !options.ClusterCidr.Contains(backend.Address),
+    };
+
+    private TimeSpan WaitOf(Suspect suspect) => suspect.KnockedAt is { } knocked ? s_sparedPeriod - time.GetElapsedTime(knocked) : Grace - time.GetElapsedTime(suspect.Since);
+
+    private Dictionary<IPAddress, Standing> StandingsIn(string service)
+    {
+        var standings = new Dictionary<IPAddress, Standing>();
+        foreach (var endpoint in slices.Of(service).SelectMany(s => s.Endpoints ?? []))
+        {
+            foreach (var text in endpoint.Addresses ?? [])
+            {
+                if (AddressRules.TryParse(text, out var address) && standings.GetValueOrDefault(address, Standing.Left) != Standing.Good)
+                {
+                    standings[address] = IsSilent(endpoint.NodeName) ? Standing.OnSilentNode : Standing.Good;
+                }
+            }
+        }
+
+        return standings;
+    }
+
+    private bool IsSilent(string? node) => node is not null && node != options.NodeName && nodes.Indexer.Get(null, node)?.Readiness() == "Unknown";
+
+    /// <summary>A backend of a service that may be lost; times are timestamps.</summary>
+    private sealed record Suspect(Standing Standing, long Since)
+    {
+        public List<TcpFlow> Flows { get; set; } = [];
+
+        public long? KnockedAt { get; set; }
+
+        public long? RefusesSince { get; set; }
+    }
+}

@@ -1,0 +1,48 @@
+using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Discovery.V1;
+
+namespace Trireme.Proxy.Services;
+
+/// <summary>Gives what <see cref="ServiceMap"/> gives, and reads only the services that have changed since the last time. The rules of all others are the same instances as then.</summary>
+/// <remarks>An informer replaces an object when it changes and never writes into one: the same instance is the same content.</remarks>
+/// <param name="nodeName">The node.</param>
+internal sealed class RuleCache(string nodeName)
+{
+    private Dictionary<Service, Entry> _entries = new(ReferenceEqualityComparer.Instance);
+    private ReservedAddresses? _machines;
+    private string? _zone;
+
+    /// <summary>The rules of all services, and what they ask for and do not get.</summary>
+    public (IReadOnlyList<ServicePortRule> Rules, IReadOnlyList<Refusal> Refusals) Build(
+        IReadOnlyCollection<Service> services, IReadOnlyCollection<EndpointSlice> slices, ReservedAddresses machines, string? zone)
+    {
+        if (zone != _zone || _machines?.Machines.SetEquals(machines.Machines) != true)
+        {
+            _entries.Clear();
+        }
+
+        (_machines, _zone) = (machines, zone);
+        var slicesOf = slices.ToLookup(s => (s.Metadata.Namespace, s.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.ServiceName)));
+        var entries = new Dictionary<Service, Entry>(services.Count, ReferenceEqualityComparer.Instance);
+        foreach (var service in services)
+        {
+            var own = slicesOf[(service.Metadata.Namespace, service.Metadata.Name)];
+            if (!_entries.TryGetValue(service, out var entry) || !own.SequenceEqual<EndpointSlice>(entry.Slices, ReferenceEqualityComparer.Instance))
+            {
+                var (rules, refusals) = ServiceMap.Build([service], own, nodeName, machines, zone);
+                entry = new Entry([.. own], rules, refusals);
+            }
+
+            entries[service] = entry;
+        }
+
+        _entries = entries;
+
+        // Each was settled as if it were alone: what they take from each other is left.
+        var settled = PortClaims.Settle(entries.SelectMany(e => e.Value.Rules, (e, rule) => (e.Key, rule)), machines);
+        return (settled.Rules, [.. entries.Values.SelectMany(e => e.Refusals), .. settled.Refusals]);
+    }
+
+    private sealed record Entry(EndpointSlice[] Slices, IReadOnlyList<ServicePortRule> Rules, IReadOnlyList<Refusal> Refusals);
+}

@@ -1,0 +1,118 @@
+using System.Collections.Concurrent;
+using System.Net;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Meta.V1;
+using Trireme.Proxy.Resets;
+using Trireme.Proxy.Services;
+using Trireme.TestKit;
+using static Trireme.Proxy.Tests.Services.ServiceMapTests;
+
+namespace Trireme.Proxy.Tests.Resets;
+
+/// <summary>Whose connections are ended, on the API and a fake host.</summary>
+public sealed class ConnectionResetterTests : IHostConnections, IAsyncDisposable
+{
+    private const string InPod = "10.201.2.5";
+    private const string OnMachine = "10.99.1.2";
+
+    private readonly RunningInformers _copies = new();
+    private readonly FakeTimeProvider _time = new();
+    private readonly ConcurrentQueue<TcpFlow> _reset = new();
+    private readonly ConnectionResetter _resetter;
+    private IReadOnlyList<TcpFlow> _flows = [];
+    private Knock _knock = Knock.Unanswered;
+    private int _reads;
+
+    public ConnectionResetterTests()
+    {
+        var rules = ServiceMap.Build([Web()], [], "n1", Machines).Rules;
+        var options = new ProxyOptions { NodeName = "n1", ClusterCidr = IPNetwork.Parse("10.201.0.0/16") };
+        _resetter = new ConnectionResetter(options, _copies.Slices, _copies.Factory.For<Node>(), () => rules, this, _time, NullLogger.Instance);
+    }
+
+    public ValueTask DisposeAsync() => _copies.DisposeAsync();
+
+    [Theory]
+    [InlineData(InPod, "left", "Unanswered", "soon")]
+    [InlineData(OnMachine, "left", "Accepted", "soon")] // an API server that hangs
+    [InlineData(OnMachine, "left", "Refused", "late")] // one that stops
+    [InlineData(InPod, "left", "Accepted", "never")] // it has lost a label
+    [InlineData(InPod, "silent", "Unanswered", "soon")]
+    [InlineData(InPod, "silent", "Accepted", "never")] // only its kubelet is gone
+    [InlineData(InPod, "silent", "Refused", "never")]
+    [InlineData(InPod, "unready", "Unanswered", "never")]
+    [InlineData(InPod, "terminating", "Unanswered", "never")]
+    public async Task Connections_end_when_their_backend_will_not_answer(string backend, string state, string knock, string expected)
+    {
+        (_flows, _knock) = ([Flow("10.96.0.7:80", backend)], Enum.Parse<Knock>(knock));
+        await _copies.SeedAsync(Node(state == "silent" ? "Unknown" : "False"));
+        await _copies.SeedAsync(state == "left" ? Slice() : Slice(Pod(backend, ready: false, serving: false, terminating: state == "terminating", node: "n2")));
+
+        Assert.False(await IsResetAfterAsync(TimeSpan.Zero));
+        Assert.Equal(expected, await IsResetAfterAsync(ConnectionResetter.Grace) ? "soon" : await IsResetAfterAsync(ConnectionResetter.DrainTime) ? "late" : "never");
+    }
+
+    [Fact]
+    public async Task An_endpoint_that_comes_back_and_connections_through_others_are_left_alone()
+    {
+        _flows = [Flow("10.96.0.7:80", InPod), Flow("10.99.1.1:8080", OnMachine)];
+        await _copies.SeedAsync(Slice());
+        Assert.False(await IsResetAfterAsync(TimeSpan.Zero));
+
+        await _copies.SeedAsync(Slice(Pod(InPod)));
+
+        Assert.False(await IsResetAfterAsync(ConnectionResetter.DrainTime));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_change_wakes_it(bool ofNode)
+    {
+        _flows = [Flow("10.96.0.7:80", InPod)];
+        await _copies.SeedAsync(Node("True"));
+        await _copies.SeedAsync(Slice(Pod(InPod, node: "n2")));
+        using var stop = new CancellationTokenSource();
+        var running = _resetter.RunAsync(stop.Token);
+        await Eventually.HoldsAsync(() => Volatile.Read(ref _reads) == 1, "it has looked once");
+
+        await (ofNode ? _copies.SeedAsync(Node("Unknown")) : _copies.SeedAsync(Slice()));
+
+        await Eventually.HoldsAsync(
+            () =>
+            {
+                _time.Advance(TimeSpan.FromSeconds(1));
+                return !_reset.IsEmpty;
+            },
+            "the connection is ended");
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);
+    }
+
+    Task<IReadOnlyList<TcpFlow>> IHostConnections.ReadAsync(CancellationToken cancellationToken)
+    {
+        Interlocked.Increment(ref _reads);
+        return Task.FromResult(_flows);
+    }
+
+    Task<Knock> IHostConnections.KnockAsync(IPEndPoint backend, CancellationToken cancellationToken) => Task.FromResult(_knock);
+
+    Task<string?> IHostConnections.ResetAsync(IReadOnlyList<TcpFlow> flows, CancellationToken cancellationToken)
+    {
+        flows.ToList().ForEach(_reset.Enqueue);
+        return Task.FromResult<string?>(null);
+    }
+
+    private static TcpFlow Flow(string destination, string backend) => new(IPEndPoint.Parse("10.201.1.9:40000"), IPEndPoint.Parse(destination), IPEndPoint.Parse(backend + ":8080"), true);
+
+    private static Node Node(string ready) => new() { Metadata = new ObjectMeta { Name = "n2" }, Status = new NodeStatus { Conditions = [new NodeCondition { Type = "Ready", Status = ready }] } };
+
+    private async Task<bool> IsResetAfterAsync(TimeSpan pause)
+    {
+        _time.Advance(pause);
+        await _resetter.LookAsync(TestContext.Current.CancellationToken);
+        return !_reset.IsEmpty;
+    }
+}
