@@ -27,9 +27,9 @@ public static class Ports
     public const int Scheduler = 10259;
     public const int ProxyHealthz = 10256;
 
-    /// <summary>UDP: tunnels between the pods of machines in different networks.</summary>
-    public const int Vxlan = 8472;
+    /// <summary>UDP: tunnels between the pods of machines in different networks. Not a usual port of VXLAN, which a machine's owner may use.</summary>
+    public const int Vxlan = 8484;
 
-    /// <summary>UDP: the same, encrypted. Not WireGuard's usual port, which a machine's owner may use.</summary>
+    /// <summary>UDP: the same, encrypted. Not WireGuard's usual port either.</summary>
     public const int WireGuard = 51884;
 }

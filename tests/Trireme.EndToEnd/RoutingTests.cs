@@ -18,6 +18,8 @@ public class RoutingTests
         var told = string.Join('\n', page.Where(line => Regex.IsMatch(line, "^ +protocol ")))
             .Replace("198.51.100.10", address, StringComparison.Ordinal).Replace("192.0.2.1 ", lab.AddressOf(Router) + " ", StringComparison.Ordinal);
 
+        await PodsReachEachOtherAcrossTheRouterAsync(lab);
+
         // All are off for the new setting, and the witness does not come back whole.
         await Task.WhenAll(s_servers.Append(Router).Select(machine => lab.LabAsync("poweroff", machine)));
         await File.WriteAllBytesAsync(lab.PathOn(Router, "etcd/member/snap/db"), [.. Enumerable.Repeat((byte)0x55, 1 << 16)]);
@@ -63,5 +65,35 @@ public class RoutingTests
             var written = await lab.ExecAsync(Router, "kubectl", "--kubeconfig", lab.Kubeconfig, "--request-timeout=3s", "annotate", "namespace", "default", $"by={string.Join(',', servers)}", "--overwrite");
             return (written.ExitCode == 0, written.ToString());
         });
+    }
+
+    /// <summary>Until their next start the servers share no link: each reaches the other through the router, which refuses packets for pods.</summary>
+    private static async Task PodsReachEachOtherAcrossTheRouterAsync(OwnLab lab)
+    {
+        var router = lab.AddressOf(Router);
+        var pod = await lab.KubectlAsync("get", "pods", "-n", "kube-system", "--field-selector=status.phase=Running", "-o", "jsonpath={range .items[*]}{.spec.nodeName} {.status.podIP},{end}");
+        var (there, target) = pod.Split(',')[0].Split(' ') is [var node, var address] ? (node, address) : throw new InvalidOperationException($"no pod runs: {pod}");
+        var here = s_servers.Single(s => s != there);
+        await RunAsync(Router, "echo 1 > /proc/sys/net/ipv4/ip_forward; for c in all eth0; do echo 0 > /proc/sys/net/ipv4/conf/$c/send_redirects; done");
+        await Task.WhenAll(s_servers.Select(server => RunAsync(server, $"""
+            echo 1 > /proc/sys/net/ipv4/conf/eth0/promote_secondaries
+            ip address add {lab.AddressOf(server)}/32 dev eth0
+            ip route add {lab.AddressOf(s_servers.Single(s => s != server))} via {router}
+            ip route add {router[..router.LastIndexOf('.')]}.0/24 dev eth0 metric 1 src {lab.AddressOf(server)}
+            ip address del {lab.AddressOf(server)}/24 dev eth0
+            """)));
+
+        // A proxy looks at its link every 15 seconds, and when it starts.
+        await lab.LabAsync("kill", here, "proxy");
+
+        // From the machine, and from each of its pods.
+        var ping = $"ping -c 1 -W 1 -s 1300 {target}";
+        await LabFixture.EventuallyAsync($"{here} and its pods reach {target} through a tunnel", TimeSpan.FromMinutes(2), async () =>
+        {
+            var tried = await lab.ExecAsync(here, "sh", "-ec", $"ip route get {target} | grep 'dev trireme-'; {ping}; for pod in $(find /run/netns -name 'cni-*'); do nsenter --net=$pod {ping}; done");
+            return (tried.ExitCode == 0, tried.ToString());
+        });
+
+        async Task RunAsync(string machine, string script) => (await lab.ExecAsync(machine, "sh", "-ec", script)).Succeeded(script);
     }
 }

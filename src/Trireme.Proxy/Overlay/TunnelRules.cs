@@ -9,6 +9,7 @@ namespace Trireme.Proxy.Overlay;
 /// <remarks>
 /// VXLAN believes whatever arrives at its port, so only peers may send there. What a pod sends to another machine leaves with its node's address, and would pass for
 /// that node's: so no node forwards anything to that port of a machine, and none takes what a node port or host port has led there.
+/// All that goes in comes from the node's pod range, or is made to: the answer must come back this way. The node's own connections to services begin with another address.
 /// The tunnel's own packets are kept from connection tracking: they carry the marks of what is inside, and would be translated for them.
 /// </remarks>
 internal static class TunnelRules
@@ -21,7 +22,8 @@ internal static class TunnelRules
     /// <summary>For <c>nft -f</c>: the rules, whatever there was.</summary>
     public static string Script(OverlayPlan plan, string vxlan, string wireGuard)
     {
-        var (ip, type) = plan.Address.AddressFamily == AddressFamily.InterNetwork ? ("ip", "ipv4_addr") : ("ip6", "ipv6_addr");
+        var ip = FamilyOf(plan.Address);
+        var type = ip == "ip" ? "ipv4_addr" : "ipv6_addr";
         return Removal + $$"""
             table inet {{Table}} {
             set peers { type {{type}}; {{Elements(plan.Peers.Where(p => p.Way == Way.Vxlan).Select(p => p.Address))}} }
@@ -41,6 +43,10 @@ internal static class TunnelRules
             udp dport {{Ports.Vxlan}} {{ip}} daddr @machines drop
             oifname { "{{vxlan}}", "{{wireGuard}}" } tcp flags & (syn | rst) == syn tcp option maxseg size set rt mtu
             }
+            chain postrouting {
+            type nat hook postrouting priority 99
+            {{string.Join('\n', plan.Ranges.Select(r => $$"""oifname { "{{vxlan}}", "{{wireGuard}}" } {{FamilyOf(r.BaseAddress)}} saddr != {{r}} masquerade"""))}}
+            }
             chain output {
             type filter hook output priority -300
             udp dport {{Ports.Vxlan}} {{ip}} daddr @peers notrack
@@ -49,6 +55,8 @@ internal static class TunnelRules
 
             """;
     }
+
+    private static string FamilyOf(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork ? "ip" : "ip6";
 
     private static string Elements(IEnumerable<IPAddress> addresses) => string.Join(", ", addresses.Distinct()) is { Length: > 0 } list ? $"elements = {{ {list} }};" : "";
 }

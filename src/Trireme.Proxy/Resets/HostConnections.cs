@@ -79,10 +79,10 @@ internal sealed class HostConnections(TimeProvider time) : IHostConnections
             var addresses = (await IpListing.ReadAsync("ip", [.. space is null ? [] : (string[])["-n", space], "address", "show"], cancellationToken))
                 .SelectMany(l => l.Addresses()).Select(a => AddressRules.TryParse(a.Text("local"), out var address) ? address : null).OfType<IPAddress>().Distinct();
 
-            // The kernel takes a filter of 64 KiB.
+            // The kernel takes a filter of 64 KiB, and ss reads short lines only.
             foreach (var some in addresses.SelectMany(a => byClient[a]).Chunk(200))
             {
-                var filter = string.Join(" or ", some.Select(f => $"( src {f.Client} and dst {f.Destination} )"));
+                var filter = string.Join(" or\n", some.Select(f => $"( src {f.Client} and dst {f.Destination} )"));
                 string[] arguments = [.. space is null ? [] : (string[])["-N", space], "-K", "-H", "-n", "-t", "-F", "-", "state", "established"];
                 var (complaint, _) = await HostTools.RunAsync("ss", arguments, filter + '\n', cancellationToken);
                 first ??= complaint;

@@ -63,6 +63,7 @@ public sealed class BalancerChecksTests : IEventRecorder, IAsyncDisposable
         var idlers = Enumerable.Range(0, HealthListener.MaxConnections + 1).Select(_ => Open()).ToList();
         idlers.ForEach(s => s.Connect(IPAddress.Loopback, Port));
         var answer = Ask(Port, "/healthz")!;
+        Assert.True(idlers[0].Poll(Eventually.Limit, SelectMode.SelectRead), "the oldest of those who say nothing is sent away");
         idlers.ForEach(s => s.Dispose());
 
         Assert.StartsWith("HTTP/1.1 200 ", answer, StringComparison.Ordinal);

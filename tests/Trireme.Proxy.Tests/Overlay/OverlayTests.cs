@@ -60,8 +60,8 @@ public sealed class OverlayTests
             table ip test {
             counter attacks { }
             counter honest { }
-            chain port { type nat hook prerouting priority -100; udp dport 30000 dnat to 10.99.1.2:8472; }
-            chain input { type filter hook input priority 10; udp dport 8472 udp length 9 counter name attacks; udp length 10 counter name honest; }
+            chain port { type nat hook prerouting priority -100; udp dport 30000 dnat to 10.99.1.2:8484; }
+            chain input { type filter hook input priority 10; udp dport 8484 udp length 9 counter name attacks; udp length 10 counter name honest; }
             }
             """).Succeeded();
 
@@ -76,7 +76,7 @@ public sealed class OverlayTests
         async Task AttackAsync(int round)
         {
             // A stranger; a pod under its node's address, straight and through a node port; a pod that pretends to be the other node. Behind each, on its way, one that may pass.
-            foreach (var (from, address, port) in new[] { (net.Router, "10.99.1.1", 8472), (net.Two.Pod, "10.201.2.5", 8472), (net.Two.Pod, "10.201.2.5", 30000), (net.One.Pod, "10.99.2.2", 8472) })
+            foreach (var (from, address, port) in new[] { (net.Router, "10.99.1.1", 8484), (net.Two.Pod, "10.201.2.5", 8484), (net.Two.Pod, "10.201.2.5", 30000), (net.One.Pod, "10.99.2.2", 8484) })
             {
                 using var socket = from.Within(() => new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp));
                 socket.Bind(new IPEndPoint(IPAddress.Parse(address), 0));
@@ -93,7 +93,7 @@ public sealed class OverlayTests
     [Fact]
     public async Task Where_a_firewall_keeps_the_tunnel_shut_pods_go_on_through_a_router_that_knows_them()
     {
-        const string Shut = "table ip test { chain forward { type filter hook forward priority 0; udp dport 8472 drop; }; }";
+        const string Shut = "table ip test { chain forward { type filter hook forward priority 0; udp dport 8484 drop; }; }";
         await using var net = new TwoNetworks();
         net.Router.Inside("ip", "-batch -", "route add 10.201.1.0/24 via 10.99.1.2\nroute add 10.201.2.0/24 via 10.99.2.2").Succeeded();
         net.Router.Inside("nft", "-f -", Shut).Succeeded();
@@ -134,6 +134,7 @@ public sealed class OverlayTests
 
             Assert.Equal(1440, net.One.Keeper.PodMtu);
             net.One.Reach(1440);
+            net.One.ReachFromHost();
             Assert.Equal(UnixFileMode.UserRead | UnixFileMode.UserWrite, File.GetUnixFileMode(net.One.State["proxy/wireguard.key"]));
 
             var offer = OverlayOffer.Of(net.Api.Peek<Node>(null, "n1")!);

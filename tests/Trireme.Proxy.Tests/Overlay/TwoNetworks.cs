@@ -107,6 +107,9 @@ internal sealed class TwoNetworks : IAsyncDisposable
         /// <summary>Fails unless a packet of this size gets from this node's pod to the other's and back.</summary>
         public void Reach(int size = 100) => Pod.Inside("ping", $"-c 1 -i 0.2 -w 30 -M do -s {size - 28} 10.201.{3 - _number}.5").Succeeded();
 
+        /// <summary>The same from the node's own address, with which its connections to services begin.</summary>
+        public void ReachFromHost() => Node.Inside("ping", $"-c 1 -i 0.2 -w 30 -I 10.99.{_number}.2 10.201.{3 - _number}.5").Succeeded();
+
         public void Dispose()
         {
             Pod.Dispose();
