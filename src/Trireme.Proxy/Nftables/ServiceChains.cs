@@ -25,7 +25,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
     /// <param name="clusterCidr">Range of pod addresses.</param>
     /// <remarks>
     /// Traffic from outside enters by a chain of its own, that to a load balancer by another before it, where sources are checked.
-    /// Without affinity one rule sends a packet to a backend drawn at random from an anonymous map, whatever their number. With affinity every
+    /// Without affinity one rule sends a packet to a backend drawn at random from an anonymous map, if they are many. With affinity every
     /// backend has a chain and a set of clients that stay with it; a client for which the set has no room is served all the same.
     /// </remarks>
     public static ServiceChains Of(ServicePortRule rule, IPNetwork clusterCidr)
@@ -102,6 +102,14 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         if (backends.Count == 0)
         {
             return null;
+        }
+
+        // Few backends draw lots one after the other. A map each would cost the kernel the square of their number: for 5000 services six seconds at a start, and one at every check.
+        if (rule.Affinity is null && backends.Count is > 1 and <= 16)
+        {
+            var lots = backends.Select((b, i) => $"meta l4proto {NameOf(rule.Protocol)} {(i < backends.Count - 1 ? $"numgen random mod {backends.Count - i} == 0 " : "")}dnat to {b}\n");
+            definitions.Add(new(chain, string.Concat(lots)));
+            return chain;
         }
 
         var protocol = NameOf(rule.Protocol);

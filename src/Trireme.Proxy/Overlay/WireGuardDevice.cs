@@ -98,6 +98,9 @@ internal sealed class WireGuardDevice(string name, string? folder)
         || (await HostTools.RunAsync("ip", ["link", "add", name, "type", "wireguard"], null, cancellationToken)).Complaint is null;
 
     // Without the peers' addresses, which WireGuard learns by itself.
-    private async Task<string> ShowAsync(CancellationToken cancellationToken) => string.Join(
-        '\n', (await HostTools.RunAsync("wg", ["showconf", name], null, cancellationToken)).Output.Split('\n').Where(l => !l.StartsWith("Endpoint", StringComparison.Ordinal)).Order(StringComparer.Ordinal));
+    private async Task<string> ShowAsync(CancellationToken cancellationToken)
+    {
+        var (_, shown) = await HostTools.RunAsync("wg", ["showconf", name], null, cancellationToken);
+        return string.Join('\n', shown.Split('\n').Where(l => !l.StartsWith("Endpoint", StringComparison.Ordinal)).Order(StringComparer.Ordinal));
+    }
 }

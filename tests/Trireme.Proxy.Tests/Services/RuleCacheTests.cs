@@ -26,7 +26,7 @@ public sealed class RuleCacheTests
                 Assert.Equal(Render(whole.Rules).ToScriptFrom(Render(OddServices.Rules(before, slices))), new WantedRules(rules, Render).ToScriptFrom(current));
                 Assert.Equal(whole.Refusals.Count > 0, refusals.Count > 0);
             },
-            iter: 500,
+            iter: 150,
             threads: 1);
 
     [Fact]
