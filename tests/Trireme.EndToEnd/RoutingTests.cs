@@ -90,7 +90,8 @@ public class RoutingTests
         var ping = $"ping -c 1 -W 1 -s 1300 {target}";
         await LabFixture.EventuallyAsync($"{here} and its pods reach {target} through a tunnel", TimeSpan.FromMinutes(2), async () =>
         {
-            var tried = await lab.ExecAsync(here, "sh", "-ec", $"ip route get {target} | grep 'dev trireme-'; {ping}; for pod in $(find /run/netns -name 'cni-*'); do nsenter --net=$pod {ping}; done");
+            var tried = await lab.ExecAsync(
+                here, "sh", "-ec", $"ip route get {target} | grep 'dev trireme-'; {ping}; for pod in $(find /run/netns -name 'cni-*'); do nsenter --net=$pod {ping}; done");
             return (tried.ExitCode == 0, tried.ToString());
         });
 
