@@ -3,6 +3,7 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Api.Schema;
 using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.VirtualIp;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster;
@@ -25,9 +26,12 @@ public sealed partial record MachineConfig
             c => c.FenceProgram, (c, v) => c with { FenceProgram = Absolute(v) }),
         new("fenceAfter", Scope.Machine, "How long a node may count as silent before that is run; 1m by default",
             c => c.FenceProgram is null ? null : c.FenceAfter, (c, v) => c with { FenceAfter = Checked(v, "duration such as 1m", IsDuration) }),
+        new("bgpPeers", Scope.Machine, "Routers to tell of load balancers' addresses and a routed virtual one: ADDRESS=AS, separated by commas",
+            c => string.Join(',', c.BgpPeers), (c, v) => c with { BgpPeers = BgpPeer.ParseAll(v) }),
+        new("bgpAS", Scope.Machine, "This machine's autonomous system; 64512 by default", c => c.SpeaksBgp ? $"{c.BgpSystem}" : null, (c, v) => c with { BgpSystem = BgpPeer.ParseSystem(v) }),
 
         new("virtualIP", Scope.Cluster, "Address that always leads to a healthy server", c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = IPAddress.Parse(v) }),
-        new("virtualIPMode", Scope.Cluster, "vrrp: one server of a shared link has it. routed: every healthy server has it on lo, for your routing daemon to announce",
+        new("virtualIPMode", Scope.Cluster, "vrrp: one server of a shared link has it. routed: every healthy server has it on lo, and tells its bgpPeers",
             c => c.VirtualIPIsRouted ? "routed" : "vrrp", (c, v) => c with { VirtualIPIsRouted = IsFirst(v, "routed", "vrrp") }),
         new("controlPlaneEndpoint", Scope.Cluster, "HOST:PORT of a load balancer or DNS name before the servers",
             c => c.ControlPlaneEndpoint, (c, v) => c with { ControlPlaneEndpoint = Checked(v, "HOST:PORT", IsEndpoint) }),

@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 using Trireme.Api;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.VirtualIp;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster;
@@ -52,6 +53,15 @@ public sealed partial record MachineConfig
 
     /// <summary>Whether this machine takes part in VRRP.</summary>
     public bool SpeaksVrrp => IsServer && VirtualIP is not null && !VirtualIPIsRouted;
+
+    /// <summary>Routers that this machine tells by BGP of the addresses that it serves.</summary>
+    public IReadOnlyList<BgpPeer> BgpPeers { get; init; } = [];
+
+    /// <summary>Number of this machine's autonomous system; the first of the private ones (RFC 6996) by default.</summary>
+    public uint BgpSystem { get; init; } = 64512;
+
+    /// <summary>Whether this machine runs a routing daemon.</summary>
+    public bool SpeaksBgp => IsNode && BgpPeers.Count > 0;
 
     /// <summary><c>HOST:PORT</c> of a load balancer or DNS name before the servers; null without one.</summary>
     public string? ControlPlaneEndpoint { get; init; }

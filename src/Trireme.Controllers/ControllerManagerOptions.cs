@@ -25,6 +25,9 @@ public sealed record ControllerManagerOptions
 
     public bool AllocateNodeCidrs { get; init; } = true;
 
+    /// <summary>Address that a healthy server has; Services of type LoadBalancer are reached there when there is no pool. Null without one.</summary>
+    public System.Net.IPAddress? VirtualIP { get; init; }
+
     /// <summary>File with the CA bundle that pods need to trust the API; published in each namespace. Null publishes none.</summary>
     public string? RootCaFile { get; init; }
 

@@ -11,6 +11,7 @@ using Trireme.Controllers.Endpoints;
 using Trireme.Controllers.EndpointSlices;
 using Trireme.Controllers.GarbageCollection;
 using Trireme.Controllers.Jobs;
+using Trireme.Controllers.LoadBalancing;
 using Trireme.Controllers.Namespaces;
 using Trireme.Controllers.NodeIpam;
 using Trireme.Controllers.NodeLifecycle;
@@ -49,6 +50,7 @@ public static class ControllerTable
         ("endpointslice-controller", c => new EndpointSliceController(c)),
         ("endpointslice-mirroring-controller", c => new EndpointSliceMirroringController(c)),
         ("endpoints-controller", c => new EndpointsController(c)),
+        ("service-lb-controller", c => new LoadBalancerController(c)),
         ("garbage-collector-controller", c => new GarbageCollector(c)),
         ("node-ipam-controller", c => c.Options.AllocateNodeCidrs ? new NodeIpamController(c) : null),
         ("node-lifecycle-controller", c => new NodeLifecycleController(c, c.Shared<NodeDisruption>())),

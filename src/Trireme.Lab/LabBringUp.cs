@@ -143,6 +143,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
     [
         .. CommonArguments(lab, machine, images),
         "--virtual-ip", lab.Spec.Addresses.Virtual,
+        "--load-balancer-addresses", lab.Spec.Addresses.Balancers,
         "--pod-cidr", lab.Spec.Addresses.PodRange,
         "--service-cidr", lab.Spec.Addresses.ServiceRange,
         secrets.Argument,

@@ -56,6 +56,9 @@ public readonly record struct LabAddresses(int Index)
     /// <summary>Address that always belongs to a live server.</summary>
     public string Virtual => $"10.99.{Index}.100";
 
+    /// <summary>Addresses for Services of type LoadBalancer.</summary>
+    public string Balancers => $"10.99.{Index}.200-10.99.{Index}.249";
+
     /// <summary>Range of pod addresses; every node has a /24 of it.</summary>
     public string PodRange => $"10.{200 + Index}.0.0/16";
 

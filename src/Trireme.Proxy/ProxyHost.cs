@@ -5,6 +5,7 @@ using Trireme.Client.Informers;
 using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
+using Trireme.Proxy.LoadBalancing;
 
 namespace Trireme.Proxy;
 
@@ -25,6 +26,9 @@ public static class ProxyHost
         var informers = new InformerFactory(client, loggers, time);
         var events = new EventRecorder(client, "kube-proxy", options.NodeName, loggers.CreateLogger<EventRecorder>(), time);
         var proxier = new Proxier(options, informers, new HostTools(loggers.CreateLogger<HostTools>()), events, time, loggers.CreateLogger<Proxier>());
+        using var local = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromMilliseconds(600) };
+        var speaker = new Speaker(
+            options, informers, new HostTools(loggers.CreateLogger<HostTools>()), stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>());
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);
         await using var health = await HealthServer.StartAsync(
@@ -35,6 +39,6 @@ public static class ProxyHost
             loggers,
             time,
             cancellationToken);
-        await Loops.RunTogetherAsync(cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync);
+        await Loops.RunTogetherAsync(cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync, speaker.RunAsync);
     }
 }

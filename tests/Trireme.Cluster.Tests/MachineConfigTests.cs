@@ -1,6 +1,7 @@
 using System.Net;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.VirtualIp;
 using Trireme.Primitives;
 using Trireme.TestKit;
 
@@ -185,7 +186,8 @@ public sealed class MachineConfigTests
     [Fact]
     public void Each_role_runs_its_components()
     {
-        Assert.Equal(MachineComponents.Order, MachineComponents.Of(Config));
+        Assert.Equal(MachineComponents.Order, MachineComponents.Of(Config with { BgpPeers = BgpPeer.ParseAll("192.0.2.1=64513") }));
+        Assert.DoesNotContain(MachineComponents.Bird, MachineComponents.Of(Config));
         Assert.Equal(["containerd", "kubelet", "proxy"], MachineComponents.Of(Config with { Role = MachineRole.Worker }));
     }
 

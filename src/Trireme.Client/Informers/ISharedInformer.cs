@@ -51,6 +51,24 @@ public interface IIndexer<T>
 /// <summary>What to do when an object comes, changes or goes. A missing callback ignores the event.</summary>
 public sealed record ResourceEventHandler<T>(Action<T>? OnAdd = null, Action<T, T>? OnUpdate = null, Action<T>? OnDelete = null);
 
+/// <summary>Handlers for those who look at everything anew when something has changed.</summary>
+public static class ResourceEventHandler
+{
+    /// <summary>Acts on every change of an object that matters, or mattered before it.</summary>
+    public static ResourceEventHandler<T> When<T>(Func<T, bool> matters, Action act)
+    {
+        return new(Look, (before, after) => Look(matters(before) ? before : after), Look);
+
+        void Look(T obj)
+        {
+            if (matters(obj))
+            {
+                act();
+            }
+        }
+    }
+}
+
 /// <summary>One informer per kind, made on first use and run together.</summary>
 public interface IInformerFactory
 {

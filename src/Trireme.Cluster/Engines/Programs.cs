@@ -15,6 +15,8 @@ public sealed record Programs
 
     public string Keepalived { get; init; } = "keepalived";
 
+    public string Bird { get; init; } = "bird";
+
     /// <summary>The variable PATH of containerd, by which it finds the programs that belong to it.</summary>
     public string SearchPath { get; init; } = "";
 
@@ -30,6 +32,7 @@ public sealed record Programs
             Containerd = engines.Find(programs.Containerd) ?? programs.Containerd,
             Etcd = engines.Find(programs.Etcd) ?? programs.Etcd,
             Keepalived = engines.Find(programs.Keepalived) ?? programs.Keepalived,
+            Bird = engines.Find(programs.Bird) ?? programs.Bird,
             EtcdVersion = engines.VersionOf(Engine.Etcd) ?? programs.EtcdVersion,
         };
     }

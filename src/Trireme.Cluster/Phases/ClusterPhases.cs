@@ -42,9 +42,10 @@ internal static class ClusterPhases
     public static Phase Addons() => new(
         "addons",
         "cluster DNS is deployed, and there is a default StorageClass",
-        _ => ["write Deployment, Service and roles of cluster DNS", "write StorageClass local, unless the cluster has had it"],
+        _ => ["write Deployment, Service and roles of cluster DNS", "write StorageClass local, unless the cluster has had it", "write the load balancer's settings, unless there are some"],
         (context, stop) => Task.WhenAll(
             ApplyAsync(context, ClusterDns.Manifests(context.Config), stop),
+            ApiRetry.RunAsync(token => LoadBalancerSettings.EnsureAsync(context.Admin(), context.LoadBalancerAddresses, token), context.Time, stop),
             ApiRetry.RunAsync(token => DefaultStorage.EnsureAsync(context.Admin(), JoinMaterial.Settings, token), context.Time, stop)));
 
     /// <summary>Belongs to the second server: see <see cref="ClusterDns.Budget"/>.</summary>

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
+using Trireme.Api.Balancers;
 using Trireme.Client;
 using Trireme.Client.Configuration;
 using Trireme.Cluster.Balancing;
@@ -47,6 +48,9 @@ public sealed class PhaseContext : IDisposable
 
     /// <summary>Token that was made for joining servers when the authorities were uploaded; null before.</summary>
     public BootstrapToken? ServerToken { get; set; }
+
+    /// <summary>From where Services of type LoadBalancer get addresses, unless the cluster says so already.</summary>
+    public AddressPool LoadBalancerAddresses { get; set; } = AddressPool.Machines;
 
     /// <summary>API servers that the user named to join through.</summary>
     public IReadOnlyList<Uri> Servers { get; init; } = [];

@@ -158,6 +158,11 @@ internal static partial class PreflightPhase
             needed.Add(("keepalived", "keepalived"));
         }
 
+        if (config.SpeaksBgp)
+        {
+            needed.Add(("bird", "bird2"));
+        }
+
         return [.. needed.Where(n => EngineChoice.FindOnPath(n.Program) is null)];
     }
 

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
+using Trireme.Api.Balancers;
 using Trireme.Client;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Phases;
@@ -32,6 +33,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
     [
         ["nft", "delete", "table", "ip", "trireme-proxy"], ["nft", "delete", "table", "arp", NeighbourRules.Table], ["nft", "delete", "table", "ip", StorePortRules.Table],
         ["nft", "delete", "table", "ip", PeerDetours.Table], ["nft", "delete", "table", "ip", "trireme-dns"], ["ip", "route", "del", "local", $"{ClusterDefaults.NodeLocalDns}", "dev", "lo"],
+        ["nft", "delete", "table", "inet", LoadBalancers.FilterTable], ["ip", "route", "flush", "table", LoadBalancers.RouteTable], ["ip", "-6", "route", "flush", "table", LoadBalancers.RouteTable],
         ["ip", "link", "delete", "cni0"], ["ip", "route", "flush", "proto", "84"],
     ];
 

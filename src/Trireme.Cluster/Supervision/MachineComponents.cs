@@ -18,6 +18,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     public const string Kubelet = "kubelet";
     public const string Proxy = "proxy";
     public const string Keepalived = "keepalived";
+    public const string Bird = "bird";
 
     /// <summary>Stands for the proxy's <c>--node-local-dns</c>: during an upgrade or a rollback it may be of a version that would refuse the flag.</summary>
     public const string NodeLocalDnsVariable = "TRIREME_NODE_LOCAL_DNS";
@@ -33,7 +34,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     private const int Important = -5;
 
     /// <summary>All names, in the order in which they are started; they are stopped in the reverse one.</summary>
-    public static IReadOnlyList<string> Order { get; } = [Containerd, Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, Proxy, Keepalived];
+    public static IReadOnlyList<string> Order { get; } = [Containerd, Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, Proxy, Keepalived, Bird];
 
     /// <summary>Names of those that a machine of this configuration runs in the end.</summary>
     public static IReadOnlyList<string> Of(MachineConfig config) => [.. Order.Where(name => name switch
@@ -41,8 +42,13 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         Etcd => config.HoldsStore,
         ApiServer or ControllerManager or Scheduler => config.IsServer,
         Keepalived => config.SpeaksVrrp,
+        Bird => config.SpeaksBgp,
         _ => config.IsNode,
     })];
+
+    /// <summary>Names of those that are to run by now. BIRD comes with the proxy, and comes and goes with its setting.</summary>
+    public static IReadOnlyList<string> Due(MachineConfig config) =>
+        [.. Order.Where(name => name == Bird ? config.SpeaksBgp && config.Components.Contains(Proxy) : config.Components.Contains(name))];
 
     /// <summary>The specification of a component.</summary>
     /// <exception cref="ArgumentException">There is no such component.</exception>
@@ -69,13 +75,14 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 "--state-dir", Path.Combine(directory.Root, "proxy"),
                 .. config.VirtualIP is { } address ? (string[])["--virtual-ip", address.ToString()] : [],
             ],
-            -999),
+            -999) with { Nice = Important },
         Keepalived => new ComponentSpec(name, programs.Keepalived, new KeepalivedConfig(directory, config).Arguments)
         {
             OomScoreAdjust = -999,
             Nice = Urgent,
             RemovedBeforeStart = new KeepalivedConfig(directory, config).PidFiles,
         },
+        Bird => new ComponentSpec(name, programs.Bird, new BirdConfig(directory, config).Arguments) { OomScoreAdjust = -999, Nice = Urgent },
         _ => throw new ArgumentException($"Component {name} is not known"),
     };
 
@@ -212,6 +219,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--cluster-cidr", config.PodCidr,
         "--service-cluster-ip-range", config.ServiceCidr,
         "--allocate-node-cidrs",
+        .. config.VirtualIP is { } address ? (string[])["--virtual-ip", address.ToString()] : [],
         "--root-ca-file", Pki("ca.crt"),
         "--cluster-signing-cert-file", Pki("ca.crt"),
         "--cluster-signing-key-file", Pki("ca.key"),

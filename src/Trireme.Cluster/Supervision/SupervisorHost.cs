@@ -359,7 +359,14 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     private void StartUnits()
     {
         var components = new MachineComponents(_directory, _config, _endpoints.Known, _programs);
-        foreach (var name in _config.Components.Where(n => !_units.ContainsKey(n)))
+
+        // One that an earlier supervisor started goes on, and reads its file anew.
+        if (_config.SpeaksBgp && new BirdConfig(_directory, _config).Write())
+        {
+            ProcessLauncher.Recall(_directory.PidFileOf(MachineComponents.Bird))?.Send(Signal.Hangup);
+        }
+
+        foreach (var name in MachineComponents.Due(_config).Where(n => !_units.ContainsKey(n)))
         {
             var unit = new ComponentUnit(components.Spec(name), _directory, _time, _logger);
             _units[name] = (unit, _loops.KeepAsync(name, unit.RunAsync, _leave.Token));
@@ -386,7 +393,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     }
 
     private IEnumerable<ComponentUnit> Units() =>
-        MachineComponents.Order.Where(_config.Components.Contains).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
+        MachineComponents.Due(_config).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
 
     private async Task RotateLogsAsync(CancellationToken cancellationToken)
     {

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Client;
 using Trireme.Client.LeaderElection;
 using Trireme.Cluster.Balancing;
+using Trireme.Component.Links;
 
 namespace Trireme.Cluster.VirtualIp;
 
@@ -68,7 +69,8 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
             {
                 if (Holding() is { } device)
                 {
-                    GratuitousArp.Send(device, virtualIP);
+                    using var socket = LinkSocket.Open(device.GetIPProperties().GetIPv4Properties().Index, NeighbourFrames.Arp);
+                    await socket.SendAsync(NeighbourFrames.Announcement(device.GetPhysicalAddress().GetAddressBytes(), virtualIP), CancellationToken.None);
                 }
             }
             catch (Exception e) when (e is SocketException or NetworkInformationException)

@@ -1,3 +1,4 @@
+using Trireme.Api.Balancers;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Batch.V1;
 using Trireme.Api.Models.Core.V1;
@@ -30,8 +31,9 @@ internal sealed class UnattendedController : IController
         _events = context.EventRecorder(Name);
         Say<NetworkPolicy>("NotEnforced", _ => "Trireme's pod network does not enforce network policies yet: unless you have installed something that does, all traffic is allowed");
         Say<Pod>("NotAllocated", p => p.Spec?.ResourceClaims is null or [] ? null : "Trireme does not allocate resource claims yet: the pod gets none of the devices that it claims");
-        Say<Service>("NoLoadBalancer", s => s.Spec?.Type != "LoadBalancer" || s.Status?.LoadBalancer?.Ingress?.Count > 0 || IsNew(s) ? null
-            : "No load balancer has given this Service an address, and Trireme brings none yet: install one, or use the Service's node ports");
+        Say<Service>("NoLoadBalancer", s => s.Spec?.Type != "LoadBalancer" || s.Status?.LoadBalancer?.Ingress?.Count > 0 || s.Assignment() is not null || IsNew(s) ? null
+            : s.Spec.LoadBalancerClass is not (null or LoadBalancers.Class) ? $"No load balancer \"{s.Spec.LoadBalancerClass}\" has given this Service an address: see that it runs"
+            : $"No load balancer has given this Service an address. Trireme's own does when the ConfigMap kube-system/{LoadBalancers.Settings} names {LoadBalancers.AddressesKey}");
         Say<Ingress>("NoIngressController", i => i.Status?.LoadBalancer?.Ingress?.Count > 0 || IsNew(i) ? null
             : "No ingress controller has given this Ingress an address, and Trireme brings none yet");
         Say<Job>("NoController", j => JobController.IsOurs(j) || j.Status?.StartTime is not null || j.Status?.Conditions?.Count > 0 || IsNew(j) ? null

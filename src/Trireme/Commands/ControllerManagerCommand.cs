@@ -43,6 +43,9 @@ internal static class ControllerManagerCommand
         DefaultValueFactory = _ => s_defaults.NodeCidrMaskSize,
     };
 
+    private static readonly Option<IPAddress> s_virtualIP = ComponentFlags.Address(
+        "--virtual-ip", "Address that always belongs to a healthy server: without a pool, Services of type LoadBalancer are reached there");
+
     private static readonly Option<string?> s_rootCaFile = new("--root-ca-file")
     {
         Description = "CA bundle that is published to pods in the ConfigMap kube-root-ca.crt of each namespace",
@@ -133,7 +136,7 @@ internal static class ControllerManagerCommand
     {
         var command = new Command("controller-manager", "Runs the control loops")
         {
-            s_kubeconfigFlag, s_controllers, s_clusterCidr,
+            s_kubeconfigFlag, s_controllers, s_virtualIP, s_clusterCidr,
             s_serviceRange, s_allocateNodeCidrs, s_nodeCidrMaskSize, s_rootCaFile, s_signingCertFile, s_signingKeyFile, s_signingDuration, s_apiServerCertFile,
             s_serviceAccountKeyFile, s_nodeGrace, s_nodePeriod, s_podGcThreshold, s_autoscalerPeriod, s_autoscalerStabilization, s_autoscalerCpuInitialization,
             s_autoscalerReadinessDelay, s_autoscalerTolerance, s_bindAddress, s_securePort, s_verbosity,
@@ -157,6 +160,7 @@ internal static class ControllerManagerCommand
         ServiceClusterIpRange = result.GetValue(s_serviceRange)!,
         AllocateNodeCidrs = result.GetValue(s_allocateNodeCidrs),
         NodeCidrMaskSize = result.GetValue(s_nodeCidrMaskSize),
+        VirtualIP = result.GetValue(s_virtualIP),
         RootCaFile = result.GetValue(s_rootCaFile),
         ClusterSigningCertFile = result.GetValue(s_signingCertFile),
         ClusterSigningKeyFile = result.GetValue(s_signingKeyFile),

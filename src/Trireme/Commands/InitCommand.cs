@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Trireme.Api;
+using Trireme.Api.Balancers;
 using Trireme.Cluster;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Phases;
@@ -25,9 +26,15 @@ internal static class InitCommand
         var virtualIP = ComponentFlags.Address("--virtual-ip", "Address that always belongs to a healthy server, held by keepalived");
         var podCidr = new Option<string?>("--pod-cidr") { Description = $"Range of pod addresses [default: {ClusterDefaults.PodRange}]" };
         var serviceCidr = new Option<string?>("--service-cidr") { Description = $"Range of service addresses [default: {ClusterDefaults.ServiceRange}]" };
+        var pool = new Option<string>("--load-balancer-addresses")
+        {
+            Description = $"Addresses for Services of type LoadBalancer: free ones such as 192.0.2.10-192.0.2.19, {AddressPool.Machines} for the machines' own, or {AddressPool.None}",
+            HelpName = "POOL",
+            DefaultValueFactory = _ => $"{AddressPool.Machines}",
+        };
         var token = MachineOptions.Token("Token by which machines join; made when not given");
         var key = MachineOptions.CertificateKey("Key that encrypts the certificate authorities for joining servers; made when not given");
-        Array.ForEach<Option>([endpoint, virtualIP, podCidr, serviceCidr, token, key], command.Add);
+        Array.ForEach<Option>([endpoint, virtualIP, podCidr, serviceCidr, pool, token, key], command.Add);
         return flags.AddTo(command).Runs(async (parsed, cancellationToken) =>
         {
             var given = flags.Wanted(parsed, MachineRole.Server);
@@ -39,9 +46,10 @@ internal static class InitCommand
                 ServiceCidr = Range(parsed.GetValue(serviceCidr) ?? given.ServiceCidr, "--service-cidr"),
                 CreatedCluster = true,
             };
+            var addresses = Pool(parsed.GetRequiredValue(pool));
             using var loggers = flags.Loggers(parsed);
             using var context = flags.Context(parsed, MachineSetup.ForInit(flags.Directory(parsed), wanted), loggers);
-            (context.Token, context.CertificateKey) = (parsed.GetValue(token), parsed.GetValue(key));
+            (context.Token, context.CertificateKey, context.LoadBalancerAddresses) = (parsed.GetValue(token), parsed.GetValue(key), addresses);
             await choose(parsed, context.Config, stages => PhaseRunner.RunAsync(stages, context, flags.IsDryRun(parsed), cancellationToken));
             if (!flags.IsDryRun(parsed))
             {
@@ -74,6 +82,18 @@ internal static class InitCommand
 
     private static string Range(string text, string option) =>
         MachineConfig.IsRange(text) ? text : throw new UsageException($"{option} {text} is no address range: want for example 10.96.0.0/16");
+
+    private static AddressPool Pool(string text)
+    {
+        try
+        {
+            return AddressPool.Parse(text);
+        }
+        catch (FormatException e)
+        {
+            throw new UsageException($"--load-balancer-addresses: {e.Message}");
+        }
+    }
 
     private static string? Endpoint(string? text) => text is null || MachineConfig.IsEndpoint(text)
         ? text

@@ -1,0 +1,128 @@
+using System.Net;
+using System.Net.Sockets;
+using Trireme.Api.Balancers;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Validation;
+
+namespace Trireme.Controllers.LoadBalancing;
+
+/// <summary>What a Service gets.</summary>
+/// <param name="Service">The Service as it is.</param>
+/// <param name="Addresses">Its addresses from now on.</param>
+/// <param name="Reason">Where they are from, or why there are none; null when the Service is no business of ours any more.</param>
+/// <param name="Message">The same for people.</param>
+internal sealed record Grant(Service Service, IReadOnlyList<IPAddress> Addresses, string? Reason, string Message = "")
+{
+    /// <summary>Whether the Service does not say so yet.</summary>
+    public bool IsNews => Service.Assignment() is var said && (said?.Reason != Reason || (said?.Message ?? "") != Message || !Service.BalancerAddresses().SequenceEqual(Addresses));
+}
+
+/// <summary>Which Service has which addresses. Pure.</summary>
+/// <param name="pool">From where they come.</param>
+/// <param name="nodes">All nodes.</param>
+/// <param name="virtualIP">Address that a healthy server has; null without one.</param>
+/// <param name="nodesServing">Names of the nodes that have endpoints of a Service.</param>
+internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, IPAddress? virtualIP, Func<Service, IReadOnlySet<string>> nodesServing)
+{
+    /// <summary>Machines that a Service names at most: every node has a rule for each, and no client tries more.</summary>
+    private const int MaxMachines = 8;
+
+    /// <summary>Decides for all Services that are ours or have been. Where two want the same, he who has it keeps it; else the older one gets it.</summary>
+    public IReadOnlyList<Grant> For(IReadOnlyCollection<Service> services)
+    {
+        var ours = services.Where(IsOurs).OrderBy(s => s.Assignment()?.Status != "True").ThenBy(s => s.Metadata.CreationTimestamp).ThenBy(NameOf, StringComparer.Ordinal).ToList();
+        var others = services.Where(s => !IsOurs(s)).ToList();
+        return [.. others.Where(s => s.Assignment() is not null).Select(s => new Grant(s, [], null)), .. pool == AddressPool.Machines ? OfMachines(ours) : OfPool(ours, others)];
+    }
+
+    private bool IsOurs(Service service) => pool != AddressPool.None && service.Spec is { Type: "LoadBalancer", LoadBalancerClass: null or LoadBalancers.Class }
+        && (service.Assignment() is not null || service.Status?.LoadBalancer?.Ingress is null or []);
+
+    private IEnumerable<Grant> OfPool(List<Service> ours, List<Service> others)
+    {
+        var taken = new Dictionary<IPAddress, string>();
+        foreach (var address in nodes.SelectMany(AddressesOf).Concat(virtualIP is null ? [] : [virtualIP]))
+        {
+            taken[address] = "a machine";
+        }
+
+        foreach (var (service, address) in others.Where(s => s.Assignment() is null).SelectMany(s => s.BalancerAddresses().Select(a => (s, a))))
+        {
+            taken[address] = "service " + NameOf(service);
+        }
+
+        // First what is kept, then what is asked for by name, then the rest: so nobody is given what another has or wants.
+        var given = ours.ToDictionary(s => s, _ => new List<IPAddress>());
+        ours.ForEach(service => Give(service, family => service.BalancerAddresses().Where(a => WishOf(service, family)?.Equals(a) != false)));
+        ours.ForEach(service => Give(service, family => WishOf(service, family) is { } wish ? [wish] : []));
+        ours.ForEach(service => Give(service, family => WishOf(service, family) is null ? pool.Of(family) : []));
+        return ours.Select(service => Objection(service) is { } objection ? new Grant(service, [], "AddressUnavailable", objection)
+            : new Grant(
+                service,
+                [.. given[service].OrderBy(a => FamiliesOf(service).IndexOf(a.AddressFamily))],
+                given[service].Count > 0 ? LoadBalancers.FromPool : "PoolExhausted",
+                string.Join("; ", FamiliesOf(service).Except(given[service].Select(a => a.AddressFamily)).Select(f => $"The pool has no free {NameOf(f)} address"))));
+
+        void Give(Service service, Func<AddressFamily, IEnumerable<IPAddress>> candidates)
+        {
+            foreach (var family in FamiliesOf(service).Where(f => !given[service].Exists(a => a.AddressFamily == f)))
+            {
+                if (candidates(family).FirstOrDefault(a => a.AddressFamily == family && !taken.ContainsKey(a) && pool.Contains(a)) is { } address)
+                {
+                    taken[address] = "service " + NameOf(service);
+                    given[service].Add(address);
+                }
+            }
+        }
+
+        string? Objection(Service service) => service.Spec!.LoadBalancerIP is not { Length: > 0 } text ? null
+            : !AddressRules.TryParse(text, out var wish) || !FamiliesOf(service).Contains(wish.AddressFamily) ? "loadBalancerIP is no address of the Service's families"
+            : given[service].Contains(wish) ? null
+            : pool.Contains(wish) ? $"loadBalancerIP {wish} belongs to {taken[wish]}"
+            : $"loadBalancerIP {wish} is not in the pool";
+    }
+
+    private IEnumerable<Grant> OfMachines(List<Service> ours)
+    {
+        var entrances = LoadBalancers.Entrances(nodes).OrderBy(n => n.Metadata.CreationTimestamp).ThenBy(n => n.Metadata.Name, StringComparer.Ordinal).ToList();
+        var owners = new Dictionary<(int Port, string? Protocol), Service>();
+
+        // One that is without endpoints for a moment has no addresses then, and must not lose its ports by that.
+        foreach (var service in ours.OrderBy(s => s.Assignment()?.Reason is null or "PortTaken"))
+        {
+            var ports = (service.Spec!.Ports ?? []).ConvertAll(p => (p.Port, p.Protocol));
+            if (ports.Find(owners.ContainsKey) is { Port: > 0 } port)
+            {
+                yield return new Grant(service, [], "PortTaken", $"Port {port.Port} of the machines belongs to service {NameOf(owners[port])}: with a pool each Service has an address of its own");
+                continue;
+            }
+
+            ports.ForEach(p => owners[p] = service);
+            var serving = service.Spec.ExternalTrafficPolicy == "Local" ? nodesServing(service) : null;
+
+            // Whichever server has the virtual address must be able to serve.
+            IEnumerable<IPAddress> all =
+            [
+                .. virtualIP is not null && (serving is null || service.LeadsToIngress()) ? [virtualIP] : Array.Empty<IPAddress>(),
+                .. entrances.Where(n => serving?.Contains(n.Metadata.Name!) != false).Take(MaxMachines).SelectMany(AddressesOf),
+            ];
+            List<IPAddress> addresses = [.. all.Distinct().Where(a => FamiliesOf(service).Contains(a.AddressFamily) && WishOf(service, a.AddressFamily)?.Equals(a) != false)];
+            yield return service.Spec.LoadBalancerIP is { Length: > 0 } text && !(AddressRules.TryParse(text, out var wish) && addresses.Contains(wish))
+                    ? new Grant(service, [], "AddressUnavailable", "loadBalancerIP is no address of a machine that can serve, and there is no pool")
+                : addresses.Count == 0 ? new Grant(service, [], "NoMachines", "No machine can serve it: with externalTrafficPolicy Local that takes a ready endpoint")
+                : new Grant(service, addresses, "OfMachines");
+        }
+    }
+
+    private static IPAddress? WishOf(Service service, AddressFamily family) => AddressRules.TryParse(service.Spec!.LoadBalancerIP, out var wish) && wish.AddressFamily == family ? wish : null;
+
+    private static List<AddressFamily> FamiliesOf(Service service) =>
+        service.Spec!.IpFamilies is { Count: > 0 } names ? names.ConvertAll(n => n == "IPv6" ? AddressFamily.InterNetworkV6 : AddressFamily.InterNetwork) : [AddressFamily.InterNetwork];
+
+    private static IEnumerable<IPAddress> AddressesOf(Node node) => (node.Status?.Addresses ?? []).Where(a => a.Type is "InternalIP" or "ExternalIP")
+        .Select(a => AddressRules.TryParse(a.Address, out var address) && AddressRules.IsGlobalUnicast(address) ? address : null).OfType<IPAddress>().Take(4);
+
+    private static string NameOf(AddressFamily family) => family == AddressFamily.InterNetwork ? "IPv4" : "IPv6";
+
+    private static string NameOf(Service service) => $"{service.Metadata.Namespace}/{service.Metadata.Name}";
+}

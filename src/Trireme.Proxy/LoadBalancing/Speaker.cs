@@ -1,0 +1,202 @@
+using System.Net;
+using System.Net.NetworkInformation;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Trireme.Api;
+using Trireme.Api.Balancers;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Discovery.V1;
+using Trireme.Client.Events;
+using Trireme.Client.Informers;
+using Trireme.Component.Lifetime;
+
+namespace Trireme.Proxy.LoadBalancing;
+
+/// <summary>Draws traffic for the addresses of the pool to this machine, while it can serve them: from neighbours by a <see cref="LinkSpeaker"/>, from routers by <see cref="OfferedRoutes"/>.</summary>
+/// <param name="options">The node.</param>
+/// <param name="informers">The API.</param>
+/// <param name="host">The kernel's routes and rules.</param>
+/// <param name="askIngress">Whether the ingress proxy of this machine is ready; null when it does not say in time.</param>
+/// <param name="events">Where Services are told who holds their address.</param>
+/// <param name="time">Clock.</param>
+/// <param name="logger">Log.</param>
+public sealed class Speaker(
+    ProxyOptions options, IInformerFactory informers, IHostTools host, Func<CancellationToken, Task<bool?>> askIngress, IEventRecorder events, TimeProvider time, ILogger<Speaker> logger)
+{
+    private static readonly TimeSpan s_period = TimeSpan.FromMilliseconds(200);
+
+    // Interfaces come and go, and other programs flush rules and routes.
+    private static readonly TimeSpan s_checkPeriod = TimeSpan.FromSeconds(15);
+
+    private readonly ISharedInformer<Service> _services = informers.For<Service>();
+    private readonly ISharedInformer<EndpointSlice> _slices = informers.For<EndpointSlice>();
+    private readonly ISharedInformer<Node> _nodes = informers.For<Node>();
+    private readonly SavedOffers _saved = new(options.StateFolder, time);
+    private readonly Dictionary<Link, LinkSpeaker> _speakers = [];
+    private readonly HashSet<IPAddress> _apart = [];
+    private Dictionary<IPAddress, Service> _owners = [];
+    private HashSet<IPAddress> _held = [];
+    private IReadOnlyList<Offer> _offers = [];
+    private IReadOnlyList<Offer> _applied = [];
+    private IReadOnlyList<Claim> _resumed = [];
+    private long _checked;
+    private int _ingressMisses;
+    private int _changed;
+
+    /// <summary>Runs until cancelled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        _services.AddEventHandler(When<Service>(Offer.IsPooled));
+        _nodes.AddEventHandler(When<Node>(_ => true));
+        _slices.AddEventHandler(When<EndpointSlice>(slice => slice.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.ServiceName) is { } name
+            && _services.Indexer.Get(slice.Metadata.Namespace, name) is { } service && Offer.IsPooled(service)));
+        OnDisk(() => (_offers, _resumed) = (_saved.ReadOffers(), _saved.ReadHeld()));
+        try
+        {
+            await RoundAsync(cancellationToken);
+            await Loops.EveryAsync(s_period, time, RoundAsync, cancellationToken);
+        }
+        finally
+        {
+            await Task.WhenAll(_speakers.Values.Select(StopAsync));
+            if (_speakers.Count > 0)
+            {
+                OnDisk(() => _saved.Write(_speakers.Values.SelectMany(s => s.Held)));
+            }
+        }
+    }
+
+    /// <summary>Asks the ingress proxy of this machine.</summary>
+    public static async Task<bool?> AskIngressAsync(HttpClient http, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using var answer = await http.GetAsync(new UriBuilder(Uri.UriSchemeHttp, $"{IPAddress.Loopback}", Ports.IngressHealthz, "readyz").Uri, cancellationToken);
+            return answer.IsSuccessStatusCode;
+        }
+        catch (HttpRequestException)
+        {
+            return false;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    private async Task RoundAsync(CancellationToken cancellationToken)
+    {
+        var before = _offers;
+        if (_services.HasSynced && _slices.HasSynced && _nodes.HasSynced && Interlocked.Exchange(ref _changed, 0) == 1)
+        {
+            var offers = Offer.Of(_services.Indexer.List(), _slices.Indexer.List(), _nodes.Indexer.List(), options.NodeName);
+            (_offers, _owners) = ([.. offers.Select(o => o.Offer)], offers.ToDictionary(o => o.Offer.Address, o => o.Service));
+        }
+
+        if (_offers.Count + before.Count == 0)
+        {
+            return;
+        }
+
+        // One late answer moves nothing.
+        _ingressMisses = !_offers.Any(o => o is { NeedsIngress: true, Rank: not null }) ? 0 : await askIngress(cancellationToken) switch
+        {
+            true => 0,
+            null => Math.Min(_ingressMisses + 1, 2),
+            false => 2,
+        };
+        IReadOnlyList<Offer> wanted = _ingressMisses < 2 ? _offers : [.. _offers.Select(o => o.NeedsIngress ? o with { Rank = null } : o)];
+        if (!wanted.SequenceEqual(_applied) || time.GetElapsedTime(_checked) > s_checkPeriod || _speakers.Values.Any(s => s.HasEnded))
+        {
+            await SpeakAsync(wanted);
+            await TellKernelAsync(wanted, before, cancellationToken);
+            (_applied, _checked) = (wanted, time.GetTimestamp());
+        }
+
+        if (!_offers.SequenceEqual(before))
+        {
+            OnDisk(() => _saved.Write(_offers));
+        }
+
+        var held = _speakers.Values.SelectMany(s => s.Held).Select(c => c.Address).Where(_owners.ContainsKey).ToHashSet();
+        foreach (var address in held.Except(_held))
+        {
+            events.Event(_owners[address], "Normal", "AddressHeld", $"Node {options.NodeName} answers for {address}");
+        }
+
+        _held = held;
+    }
+
+    private async Task SpeakAsync(IReadOnlyList<Offer> offers)
+    {
+        try
+        {
+            var networks = Link.All();
+            var byLink = offers.ToLookup(o => networks.FirstOrDefault(n => n.Network.Contains(o.Address)).Link);
+            foreach (var (link, speaker) in _speakers.Where(s => s.Value.HasEnded || !byLink.Contains(s.Key)).ToList())
+            {
+                _speakers.Remove(link);
+                await StopAsync(speaker);
+            }
+
+            foreach (var group in byLink.Where(g => g.Key is not null))
+            {
+                (_speakers.GetValueOrDefault(group.Key) ?? (_speakers[group.Key] = new LinkSpeaker(group.Key, [.. group], _resumed, time, logger))).Follow([.. group]);
+            }
+
+            _apart.IntersectWith(offers.Select(o => o.Address));
+            foreach (var address in byLink[null!].Where(o => o.Rank == 0 && _owners.ContainsKey(o.Address)).Select(o => o.Address).Where(_apart.Add))
+            {
+                events.Event(_owners[address], "Normal", "AddressNotOnLink", $"{address} is in no network of node {options.NodeName}: it is reached there only if a router leads to it, as by bgpPeers");
+            }
+        }
+        catch (Exception e) when (e is SocketException or NetworkInformationException)
+        {
+            logger.LogWarning("Neighbours are not told of load balancers' addresses, will retry: {Reason}", e.Message);
+        }
+
+        _resumed = [];
+    }
+
+    private async Task TellKernelAsync(IReadOnlyList<Offer> offers, IReadOnlyList<Offer> before, CancellationToken cancellationToken)
+    {
+        var served = offers.Where(o => o.Rank is not null).Select(o => o.Address).ToList();
+        if (OfferedRoutes.Batch("del", offers.Concat(before).Select(o => o.Address).Except(served)) is { Length: > 0 } removals)
+        {
+            // Removing what is not there fails, and is as good.
+            await host.ApplyRoutesAsync(removals, cancellationToken);
+        }
+
+        var complaint = await host.ApplyRulesAsync(OfferedRoutes.Script([.. offers.Select(o => o.Address)]), cancellationToken);
+        if (((served.Count > 0 ? await host.ApplyRoutesAsync(OfferedRoutes.Batch("replace", served), cancellationToken) : null) ?? complaint) is { } reason)
+        {
+            logger.LogWarning("Routing table {Table} or the rules for load balancers' addresses are not as they should be, will retry: {Reason}", LoadBalancers.RouteTable, reason);
+        }
+    }
+
+    private async Task StopAsync(LinkSpeaker speaker)
+    {
+        try
+        {
+            await speaker.StopAsync();
+        }
+        catch (SocketException e)
+        {
+            logger.LogWarning("A link was lost: {Reason}", e.Message);
+        }
+    }
+
+    private void OnDisk(Action action)
+    {
+        try
+        {
+            action();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            logger.LogWarning("Load balancers' addresses will not be known after a start without an API server: {Reason}", e.Message);
+        }
+    }
+
+    private ResourceEventHandler<T> When<T>(Func<T, bool> matters) => ResourceEventHandler.When(matters, () => Volatile.Write(ref _changed, 1));
+}

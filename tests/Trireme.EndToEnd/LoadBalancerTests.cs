@@ -1,0 +1,63 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
+
+namespace Trireme.EndToEnd;
+
+/// <summary>The host is a client on the lab's link: its table of neighbours says which machine holds an address.</summary>
+public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
+{
+    [Fact]
+    public async Task The_address_of_a_load_balancer_leaves_a_machine_that_hangs_or_is_cut_off_and_is_held_once_afterwards()
+    {
+        await lab.AskAsync(["apply", "-f", "-"], """
+            {"apiVersion":"apps/v1","kind":"DaemonSet","metadata":{"name":"front"},"spec":{"selector":{"matchLabels":{"app":"front"}},"template":{"metadata":{"labels":{"app":"front"}},
+            "spec":{"terminationGracePeriodSeconds":1,"containers":[{"name":"c","image":"localhost/trireme:dev","args":["demo","--port","8080"]}]}}}}
+            """);
+        await lab.KubectlAsync("rollout", "status", "daemonset/front", "--timeout=120s");
+        await lab.AskAsync(["apply", "-f", "-"], """
+            {"apiVersion":"v1","kind":"Service","metadata":{"name":"front"},"spec":{"type":"LoadBalancer","externalTrafficPolicy":"Local","selector":{"app":"front"},"ports":[{"port":80,"targetPort":8080}]}}
+            """);
+        await lab.KubectlAsync("wait", "service/front", "--for=condition=trireme.dev/AddressAssigned", "--timeout=60s");
+        var address = IPAddress.Parse(await lab.KubectlAsync("get", "service", "front", "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}"));
+        using var http = new HttpClient(new SocketsHttpHandler { PooledConnectionLifetime = TimeSpan.Zero, UseProxy = false }) { Timeout = TimeSpan.FromSeconds(2) };
+        await ServedAsync();
+
+        using var other = new TcpClient();
+        Assert.Equal(SocketError.ConnectionRefused, (await Assert.ThrowsAsync<SocketException>(() => other.ConnectAsync(address, 6443))).SocketErrorCode);
+
+        foreach (var (fault, mend, component) in new (string, string, string[])[] { ("stop", "cont", ["proxy"]), ("cut", "heal", []) })
+        {
+            var holder = Holder()!;
+            await LabFixture.LabAsync([fault, holder, .. component]);
+            var clock = Stopwatch.StartNew();
+            await TestKit.Eventually.HoldsAsync(() => Holder() is { } now && now != holder, "another machine holds the address");
+            output.WriteLine($"{fault} {holder} {string.Concat(component)}: another machine had the address after {clock.Elapsed.TotalSeconds:0.00} s");
+            await ServedAsync();
+            await LabFixture.LabAsync([mend, holder, .. component]);
+            await LabFixture.EventuallyAsync("one machine holds the address, the one that the client knows", TimeSpan.FromMinutes(1), async () =>
+            {
+                var holders = (await Attacks.LabMachineFiles.AllAsync()).Where(Holds).Select(m => m.Name).ToList();
+                return (holders.SequenceEqual([Holder()]), $"{string.Join(' ', holders)}; the client knows {Holder()}");
+            });
+        }
+
+        await lab.AskAsync(["delete", "daemonset/front", "service/front", "--ignore-not-found"]);
+        await LabFaults.WholeAsync();
+
+        // The last byte of a lab machine's hardware address is its number.
+        string? Holder() => File.ReadLines("/proc/net/arp").Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries)).FirstOrDefault(row => row[0] == $"{address}")
+            is [_, _, not "0x0", var hardware, ..] ? $"server-{int.Parse(hardware[^2..], NumberStyles.HexNumber, CultureInfo.InvariantCulture)}" : null;
+
+        bool Holds(Attacks.LabMachineFiles machine) => File.ReadLines(machine["logs/proxy.log"]).LastOrDefault(line => line.Contains("this machine holds", StringComparison.Ordinal))
+            ?.Contains($"{address}", StringComparison.Ordinal) == true;
+
+        Task ServedAsync() => LabFixture.EventuallyAsync("the Service answers", TimeSpan.FromMinutes(1), async () =>
+        {
+            var asking = http.GetStringAsync(new Uri($"http://{address}/"));
+            await ((Task)asking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return (asking.IsCompletedSuccessfully, asking.Exception?.Message ?? "no answer");
+        });
+    }
+}
