@@ -2,10 +2,11 @@ using System.Text.RegularExpressions;
 
 namespace Trireme.EndToEnd;
 
-/// <summary>The virtual address by routing: on each server BIRD, with the lines of docs/operations.md. The witness's machine is the router, and the clients' too.</summary>
+/// <summary>The virtual address and a load balancer's by BGP. The witness's machine is the router, and the clients' too.</summary>
 public class RoutingTests
 {
     private const string Router = "witness-1";
+    private const string Pool = "198.51.100.10";
 
     private static readonly string[] s_servers = ["server-1", "server-2"];
 
@@ -14,54 +15,56 @@ public class RoutingTests
     {
         await using var lab = await OwnLab.UpAsync("e2e-routed", "--servers", "2", "--witness");
         var address = new Uri(await lab.KubectlAsync("config", "view", "--minify", "-o", "jsonpath={.clusters[0].cluster.server}")).Host;
-        var page = await File.ReadAllLinesAsync(Path.Combine(Repository.Root, "docs", "operations.md"));
-        var told = string.Join('\n', page.Where(line => Regex.IsMatch(line, "^ +protocol ")))
-            .Replace("198.51.100.10", address, StringComparison.Ordinal).Replace("192.0.2.1 ", lab.AddressOf(Router) + " ", StringComparison.Ordinal);
+        await lab.KubectlAsync("-n", "kube-system", "patch", "configmap", "trireme-load-balancer", "-p", $$$"""{"data":{"addresses":"{{{Pool}}}"}}""");
+        await lab.KubectlAsync("-n", "kube-system", "expose", "deployment", "coredns", "--name=names", "--type=LoadBalancer", "--port=53");
 
         // All are off for the new setting, and the witness does not come back whole.
         await Task.WhenAll(s_servers.Append(Router).Select(machine => lab.LabAsync("poweroff", machine)));
         await File.WriteAllBytesAsync(lab.PathOn(Router, "etcd/member/snap/db"), [.. Enumerable.Repeat((byte)0x55, 1 << 16)]);
         Array.ForEach(s_servers, server => lab.Set(server, "virtualIPMode", "routed"));
+        Array.ForEach(s_servers, server => lab.Set(server, "bgpPeers", $"{lab.AddressOf(Router)}=64513"));
         await Task.WhenAll(s_servers.Append(Router).Select(machine => lab.LabAsync("poweron", machine)));
 
         // All machines share the processors: BFD is given more patience than a router would need.
-        await Task.WhenAll(s_servers.Select(server => BirdAsync(server, told)).Append(BirdAsync(Router, $$"""
+        var config = lab.PathOn(Router, "../bird.conf");
+        await File.WriteAllTextAsync(config, $$"""
             protocol device {}
             protocol bfd { interface "eth0" { interval 600 ms; }; }
             protocol kernel { merge paths; ipv4 { export all; }; }
             template bgp server { local as 64513; bfd; error wait time 1, 2; ipv4 { import all; export none; }; }
             {{string.Concat(s_servers.Select(server => $"protocol bgp from server {{ neighbor {lab.AddressOf(server)} as 64512; }}\n"))}}
-            """)));
-        await LeadsToAsync(s_servers);
+            """);
+        (await lab.ExecAsync(Router, "/usr/sbin/bird", "-c", config, "-s", config + ".ctl")).Succeeded("bird");
+        await ApiIsAtAsync(s_servers);
+        await ServiceIsAtAsync(s_servers);
         await lab.AwaitAsync(voters: 3, servers: 2);
         Assert.NotEmpty(Directory.GetDirectories(lab.PathOn(Router, "former")));
 
         await lab.LabAsync("stop", "server-1", "supervisor");
-        await LeadsToAsync("server-2");
+        await ApiIsAtAsync("server-2");
         await lab.LabAsync("cont", "server-1", "supervisor");
-        await LeadsToAsync(s_servers);
+        await ApiIsAtAsync(s_servers);
 
         // It dies without a word, and BGP alone would wait for four minutes.
         await lab.LabAsync("cut", "server-2");
-        await LeadsToAsync("server-1");
+        await ApiIsAtAsync("server-1");
+        await ServiceIsAtAsync("server-1");
 
-        async Task BirdAsync(string machine, string config)
-        {
-            var file = lab.PathOn(machine, "../bird.conf");
-            await File.WriteAllTextAsync(file, config);
-            (await lab.ExecAsync(machine, "/usr/sbin/bird", "-c", file, "-s", file + ".ctl")).Succeeded("bird");
-        }
+        Task ApiIsAtAsync(params string[] servers) => LeadsToAsync(
+            address, servers, "kubectl", "--kubeconfig", lab.Kubeconfig, "--request-timeout=3s", "annotate", "namespace", "default", $"by={string.Join(',', servers)}", "--overwrite");
 
-        Task LeadsToAsync(params string[] servers) => LabFixture.EventuallyAsync($"the router leads to {string.Join(" and ", servers)}", TimeSpan.FromMinutes(2), async () =>
+        Task ServiceIsAtAsync(params string[] servers) => LeadsToAsync(Pool, servers, "timeout", "1", "bash", "-c", $"< /dev/tcp/{Pool}/53");
+
+        Task LeadsToAsync(string target, string[] servers, params string[] use) => LabFixture.EventuallyAsync($"{target} is at {string.Join(" and ", servers)}", TimeSpan.FromMinutes(2), async () =>
         {
-            var route = (await lab.ExecAsync(Router, "ip", "route", "show", address)).Output;
+            var route = (await lab.ExecAsync(Router, "ip", "route", "show", target)).Output;
             if (!Regex.Matches(route, @"via (\S+)").Select(m => m.Groups[1].Value).Order().SequenceEqual(servers.Select(lab.AddressOf)))
             {
                 return (false, route);
             }
 
-            var written = await lab.ExecAsync(Router, "kubectl", "--kubeconfig", lab.Kubeconfig, "--request-timeout=3s", "annotate", "namespace", "default", $"by={string.Join(',', servers)}", "--overwrite");
-            return (written.ExitCode == 0, written.ToString());
+            var used = await lab.ExecAsync(Router, use);
+            return (used.ExitCode == 0, used.ToString());
         });
     }
 }
