@@ -29,4 +29,10 @@ public static class Ports
 
     /// <summary>Health and metrics of the ingress proxy, on loopback.</summary>
     public const int IngressHealthz = 10254;
+
+    /// <summary>What no Service may take on a machine's address: the cluster's own ports, those of kube-proxy's metrics, of BGP and BFD, and that of SSH, by which a machine is mended.</summary>
+    public static IReadOnlySet<int> OfMachines { get; } = new HashSet<int>
+    {
+        22, 179, 3784, 10249, EtcdClient, EtcdPeer, EtcdMetrics, ApiServer, Programs, Search, Kubelet, KubeletHealthz, ProxyHealthz, ControllerManager, Scheduler,
+    };
 }

@@ -186,8 +186,8 @@ public sealed class MachineConfigTests
     [Fact]
     public void Each_role_runs_its_components()
     {
-        Assert.Equal(MachineComponents.Order, MachineComponents.Of(Config with { BgpPeers = BgpPeer.ParseAll("192.0.2.1=64513") }));
-        Assert.DoesNotContain(MachineComponents.Bird, MachineComponents.Of(Config));
+        Assert.Equal(MachineComponents.Order, MachineComponents.Due(Config with { Components = MachineComponents.Of(Config), BgpPeers = BgpPeer.ParseAll("192.0.2.1=64513") }));
+        Assert.DoesNotContain(MachineComponents.Bird, MachineComponents.Due(Config with { Components = MachineComponents.Of(Config) }));
         Assert.Equal(["containerd", "kubelet", "proxy"], MachineComponents.Of(Config with { Role = MachineRole.Worker }));
     }
 

@@ -1,7 +1,7 @@
 namespace Trireme.Api.Documents;
 
 /// <summary>Says in the words of Go's <c>encoding/json</c> what is wrong with bytes that our parser has refused.</summary>
-internal ref struct GoJsonSyntax
+public ref struct GoJsonSyntax
 {
     private const string Unfinished = "unexpected end of JSON input";
 

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using Trireme.Api.Documents;
+using Trireme.Primitives;
 
 namespace Trireme.Api.Selectors;
 
@@ -38,25 +39,13 @@ public sealed partial class ShardSelector
         }
     }
 
-    /// <summary>FNV-1a in 64 bits, by which clients and every server of Kubernetes agree on shards.</summary>
-    public static ulong Hash(ReadOnlySpan<byte> utf8)
-    {
-        var hash = 0xcbf29ce484222325;
-        foreach (var next in utf8)
-        {
-            hash = unchecked((hash ^ next) * 0x100000001b3);
-        }
-
-        return hash;
-    }
-
     /// <summary>Whether an object is in the shard. A field that it has not counts as empty.</summary>
     /// <param name="metadata">The JSON of its metadata.</param>
     public bool Matches(ReadOnlySpan<byte> metadata)
     {
         var name = _field == Uid ? "uid" : "namespace";
         var raw = ObjectScanner.GetRaw(metadata, name);
-        var hash = Hash(raw is not [(byte)'"', .. var text, _] ? [] : text.Contains((byte)'\\') ? Encoding.UTF8.GetBytes(ObjectScanner.GetString(metadata, name)!) : text);
+        var hash = Fnv1a.Hash(raw is not [(byte)'"', .. var text, _] ? [] : text.Contains((byte)'\\') ? Encoding.UTF8.GetBytes(ObjectScanner.GetString(metadata, name)!) : text);
         foreach (var (start, end) in _ranges)
         {
             if (start <= hash && hash < end)

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text.Json;
+using Trireme.Api.Documents;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Cacher;
@@ -107,7 +108,6 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start, 
             return $"illegal base64 data at input byte {Math.Min(wrong, text.Length - 1)}";
         }
 
-        var first = text.Length < 2 ? '{' : (char)Base64Url.DecodeFromChars(text[..2] + "AA")[0];
-        return char.IsAsciiLetter(first) ? $"invalid character '{first}' looking for beginning of value" : "it holds no token of this server";
+        return (Base64Url.IsValid(text) ? GoJsonSyntax.Complaint(Base64Url.DecodeFromChars(text)) : null) ?? "it holds no token of this server";
     }
 }

@@ -18,7 +18,7 @@ internal sealed class GetHandler(CacheReads reads, TimeProvider time)
             return;
         }
 
-        using var writer = new ShapeWriter(format.Json(), cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time) { TableVersion = format.TableVersion };
+        using var writer = new ShapeWriter(http, format, cache.Resource, tables, time);
         http.Response.ContentType = JsonAnswer.ContentType;
         var length = writer.LengthOf(entry);
         var compress = Compression.Begin(http, length ?? 0);

@@ -34,7 +34,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         }
 
         var shape = format.Json();
-        using var writer = new ShapeWriter(shape, cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time, isList: true) { TableVersion = format.TableVersion };
+        using var writer = new ShapeWriter(http, format, cache.Resource, tables, time, isList: true);
         var page = Page.Measure(range, filter, limit, writer);
         var head = writer.ListHead(revision, ContinueAfter(page, cache, snapshot, revision), filter.MatchesAll ? page.Remaining : null, filter.Shard);
         var length = page.Utf8Length + head.Length + Math.Max(page.Count - 1, 0) + ShapeWriter.ListTail.Length;

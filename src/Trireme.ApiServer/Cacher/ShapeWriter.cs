@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json;
+using Microsoft.AspNetCore.Http;
 using Trireme.Api.Documents;
 using Trireme.Api.Selectors;
 using Trireme.Api.Tables;
@@ -15,6 +16,7 @@ internal sealed class ShapeWriter : IDisposable
     private static ReadOnlySpan<byte> PartialHead => "{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/v1\",\"metadata\":"u8;
 
     private readonly ResponseShape _shape;
+    private readonly string _tableVersion;
     private readonly CachedResource _resource;
     private readonly TableWriter? _tables;
     private readonly IncludeObject _include;
@@ -26,41 +28,38 @@ internal sealed class ShapeWriter : IDisposable
     /// <summary>How objects begin that stand in a list of a built-in kind, which says it once for all.</summary>
     private readonly byte[] _typeHead;
 
-    /// <param name="shape">Shape of each object.</param>
+    /// <param name="http">The request: its <c>includeObject</c> says what a row carries of its object.</param>
+    /// <param name="format">What the client accepts.</param>
     /// <param name="resource">Names the kind.</param>
     /// <param name="tables">Needed for tables.</param>
-    /// <param name="includeObject">What a row carries of its object: None, Metadata or Object; empty for the default.</param>
     /// <param name="time">Ages in tables are counted to the moment in which a row is written: a watch lasts.</param>
     /// <param name="isList">Whether the objects are the items of a list.</param>
-    public ShapeWriter(ResponseShape shape, CachedResource resource, TableWriter? tables, string includeObject, TimeProvider time, bool isList = false)
+    public ShapeWriter(HttpContext http, ResponseFormat format, CachedResource resource, TableWriter? tables, TimeProvider time, bool isList = false)
     {
         _typeHead = isList && resource.Definition is { IsCustom: false } kind ? Encoding.UTF8.GetBytes($"{{\"kind\":\"{kind.Kind}\",\"apiVersion\":\"{kind.ApiVersion}\",") : [];
-        _shape = shape;
+        (_shape, _tableVersion) = (format.Json(), format.TableVersion);
         _resource = resource;
         _tables = tables;
-        _include = includeObject switch
+        _include = http.Request.Query["includeObject"].ToString() switch
         {
             "None" => IncludeObject.None,
             "Object" => IncludeObject.Object,
             _ => IncludeObject.Metadata,
         };
         _time = time;
-        if (shape == ResponseShape.Table)
+        if (_shape == ResponseShape.Table)
         {
             _buffer = new ArrayBufferWriter<byte>(4096);
             _json = new Utf8JsonWriter(_buffer, DocumentWriter.Options);
         }
     }
 
-    /// <summary>The apiVersion of tables.</summary>
-    public required string TableVersion { get; init; }
-
     /// <summary>Everything of a list before its first item.</summary>
     public byte[] ListHead(Revision revision, string? continueToken, long? remaining, ShardSelector? shard = null)
     {
         var (kind, version) = _shape switch
         {
-            ResponseShape.Table => ("Table", TableVersion),
+            ResponseShape.Table => ("Table", _tableVersion),
             ResponseShape.PartialObjectMetadata => ("PartialObjectMetadataList", "meta.k8s.io/v1"),
             _ => (_resource.Definition.ListKind, _resource.Definition.ApiVersion),
         };
@@ -160,7 +159,7 @@ internal sealed class ShapeWriter : IDisposable
     private void WriteTableHead(ResponseBody body, Revision revision)
     {
         body.Write(Encoding.UTF8.GetBytes(
-            $"{{\"kind\":\"Table\",\"apiVersion\":\"{TableVersion}\",\"metadata\":{{\"resourceVersion\":\"{revision.Value}\"}},"));
+            $"{{\"kind\":\"Table\",\"apiVersion\":\"{_tableVersion}\",\"metadata\":{{\"resourceVersion\":\"{revision.Value}\"}},"));
         _buffer!.ResetWrittenCount();
         WriteColumns();
         body.Write(_buffer.WrittenSpan);
@@ -180,7 +179,7 @@ internal sealed class ShapeWriter : IDisposable
     {
         _buffer!.ResetWrittenCount();
         _json!.Reset(_buffer);
-        _tables!.WriteRow(_json, entry.Utf8, _time.GetUtcNow(), _include, TableVersion);
+        _tables!.WriteRow(_json, entry.Utf8, _time.GetUtcNow(), _include, _tableVersion);
         _json.Flush();
         body.Write(_buffer.WrittenSpan);
     }

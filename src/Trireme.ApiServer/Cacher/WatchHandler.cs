@@ -24,7 +24,7 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
         var format = ResponseFormat.Negotiate(http.Request, hasMessage: !cache.Resource.Definition.IsCustom, isStream: true);
         var protobuf = cache.Resource.HadObjectWithoutMessage && format.TakesJson ? null : ProtobufShape.For(format, cache.Resource);
         using var writer = protobuf is null
-            ? new ShapeWriter(format.Json(), cache.Resource, tables, http.Request.Query["includeObject"].ToString(), time) { TableVersion = format.TableVersion }
+            ? new ShapeWriter(http, format, cache.Resource, tables, time)
             : null;
         IWatchFrames frames = protobuf is null ? new JsonFrames(writer!) : new ProtobufFrames(protobuf);
         await WaitForStartAsync(http, cache, options);

@@ -96,12 +96,7 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
         // What cannot be answered must not be done.
         var protobuf = ProtobufShape.For(request.Format, cache.Resource);
         var isProtobuf = protobuf is not null && selected.TrueForAll(entry => protobuf.Encode(entry) is not null);
-        using var json = isProtobuf
-            ? null
-            : new ShapeWriter(request.Format.Json(), cache.Resource, request.Resource.Tables, request.Http.Request.Query["includeObject"].ToString(), time, isList: true)
-            {
-                TableVersion = request.Format.TableVersion,
-            };
+        using var json = isProtobuf ? null : new ShapeWriter(request.Http, request.Format, cache.Resource, request.Resource.Tables, time, isList: true);
 
         var parallel = new ParallelOptions { MaxDegreeOfParallelism = DeleteWorkers, CancellationToken = request.Cancelled };
         await Parallel.ForEachAsync(selected, parallel, async (entry, _) =>

@@ -42,7 +42,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         Etcd => config.HoldsStore,
         ApiServer or ControllerManager or Scheduler => config.IsServer,
         Keepalived => config.SpeaksVrrp,
-        Bird => config.SpeaksBgp,
+        Bird => false, // never written down, where an earlier version would stumble over it
         _ => config.IsNode,
     })];
 

@@ -361,7 +361,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         var components = new MachineComponents(_directory, _config, _endpoints.Known, _programs);
 
         // One that an earlier supervisor started goes on, and reads its file anew.
-        if (_config.SpeaksBgp && new BirdConfig(_directory, _config).Write())
+        if (new BirdConfig(_directory, _config).Write())
         {
             ProcessLauncher.Recall(_directory.PidFileOf(MachineComponents.Bird))?.Send(Signal.Hangup);
         }
@@ -393,7 +393,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     }
 
     private IEnumerable<ComponentUnit> Units() =>
-        MachineComponents.Due(_config).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
+        MachineComponents.Order.Where(name => name == MachineComponents.Bird || _config.Components.Contains(name)).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
 
     private async Task RotateLogsAsync(CancellationToken cancellationToken)
     {

@@ -15,14 +15,14 @@ internal sealed class BirdConfig(MachineDirectory directory, MachineConfig confi
 
     private string ConfigPath => Path.Combine(directory.Root, "bird.conf");
 
-    /// <summary>Writes it. True when it was another before.</summary>
-    public bool Write() => PrivateFile.Ensure(ConfigPath, string.Join('\n', Lines()) + "\n");
+    /// <summary>Writes it, unless this machine has never had peers. True when it was another before.</summary>
+    public bool Write() => (config.SpeaksBgp || File.Exists(ConfigPath)) && PrivateFile.Ensure(ConfigPath, string.Join('\n', Lines()) + "\n");
 
     private static string FamilyOf(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork ? "ipv4" : "ipv6";
 
     private IEnumerable<string> Lines()
     {
-        yield return "log stderr { info, remote, warning, error, auth, fatal, bug };";
+        yield return "log stderr { trace, info, remote, warning, error, auth, fatal, bug };";
         yield return $"router id {new IPAddress(config.AdvertiseAddress.GetAddressBytes()[^4..])};";
         yield return "protocol device {}";
         yield return "protocol bfd { interface \"*\" { interval 300 ms; multiplier 3; }; }";

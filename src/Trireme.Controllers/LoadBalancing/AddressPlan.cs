@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Trireme.Api;
 using Trireme.Api.Balancers;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Validation;
@@ -10,11 +11,21 @@ namespace Trireme.Controllers.LoadBalancing;
 /// <param name="Service">The Service as it is.</param>
 /// <param name="Addresses">Its addresses from now on.</param>
 /// <param name="Reason">Where they are from, or why there are none; null when the Service is no business of ours any more.</param>
-/// <param name="Message">The same for people.</param>
-internal sealed record Grant(Service Service, IReadOnlyList<IPAddress> Addresses, string? Reason, string Message = "")
+/// <param name="Trouble">What it does not get, for people; empty for nothing.</param>
+/// <param name="MachinePorts">The ports of the machines that are its own; empty with a pool.</param>
+internal sealed record Grant(Service Service, IReadOnlyList<IPAddress> Addresses, string? Reason, string Trouble = "", string MachinePorts = "")
 {
+    /// <summary>Message of the condition. It is the record of what was given too: addresses first, ports last.</summary>
+    public string Message => string.Concat(Opening(Addresses), Trouble, Trouble.Length > 0 ? ". " : "", MachinePorts).TrimEnd();
+
     /// <summary>Whether the Service does not say so yet.</summary>
-    public bool IsNews => Service.Assignment() is var said && (said?.Reason != Reason || (said?.Message ?? "") != Message || !Service.BalancerAddresses().SequenceEqual(Addresses));
+    public bool IsNews => Service.Assignment() is var said && (said?.Reason != Reason || said?.Message != Message || !Service.BalancerAddresses().SequenceEqual(Addresses));
+
+    /// <summary>Whether a Service's status has what another load balancer wrote.</summary>
+    public static bool IsOthers(Service service) => service.Status?.LoadBalancer?.Ingress is [_, ..]
+        && (Opening([.. service.BalancerAddresses()]) is not { Length: > 0 } opening || !$"{service.Assignment()?.Message} ".StartsWith(opening, StringComparison.Ordinal));
+
+    private static string Opening(IReadOnlyList<IPAddress> addresses) => addresses.Count == 0 ? "" : $"Reached at {string.Join(", ", addresses)}. ";
 }
 
 /// <summary>Which Service has which addresses. Pure.</summary>
@@ -35,18 +46,12 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
         return [.. others.Where(s => s.Assignment() is not null).Select(s => new Grant(s, [], null)), .. pool == AddressPool.Machines ? OfMachines(ours) : OfPool(ours, others)];
     }
 
-    private bool IsOurs(Service service) => pool != AddressPool.None && service.Spec is { Type: "LoadBalancer", LoadBalancerClass: null or LoadBalancers.Class }
-        && (service.Assignment() is not null || service.Status?.LoadBalancer?.Ingress is null or []);
+    private bool IsOurs(Service service) => pool != AddressPool.None && service.Spec is { Type: "LoadBalancer", LoadBalancerClass: null or LoadBalancers.Class } && !Grant.IsOthers(service);
 
     private IEnumerable<Grant> OfPool(List<Service> ours, List<Service> others)
     {
         var taken = new Dictionary<IPAddress, string>();
-        foreach (var address in nodes.SelectMany(AddressesOf).Concat(virtualIP is null ? [] : [virtualIP]))
-        {
-            taken[address] = "a machine";
-        }
-
-        foreach (var (service, address) in others.Where(s => s.Assignment() is null).SelectMany(s => s.BalancerAddresses().Select(a => (s, a))))
+        foreach (var (service, address) in others.Where(Grant.IsOthers).SelectMany(s => s.BalancerAddresses().Select(a => (s, a))))
         {
             taken[address] = "service " + NameOf(service);
         }
@@ -54,6 +59,13 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
         // First what is kept, then what is asked for by name, then the rest: so nobody is given what another has or wants.
         var given = ours.ToDictionary(s => s, _ => new List<IPAddress>());
         ours.ForEach(service => Give(service, family => service.BalancerAddresses().Where(a => WishOf(service, family)?.Equals(a) != false)));
+
+        // Only now: a node writes its addresses itself, and could take any Service's away.
+        foreach (var address in nodes.SelectMany(AddressesOf).Concat(virtualIP is null ? [] : [virtualIP]))
+        {
+            taken.TryAdd(address, "a machine");
+        }
+
         ours.ForEach(service => Give(service, family => WishOf(service, family) is { } wish ? [wish] : []));
         ours.ForEach(service => Give(service, family => WishOf(service, family) is null ? pool.Of(family) : []));
         return ours.Select(service => Objection(service) is { } objection ? new Grant(service, [], "AddressUnavailable", objection)
@@ -87,13 +99,19 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
         var entrances = LoadBalancers.Entrances(nodes).OrderBy(n => n.Metadata.CreationTimestamp).ThenBy(n => n.Metadata.Name, StringComparer.Ordinal).ToList();
         var owners = new Dictionary<(int Port, string? Protocol), Service>();
 
-        // One that is without endpoints for a moment has no addresses then, and must not lose its ports by that.
-        foreach (var service in ours.OrderBy(s => s.Assignment()?.Reason is null or "PortTaken"))
+        // Who has his ports keeps them, also while he has no endpoints; who changes them asks anew.
+        foreach (var service in ours.OrderBy(s => s.Assignment()?.Message?.EndsWith(PortsOf(s), StringComparison.Ordinal) != true))
         {
             var ports = (service.Spec!.Ports ?? []).ConvertAll(p => (p.Port, p.Protocol));
             if (ports.Find(owners.ContainsKey) is { Port: > 0 } port)
             {
                 yield return new Grant(service, [], "PortTaken", $"Port {port.Port} of the machines belongs to service {NameOf(owners[port])}: with a pool each Service has an address of its own");
+                continue;
+            }
+
+            if (ports.Find(p => Ports.OfMachines.Contains(p.Port)) is { Port: > 0 } reserved)
+            {
+                yield return new Grant(service, [], "PortTaken", $"Port {reserved.Port} of the machines belongs to the cluster: with a pool each Service has an address of its own");
                 continue;
             }
 
@@ -108,11 +126,13 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
             ];
             List<IPAddress> addresses = [.. all.Distinct().Where(a => FamiliesOf(service).Contains(a.AddressFamily) && WishOf(service, a.AddressFamily)?.Equals(a) != false)];
             yield return service.Spec.LoadBalancerIP is { Length: > 0 } text && !(AddressRules.TryParse(text, out var wish) && addresses.Contains(wish))
-                    ? new Grant(service, [], "AddressUnavailable", "loadBalancerIP is no address of a machine that can serve, and there is no pool")
-                : addresses.Count == 0 ? new Grant(service, [], "NoMachines", "No machine can serve it: with externalTrafficPolicy Local that takes a ready endpoint")
-                : new Grant(service, addresses, "OfMachines");
+                    ? new Grant(service, [], "AddressUnavailable", "loadBalancerIP is no address of a machine that can serve, and there is no pool", PortsOf(service))
+                : addresses.Count == 0 ? new Grant(service, [], "NoMachines", "No machine can serve it: with externalTrafficPolicy Local that takes a ready endpoint", PortsOf(service))
+                : new Grant(service, addresses, "OfMachines", MachinePorts: PortsOf(service));
         }
     }
+
+    private static string PortsOf(Service service) => $"Its ports on the machines: {string.Join(", ", (service.Spec!.Ports ?? []).Select(p => $"{p.Port}/{p.Protocol}"))}.";
 
     private static IPAddress? WishOf(Service service, AddressFamily family) => AddressRules.TryParse(service.Spec!.LoadBalancerIP, out var wish) && wish.AddressFamily == family ? wish : null;
 

@@ -1,4 +1,3 @@
-using System.Net;
 using Trireme.Api;
 using Trireme.Api.Balancers;
 using Trireme.Api.Models;
@@ -64,19 +63,25 @@ internal sealed class LoadBalancerController : Controller
         // What was given a moment ago may not be in the cache, and would be given again.
         var newest = await Client.ListAsync<Service>(null, new ListOptions { FieldSelector = "spec.type=LoadBalancer" }, cancellationToken);
         List<Service> services = [.. newest.Items.Concat(known.Where(s => s.Spec?.Type != "LoadBalancer")).DistinctBy(s => s.Metadata.Uid)];
-        var kept = new HashSet<IPAddress>();
+        var listed = services.SelectMany(s => s.BalancerAddresses()).ToHashSet();
         ApiException? refused = null;
 
-        // An address that passes from one Service to another is given up first; one Service that cannot be written stops no other.
-        foreach (var grant in plan.For(services).Where(grant => grant.IsNews).OrderBy(grant => !grant.Service.BalancerAddresses().Except(grant.Addresses).Any()))
+        // An address that passes from one Service to another is given up first, and each write brings another round. One Service that cannot be written stops no other.
+        foreach (var planned in plan.For(services).Where(grant => grant.IsNews))
         {
+            var had = planned.Service.BalancerAddresses().ToList();
+            var grant = planned.Reason == LoadBalancers.FromPool ? planned with { Addresses = [.. planned.Addresses.Where(a => had.Contains(a) || !listed.Contains(a))] } : planned;
+            if (grant.Addresses.Count < planned.Addresses.Count && grant.Addresses.SequenceEqual(had))
+            {
+                continue;
+            }
+
             try
             {
-                await (grant.Reason == LoadBalancers.FromPool && kept.Overlaps(grant.Addresses) ? Task.CompletedTask : WriteAsync(grant, cancellationToken));
+                await WriteAsync(grant, cancellationToken);
             }
             catch (ApiException e)
             {
-                kept.UnionWith(grant.Service.BalancerAddresses());
                 refused = e.IsNotFound ? refused : e;
             }
         }
@@ -116,7 +121,11 @@ internal sealed class LoadBalancerController : Controller
     {
         var service = grant.Service.Clone();
         var (status, truth, before) = (service.Status ??= new ServiceStatus(), grant.Addresses.Count > 0 ? "True" : "False", service.Assignment());
-        status.LoadBalancer = new LoadBalancerStatus { Ingress = grant.Addresses.Count == 0 ? null : [.. grant.Addresses.Select(a => new LoadBalancerIngress { Ip = $"{a}", IpMode = "VIP" })] };
+        if (!Grant.IsOthers(service))
+        {
+            status.LoadBalancer = new LoadBalancerStatus { Ingress = grant.Addresses.Count == 0 ? null : [.. grant.Addresses.Select(a => new LoadBalancerIngress { Ip = $"{a}", IpMode = "VIP" })] };
+        }
+
         (status.Conditions ??= []).RemoveAll(c => c.Type == LoadBalancers.Assigned);
         if (grant.Reason is not null)
         {
@@ -128,8 +137,9 @@ internal sealed class LoadBalancerController : Controller
         var (type, reason, message) = grant switch
         {
             { Reason: null } => ("Normal", "DeletedLoadBalancer", "Deleted load balancer"),
-            { Message.Length: > 0 } => ("Warning", grant.Reason, grant.Message),
-            _ => ("Normal", "EnsuredLoadBalancer", $"Reached at {string.Join(", ", grant.Addresses)}"),
+            { Trouble.Length: > 0 } => ("Warning", grant.Reason, grant.Trouble),
+            { Addresses: [] } => ("Normal", "EnsuringLoadBalancer", "Waits until another Service has given up the address"),
+            _ => ("Normal", "EnsuredLoadBalancer", grant.Message),
         };
         _events.Event(service, type, reason, message);
     }

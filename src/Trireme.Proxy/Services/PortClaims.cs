@@ -6,7 +6,7 @@ namespace Trireme.Proxy.Services;
 /// <summary>Gives every address and port to one service. Pure.</summary>
 /// <remarks>
 /// The kernel refuses a whole change of rules when one key leads to two places, on every node and until somebody finds the cause. So the older service has it, and
-/// cluster addresses and node ports come before external addresses, which everybody may write as he likes.
+/// cluster addresses, node ports and the addresses of load balancers come before external addresses, which everybody may write as he likes.
 /// </remarks>
 internal static class PortClaims
 {
@@ -37,10 +37,11 @@ internal static class PortClaims
             settled.Add((service, hasNodePort ? rule : rule with { NodePort = 0 }));
         }
 
+        var balanced = settled.ConvertAll(s => s.Rule.LoadBalancerAddresses.Where(address => MayHave(s.Service, s.Rule, address)).ToList());
         for (var i = 0; i < settled.Count; i++)
         {
             var (service, rule) = settled[i];
-            var kept = rule.ExternalAddresses.Where(address => MayHave(service, rule, address)).ToList();
+            var kept = rule.ExternalAddresses.Where(address => rule.LoadBalancerAddresses.Contains(address) ? balanced[i].Contains(address) : MayHave(service, rule, address)).ToList();
             if (kept.Count < rule.ExternalAddresses.Count)
             {
                 settled[i] = (service, rule with { ExternalAddresses = kept, LoadBalancerAddresses = [.. rule.LoadBalancerAddresses.Intersect(kept)] });

@@ -15,13 +15,6 @@ namespace Trireme.Proxy.Services;
 /// <param name="Machines">Addresses of nodes and API servers, the virtual one included.</param>
 public sealed record ReservedAddresses(IPNetwork ClusterCidr, IPNetwork ServiceCidr, IReadOnlySet<IPAddress> Machines)
 {
-    /// <summary>The cluster's own ports, that of kube-proxy's metrics, and that of SSH, by which a machine is mended.</summary>
-    private static readonly HashSet<int> s_reserved =
-    [
-        22, 10249, Ports.EtcdClient, Ports.EtcdPeer, Ports.EtcdMetrics, Ports.ApiServer, Ports.Programs, Ports.Search,
-        Ports.Kubelet, Ports.KubeletHealthz, Ports.ProxyHealthz, Ports.ControllerManager, Ports.Scheduler,
-    ];
-
     /// <summary>The addresses as the API knows them.</summary>
     public static ReservedAddresses Of(ProxyOptions options, IEnumerable<Node> nodes, EndpointSlice? apiServers)
     {
@@ -44,6 +37,6 @@ public sealed record ReservedAddresses(IPNetwork ClusterCidr, IPNetwork ServiceC
         ServiceCidr.Contains(address) ? "it is in the range of service addresses"
         : ClusterCidr.Contains(address) ? "it is in the range of pod addresses"
         : !AddressRules.IsGlobalUnicast(address) ? "it is no address that others can reach"
-        : s_reserved.Contains(port) && Machines.Contains(address) ? "that port of the cluster's own machines belongs to the cluster"
+        : Ports.OfMachines.Contains(port) && Machines.Contains(address) ? "that port of the cluster's own machines belongs to the cluster"
         : null;
 }

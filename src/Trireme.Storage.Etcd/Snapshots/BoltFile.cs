@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Storage.Etcd.Snapshots;
 
@@ -195,21 +196,9 @@ internal sealed class BoltFile : IDisposable
 
         var meta = Read(offset + PageHeader, MetaLength).AsSpan();
         var pageSize = BinaryPrimitives.ReadUInt32LittleEndian(meta[8..]);
-        return BinaryPrimitives.ReadUInt32LittleEndian(meta) == Magic && pageSize is >= 512 and <= 1 << 20 && Checksum(meta[..56]) == BinaryPrimitives.ReadUInt64LittleEndian(meta[56..])
+        return BinaryPrimitives.ReadUInt32LittleEndian(meta) == Magic && pageSize is >= 512 and <= 1 << 20 && Fnv1a.Hash(meta[..56]) == BinaryPrimitives.ReadUInt64LittleEndian(meta[56..])
             ? ((int)pageSize, BinaryPrimitives.ReadUInt64LittleEndian(meta[16..]), BinaryPrimitives.ReadUInt64LittleEndian(meta[48..]))
             : null;
-    }
-
-    // FNV-1a.
-    private static ulong Checksum(ReadOnlySpan<byte> bytes)
-    {
-        var hash = 14695981039346656037UL;
-        foreach (var b in bytes)
-        {
-            hash = (hash ^ b) * 1099511628211UL;
-        }
-
-        return hash;
     }
 
     private static ReadOnlyMemory<byte> Slice(ReadOnlyMemory<byte> page, long start, long length) =>

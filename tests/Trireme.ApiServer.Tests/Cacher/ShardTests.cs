@@ -5,6 +5,7 @@ using Trireme.Api.Selectors;
 using Trireme.ApiServer.Protobuf;
 using Trireme.ApiServer.Tests.Pipeline;
 using Trireme.ApiServer.Tests.Registry;
+using Trireme.Primitives;
 using Trireme.Storage.InMemory;
 
 namespace Trireme.ApiServer.Tests.Cacher;
@@ -61,7 +62,7 @@ public sealed class ShardTests
         {
             using var body = new StringContent($$"""{"metadata":{"name":"m{{lower.Count + upper.Count:000}}"} }""", Encoding.UTF8, "application/json");
             var metadata = ApiNode.Parse(await (await client.PostAsync(Maps, body)).Content.ReadAsStringAsync())["metadata"]!;
-            isLower = ShardSelector.Hash(Encoding.UTF8.GetBytes(metadata["uid"]!.AsString()!)) < 1UL << 63;
+            isLower = Fnv1a.Hash(Encoding.UTF8.GetBytes(metadata["uid"]!.AsString()!)) < 1UL << 63;
             (isLower ? lower : upper).Add(metadata["name"]!.AsString()!);
         }
 

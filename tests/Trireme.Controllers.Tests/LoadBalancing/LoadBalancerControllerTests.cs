@@ -88,6 +88,27 @@ public sealed class LoadBalancerControllerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Two_may_swap_their_addresses_a_node_takes_none_away_and_another_load_balancer_is_not_fought()
+    {
+        Set("192.0.2.10-192.0.2.12");
+        Add("a");
+        Add("b");
+        await _harness.StartAsync();
+        await AreAsync("a FromPool 192.0.2.10", "b FromPool 192.0.2.11");
+
+        await _harness.EndTermAsync();
+        await _harness.ChangeAsync<Service>("a", s => s.Spec!.LoadBalancerIP = "192.0.2.11");
+        await _harness.ChangeAsync<Service>("b", s => s.Spec!.LoadBalancerIP = "192.0.2.10");
+        _harness.StartTerm();
+        await AreAsync("a FromPool 192.0.2.11", "b FromPool 192.0.2.10");
+
+        AddNode(11);
+        await _harness.UntilAsync(() => _harness.Informers.For<Node>().Indexer.Get(null, "n11") is not null);
+        await _harness.ChangeAsync<Service>("b", s => s.Status!.LoadBalancer!.Ingress![0].Ip = "203.0.113.1", status: true);
+        await AreAsync("b 203.0.113.1", "a FromPool 192.0.2.11");
+    }
+
+    [Fact]
     public async Task Without_a_pool_services_share_the_machines_port_by_port()
     {
         Set("machines");
@@ -105,8 +126,12 @@ public sealed class LoadBalancerControllerTests : IAsyncDisposable
         });
         await AreAsync("local OfMachines 192.0.2.2");
 
+        // An older one asks in vain, as does one who wants the way to the machines.
+        Add("ssh", s => s.Spec!.Ports![0].Port = 22);
+        await _harness.ChangeAsync<Service>("web", s => s.Spec!.Ports![0].Port = 81);
+        await AreAsync("web PortTaken", "local OfMachines 192.0.2.2", "ssh PortTaken");
+
         AddNode(1, ready: "Unknown");
-        _harness.Api.Remove<Service>(Objects.Ns, "web");
         await AreAsync("twin OfMachines 192.0.2.100 192.0.2.2");
     }
 
@@ -117,7 +142,7 @@ public sealed class LoadBalancerControllerTests : IAsyncDisposable
         (service.Spec!.Type, service.Spec.IpFamilies) = ("LoadBalancer", ["IPv6", "IPv4"]);
 
         Assert.Equal(["2001:db8::1", "198.51.100.1"], Granted("198.51.100.0/24\n2001:db8::/32").Addresses.Select(a => $"{a}"));
-        Assert.Equal("The pool has no free IPv6 address", Granted("198.51.100.0/24").Message);
+        Assert.Equal("The pool has no free IPv6 address", Granted("198.51.100.0/24").Trouble);
 
         Grant Granted(string pool) => Assert.Single(new AddressPlan(AddressPool.Parse(pool), [], null, _ => new HashSet<string>()).For([service]));
     }

@@ -15,6 +15,17 @@ public class PortClaimsTests
         Assert.Equal("External address 192.0.2.1:80 is not served: service default/b has it", Assert.Single(refusals).Message);
     }
 
+    [Fact]
+    public void The_address_of_a_load_balancer_is_not_taken_by_an_older_service_that_names_it()
+    {
+        var balanced = Service("b", 2);
+        balanced.Status = new ServiceStatus { LoadBalancer = new LoadBalancerStatus { Ingress = [new LoadBalancerIngress { Ip = "192.0.2.1" }] } };
+
+        var (_, refusals) = Settle(Service("a", 1, "192.0.2.1"), balanced);
+
+        Assert.Equal("External address 192.0.2.1:80 is not served: service default/b has it", Assert.Single(refusals).Message);
+    }
+
     [Theory]
     [InlineData("10.96.0.2", 80)]
     [InlineData("10.96.0.99", 443)]
