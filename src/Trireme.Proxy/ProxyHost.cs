@@ -7,6 +7,7 @@ using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Proxy.Balancers;
+using Trireme.Proxy.LoadBalancing;
 using Trireme.Proxy.Overlay;
 using Trireme.Proxy.Resets;
 using Trireme.Proxy.Services;
@@ -35,6 +36,9 @@ public static class ProxyHost
         var (nodes, slices) = (informers.For<Node>(), new ServiceSlices(informers));
         var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, new HostConnections(time), time, loggers.CreateLogger<ConnectionResetter>());
         var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing, events, time, loggers.CreateLogger<BalancerChecks>());
+        using var local = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromMilliseconds(600) };
+        var speaker = new Speaker(
+            options, informers, new HostTools(loggers.CreateLogger<HostTools>()), stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>());
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);
         await using var health = await HealthServer.StartAsync(
@@ -46,7 +50,7 @@ public static class ProxyHost
             time,
             cancellationToken);
         await Loops.RunTogetherAsync(
-            cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync,
+            cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync, speaker.RunAsync,
             stop => overlay.RunAsync(nodes, stop), resets.RunAsync, checks.RunAsync);
     }
 }

@@ -10,6 +10,7 @@ namespace Trireme.Proxy.Services;
 internal sealed class RuleCache(string nodeName)
 {
     private Dictionary<Service, Entry> _entries = new(ReferenceEqualityComparer.Instance);
+    private (IReadOnlyList<ServicePortRule> Rules, IReadOnlyList<Refusal> Refusals) _settled = ([], []);
     private ReservedAddresses? _machines;
     private string? _zone;
 
@@ -20,17 +21,26 @@ internal sealed class RuleCache(string nodeName)
         if (zone != _zone || _machines?.Machines.SetEquals(machines.Machines) != true)
         {
             _entries.Clear();
+            _settled = ([], []);
         }
 
         (_machines, _zone) = (machines, zone);
         var slicesOf = slices.ToLookup(s => (s.Metadata.Namespace, s.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.ServiceName)));
         var entries = new Dictionary<Service, Entry>(services.Count, ReferenceEqualityComparer.Instance);
+        var successors = new Dictionary<ServicePortRule, ServicePortRule>(ReferenceEqualityComparer.Instance);
+        var areSame = services.Count == _entries.Count;
         foreach (var service in services)
         {
             var own = slicesOf[(service.Metadata.Namespace, service.Metadata.Name)];
             if (!_entries.TryGetValue(service, out var entry) || !own.SequenceEqual<EndpointSlice>(entry.Slices, ReferenceEqualityComparer.Instance))
             {
                 var (rules, refusals) = ServiceMap.Build([service], own, nodeName, machines, zone);
+                areSame &= entry?.Rules.Count == rules.Count;
+                foreach (var (before, after) in (entry?.Rules ?? []).Zip(rules))
+                {
+                    successors[before] = after;
+                }
+
                 entry = new Entry([.. own], rules, refusals);
             }
 
@@ -39,9 +49,11 @@ internal sealed class RuleCache(string nodeName)
 
         _entries = entries;
 
-        // Each was settled as if it were alone: what they take from each other is left.
-        var settled = PortClaims.Settle(entries.SelectMany(e => e.Value.Rules, (e, rule) => (e.Key, rule)), machines);
-        return (settled.Rules, [.. entries.Values.SelectMany(e => e.Refusals), .. settled.Refusals]);
+        // Each was settled as if it were alone: what they take from each other is left. That stays when only endpoints have changed, of rules that got all they asked for.
+        _settled = areSame && _settled.Rules.Count(successors.ContainsKey) == successors.Count
+            ? ([.. _settled.Rules.Select(r => successors.GetValueOrDefault(r, r))], _settled.Refusals)
+            : PortClaims.Settle(entries.SelectMany(e => e.Value.Rules, (e, rule) => (e.Key, rule)), machines);
+        return (_settled.Rules, [.. entries.Values.SelectMany(e => e.Refusals), .. _settled.Refusals]);
     }
 
     private sealed record Entry(EndpointSlice[] Slices, IReadOnlyList<ServicePortRule> Rules, IReadOnlyList<Refusal> Refusals);
