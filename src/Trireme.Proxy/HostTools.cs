@@ -120,7 +120,7 @@ public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
         }
     }
 
-    private static async Task<(string? Complaint, string Output)> RunAsync(string program, string[] arguments, string? input, CancellationToken cancellationToken)
+    internal static async Task<(string? Complaint, string Output)> RunAsync(string program, string[] arguments, string? input, CancellationToken cancellationToken)
     {
         Process process;
         try

@@ -5,6 +5,7 @@ using Trireme.Client.Informers;
 using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
+using Trireme.Proxy.Policies;
 
 namespace Trireme.Proxy;
 
@@ -25,6 +26,7 @@ public static class ProxyHost
         var informers = new InformerFactory(client, loggers, time);
         var events = new EventRecorder(client, "kube-proxy", options.NodeName, loggers.CreateLogger<EventRecorder>(), time);
         var proxier = new Proxier(options, informers, new HostTools(loggers.CreateLogger<HostTools>()), events, time, loggers.CreateLogger<Proxier>());
+        var policies = new PolicyEnforcer(options, client, informers, HostTools.RunAsync, events, loggers, time);
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);
         await using var health = await HealthServer.StartAsync(
@@ -35,6 +37,12 @@ public static class ProxyHost
             loggers,
             time,
             cancellationToken);
-        await Loops.RunTogetherAsync(cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync);
+        await Loops.RunTogetherAsync(cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, policies.RunAsync, ProxyAsync);
+
+        async Task ProxyAsync(CancellationToken stop)
+        {
+            await policies.Prepared.WaitAsync(stop);
+            await proxier.RunAsync(stop);
+        }
     }
 }

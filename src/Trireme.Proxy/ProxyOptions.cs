@@ -24,6 +24,9 @@ public sealed record ProxyOptions
     /// <summary>Folder in which the address plugin keeps which pod has which address.</summary>
     public string CniStateFolder { get; init; } = "/var/lib/cni/networks";
 
+    /// <summary>Folder in which the container runtime notes what the network plugins did for each pod; containerd has no other.</summary>
+    public string CniResultFolder { get; init; } = "/var/lib/cni/results";
+
     /// <summary>Folder for the last known rules and routes, from which a node that restarts without an API server goes on; null keeps none.</summary>
     public string? StateFolder { get; init; }
 

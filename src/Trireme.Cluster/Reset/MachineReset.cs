@@ -32,6 +32,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
     [
         ["nft", "delete", "table", "ip", "trireme-proxy"], ["nft", "delete", "table", "arp", NeighbourRules.Table], ["nft", "delete", "table", "ip", StorePortRules.Table],
         ["nft", "delete", "table", "ip", PeerDetours.Table], ["nft", "delete", "table", "ip", "trireme-dns"], ["ip", "route", "del", "local", $"{ClusterDefaults.NodeLocalDns}", "dev", "lo"],
+        ["nft", "delete", "table", "inet", "trireme-policy"], ["nft", "delete", "table", "bridge", "trireme-policy"],
         ["ip", "link", "delete", "cni0"], ["ip", "route", "flush", "proto", "84"],
     ];
 

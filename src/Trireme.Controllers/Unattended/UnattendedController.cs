@@ -28,7 +28,6 @@ internal sealed class UnattendedController : IController
     {
         _context = context;
         _events = context.EventRecorder(Name);
-        Say<NetworkPolicy>("NotEnforced", _ => "Trireme's pod network does not enforce network policies yet: unless you have installed something that does, all traffic is allowed");
         Say<Pod>("NotAllocated", p => p.Spec?.ResourceClaims is null or [] ? null : "Trireme does not allocate resource claims yet: the pod gets none of the devices that it claims");
         Say<Service>("NoLoadBalancer", s => s.Spec?.Type != "LoadBalancer" || s.Status?.LoadBalancer?.Ingress?.Count > 0 || IsNew(s) ? null
             : "No load balancer has given this Service an address, and Trireme brings none yet: install one, or use the Service's node ports");

@@ -1,6 +1,4 @@
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Models.Meta.V1;
-using Trireme.Api.Models.Networking.V1;
 using Trireme.Controllers.Unattended;
 
 namespace Trireme.Controllers.Tests.Unattended;
@@ -12,17 +10,19 @@ public sealed class UnattendedControllerTests
     {
         await using var harness = new ControllerHarness();
         var controller = new UnattendedController(harness.Context);
-        harness.Api.Seed(new NetworkPolicy { Metadata = new ObjectMeta { Namespace = Objects.Ns, Name = "deny" }, Spec = new NetworkPolicySpec() });
+        var claiming = Objects.Pod("claiming");
+        claiming.Spec!.ResourceClaims = [new PodResourceClaim { Name = "device", ResourceClaimName = "device" }];
+        harness.Api.Seed(claiming);
         harness.Api.Seed(Balanced("waiting", null));
         harness.Api.Seed(Balanced("served", new LoadBalancerStatus { Ingress = [new LoadBalancerIngress { Ip = "192.0.2.1" }] }));
         harness.Api.Seed(Pending("foreign", "volcano"));
         harness.Api.Seed(Pending("ours", "default-scheduler"));
         await harness.StartAsync();
 
-        Assert.Equal(["NotEnforced"], After(TimeSpan.Zero));
+        Assert.Equal(["NotAllocated"], After(TimeSpan.Zero));
         Assert.Equal(["NoLoadBalancer", "NoScheduler"], After(TimeSpan.FromMinutes(1)));
         Assert.Empty(After(TimeSpan.FromMinutes(1)));
-        Assert.Equal(["NotEnforced", "NoLoadBalancer", "NoScheduler"], After(TimeSpan.FromMinutes(50)));
+        Assert.Equal(["NotAllocated", "NoLoadBalancer", "NoScheduler"], After(TimeSpan.FromMinutes(50)));
 
         List<string> After(TimeSpan time)
         {
