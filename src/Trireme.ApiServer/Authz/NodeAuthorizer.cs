@@ -12,7 +12,7 @@ namespace Trireme.ApiServer.Authz;
 /// </summary>
 /// <remarks>
 /// https://kubernetes.io/docs/reference/access-authn-authz/node/, with the selectors of KEP-4601. What is refused here may still be granted by RBAC: our proxy
-/// reads all nodes with its node's identity, by the role <c>system:node-proxier</c>.
+/// reads all nodes and pods with its node's identity, by the role <c>system:node-proxier</c>.
 /// </remarks>
 public sealed class NodeAuthorizer(NodeGraph graph, IReadOnlyList<PolicyRule> nodeRules) : IAuthorizer
 {

@@ -25,9 +25,9 @@ internal sealed record NftTable(string Family, IReadOnlyDictionary<string, strin
     {
         var elements = plan.Elements.SelectMany(set => set.Value.Select(element => (set.Key, element))).ToHashSet();
         var owners = new Dictionary<Address, string>();
-        var attached = sandboxes.Select(s => s.Pod).ToHashSet(StringComparer.Ordinal);
+        var attached = sandboxes.Select(OwnerOf).ToHashSet(StringComparer.Ordinal);
         var reported = plan.Pods.Where(p => !attached.Contains(p.Key)).SelectMany(p => p.Value.Addresses.Select(a => (Address.Of(System.Net.IPAddress.Parse(a)), p.Key)));
-        foreach (var (address, owner) in sandboxes.SelectMany(s => s.Addresses.Select(a => (a, s.Pod))).Concat(reported))
+        foreach (var (address, owner) in sandboxes.SelectMany(s => s.Addresses.Select(a => (a, OwnerOf(s)))).Concat(reported))
         {
             if (owners.TryAdd(address, owner) && plan.Pods.TryGetValue(owner, out var pod))
             {
@@ -36,6 +36,8 @@ internal sealed record NftTable(string Family, IReadOnlyDictionary<string, strin
         }
 
         return new NftTable("inet", plan.Sets, plan.Chains, elements);
+
+        string OwnerOf(Sandbox sandbox) => plan.Pods.ContainsKey(sandbox.Mirror) ? sandbox.Mirror : sandbox.Pod;
     }
 
     /// <summary>Makes the table anew, whatever was there.</summary>

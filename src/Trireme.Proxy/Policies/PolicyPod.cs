@@ -36,8 +36,8 @@ internal sealed class PolicyPod : IKubernetesObject<PolicyPod>
     /// <summary>Its ports that have names, with protocols as nft calls them.</summary>
     public (string Name, string Protocol, int Number)[] Ports { get; init; } = [];
 
-    /// <summary>As its sandbox names it. That of a static pod has the uid which the mirror keeps in an annotation; anybody may write that, but not for another's name.</summary>
-    public string Identity => Sandbox.Identify(Metadata.Namespace, Metadata.Name, Metadata.Annotations?.GetValueOrDefault(PodStates.MirrorAnnotation) ?? Metadata.Uid);
+    /// <summary>As its sandbox names it. A static pod has another uid than its mirror, and is known by its name alone.</summary>
+    public string Identity => Sandbox.Identify(Metadata.Namespace, Metadata.Name, Metadata.Annotations?.ContainsKey(PodStates.MirrorAnnotation) == true ? null : Metadata.Uid);
 
     public static PolicyPod Read(ref ModelReader reader) => Of(Pod.Read(ref reader));
 

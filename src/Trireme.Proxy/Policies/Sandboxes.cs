@@ -11,6 +11,9 @@ namespace Trireme.Proxy.Policies;
 /// <param name="Addresses">Its addresses.</param>
 internal sealed record Sandbox(string Pod, string Port, IReadOnlyList<Address> Addresses)
 {
+    /// <summary>Whose it is if that is a static pod.</summary>
+    public string Mirror => Pod[..(Pod.LastIndexOf('/') + 1)];
+
     /// <summary>One text for a pod.</summary>
     public static string Identify(string? @namespace, string? name, string? uid) => $"{@namespace}/{name}/{uid}";
 }

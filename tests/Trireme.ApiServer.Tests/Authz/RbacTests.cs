@@ -153,6 +153,8 @@ public sealed class RbacTests
         Assert.True(May("system:kube-scheduler", "create", "pods", "x", subresource: "binding"));
         Assert.True(May("system:kube-controller-manager", "create", "replicasets", "x", group: "apps"));
         Assert.True(May("system:kube-proxy", "watch", "endpointslices", "", group: "discovery.k8s.io"));
+        Assert.True(May("system:kube-proxy", "watch", "networkpolicies", "", group: "networking.k8s.io"));
+        Assert.False(May("system:kube-proxy", "list", "customresourcedefinitions", "", group: "apiextensions.k8s.io"));
         Assert.True(May("anybody", "create", "selfsubjectaccessreviews", "", group: "authorization.k8s.io", groups: UserInfo.AllAuthenticated));
         Assert.False(May("system:kube-scheduler", "get", "secrets", "x"));
         Assert.True(policy.ClusterRoles.First(r => r.Metadata.Name == "view").Rules!.Count > 0);

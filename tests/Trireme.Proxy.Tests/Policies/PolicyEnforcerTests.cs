@@ -111,7 +111,7 @@ public sealed partial class PolicyEnforcerTests
         Note(A, "y", "static", "from-a-file");
         await SeeAsync([new(C, D)], [new(A, D), new(D, A)]);
         var mirror = PodOf(A, "y", []);
-        (mirror.Metadata.Name, mirror.Metadata.Annotations, mirror.Status) = ("static", new() { [PodStates.MirrorAnnotation] = "from-a-file" }, null);
+        (mirror.Metadata.Name, mirror.Metadata.Annotations, mirror.Status) = ("static", new() { [PodStates.MirrorAnnotation] = "hash" }, null);
         _api.Seed(mirror);
         await SeeAsync([new(A, D), new(D, A)], []);
     }
