@@ -91,10 +91,14 @@ internal sealed record PodSelection(string? Namespace, LabelRequirements Namespa
     public static PodSelection None { get; } = new(null, LabelRequirements.Nothing, LabelRequirements.Nothing);
 
     /// <summary>The same for all in the same words.</summary>
-    public string Key { get; } = Digest.Of([Namespaces.MatchesNothing || Pods.MatchesNothing ? "" : $"{Namespace}\n{Namespaces}\n{Pods}"]);
+    public string Key { get; } = Digest.Of([Namespaces.MatchesNothing || Pods.MatchesNothing ? "" : $"{Namespace} {Spell(Namespaces)} / {Spell(Pods)}"]);
 
     /// <summary>How many texts may have to be compared to judge one pod or namespace.</summary>
     public long Weight { get; } = 1 + Namespaces.Requirements.Concat(Pods.Requirements).Sum(r => 1L + r.Values.Count);
+
+    // With lengths, so that no value can be made to read as another's selector: namespaces share sets by their keys.
+    private static string Spell(LabelRequirements selector) =>
+        string.Join(' ', selector.Requirements.Select(r => $"{(int)r.Operator}({string.Concat(r.Values.Prepend(r.Key).Select(text => $"{text.Length}:{text}"))})"));
 }
 
 /// <summary>Names for the kernel that are made of what a thing is. No text of an object gets into a script but through this.</summary>

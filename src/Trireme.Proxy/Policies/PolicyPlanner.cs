@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Networking.V1;
+using Trireme.Api.Selectors;
 using Trireme.Proxy.PodNetwork;
 
 namespace Trireme.Proxy.Policies;
@@ -19,7 +20,7 @@ internal sealed class PolicyPlanner
     /// <summary>Addresses, ranges and ports that they may name together.</summary>
     public const int MaxEntries = 50_000;
 
-    /// <summary>Texts that may be compared to find their peers.</summary>
+    /// <summary>Texts that may be compared to find their peers, and as many to find the pods that its policies are about.</summary>
     public const long MaxComparisons = 5_000_000;
 
     private const string Bridge = $"\"{CniConfig.Bridge}\"";
@@ -36,6 +37,7 @@ internal sealed class PolicyPlanner
     private readonly PolicyPlan _plan = new([], [], [], []);
     private readonly List<Refusal> _refusals = [];
     private readonly Dictionary<string, List<Member>> _selected = new(StringComparer.Ordinal);
+    private string? _podAddresses;
 
     private PolicyPlanner(PolicyWorld world) => _world = world;
 
@@ -130,21 +132,23 @@ internal sealed class PolicyPlanner
     private void AddNamespace(string name, IEnumerable<Policy> policies)
     {
         var budget = new Budget();
+        var all = _world.Select(new PodSelection(name, LabelRequirements.Everything, LabelRequirements.Everything), onlyLocal: true).ToList();
         var chains = new Dictionary<Direction, (List<string> Lines, HashSet<Member> Isolated)>();
         foreach (var policy in policies)
         {
-            var subjects = _world.Select(policy.Subject, onlyLocal: true).ToList();
-            var whole = true;
+            // A policy whose pods are too dear to find may be about any.
+            var whole = budget.TakeSubject(policy.Subject.Weight * all.Count);
+            var subjects = whole ? [.. _world.Select(policy.Subject, onlyLocal: true)] : all;
             foreach (var (direction, rules) in subjects.Count == 0 ? [] : DirectionsOf(policy))
             {
                 chains.TryAdd(direction, ([], []));
                 chains[direction].Isolated.UnionWith(subjects);
-                whole &= rules.All(rule => AddRule(chains[direction].Lines, direction, policy.Subject, subjects, rule, budget));
+                whole = whole && rules.All(rule => AddRule(chains[direction].Lines, direction, policy.Subject, subjects, rule, budget));
             }
 
             if (!whole)
             {
-                _refusals.Add(new Refusal(policy.Source, "TooManyRules", "The policy isolates its pods, but not all that it allows is let through: of one namespace a node takes "
+                _refusals.Add(new Refusal(policy.Source, "TooManyRules", "The policy isolates pods, but not all that it allows is let through: of one namespace a node takes "
                     + $"{MaxRules} rules with {MaxEntries} addresses and ports, and {MaxComparisons} comparisons of labels, those of older policies first"));
             }
         }
@@ -171,11 +175,12 @@ internal sealed class PolicyPlanner
 
         var pods = rule.Peers is null ? [] : Select(rule.Peers);
         var networks = rule.Peers is null ? AddressSet.None : _world.NetworksOf(rule.Peers, rule.Verdict, direction.IsEgress);
-        var named = (names.Count == 0 ? [] : reached is null ? subjects : Select(reached))
+        var withNames = names.Count == 0 ? [] : reached is null ? subjects : Select(reached);
+        var named = withNames
             .SelectMany(m => m.Pod.Ports.Where(p => names.Contains(new(p.Protocol, p.Name)) || names.Contains(new(null, p.Name))).Select(p => (m, $"@ . {p.Protocol} . {p.Number}"))).ToList();
         var ofPods = rule.Peers is { Pods.Count: > 0 } ? "peers-" + rule.Peers.PodsKey : null;
         var ofNames = names.Count == 0 ? null : "ports-" + Digest.Of([$"{rule.Ports!.NamesKey} {reached?.PodsKey ?? "local " + subject.Key}"]);
-        if (budget?.TakeEntries(networks.Ranges.Count + (rule.Ports?.Numbers.Count ?? 0), (ofPods, pods.Count), (ofNames, named.Count)) == false)
+        if (budget?.TakeEntries(withNames.Sum(m => 1L + m.Pod.Ports.Length), networks.Ranges.Count + (rule.Ports?.Numbers.Count ?? 0), (ofPods, pods.Count), (ofNames, named.Count)) == false)
         {
             return false;
         }
@@ -207,7 +212,7 @@ internal sealed class PolicyPlanner
             {
                 // A pod of which this node has not heard yet may be one that is meant.
                 var known = AddSet("set", "peers-" + s_allPods.PodsKey, "@", Select(s_allPods).Select(m => (m, "@")));
-                var stranger = $"{ip} {direction.Other} @{AddNetworks(_world.PodAddresses)}{f} {ip} {direction.Other} != @{known}{f}";
+                var stranger = $"{ip} {direction.Other} @{_podAddresses ??= AddNetworks(_world.PodAddresses)}{f} {ip} {direction.Other} != @{known}{f}";
                 chain.AddRange((reached is null ? ports : [""]).Select(port => $"{ip} {direction.Own} @{own}{f} {stranger} {port} drop"));
             }
         }
@@ -282,8 +287,11 @@ internal sealed class PolicyPlanner
         private long _rules = MaxRules;
         private long _entries = MaxEntries;
         private long _comparisons = MaxComparisons;
+        private long _ofSubjects = MaxComparisons;
 
         private bool Reaches => _rules >= 0 && _entries >= 0 && _comparisons >= 0;
+
+        public bool TakeSubject(long comparisons) => (_ofSubjects -= comparisons) >= 0;
 
         public bool TakeRule(Peers[] peers, PolicyWorld world)
         {
@@ -292,8 +300,9 @@ internal sealed class PolicyPlanner
             return Reaches;
         }
 
-        public bool TakeEntries(int own, params (string? Set, int Count)[] shared)
+        public bool TakeEntries(long comparisons, int own, params (string? Set, int Count)[] shared)
         {
+            _comparisons -= comparisons;
             _entries -= own + shared.Where(s => s.Set is not null && _paid.Add(s.Set)).Sum(s => (long)s.Count);
             return Reaches;
         }

@@ -19,7 +19,7 @@ internal sealed class PolicyPod : IKubernetesObject<PolicyPod>
     /// <summary>What is read of it.</summary>
     public static Projection Projection { get; } = Projection.Parse($$"""
         metadata{name namespace uid resourceVersion labels creationTimestamp deletionTimestamp annotations{ {{PodStates.MirrorAnnotation}} } }
-        spec{nodeName hostNetwork containers[]{ports} initContainers[]{ports restartPolicy}} status{phase podIP podIPs}
+        spec{nodeName hostNetwork containers[]{ports} initContainers[]{ports restartPolicy} } status{phase podIP podIPs}
         """);
 
     public string? ApiVersion { get; set; }

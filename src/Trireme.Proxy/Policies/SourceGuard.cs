@@ -14,6 +14,7 @@ internal static class SourceGuard
     };
 
     // A frame with a VLAN tag crosses the bridge unseen by the rules for IP, and with the tag 0 a pod takes it as any other.
+    // So does IPv6 on a node that is set up for IPv4 alone, where pods have link-local addresses all the same.
     private static readonly Dictionary<string, List<string>> s_chains = new(StringComparer.Ordinal)
     {
         ["sources"] =
@@ -24,7 +25,7 @@ internal static class SourceGuard
             "iifname . ip saddr @own4 accept",
             "iifname . ip6 saddr @own6 accept",
             "iifname . arp saddr ip @own4 accept",
-            "ip6 saddr { ::/128, fe80::/10 } accept",
+            "ip6 saddr { ::/128, fe80::/10 } icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, mld-listener-report, mld2-listener-report } accept",
             "drop",
         ],
     };

@@ -32,6 +32,16 @@ public sealed partial class PolicyEnforcerTests
 
         await UntilAsync(() => !File.Exists(_disk["state/policies.json"]), "the plan is gone");
         Assert.DoesNotContain(NftTable.Name, _network.Node.Inside("nft", "list tables").Succeeded(), StringComparison.Ordinal);
+
+        // Twice, for a request that was on its way.
+        for (var i = 0; i < 2; i++)
+        {
+            _api.ClearRequests();
+            _api.CloseWatches();
+            await UntilAsync(() => _api.Requests.Any(r => r.Resource == "networkpolicies"), "watches are opened again");
+        }
+
+        Assert.DoesNotContain(_api.Requests, r => r.Resource is "pods" or "namespaces");
     }
 
     [Fact]
@@ -212,6 +222,24 @@ public sealed partial class PolicyEnforcerTests
 
         await SeeAsync([new(B, A), new(D, B, 998 + PolicyPlanner.MaxRules), new(D, C)], [new(D, B, 999 + PolicyPlanner.MaxRules), new(D, B)]);
         Assert.StartsWith("NetworkPolicy/b-huge TooManyRules", Assert.Single(_events), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_selector_that_is_too_dear_closes_its_own_namespace_only()
+    {
+        var values = string.Join(", ", Enumerable.Range(0, 25_000).Select(i => $"v{i}"));
+        for (var i = 0; i < 200; i++)
+        {
+            var waiting = PodOf(A, "x", []);
+            (waiting.Metadata.Name, waiting.Status) = ($"waiting-{i}", null);
+            _api.Seed(waiting);
+        }
+
+        Apply("dear", $"{{podSelector: {{matchExpressions: [{{key: app, operator: In, values: [{values}]}}]}}, ingress: [{{}}]}}");
+        Start();
+
+        await SeeAsync([new(D, C)], [new(D, A), new(D, B)]);
+        Assert.StartsWith("NetworkPolicy/dear TooManyRules", Assert.Single(_events), StringComparison.Ordinal);
     }
 
     [Fact]
