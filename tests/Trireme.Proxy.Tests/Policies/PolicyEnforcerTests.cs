@@ -37,8 +37,13 @@ public sealed partial class PolicyEnforcerTests
         for (var i = 0; i < 2; i++)
         {
             _api.ClearRequests();
-            _api.CloseWatches();
-            await UntilAsync(() => _api.Requests.Any(r => r.Resource == "networkpolicies"), "watches are opened again");
+            await UntilAsync(
+                () =>
+                {
+                    _api.CloseWatches();
+                    return _api.Requests.Any(r => r.Resource == "networkpolicies");
+                },
+                "watches are opened again");
         }
 
         Assert.DoesNotContain(_api.Requests, r => r.Resource is "pods" or "namespaces");
