@@ -53,8 +53,8 @@ internal sealed record PortChoice(IReadOnlyList<PortRange> Numbers, IReadOnlySet
     /// <summary>The same for all who ask for the same names.</summary>
     public string NamesKey { get; } = Digest.Of(Names.Select(n => $"{n.Protocol}/{n.Name}"));
 
-    /// <summary>For nft: a match for each protocol that has numbers.</summary>
-    public IReadOnlyList<string> NumberMatches { get; } = [.. Numbers.GroupBy(n => n.Protocol).OrderBy(g => g.Key, StringComparer.Ordinal).Select(g => Match(g.Key, g))];
+    /// <summary>For nft: a match for each range. Not sets without names: the kernel takes the longer for one of those the more there are, and seconds for some thousands.</summary>
+    public IReadOnlyList<string> NumberMatches { get; } = [.. Numbers.GroupBy(n => n.Protocol).OrderBy(g => g.Key, StringComparer.Ordinal).SelectMany(g => Matches(g.Key, g))];
 
     /// <summary>What nft calls a protocol of the API; null for one that there is not.</summary>
     public static string? ProtocolOf(string? name) => name switch
@@ -65,11 +65,9 @@ internal sealed record PortChoice(IReadOnlyList<PortRange> Numbers, IReadOnlySet
         _ => null,
     };
 
-    private static string Match(string protocol, IEnumerable<PortRange> ports)
-    {
-        var merged = new AddressSet(ports.Select(p => new AddressRange(false, (uint)p.First, (uint)p.Last))).Ranges;
-        return $"{protocol} dport {{ {string.Join(", ", merged.Select(r => r.First == r.Last ? $"{r.First}" : $"{r.First}-{r.Last}"))} }}";
-    }
+    private static IEnumerable<string> Matches(string protocol, IEnumerable<PortRange> ports) =>
+        new AddressSet(ports.Select(p => new AddressRange(false, (uint)p.First, (uint)p.Last))).Ranges
+            .Select(r => r.First == r.Last ? $"{protocol} dport {r.First}" : $"{protocol} dport {r.First}-{r.Last}");
 }
 
 /// <summary>Ports from the first to the last, both included, of a protocol as nft calls it.</summary>

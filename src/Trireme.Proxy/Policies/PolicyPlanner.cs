@@ -17,7 +17,10 @@ internal sealed class PolicyPlanner
     /// <summary>Rules of one namespace that a node takes.</summary>
     public const int MaxRules = 500;
 
-    /// <summary>Addresses, ranges and ports that they may name together.</summary>
+    /// <summary>Ports and ranges of ports that they may name together.</summary>
+    public const int MaxPorts = 1000;
+
+    /// <summary>Addresses and ranges that they may mean together.</summary>
     public const int MaxEntries = 50_000;
 
     /// <summary>Texts that may be compared to find their peers, and as many to find the pods that its policies are about.</summary>
@@ -149,7 +152,7 @@ internal sealed class PolicyPlanner
             if (!whole)
             {
                 _refusals.Add(new Refusal(policy.Source, "TooManyRules", "The policy isolates pods, but not all that it allows is let through: of one namespace a node takes "
-                    + $"{MaxRules} rules with {MaxEntries} addresses and ports, and {MaxComparisons} comparisons of labels, those of older policies first"));
+                    + $"{MaxRules} rules with {MaxPorts} ports and {MaxEntries} addresses, and {MaxComparisons} comparisons of labels, those of older policies first"));
             }
         }
 
@@ -168,7 +171,7 @@ internal sealed class PolicyPlanner
         var names = rule.Ports?.Names ?? new HashSet<PortName>();
         var reached = names.Count == 0 || !direction.IsEgress ? null : rule.Peers is { Networks.Ranges.Count: 0 } selected ? selected : s_allPods;
         Peers[] wanted = [.. new[] { rule.Peers, reached }.OfType<Peers>()];
-        if (budget?.TakeRule(wanted, _world) == false)
+        if (budget?.TakeRule((rule.Ports?.NumberMatches.Count ?? 0) + names.Count, wanted, _world) == false)
         {
             return false;
         }
@@ -180,7 +183,7 @@ internal sealed class PolicyPlanner
             .SelectMany(m => m.Pod.Ports.Where(p => names.Contains(new(p.Protocol, p.Name)) || names.Contains(new(null, p.Name))).Select(p => (m, $"@ . {p.Protocol} . {p.Number}"))).ToList();
         var ofPods = rule.Peers is { Pods.Count: > 0 } ? "peers-" + rule.Peers.PodsKey : null;
         var ofNames = names.Count == 0 ? null : "ports-" + Digest.Of([$"{rule.Ports!.NamesKey} {reached?.PodsKey ?? "local " + subject.Key}"]);
-        if (budget?.TakeEntries(withNames.Sum(m => 1L + m.Pod.Ports.Length), networks.Ranges.Count + (rule.Ports?.Numbers.Count ?? 0), (ofPods, pods.Count), (ofNames, named.Count)) == false)
+        if (budget?.TakeEntries(withNames.Sum(m => 1L + m.Pod.Ports.Length), networks.Ranges.Count, (ofPods, pods.Count), (ofNames, named.Count)) == false)
         {
             return false;
         }
@@ -285,17 +288,19 @@ internal sealed class PolicyPlanner
     {
         private readonly HashSet<string> _paid = new(StringComparer.Ordinal);
         private long _rules = MaxRules;
+        private long _ports = MaxPorts;
         private long _entries = MaxEntries;
         private long _comparisons = MaxComparisons;
         private long _ofSubjects = MaxComparisons;
 
-        private bool Reaches => _rules >= 0 && _entries >= 0 && _comparisons >= 0;
+        private bool Reaches => _rules >= 0 && _ports >= 0 && _entries >= 0 && _comparisons >= 0;
 
         public bool TakeSubject(long comparisons) => (_ofSubjects -= comparisons) >= 0;
 
-        public bool TakeRule(Peers[] peers, PolicyWorld world)
+        public bool TakeRule(int ports, Peers[] peers, PolicyWorld world)
         {
             _rules--;
+            _ports -= ports;
             _comparisons -= Reaches ? peers.Where(p => _paid.Add(p.PodsKey)).SelectMany(p => p.Pods).Sum(world.CostOf) : 0;
             return Reaches;
         }
