@@ -14,8 +14,8 @@ namespace Trireme.Proxy.Policies;
 /// </remarks>
 internal sealed class PolicyPlanner
 {
-    /// <summary>Rules of one namespace that a node takes.</summary>
-    public const int MaxRules = 500;
+    /// <summary>Rules of one namespace that a node takes. Each may need eight sets, and the time that the kernel takes for sets grows with the square of their number.</summary>
+    public const int MaxRules = 200;
 
     /// <summary>Ports and ranges of ports that they may name together.</summary>
     public const int MaxPorts = 1000;
