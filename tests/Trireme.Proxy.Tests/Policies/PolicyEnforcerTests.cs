@@ -41,7 +41,7 @@ public sealed partial class PolicyEnforcerTests
                 () =>
                 {
                     _api.CloseWatches();
-                    return _api.Requests.Any(r => r.Resource == "networkpolicies");
+                    return _api.Requests.Any(r => r.Resource == "networkpolicies.networking.k8s.io");
                 },
                 "watches are opened again");
         }

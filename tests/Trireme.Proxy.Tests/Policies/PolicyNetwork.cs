@@ -86,7 +86,8 @@ public sealed class PolicyNetwork : IAsyncLifetime
             chain raw { type filter hook prerouting priority -300; ip daddr {{LocalDns.V4}} udp dport 53 notrack; }
             chain services {
             type nat hook prerouting priority -100
-            {{string.Join('\n', new[] { A, B, D }.Select((to, i) => $"ip daddr {Service.V4} tcp dport {i + 1} dnat ip to {to.V4}:80\nip6 daddr {Service.V6} tcp dport {i + 1} dnat ip6 to [{to.V6}]:80"))}}
+            {{string.Join('\n', new[] { A, B, D }.Select((to, i) => $"ip daddr {Service.V4} tcp dport {i + 1} dnat ip to {to.V4}:80"))}}
+            {{string.Join('\n', new[] { A, B, D }.Select((to, i) => $"ip6 daddr {Service.V6} tcp dport {i + 1} dnat ip6 to [{to.V6}]:80"))}}
             }
             chain hairpin { type nat hook postrouting priority 100; ip saddr {{A.V4}} ip daddr {{A.V4}} masquerade; ip6 saddr {{A.V6}} ip6 daddr {{A.V6}} masquerade; }
             }

@@ -14,7 +14,8 @@ internal sealed class RandomPolicies(int seed)
     // A range, and holes that it may have.
     private static readonly string[][] s_blocks =
     [
-        ["0.0.0.0/0", "10.201.0.0/16", "10.201.1.3/32", "192.0.2.0/24", "0.0.0.0/1"], ["10.201.0.0/16", "10.201.2.0/24", "10.201.1.2/31", "10.201.2.2/32"], ["10.201.1.4/32"], ["192.0.2.0/30", "192.0.2.1/32"],
+        ["0.0.0.0/0", "10.201.0.0/16", "10.201.1.3/32", "192.0.2.0/24", "0.0.0.0/1"], ["10.201.0.0/16", "10.201.2.0/24", "10.201.1.2/31", "10.201.2.2/32"],
+        ["10.201.1.4/32"], ["192.0.2.0/30", "192.0.2.1/32"],
         ["::/0", "fd00::/8", "fd00:1::2/128", "2001:db8::/64", "8000::/1"], ["fd00::/16", "fd00:2::/64", "fd00:1::2/127", "fd00:2::3/128"], ["2001:db8:7::7/128"],
     ];
 
@@ -24,7 +25,8 @@ internal sealed class RandomPolicies(int seed)
     public Namespace Namespace(string name) => new() { Metadata = new ObjectMeta { Name = name, Labels = Labels() } };
 
     public Pod Pod(End end) => PolicyNetwork.PodOf(
-        end, Pick("x", "y"), Labels(), [.. new[] { "http", "other" }.Where(_ => Maybe()).Select(name => new ContainerPort { Name = name, Protocol = Pick("TCP", "UDP"), ContainerPortValue = Pick(Ports) })]);
+        end, Pick("x", "y"), Labels(),
+        [.. new[] { "http", "other" }.Where(_ => Maybe()).Select(name => new ContainerPort { Name = name, Protocol = Pick("TCP", "UDP"), ContainerPortValue = Pick(Ports) })]);
 
     public ApiObject Policy() => Pick("NetworkPolicy", "NetworkPolicy", "NetworkPolicy", "AdminNetworkPolicy", "ClusterNetworkPolicy", "ClusterNetworkPolicy", "BaselineAdminNetworkPolicy") switch
     {
@@ -57,7 +59,8 @@ internal sealed class RandomPolicies(int seed)
         ["action"] = Pick(kind == "ClusterNetworkPolicy" ? "Accept" : "Allow", "Deny", kind == "BaselineAdminNetworkPolicy" ? "Deny" : "Pass"),
         [peers] = Some(1, peer),
         [kind == "ClusterNetworkPolicy" ? "protocols" : "ports"] = Maybe() ? null : Some(1, () => ApiNode.Parse(kind == "ClusterNetworkPolicy"
-            ? Pick("""{"destinationNamedPort":"http"}""", """{"tcp":{"destinationPort":{"number":81}}}""", """{"sctp":{"destinationPort":{"range":{"start":80,"end":81}}}}""", """{"udp":{"destinationPort":{"number":82}}}""")
+            ? Pick("""{"destinationNamedPort":"http"}""", """{"tcp":{"destinationPort":{"number":81}}}""", """{"sctp":{"destinationPort":{"range":{"start":80,"end":81}}}}""",
+                """{"udp":{"destinationPort":{"number":82}}}""")
             : Pick("""{"namedPort":"http"}""", """{"portNumber":{"protocol":"UDP","port":80}}""", """{"portRange":{"protocol":"TCP","start":81,"end":90}}"""))),
     };
 
