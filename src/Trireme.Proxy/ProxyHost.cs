@@ -9,6 +9,7 @@ using Trireme.Component.Metrics;
 using Trireme.Proxy.Balancers;
 using Trireme.Proxy.LoadBalancing;
 using Trireme.Proxy.Overlay;
+using Trireme.Proxy.Policies;
 using Trireme.Proxy.Resets;
 using Trireme.Proxy.Services;
 
@@ -39,6 +40,7 @@ public static class ProxyHost
         using var local = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromMilliseconds(600) };
         var speaker = new Speaker(
             options, informers, new HostTools(loggers.CreateLogger<HostTools>()), stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>());
+        var policies = new PolicyEnforcer(options, client, informers, HostTools.RunAsync, events, loggers, time);
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);
         await using var health = await HealthServer.StartAsync(
@@ -50,7 +52,13 @@ public static class ProxyHost
             time,
             cancellationToken);
         await Loops.RunTogetherAsync(
-            cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync, speaker.RunAsync,
+            cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, policies.RunAsync, ProxyAsync, speaker.RunAsync,
             stop => overlay.RunAsync(nodes, stop), resets.RunAsync, checks.RunAsync);
+
+        async Task ProxyAsync(CancellationToken stop)
+        {
+            await policies.Prepared.WaitAsync(stop);
+            await proxier.RunAsync(stop);
+        }
     }
 }
