@@ -17,6 +17,12 @@ public static class ClusterDefaults
     /// <summary>Where pods reach the DNS server of their own node; as with Kubernetes' NodeLocal DNSCache (KEP-1024).</summary>
     public static IPAddress NodeLocalDns { get; } = new([169, 254, 20, 10]);
 
+    /// <summary>The same in a cluster whose first family is IPv6, where a link-local address would need the name of an interface.</summary>
+    public static IPAddress NodeLocalDnsIPv6 { get; } = IPAddress.Parse("fd74:7269:53::a");
+
+    /// <summary>The one of the two that is of the family of cluster DNS.</summary>
+    public static IPAddress NodeLocalDnsFor(IPNetwork services) => services.BaseAddress.AddressFamily == NodeLocalDns.AddressFamily ? NodeLocalDns : NodeLocalDnsIPv6;
+
     /// <summary>Address of the Service <c>default/kubernetes</c>: the first of the range.</summary>
     public static IPAddress ApiAddressIn(IPNetwork services) => AddressIn(services, 1);
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster;
 
@@ -8,6 +9,7 @@ namespace Trireme.Cluster;
 public static class MachineAddresses
 {
     private static readonly IPEndPoint s_elsewhere = new(IPAddress.Parse("192.0.2.1"), 9);
+    private static readonly IPEndPoint s_elsewhereIPv6 = new(IPAddress.Parse("2001:db8::1"), 9);
 
     /// <summary>All that its interfaces have now.</summary>
     public static IReadOnlyList<IPAddress> All()
@@ -20,6 +22,15 @@ public static class MachineAddresses
         {
             return []; // an interface that went while it was looked at
         }
+    }
+
+    /// <summary>The address of IPv6 that lasts, on the interface of the default route or else on any; null when there is none.</summary>
+    public static IPAddress? OfIPv6()
+    {
+        var (all, used) = (InterfaceAddress.All(), Towards(s_elsewhereIPv6));
+        var device = all.FirstOrDefault(a => a.Address.Equals(used))?.Device;
+        return all.Where(a => a.Address.AddressFamily == AddressFamily.InterNetworkV6 && !a.IsPassing)
+            .OrderBy(a => a.Device != device).ThenBy(a => !a.Address.Equals(used)).FirstOrDefault()?.Address;
     }
 
     /// <summary>The one from which the machine speaks to another.</summary>

@@ -138,11 +138,10 @@ public sealed partial record MachineConfig
     /// <summary>What is wrong with the settings, taken together.</summary>
     public IEnumerable<string> Contradictions()
     {
-        var (pods, services) = (IPNetwork.Parse(PodCidr), IPNetwork.Parse(ServiceCidr));
         string?[] found =
         [
             Zone is null || IsZone(Zone) ? null : $"zone \"{Zone}\" cannot be the value of a label",
-            pods.Contains(services.BaseAddress) || services.Contains(pods.BaseAddress) ? $"the ranges of pods ({PodCidr}) and services ({ServiceCidr}) overlap" : null,
+            .. RangeContradictions(),
             ExternalEtcd.Contradiction,
             ExternalEtcd.IsUsed && Role == MachineRole.Witness ? "a cluster with an external etcd has no use for a witness" : null,
         ];

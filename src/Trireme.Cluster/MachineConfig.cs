@@ -41,6 +41,9 @@ public sealed partial record MachineConfig
     /// <summary>The address under which the other machines reach this one.</summary>
     public required IPAddress AdvertiseAddress { get; init; }
 
+    /// <summary>The node's address of the other family, in a cluster of two; null for the one that the interface of <see cref="AdvertiseAddress"/> has.</summary>
+    public IPAddress? SecondAddress { get; init; }
+
     /// <summary>The address under which the store still knows this machine's member; null when that is <see cref="AdvertiseAddress"/>.</summary>
     public IPAddress? FormerAddress { get; init; }
 
@@ -147,10 +150,10 @@ public sealed partial record MachineConfig
     public IReadOnlyList<string> Components { get; init; } = [];
 
     /// <summary>Cluster IP of DNS: the tenth of the service range.</summary>
-    public IPAddress ClusterDns => ClusterDefaults.DnsAddressIn(IPNetwork.Parse(ServiceCidr));
+    public IPAddress ClusterDns => ClusterDefaults.DnsAddressIn(ServiceRanges.First);
 
     /// <summary>Cluster IP of the API: the first of the service range.</summary>
-    public IPAddress ApiServiceAddress => ClusterDefaults.ApiAddressIn(IPNetwork.Parse(ServiceCidr));
+    public IPAddress ApiServiceAddress => ClusterDefaults.ApiAddressIn(ServiceRanges.First);
 
     public bool IsServer => Role == MachineRole.Server;
 
@@ -177,7 +180,7 @@ public sealed partial record MachineConfig
     /// <summary>Names and addresses for this machine's certificates.</summary>
     public MachineNames CertificateNames()
     {
-        var host = ControlPlaneEndpoint?.Split(':')[0];
+        var host = ControlPlaneEndpoint?[..ControlPlaneEndpoint.LastIndexOf(':')];
         var endpointAddresses = new List<IPAddress>();
         if (VirtualIP is not null)
         {
@@ -206,8 +209,8 @@ public sealed partial record MachineConfig
     /// <summary>Whether it is <c>HOST:PORT</c>.</summary>
     public static bool IsEndpoint(string text) => HostAndPort().IsMatch(text) && Uri.TryCreate("https://" + text, UriKind.Absolute, out _);
 
-    /// <summary>Whether it is a range of addresses, such as <c>10.96.0.0/16</c>.</summary>
-    public static bool IsRange(string text) => IPNetwork.TryParse(text, out _);
+    /// <summary>Whether it is a range of addresses, such as <c>10.96.0.0/16</c>, or one of each family.</summary>
+    public static bool IsRange(string text) => AddressRanges.TryParse(text, out _);
 
     private static TimeSpan DurationOf(string text) => GoDuration.TryParse(text, out var duration) ? duration : TimeSpan.Zero;
 

@@ -15,13 +15,16 @@ public sealed record ControllerManagerOptions
     /// <summary>Which controllers run: <c>*</c>, names, and <c>-name</c> to leave one out, as <c>--controllers</c>.</summary>
     public IReadOnlyList<string> Controllers { get; init; } = ["*"];
 
-    /// <summary>Range from which each node gets a /24 for its pods.</summary>
+    /// <summary>Range from which each node gets a part for its pods; or one of each family, with a comma between.</summary>
     public string ClusterCidr { get; init; } = ClusterDefaults.PodRange;
 
     public string ServiceClusterIpRange { get; init; } = ClusterDefaults.ServiceRange;
 
-    /// <summary>Length of a node's part of <see cref="ClusterCidr"/>.</summary>
+    /// <summary>Length of a node's part of the IPv4 range of <see cref="ClusterCidr"/>.</summary>
     public int NodeCidrMaskSize { get; init; } = 24;
+
+    /// <summary>The same for IPv6; null for 64, or as much more as leaves room for 256 nodes.</summary>
+    public int? NodeCidrMaskSizeIPv6 { get; init; }
 
     public bool AllocateNodeCidrs { get; init; } = true;
 

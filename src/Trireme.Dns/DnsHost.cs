@@ -83,7 +83,7 @@ public static class DnsHost
         }
     }
 
-    /// <summary>Runs the server of one node until cancelled: over UDP at <see cref="ClusterDefaults.NodeLocalDns"/>, and on the copies that the node has anyway.</summary>
+    /// <summary>Runs the server of one node until cancelled: over UDP at <see cref="ClusterDefaults.NodeLocalDnsFor"/>, and on the copies that the node has anyway.</summary>
     /// <remarks>It listens only once it has records: while nobody does, the node's rules lead to the replicas.</remarks>
     /// <exception cref="FormatException">The cluster domain is no name.</exception>
     public static async Task RunOnNodeAsync(
@@ -95,6 +95,7 @@ public static class DnsHost
         using var controller = new RecordController(store, informers, null, records, null, options.CacheDirectory, time, logger);
         controller.Restore();
         var plugins = new PluginTable(options, Upstreams(options, logger), store, () => controller.IsReady, metrics, new Random(), time, logger);
+        var address = new IPEndPoint(ClusterDefaults.NodeLocalDnsFor(options.ServiceCidr.First), DnsOptions.Port);
         await Loops.RunTogetherAsync(cancellationToken, controller.RunAsync, plugins.ProbeAsync, async stop =>
         {
             var pauses = new Backoff(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(10));
@@ -103,7 +104,7 @@ public static class DnsHost
                 await Task.Delay(pauses.Next(), time, stop);
                 try
                 {
-                    using var server = controller.IsReady ? new UdpServer(new IPEndPoint(ClusterDefaults.NodeLocalDns, DnsOptions.Port), plugins.Handler, logger, sharesPort: true) : null;
+                    using var server = controller.IsReady ? new UdpServer(address, plugins.Handler, logger, sharesPort: true) : null;
                     await (server?.RunAsync(stop) ?? Task.CompletedTask);
                 }
                 catch (SocketException e)

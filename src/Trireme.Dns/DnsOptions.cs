@@ -1,5 +1,6 @@
 using System.Net;
 using Trireme.Api;
+using Trireme.Primitives;
 
 namespace Trireme.Dns;
 
@@ -12,10 +13,10 @@ public sealed record DnsOptions
     public string ClusterDomain { get; init; } = ClusterDefaults.Domain;
 
     /// <summary>Range of pod addresses: only these lead back to the names of endpoints.</summary>
-    public IPNetwork ClusterCidr { get; init; } = IPNetwork.Parse(ClusterDefaults.PodRange);
+    public AddressRanges ClusterCidr { get; init; } = AddressRanges.Parse(ClusterDefaults.PodRange);
 
     /// <summary>Range of service addresses: only these lead back to the names of services.</summary>
-    public IPNetwork ServiceCidr { get; init; } = IPNetwork.Parse(ClusterDefaults.ServiceRange);
+    public AddressRanges ServiceCidr { get; init; } = AddressRanges.Parse(ClusterDefaults.ServiceRange);
 
     /// <summary>Addresses to answer on, over UDP and TCP.</summary>
     public IReadOnlyList<IPEndPoint> Listen { get; init; } = [new(IPAddress.Any, Port)];

@@ -12,6 +12,9 @@ public sealed record KubeletOptions
     /// <summary>InternalIP of the node; null takes the address of the interface that has the default route.</summary>
     public string? NodeIP { get; init; }
 
+    /// <summary>Its InternalIP of the other family; <c>::</c> or <c>0.0.0.0</c> for the one that the interface of the first has, null for none.</summary>
+    public System.Net.IPAddress? SecondNodeIP { get; init; }
+
     /// <summary>Labels put on the node when it registers, and again at each start.</summary>
     public IReadOnlyDictionary<string, string> NodeLabels { get; init; } = new Dictionary<string, string>();
 

@@ -21,7 +21,7 @@ public static class DemoWorkload
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(2);
 
     /// <summary>Where a user on the host finds it.</summary>
-    public static Uri UrlOf(LabSpec lab) => new(string.Create(CultureInfo.InvariantCulture, $"http://{lab.Addresses.Virtual}:{NodePort}/"));
+    public static Uri UrlOf(LabSpec lab) => new UriBuilder("http", lab.Addresses.Virtual, NodePort).Uri;
 
     /// <summary>Deploys what is not there yet and waits until every replica is available.</summary>
     /// <exception cref="ApiException">The cluster refuses it.</exception>

@@ -143,8 +143,8 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
     [
         .. CommonArguments(lab, machine, images),
         "--virtual-ip", lab.Spec.Addresses.Virtual,
-        "--pod-cidr", lab.Spec.Addresses.PodRange,
-        "--service-cidr", lab.Spec.Addresses.ServiceRange,
+        "--pod-cidr", string.Join(',', lab.Spec.OfCluster.Select(a => a.PodRange)),
+        "--service-cidr", string.Join(',', lab.Spec.OfCluster.Select(a => a.ServiceRange)),
         secrets.Argument,
     ];
 

@@ -10,7 +10,8 @@ namespace Trireme.Lab;
 /// <param name="Egress">Whether machines may reach addresses outside the lab.</param>
 /// <param name="Simulated">Whether nodes are simulated.</param>
 /// <param name="Witness">Whether there is a machine more that only holds a store member.</param>
-public sealed partial record LabPlan(string Name, int Servers, int Workers, int Zones, bool Egress, bool Simulated, bool Witness = false)
+/// <param name="Family">The IP families of the cluster.</param>
+public sealed partial record LabPlan(string Name, int Servers, int Workers, int Zones, bool Egress, bool Simulated, bool Witness = false, LabFamily Family = LabFamily.IPv4)
 {
     private const int MaxMachines = 90;
 
@@ -20,7 +21,7 @@ public sealed partial record LabPlan(string Name, int Servers, int Workers, int 
     public LabSpec Lay(int index)
     {
         Check();
-        var addresses = new LabAddresses(index);
+        var addresses = new LabAddresses(index, Family == LabFamily.IPv6);
         var machines = new List<LabMachine>(Servers + Workers);
         for (var i = 0; i < Servers + Workers; i++)
         {
@@ -35,7 +36,7 @@ public sealed partial record LabPlan(string Name, int Servers, int Workers, int 
             machines.Add(new LabMachine("witness-1", Server: false, $"zone-{(char)('a' + (Servers % Zones))}", addresses.Machine(machines.Count + 1), Witness: true));
         }
 
-        return new LabSpec(Name, index, Egress, Simulated, machines);
+        return new LabSpec(Name, index, Egress, Simulated, machines, Family);
     }
 
     /// <summary>Whether a lab may be called so. Folders and namespaces bear the name, so that nothing else may become a path.</summary>
@@ -65,6 +66,11 @@ public sealed partial record LabPlan(string Name, int Servers, int Workers, int 
         if (Witness && Simulated)
         {
             throw new LabException("--witness does not go with --simulate-nodes: one process has no store that could lose a member");
+        }
+
+        if (Family != LabFamily.IPv4 && Simulated)
+        {
+            throw new LabException("--ip-family does not go with --simulate-nodes: simulated pods have no network");
         }
 
         if (Zones is < 1 or > 26)

@@ -11,11 +11,20 @@ namespace Trireme.Lab;
 /// <param name="Egress">Whether machines may reach addresses outside the lab.</param>
 /// <param name="Simulated">Whether nodes are simulated: no containers, no namespaces, no root.</param>
 /// <param name="Machines">The machines, servers first.</param>
-public sealed record LabSpec(string Name, int Index, bool Egress, bool Simulated, IReadOnlyList<LabMachine> Machines)
+/// <param name="Family">The IP families of its cluster.</param>
+public sealed record LabSpec(string Name, int Index, bool Egress, bool Simulated, IReadOnlyList<LabMachine> Machines, LabFamily Family = LabFamily.IPv4)
 {
-    /// <summary>The address ranges of this lab.</summary>
+    /// <summary>The address ranges of this lab, of its first family.</summary>
     [JsonIgnore]
-    public LabAddresses Addresses => new(Index);
+    public LabAddresses Addresses => new(Index, Family == LabFamily.IPv6);
+
+    /// <summary>Those of each family that its cluster has.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<LabAddresses> OfCluster => Family == LabFamily.Dual ? [Addresses, new(Index, IsIPv6: true)] : [Addresses];
+
+    /// <summary>Those of each family that its machines have: the way out is by IPv4, also where the cluster knows nothing of that.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<LabAddresses> OfMachines => Family == LabFamily.IPv6 && Egress ? [Addresses, new(Index)] : OfCluster;
 
     /// <summary>The machines that are nodes of the cluster.</summary>
     [JsonIgnore]
@@ -28,11 +37,23 @@ public sealed record LabSpec(string Name, int Index, bool Egress, bool Simulated
         ?? throw new LabException($"lab \"{Name}\" has no machine \"{name}\" (it has {string.Join(", ", Machines.Select(m => m.Name))})");
 }
 
+/// <summary>The IP families of a lab's cluster.</summary>
+[JsonConverter(typeof(JsonStringEnumConverter<LabFamily>))]
+public enum LabFamily
+{
+    IPv4,
+
+    /// <summary>Both, IPv4 first.</summary>
+    Dual,
+
+    IPv6,
+}
+
 /// <summary>One machine of a lab.</summary>
 /// <param name="Name">Host name and node name.</param>
 /// <param name="Server">Whether it runs the control plane.</param>
 /// <param name="Zone">Failure zone, the node label <c>topology.kubernetes.io/zone</c>.</param>
-/// <param name="Address">IPv4 address in the lab's machine range.</param>
+/// <param name="Address">Address in the lab's machine range of the first family.</param>
 /// <param name="Witness">Whether it only holds a store member.</param>
 public sealed record LabMachine(string Name, bool Server, string Zone, string Address, bool Witness = false)
 {
@@ -41,26 +62,35 @@ public sealed record LabMachine(string Name, bool Server, string Zone, string Ad
     public string Role => Server ? "server" : Witness ? "witness" : "worker";
 }
 
-/// <summary>The address ranges of a lab, all derived from its number.</summary>
-public readonly record struct LabAddresses(int Index)
+/// <summary>The address ranges of a lab in one family, all derived from its number.</summary>
+public readonly record struct LabAddresses(int Index, bool IsIPv6 = false)
 {
     /// <summary>Greatest number of a lab.</summary>
     public const int MaxIndex = 49;
 
+    // Unique local addresses (RFC 4193), with the numbers of IPv4 as their digits.
+    private const string Prefix = "fd74:7269";
+
+    /// <summary>Prefix length of the machines' range.</summary>
+    public int LinkLength => IsIPv6 ? 64 : 24;
+
+    /// <summary>What nft calls the family.</summary>
+    public string Ip => IsIPv6 ? "ip6" : "ip";
+
     /// <summary>Machines' range.</summary>
-    public string MachineRange => $"10.99.{Index}.0/24";
+    public string MachineRange => IsIPv6 ? $"{Prefix}:99:{Index}::/64" : $"10.99.{Index}.0/24";
 
     /// <summary>Address of the host in the machines' range: their gateway.</summary>
-    public string Host => $"10.99.{Index}.254";
+    public string Host => Machine(254);
 
     /// <summary>Address that always belongs to a live server.</summary>
-    public string Virtual => $"10.99.{Index}.100";
+    public string Virtual => Machine(100);
 
-    /// <summary>Range of pod addresses; every node has a /24 of it.</summary>
-    public string PodRange => $"10.{200 + Index}.0.0/16";
+    /// <summary>Range of pod addresses; every node has a /24 or a /64 of it.</summary>
+    public string PodRange => IsIPv6 ? $"{Prefix}:{200 + Index}::/48" : $"10.{200 + Index}.0.0/16";
 
     /// <summary>Range of service addresses; it means something inside the lab only, so that all labs have the same.</summary>
-    public string ServiceRange => ClusterDefaults.ServiceRange;
+    public string ServiceRange => IsIPv6 ? $"{Prefix}:96::/112" : ClusterDefaults.ServiceRange;
 
     /// <summary>Address of cluster DNS.</summary>
     public string DnsService => ClusterDefaults.DnsAddressIn(IPNetwork.Parse(ServiceRange)).ToString();
@@ -69,7 +99,7 @@ public readonly record struct LabAddresses(int Index)
     public string HostInterface => $"trireme{Index}";
 
     /// <summary>The address of the machine with this number, from 1.</summary>
-    public string Machine(int number) => $"10.99.{Index}.{number}";
+    public string Machine(int number) => IsIPv6 ? $"{Prefix}:99:{Index}::{number}" : $"10.99.{Index}.{number}";
 }
 
 /// <summary>A lab cannot do what was asked; the message is for the user, cause first and then the remedy.</summary>

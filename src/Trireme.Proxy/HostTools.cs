@@ -2,7 +2,9 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
+using Trireme.Primitives;
 using Trireme.Proxy.Nftables;
 using Trireme.Proxy.PodNetwork;
 using Trireme.Proxy.Services;
@@ -42,26 +44,23 @@ public interface IHostTools
 /// <summary>The real host.</summary>
 public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
 {
-    private static readonly string[] s_settings =
-    [
-        "/proc/sys/net/ipv4/ip_forward",
-        "/proc/sys/net/bridge/bridge-nf-call-iptables",
-    ];
-
     private bool _flowsFailed;
+
+    /// <summary>The families that pods have; nothing of another is looked at or changed.</summary>
+    public IReadOnlyList<AddressFamily> Families { get; init; } = [AddressFamily.InterNetwork];
 
     public async Task<string?> ApplyRulesAsync(string script, CancellationToken cancellationToken) =>
         (await RunAsync("nft", ["-f", "-"], script, cancellationToken)).Complaint;
 
     public async Task<bool> HasRulesAsync(CancellationToken cancellationToken)
     {
-        var chain = await RunAsync("nft", ["list", "chain", "ip", Ruleset.Table, "translate"], null, cancellationToken);
-        return chain.Complaint is null && chain.Output.Contains("@services", StringComparison.Ordinal);
+        var chain = await ListAsync("nft", f => ["list", "chain", TableFamily.Of(f).Ip, Ruleset.Table, "translate"], cancellationToken);
+        return chain.Complaint is null && chain.Output.AsSpan().Count("@services") == Families.Count;
     }
 
     public async Task<IReadOnlyCollection<string>> ReadDefinitionsAsync(CancellationToken cancellationToken)
     {
-        var table = await RunAsync("nft", ["-t", "list", "table", "ip", Ruleset.Table], null, cancellationToken);
+        var table = await ListAsync("nft", f => ["-t", "list", "table", TableFamily.Of(f).Ip, Ruleset.Table], cancellationToken);
         return table.Complaint is null ? Ruleset.NamesIn(table.Output) : [];
     }
 
@@ -70,13 +69,13 @@ public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
 
     public async Task<IReadOnlyDictionary<IPNetwork, IPAddress>?> ReadRoutesAsync(CancellationToken cancellationToken)
     {
-        var routes = await RunAsync("ip", ["-4", "route", "show", "proto", NodeRoutes.Protocol], null, cancellationToken);
+        var routes = await ListAsync("ip", f => [f == AddressFamily.InterNetwork ? "-4" : "-6", "route", "show", "proto", NodeRoutes.Protocol], cancellationToken);
         return routes.Complaint is null ? NodeRoutes.Parse(routes.Output) : null;
     }
 
     public async Task<IReadOnlyCollection<UdpFlow>> ReadFlowsAsync(CancellationToken cancellationToken)
     {
-        var flows = await RunAsync("conntrack", ["-L", "-f", "ipv4", "-p", "udp"], null, cancellationToken);
+        var flows = await ListAsync("conntrack", f => ["-L", "-f", f.Name().ToLowerInvariant(), "-p", "udp"], cancellationToken);
         if (flows.Complaint is { } complaint)
         {
             if (!_flowsFailed)
@@ -107,17 +106,24 @@ public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
         // Without it packets between two pods of a bridge never pass the rules: the answer of a pod to its neighbour does not come from the service then.
         // The kernel may have it built in, and a machine without modprobe may have loaded it already: the setting below tells.
         _ = await RunAsync("modprobe", ["br_netfilter"], null, cancellationToken);
-        foreach (var setting in s_settings)
+        foreach (var (setting, value) in Families.SelectMany(Forwarding.Settings))
         {
             try
             {
-                await File.WriteAllTextAsync(setting, "1", cancellationToken);
+                await File.WriteAllTextAsync(setting, value, cancellationToken);
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
                 logger.LogWarning("Failed to write {Setting}: {Reason}", setting, e.Message);
             }
         }
+    }
+
+    /// <summary>What a program lists for each of the families, as one text.</summary>
+    private async Task<(string? Complaint, string Output)> ListAsync(string program, Func<AddressFamily, string[]> arguments, CancellationToken cancellationToken)
+    {
+        var lists = await Task.WhenAll(Families.Select(family => RunAsync(program, arguments(family), null, cancellationToken)));
+        return (lists.Select(list => list.Complaint).FirstOrDefault(complaint => complaint is not null), string.Concat(lists.Select(list => list.Output)));
     }
 
     private static async Task<(string? Complaint, string Output)> RunAsync(string program, string[] arguments, string? input, CancellationToken cancellationToken)

@@ -1,5 +1,4 @@
 using System.Diagnostics.Metrics;
-using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
@@ -99,7 +98,7 @@ public sealed class Proxier(
         var nodes = _nodes.Indexer.List();
         var machines = ReservedAddresses.Of(options, nodes, _slices.Indexer.Get("default", "kubernetes"));
         var (rules, ofServices) = ServiceMap.Build(_services.Indexer.List(), _slices.Indexer.List(), options.NodeName, machines);
-        rules = NodeLocalDns.WithFallBack(rules, options.ServiceCidr); // also where it is off: pods may be older than that
+        rules = NodeLocalDns.WithFallBack(rules, options.ServiceCidr.First); // also where it is off: pods may be older than that
         var ranges = PodRanges.Of(nodes, options.NodeName, options.ClusterCidr);
         var routes = NodeRoutes.Build(ranges.Others);
         var wanted = Ruleset.Build(rules, options.ClusterCidr, options.ServiceCidr, ranges.Own);
@@ -158,7 +157,8 @@ public sealed class Proxier(
     private async Task LeadToLocalDnsAsync(CancellationToken cancellationToken)
     {
         if (options.NodeLocalDns
-            && (await host.ApplyRoutesAsync(NodeLocalDns.Route, cancellationToken) ?? await host.ApplyRulesAsync(NodeLocalDns.Script(options.ClusterCidr), cancellationToken)) is { } complaint)
+            && (await host.ApplyRoutesAsync(NodeLocalDns.Route(options.ServiceCidr.First), cancellationToken)
+                ?? await host.ApplyRulesAsync(NodeLocalDns.Script(options.ClusterCidr, options.ServiceCidr.First), cancellationToken)) is { } complaint)
         {
             logger.LogWarning("Pods cannot be led to this node's DNS server, and ask the replicas: {Reason}", complaint);
         }
@@ -214,7 +214,7 @@ public sealed class Proxier(
     }
 
     /// <summary>Null when the configuration is there, else why not.</summary>
-    private string? WriteNetworkConfig(IPNetwork podCidr)
+    private string? WriteNetworkConfig(AddressRanges podCidr)
     {
         if (options.CniConfigFolder is not { } folder)
         {

@@ -5,6 +5,7 @@ using Trireme.Client.Informers;
 using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy;
 
@@ -22,9 +23,15 @@ public static class ProxyHost
         ProxyOptions options, IApiClient client, Func<IInformerFactory, MetricsRegistry, CancellationToken, Task> beside,
         ILoggerFactory loggers, TimeProvider time, CancellationToken cancellationToken)
     {
+        if (!options.ClusterCidr.Families.Order().SequenceEqual(options.ServiceCidr.Families.Order()))
+        {
+            throw new ConfigurationException($"The ranges of pods ({options.ClusterCidr}) and services ({options.ServiceCidr}) are not of the same IP families");
+        }
+
         var informers = new InformerFactory(client, loggers, time);
         var events = new EventRecorder(client, "kube-proxy", options.NodeName, loggers.CreateLogger<EventRecorder>(), time);
-        var proxier = new Proxier(options, informers, new HostTools(loggers.CreateLogger<HostTools>()), events, time, loggers.CreateLogger<Proxier>());
+        var host = new HostTools(loggers.CreateLogger<HostTools>()) { Families = [.. options.ClusterCidr.Families] };
+        var proxier = new Proxier(options, informers, host, events, time, loggers.CreateLogger<Proxier>());
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);
         await using var health = await HealthServer.StartAsync(

@@ -1,5 +1,6 @@
 using System.Net;
 using Trireme.Api;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy;
 
@@ -9,11 +10,11 @@ public sealed record ProxyOptions
     /// <summary>Name of the node it runs on.</summary>
     public required string NodeName { get; init; }
 
-    /// <summary>Range of all pod addresses of the cluster; traffic that stays inside keeps its source address.</summary>
-    public required IPNetwork ClusterCidr { get; init; }
+    /// <summary>Range of all pod addresses of the cluster, or one of each family; traffic that stays inside keeps its source address.</summary>
+    public required AddressRanges ClusterCidr { get; init; }
 
     /// <summary>Range of service addresses; what goes to an address of it that is no service is refused at once.</summary>
-    public IPNetwork ServiceCidr { get; init; } = IPNetwork.Parse(ClusterDefaults.ServiceRange);
+    public AddressRanges ServiceCidr { get; init; } = AddressRanges.Parse(ClusterDefaults.ServiceRange);
 
     /// <summary>Addresses of the cluster's machines beside those that their nodes name, such as the virtual address of the API.</summary>
     public IReadOnlyList<IPAddress> MachineAddresses { get; init; } = [];

@@ -99,18 +99,19 @@ internal sealed class BootstrapHooks
 
     private async Task EnsureServiceAsync(CancellationToken cancellationToken)
     {
-        var range = ServiceRange.Parse(_options.ServiceClusterIPRange);
-        await _objects.EnsureAsync([ServiceRange.KubernetesService(range, _options.SecurePort)], null, cancellationToken);
-        var cidr = $$$"""{"apiVersion":"networking.k8s.io/v1","kind":"ServiceCIDR","metadata":{"name":"kubernetes"},"spec":{"cidrs":["{{{range}}}"]}}""";
+        var ranges = ServiceRange.Parse(_options.ServiceClusterIPRange);
+        await _objects.EnsureAsync([ServiceRange.KubernetesService(ranges.First, _options.SecurePort)], null, cancellationToken);
+        var texts = ranges.All.Select(range => range.ToString()).ToList();
+        var cidr = $$$"""{"apiVersion":"networking.k8s.io/v1","kind":"ServiceCIDR","metadata":{"name":"kubernetes"},"spec":{"cidrs":["{{{string.Join("\",\"", texts)}}}"]}}""";
         var answer = await _loopback.SendAsync("POST", "/apis/networking.k8s.io/v1/servicecidrs", Encoding.UTF8.GetBytes(cidr), null, cancellationToken);
         if (answer.Code == StatusCodes.Status409Conflict)
         {
             answer = await _loopback.SendAsync("GET", "/apis/networking.k8s.io/v1/servicecidrs/kubernetes", default, null, cancellationToken);
         }
 
-        // Addresses come from this range alone: no other is said to be ready.
+        // Addresses come from these ranges alone: no other is said to be ready.
         var stored = ApiDocument.Parse(answer.Demand().Body);
-        if (stored.Spec?.GetArray("cidrs")?.Strings.Contains($"{range}") == true)
+        if (stored.Spec?.GetArray("cidrs")?.Strings.Contains(texts[0]) == true)
         {
             var ready = new ApiObject { ["type"] = "Ready", ["status"] = "True", ["message"] = "Kubernetes default Service CIDR is ready" };
             try

@@ -9,11 +9,11 @@ namespace Trireme.ApiServer.Bootstrap;
 /// <summary>The range of cluster IPs and the service that the API server itself has in it.</summary>
 internal static class ServiceRange
 {
-    /// <summary>Reads a range such as <c>10.96.0.0/16</c>; only the first of a list counts.</summary>
+    /// <summary>Reads a range such as <c>10.96.0.0/16</c>, or one of each family.</summary>
     /// <exception cref="ConfigurationException">It is none.</exception>
-    public static IPNetwork Parse(string text) => IPNetwork.TryParse(text.Split(',')[0].Trim(), out var range)
-        ? range
-        : throw new ConfigurationException($"Service cluster IP range \"{text}\" is no CIDR such as {ClusterDefaults.ServiceRange}");
+    public static AddressRanges Parse(string text) => AddressRanges.TryParse(text, out var ranges)
+        ? ranges
+        : throw new ConfigurationException($"Service cluster IP range \"{text}\" is no CIDR such as {ClusterDefaults.ServiceRange}, nor one of each IP family with a comma between");
 
     /// <summary>Service <c>default/kubernetes</c>: no selector, its endpoints are the servers that live.</summary>
     public static Service KubernetesService(IPNetwork range, int securePort) => new()

@@ -6,6 +6,7 @@ using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Validation;
 using Trireme.ApiServer.Bootstrap;
 using Trireme.ApiServer.Requests;
+using Trireme.Primitives;
 
 namespace Trireme.ApiServer.Connect;
 
@@ -15,7 +16,7 @@ namespace Trireme.ApiServer.Connect;
 /// </summary>
 internal sealed class ReachableAddresses(IResourceReader reader, ApiServerOptions options)
 {
-    private readonly IPNetwork _services = ServiceRange.Parse(options.ServiceClusterIPRange);
+    private readonly AddressRanges _services = ServiceRange.Parse(options.ServiceClusterIPRange);
 
     /// <summary>Port of every API server; a kubelet never has it, at whatever address.</summary>
     public int ApiServerPort => options.SecurePort;

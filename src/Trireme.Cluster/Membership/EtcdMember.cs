@@ -19,7 +19,7 @@ public sealed record EtcdMember(ulong Id, string Name, IReadOnlyList<Uri> PeerUr
     public bool HasPeerUrl(Uri url) => PeerUrls.Contains(url);
 
     /// <summary>What people call it: its machine's name, or, before its first start, its address.</summary>
-    public string Describe() => IsStarted ? MemberName.MachineNameOf(Name) : PeerUrls.FirstOrDefault()?.Host ?? Number;
+    public string Describe() => IsStarted ? MemberName.MachineNameOf(Name) : PeerUrls.FirstOrDefault()?.IdnHost ?? Number;
 
     /// <summary>What an audit needs to know of it.</summary>
     public Audit.Machines.StoreMember ToFacts() => new(Describe(), IsHealthy, Status?.IsLeader == true, IsLearner, Status?.Version);

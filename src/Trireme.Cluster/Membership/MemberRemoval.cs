@@ -86,5 +86,5 @@ internal sealed class MemberRemoval(IEtcdMembers members, TimeProvider time, ILo
     }
 
     private static bool IsCalled(EtcdMember member, string name) =>
-        member.Name == name || member.Number == name || member.PeerUrls.Any(u => u.Host == name) || (member.IsStarted && MemberName.MachineNameOf(member.Name) == name);
+        member.Name == name || member.Number == name || member.PeerUrls.Any(u => u.IdnHost == name) || (member.IsStarted && MemberName.MachineNameOf(member.Name) == name);
 }

@@ -16,7 +16,7 @@ internal sealed class StorePortGuard(EndpointBook endpoints, Func<MachineConfig>
         while (true)
         {
             // Only a change, or what somebody else has flushed: new rules count each client's connections from nothing.
-            var script = StorePortRules.Script(Servers(endpoints.Known, config()), IPNetwork.Parse(config().PodCidr));
+            var script = StorePortRules.Script(Servers(endpoints.Known, config()), config().PodRanges);
             if (script is not null && (script != applied || !await IsThereAsync(cancellationToken)))
             {
                 var complaint = await NetworkTool.RunAsync("nft", ["-f", "-"], script, cancellationToken);
@@ -33,8 +33,8 @@ internal sealed class StorePortGuard(EndpointBook endpoints, Func<MachineConfig>
         }
     }
 
-    private static async Task<bool> IsThereAsync(CancellationToken cancellationToken) =>
-        await NetworkTool.RunAsync("nft", ["list", "table", "ip", StorePortRules.Table], "", cancellationToken) is null;
+    private async Task<bool> IsThereAsync(CancellationToken cancellationToken) =>
+        await NetworkTool.RunAsync("nft", ["list", "table", StorePortRules.FamilyOf(config().AdvertiseAddress), StorePortRules.Table], "", cancellationToken) is null;
 
     // Every server holds a member; a worker knows servers only.
     private static IEnumerable<IPAddress> Servers(KnownEndpoints known, MachineConfig config)

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Trireme.Api;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Membership;
 
@@ -12,37 +13,39 @@ namespace Trireme.Cluster.Membership;
 /// </remarks>
 internal static class StorePortRules
 {
-    /// <summary>Table that holds the rules, in the <c>ip</c> family.</summary>
+    /// <summary>Table that holds the rules, in the family of the servers' addresses.</summary>
     public const string Table = "trireme-store";
 
     // An API server keeps some dozens, a member a handful for each other one.
     internal const int Connections = 512;
 
-    /// <summary>The rules as a script for <c>nft -f -</c>, which puts them in the place of those that are there; null while no server is known, or only by IPv6, which pods do not speak.</summary>
+    /// <summary>The rules as a script for <c>nft -f -</c>, which puts them in the place of those that are there; null while no server is known.</summary>
     /// <param name="servers">Addresses of the machines that hold a member, as far as this one knows them.</param>
     /// <param name="pods">Range of pods' addresses.</param>
-    public static string? Script(IEnumerable<IPAddress> servers, IPNetwork pods)
-    {
-        var members = servers.Where(s => s.AddressFamily == AddressFamily.InterNetwork).Select(s => s.ToString()).Distinct().Order(StringComparer.Ordinal).ToList();
-        if (members.Count == 0)
-        {
-            return null;
-        }
+    public static string? Script(IEnumerable<IPAddress> servers, AddressRanges pods) =>
+        string.Concat(servers.GroupBy(s => s.AddressFamily).OrderBy(family => family.Key).Select(family => TableOf([.. family], pods.Of(family.Key)))) is { Length: > 0 } script ? script : null;
 
-        var refusePods = pods.BaseAddress.AddressFamily == AddressFamily.InterNetwork ? $"ip saddr {pods} goto refuse" : "";
-        var store = $"ip daddr @servers tcp dport {{ {Ports.EtcdClient}, {Ports.EtcdPeer} }}";
+    /// <summary>What nft calls the family of an address.</summary>
+    public static string FamilyOf(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork ? "ip" : "ip6";
+
+    private static string TableOf(List<IPAddress> servers, IPNetwork? pods)
+    {
+        var members = servers.Select(s => s.ToString()).Distinct().Order(StringComparer.Ordinal);
+        var (ip, type) = (FamilyOf(servers[0]), servers[0].AddressFamily.Name().ToLowerInvariant() + "_addr");
+        var refusePods = pods is null ? "" : $"{ip} saddr {pods} goto refuse";
+        var store = $"{ip} daddr @servers tcp dport {{ {Ports.EtcdClient}, {Ports.EtcdPeer} }}";
         return $$"""
-            table ip {{Table}}
-            delete table ip {{Table}}
-            table ip {{Table}} {
-              set servers { type ipv4_addr; elements = { {{string.Join(", ", members)}} }; }
-              set clients { type ipv4_addr; size 65535; flags dynamic; }
+            table {{ip}} {{Table}}
+            delete table {{ip}} {{Table}}
+            table {{ip}} {{Table}} {
+              set servers { type {{type}}; elements = { {{string.Join(", ", members)}} }; }
+              set clients { type {{type}}; size 65535; flags dynamic; }
               chain refuse { meta l4proto tcp reject with tcp reset; }
               chain pods { {{refusePods}}; }
               chain input {
                 type filter hook input priority 0;
                 {{store}} jump pods
-                {{store}} ct state new add @clients { ip saddr ct count over {{Connections}} } goto refuse
+                {{store}} ct state new add @clients { {{ip}} saddr ct count over {{Connections}} } goto refuse
               }
               chain forward {
                 type filter hook forward priority 0;

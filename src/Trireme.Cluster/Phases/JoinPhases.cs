@@ -49,6 +49,11 @@ internal static class JoinPhases
                 throw new PhaseException($"This machine cannot join: {contradiction}");
             }
 
+            if (merged.FamilyProblem(InterfaceAddress.All()) is { } families)
+            {
+                throw new PhaseException(families);
+            }
+
             if (merged is { IsServer: true, ExternalEtcd.IsUsed: true })
             {
                 await ExternalEtcdPhase.HoldsClusterAsync(merged.ExternalEtcd, context.Time, cancellationToken);
@@ -141,7 +146,7 @@ internal static class JoinPhases
         var addresses = new List<IPEndPoint>();
         foreach (var server in context.Servers.Concat(found.Servers).Distinct())
         {
-            addresses.AddRange((await Dns.GetHostAddressesAsync(server.Host, cancellationToken)).Select(a => new IPEndPoint(a, server.Port)));
+            addresses.AddRange((await Dns.GetHostAddressesAsync(server.IdnHost, cancellationToken)).Select(a => new IPEndPoint(a, server.Port)));
         }
 
         KnownEndpoints.Load(context.Directory).WithApiServers(addresses, context.Time.GetUtcNow()).Save(context.Directory);

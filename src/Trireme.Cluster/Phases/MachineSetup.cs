@@ -102,7 +102,8 @@ public static class MachineSetup
     private static MachineConfig Continue(MachineConfig present, MachineConfig wanted) =>
         present with
         {
-            AdvertiseAddress = wanted.AdvertiseAddress, Zone = wanted.Zone ?? present.Zone, Schedulable = wanted.Schedulable,
+            AdvertiseAddress = wanted.AdvertiseAddress, SecondAddress = wanted.SecondAddress ?? present.SecondAddress,
+            Zone = wanted.Zone ?? present.Zone, Schedulable = wanted.Schedulable,
             Engines = wanted.Engines ?? present.Engines, EngineFolder = wanted.EngineFolder ?? present.EngineFolder,
         };
 

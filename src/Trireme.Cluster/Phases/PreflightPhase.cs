@@ -9,6 +9,7 @@ using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Supervision;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Phases;
 
@@ -95,6 +96,12 @@ internal static partial class PreflightPhase
         foreach (var contradiction in config.Contradictions())
         {
             yield return $"The settings do not go together: {contradiction}";
+        }
+
+        // A machine that joins learns the ranges later.
+        if (config.CreatedCluster && config.FamilyProblem(InterfaceAddress.All()) is { } families)
+        {
+            yield return families;
         }
 
         if (context.Time.GetUtcNow() is var now && now < s_earliest)

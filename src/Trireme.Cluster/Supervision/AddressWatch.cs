@@ -67,7 +67,7 @@ internal sealed class AddressWatch(MachineConfig config, Func<IReadOnlyList<IPAd
             return null;
         }
 
-        var pods = IPNetwork.Parse(config.PodCidr);
+        var pods = config.PodRanges;
         var candidates = present.Where(a => a.AddressFamily == config.AdvertiseAddress.AddressFamily
             && !IPAddress.IsLoopback(a) && !IsLinkLocal(a) && !a.Equals(config.VirtualIP) && !pods.Contains(a)).Distinct().ToList();
         return candidates.Find(a => a.Equals(towardsOthers)) ?? (candidates is [var only] ? only : null);

@@ -149,7 +149,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
 
         // The own member first: it is the nearest, and while it lives nothing crosses the network.
         var own = $"https://127.0.0.1:{Ports.EtcdClient}";
-        var others = known.EtcdServers.Where(e => new Uri(e).Host != config.AdvertiseAddress.ToString());
+        var others = known.EtcdServers.Where(e => new Uri(e).IdnHost != config.AdvertiseAddress.ToString());
         return
         [
             "--etcd-servers", string.Join(',', others.Prepend(own)), "--etcd-follow-members",
@@ -224,13 +224,13 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         [
             "--kubeconfig", directory.KubeletKubeconfig,
             "--hostname-override", config.Name,
-            "--node-ip", config.AdvertiseAddress.ToString(),
+            "--node-ip", config.NodeIPs,
             "--container-runtime-endpoint", "unix://" + directory.ContainerdSocket,
             "--root-dir", directory.Kubelet,
             "--log-dir", directory.PodLogs,
             "--container-log-dir", directory.ContainerLogs,
             "--pod-manifest-path", directory.Manifests,
-            "--cluster-dns", config.NodeLocalDns ? $"{ClusterDefaults.NodeLocalDns},{config.ClusterDns}" : config.ClusterDns.ToString(),
+            "--cluster-dns", config.NodeLocalDns ? $"{ClusterDefaults.NodeLocalDnsFor(config.ServiceRanges.First)},{config.ClusterDns}" : config.ClusterDns.ToString(),
             "--cluster-domain", config.ClusterDomain,
             "--seccomp-default",
 
@@ -240,6 +240,11 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             "--tls-cert-file", Pki(ServerCertificates.Kubelet + ".crt"),
             "--tls-private-key-file", Pki(ServerCertificates.Kubelet + ".key"),
         ];
+        if (config.AdvertiseAddress.AddressFamily == System.Net.Sockets.AddressFamily.InterNetworkV6)
+        {
+            arguments.AddRange(["--address", "::"]);
+        }
+
         if (config.Zone is { } zone)
         {
             arguments.AddRange(["--node-labels", $"{WellKnownLabels.Zone}={zone}"]);

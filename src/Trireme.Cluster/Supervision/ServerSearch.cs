@@ -76,6 +76,11 @@ internal sealed class ServerSearch(MachineDirectory directory, EndpointBook endp
         using var patience = new CancellationTokenSource(s_listening, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellationToken);
         var answers = new HashSet<IPAddress>();
+        if (config.AdvertiseAddress.AddressFamily != AddressFamily.InterNetwork)
+        {
+            return answers; // IPv6 has no broadcast
+        }
+
         try
         {
             using var socket = new UdpClient(new IPEndPoint(config.AdvertiseAddress, 0)) { EnableBroadcast = true };

@@ -43,13 +43,30 @@ public static class ComponentFlags
         return option;
     }
 
-    /// <summary>A range of addresses.</summary>
-    public static Option<IPNetwork> Range(string name, string description, string fallback) => new(name)
+    /// <summary>An IP address, or one of each family with a comma between; none when it is not given.</summary>
+    public static Option<IPAddress[]> Addresses(string name, string description) => new(name)
     {
         Description = description,
-        HelpName = "CIDR",
-        DefaultValueFactory = _ => IPNetwork.Parse(fallback),
-        CustomParser = result => Parse(result, text => IPNetwork.TryParse(text, out var value) ? value : default(IPNetwork?), "a range such as 10.0.0.0/8"),
+        HelpName = "IP[,IP]",
+        Arity = ArgumentArity.ExactlyOne,
+        CustomParser = result => Parse<IPAddress[]>(
+            result,
+            text => text.Split(',').Select(part => IPAddress.TryParse(part, out var address) ? address : null).ToList() switch
+            {
+                [{ } only] => [only],
+                [{ } first, { } second] when first.AddressFamily != second.AddressFamily => [first, second],
+                _ => null,
+            },
+            "an IP address, or one of each family"),
+    };
+
+    /// <summary>A range of addresses, or one of each family.</summary>
+    public static Option<AddressRanges> Range(string name, string description, string fallback) => new(name)
+    {
+        Description = description,
+        HelpName = "CIDR[,CIDR]",
+        DefaultValueFactory = _ => AddressRanges.Parse(fallback),
+        CustomParser = result => Parse(result, text => AddressRanges.TryParse(text, out var value) ? value : null, "a range such as 10.0.0.0/8, or one of each family"),
     };
 
     /// <summary>A list that may be given by repeating the flag or separated by commas.</summary>

@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Informers;
+using Trireme.Primitives;
 
 namespace Trireme.Controllers.CertificateSigning;
 
@@ -37,10 +38,10 @@ internal sealed class ServingNames(ISharedInformer<Node> nodes, ISharedInformer<
             .Concat((endpoints.Indexer.Get("default", "kubernetes")?.Subsets ?? []).SelectMany(s => s.Addresses ?? []).SelectMany(a => Parse(a.Ip)))
             .Concat(reservedAddresses)
             .ToHashSet();
-        var services = IPNetwork.TryParse(options.ServiceClusterIpRange, out var range) ? range : default;
+        var services = AddressRanges.TryParse(options.ServiceClusterIpRange, out var ranges) ? ranges : null;
         foreach (var address in request.Names.Addresses)
         {
-            if (!IsOfOneMachine(address) || taken.Contains(address) || services.Contains(address))
+            if (!IsOfOneMachine(address) || taken.Contains(address) || services?.Contains(address) != false)
             {
                 return $"{address} is not this node's alone";
             }

@@ -1,52 +1,52 @@
-using System.Buffers.Binary;
-using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using Trireme.Primitives;
 
 namespace Trireme.Controllers.NodeIpam;
 
-/// <summary>An IPv4 range cut into equal parts: part number to CIDR and back.</summary>
+/// <summary>A range cut into equal parts: part number to CIDR and back.</summary>
 internal sealed class CidrSet
 {
     private readonly IPNetwork _cluster;
-    private readonly uint _first;
     private readonly int _partLength;
 
     /// <param name="cluster">The whole, for example <c>10.201.0.0/16</c>.</param>
     /// <param name="partLength">Prefix length of a part, for example 24.</param>
-    /// <exception cref="ConfigurationException">No IPv4 range, or parts larger than the whole.</exception>
-    public CidrSet(string cluster, int partLength)
+    /// <exception cref="ConfigurationException">Parts would be larger than the whole, or have no room for a pod.</exception>
+    public CidrSet(IPNetwork cluster, int partLength)
     {
-        if (!IPNetwork.TryParse(cluster, out _cluster) || _cluster.BaseAddress.AddressFamily != System.Net.Sockets.AddressFamily.InterNetwork || partLength < _cluster.PrefixLength || partLength > 30)
+        if (partLength < Math.Max(1, cluster.PrefixLength) || partLength > cluster.Family().Bits() - 2)
         {
             throw new ConfigurationException($"Cluster range {cluster} cannot be cut into parts of /{partLength}");
         }
 
-        _partLength = partLength;
-        _first = BinaryPrimitives.ReadUInt32BigEndian(_cluster.BaseAddress.GetAddressBytes());
+        (_cluster, _partLength) = (cluster, partLength);
     }
 
-    /// <summary>How many parts there are.</summary>
+    /// <summary>How many parts there are; of very many only the first count.</summary>
     public int Count => 1 << Math.Min(_partLength - _cluster.PrefixLength, 30);
 
-    public string this[int index]
-    {
-        get
-        {
-            var bytes = new byte[4];
-            BinaryPrimitives.WriteUInt32BigEndian(bytes, _first + ((uint)index << (32 - _partLength)));
-            return string.Create(CultureInfo.InvariantCulture, $"{new IPAddress(bytes)}/{_partLength}");
-        }
-    }
+    private int PartBits => _cluster.Family().Bits() - _partLength;
+
+    public string this[int index] => new IPNetwork(_cluster.At((UInt128)index << PartBits), _partLength).ToString();
+
+    /// <summary>One for each family of the cluster, in their order.</summary>
+    /// <exception cref="ConfigurationException">The options name no ranges, or such that cannot be cut so.</exception>
+    public static CidrSet[] Of(ControllerManagerOptions options) =>
+    [
+        .. AddressRanges.Parse(options.ClusterCidr).All.Select(range => new CidrSet(
+            range, range.Family() == AddressFamily.InterNetwork ? options.NodeCidrMaskSize : options.NodeCidrMaskSizeIPv6 ?? Math.Max(64, range.PrefixLength + 8))),
+    ];
 
     /// <summary>Number of the part in which a CIDR begins; null when it lies outside.</summary>
-    public int? IndexOf(string cidr)
-    {
-        if (!IPNetwork.TryParse(cidr, out var network) || !_cluster.Contains(network.BaseAddress))
-        {
-            return null;
-        }
+    public int? IndexOf(string cidr) =>
+        IPNetwork.TryParse(cidr, out var network) && network.Family() == _cluster.Family() && _cluster.Contains(network.BaseAddress)
+        && (network.BaseAddress.Number() - _cluster.BaseAddress.Number()) >> PartBits is var index && index < (UInt128)Count ? (int)index : null;
 
-        return (int)((BinaryPrimitives.ReadUInt32BigEndian(network.BaseAddress.GetAddressBytes()) - _first) >> (32 - _partLength));
+    /// <summary>The first part in which none of these begins; null when there is none.</summary>
+    public string? FirstBeside(IEnumerable<string> given)
+    {
+        var used = given.Select(IndexOf).OfType<int>().ToHashSet();
+        return Enumerable.Range(0, Count).FirstOrDefault(i => !used.Contains(i), -1) is >= 0 and var free ? this[free] : null;
     }
 }

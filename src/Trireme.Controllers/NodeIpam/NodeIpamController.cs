@@ -8,21 +8,21 @@ using Trireme.Controllers.Runtime;
 
 namespace Trireme.Controllers.NodeIpam;
 
-/// <summary>Gives each node its part of the cluster's pod range, for good: <c>spec.podCIDR</c> never changes once set.</summary>
+/// <summary>Gives each node its part of the cluster's pod range of each family, for good: <c>spec.podCIDR</c> never changes once set.</summary>
 internal sealed class NodeIpamController : Controller
 {
     private readonly ISharedInformer<Node> _nodes;
     private readonly IEventRecorder _events;
-    private readonly CidrSet _cidrs;
+    private readonly CidrSet[] _cidrs;
 
     // What was assigned and is perhaps not in the cache yet. One worker, so no lock.
-    private readonly Dictionary<string, int> _assigned = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, List<string>> _assigned = new(StringComparer.Ordinal);
     private bool _isSeeded;
 
     public NodeIpamController(ControllerContext context)
         : base("node-ipam-controller", context, 1)
     {
-        _cidrs = new CidrSet(context.Options.ClusterCidr, context.Options.NodeCidrMaskSize);
+        _cidrs = CidrSet.Of(context.Options);
         _events = context.EventRecorder("cidrAllocator");
         _nodes = context.Informers.For<Node>();
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(
@@ -55,29 +55,27 @@ internal sealed class NodeIpamController : Controller
 
         // What another manager gave away a moment before we took over may not be in the cache, and a range given twice stays so for good.
         await SeedAsync(cancellationToken);
-        var used = _nodes.Indexer.List().Select(n => string.IsNullOrEmpty(n.Spec?.PodCIDR) ? null : _cidrs.IndexOf(n.Spec.PodCIDR)).OfType<int>().ToHashSet();
-        used.UnionWith(_assigned.Where(a => a.Key != key.Name).Select(a => a.Value));
-        var free = Enumerable.Range(0, _cidrs.Count).FirstOrDefault(i => !used.Contains(i), -1);
-        if (free < 0)
+        var used = _nodes.Indexer.List().SelectMany(RangesOf).Concat(_assigned.Where(a => a.Key != key.Name).SelectMany(a => a.Value)).ToList();
+        List<string> cidrs = [.. _cidrs.Select(set => set.FirstBeside(used)).OfType<string>()];
+        if (cidrs.Count < _cidrs.Length)
         {
             _events.Event(node, "Normal", "CIDRNotAvailable", $"Node {key.Name} status is now: CIDRNotAvailable");
             return ReconcileResult.Done;
         }
 
         // The uid is in the body so that it is this very node; its version, so that no other manager has assigned meanwhile.
-        var cidr = _cidrs[free];
         var body = GuardedPatch.Of(node.Metadata, thisVersionOnly: true, beside: writer =>
         {
             writer.WriteStartObject("spec"u8);
-            writer.WriteString("podCIDR"u8, $"{cidr}");
+            writer.WriteString("podCIDR"u8, cidrs[0]);
             writer.WriteStartArray("podCIDRs"u8);
-            writer.WriteStringValue($"{cidr}");
+            cidrs.ForEach(writer.WriteStringValue);
             writer.WriteEndArray();
             writer.WriteEndObject();
         });
-        _assigned[key.Name] = free;
+        _assigned[key.Name] = cidrs;
         await Client.PatchAsync<Node>(null, key.Name, Patch.Merge(body), null, cancellationToken);
-        Logger.LogInformation("Node {Node} gets pod range {Cidr}", key.Name, cidr);
+        Logger.LogInformation("Node {Node} gets pod range {Cidr}", key.Name, string.Join(',', cidrs));
         return ReconcileResult.Done;
     }
 
@@ -97,14 +95,16 @@ internal sealed class NodeIpamController : Controller
 
         foreach (var node in (await Client.ListAsync<Node>(null, null, cancellationToken)).Items)
         {
-            if (node.Spec?.PodCIDR is { Length: > 0 } cidr && _cidrs.IndexOf(cidr) is { } index)
+            if (RangesOf(node) is { Count: > 0 } cidrs)
             {
-                _assigned[node.Metadata.Name!] = index;
+                _assigned[node.Metadata.Name!] = cidrs;
             }
         }
 
         _isSeeded = true;
     }
+
+    private static List<string> RangesOf(Node node) => node.Spec?.PodCIDRs is { Count: > 0 } all ? all : node.Spec?.PodCIDR is { Length: > 0 } one ? [one] : [];
 
     private void EnqueueWithout(Node node)
     {

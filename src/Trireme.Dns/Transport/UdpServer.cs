@@ -29,6 +29,11 @@ internal sealed class UdpServer : IDisposable
 
             // A machine may have a DNS server of its own that listens at all addresses.
             _socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, sharesPort);
+            if (sharesPort && address.AddressFamily == AddressFamily.InterNetworkV6)
+            {
+                // IP_FREEBIND: the node's address for DNS is its own by a route only, which is not enough for IPv6.
+                _socket.SetRawSocketOption(0, 15, BitConverter.GetBytes(1));
+            }
 
             // Bursts wait here while one answer is made; the default holds some hundred queries only.
             _socket.ReceiveBufferSize = 1 << 20;

@@ -104,7 +104,7 @@ internal sealed class PodRuntime(
 
         // 3. Containers, one after the other as the pod lists them: a postStart hook may hold back the next.
         TimeSpan? retry = null;
-        var placed = WithAddresses(pod, ips);
+        var placed = WithAddresses(pod, PodRuntimeStatus.InOrderOf(ips, pod.Status?.HostIP));
         foreach (var container in actions.EphemeralContainersToStart.Concat(actions.InitContainersToStart).Concat(actions.ContainersToStart))
         {
             var outcome = await StartAsync(placed, container, runtime, sandboxId, sandboxConfig, volumes, cancellationToken);

@@ -52,6 +52,10 @@ internal sealed record PodRuntimeStatus(
         }
     }
 
+    /// <summary>A pod's addresses with that of its node's first family in front, which is the cluster's: runtimes begin with IPv4 in any case.</summary>
+    public static IReadOnlyList<string> InOrderOf(IReadOnlyList<string> ips, string? hostIP) =>
+        ips.Count < 2 || hostIP is null ? ips : [.. ips.OrderBy(ip => ip.Contains(':', StringComparison.Ordinal) != hostIP.Contains(':', StringComparison.Ordinal))];
+
     /// <summary>The newest container of that name in any sandbox: restart counts and the last state go on from it.</summary>
     public RuntimeContainer? Latest(string name) => Containers.FirstOrDefault(c => c.Name == name);
 

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.NodeStatus;
 
@@ -10,8 +11,10 @@ internal readonly record struct NodeProblems(string? NotReady, string? MemoryPre
 /// <summary>Composes what the kubelet says of its node.</summary>
 internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine)
 {
+    private readonly NodeAddresses _addresses = new(options.NodeIP ?? Machine.DefaultIP(), options.SecondNodeIP, InterfaceAddress.All);
+
     /// <summary>The node's addresses: where servers reach it.</summary>
-    public IReadOnlyList<string> HostIPs { get; } = [options.NodeIP ?? Machine.DefaultIP()];
+    public IReadOnlyList<string> HostIPs => _addresses.Known;
 
     public IReadOnlyDictionary<string, Quantity> Capacity() => Resources(machine.MemoryBytes, machine.Disk.TotalBytes);
 
@@ -61,7 +64,7 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine)
             Phase = old?.Phase,
             Addresses =
             [
-                .. HostIPs.Select(ip => new NodeAddress { Type = NodeAddressType.InternalIP, Address = ip }),
+                .. _addresses.Look().Select(ip => new NodeAddress { Type = NodeAddressType.InternalIP, Address = ip }),
                 new NodeAddress { Type = NodeAddressType.Hostname, Address = options.NodeName },
             ],
             DaemonEndpoints = new NodeDaemonEndpoints { KubeletEndpoint = new DaemonEndpoint { Port = options.Port } },

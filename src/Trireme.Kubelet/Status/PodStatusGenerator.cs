@@ -127,7 +127,7 @@ internal static class PodStatusGenerator
         }
 
         // With the machine's network the address is known before there is a sandbox, and the first container may already ask for it.
-        var ips = pod.Spec?.HostNetwork == true ? input.HostIPs : input.Runtime.IPs;
+        var ips = pod.Spec?.HostNetwork == true ? input.HostIPs : PodRuntimeStatus.InOrderOf(input.Runtime.IPs, status.HostIP);
         if (ips.Count > 0)
         {
             status.PodIP = ips[0];

@@ -235,7 +235,8 @@ internal sealed class PodSyncer(
         var current = await PodRuntimeStatus.ReadAsync(cri, pod.Uid(), cancellationToken);
         if (observe && pod.Metadata.DeletionTimestamp is null)
         {
-            var ip = pod.Spec?.HostNetwork == true ? hostIPs().FirstOrDefault() : current.IPs.FirstOrDefault();
+            var hostIP = hostIPs().FirstOrDefault();
+            var ip = pod.Spec?.HostNetwork == true ? hostIP : PodRuntimeStatus.InOrderOf(current.IPs, hostIP).FirstOrDefault();
             probes.Observe(pod, current, ip ?? "");
         }
 

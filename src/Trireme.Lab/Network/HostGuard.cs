@@ -14,8 +14,7 @@ internal static class HostGuard
     /// <summary>Refuses everything for the lab's ranges that has no more specific route.</summary>
     public static async Task CloseAsync(LabSpec lab, CancellationToken cancellationToken)
     {
-        var a = lab.Addresses;
-        foreach (var range in new[] { a.MachineRange, a.PodRange, a.ServiceRange })
+        foreach (var range in lab.OfMachines.SelectMany(a => new[] { a.MachineRange, a.PodRange, a.ServiceRange }))
         {
             await HostCommand.TryRunAsync("ip", ["route", "add", "unreachable", range, "metric", "4000"], null, cancellationToken);
         }
@@ -23,7 +22,7 @@ internal static class HostGuard
         await HostCommand.RunAsync("nft", ["-f", "-"], cancellationToken, Filter(lab, egress: false));
     }
 
-    /// <summary>Lets machines reach addresses outside, if the lab has egress.</summary>
+    /// <summary>Lets machines reach addresses outside, if the lab has egress. By IPv4: a host that forwards IPv6 no longer listens to its routers.</summary>
     public static async Task OpenAsync(LabSpec lab, CancellationToken cancellationToken)
     {
         if (!lab.Egress)
@@ -40,10 +39,15 @@ internal static class HostGuard
     /// <summary>Takes the guard away after the lab's interface is gone. Host-wide settings go with the last lab.</summary>
     public static async Task RemoveAsync(LabSpec lab, CancellationToken cancellationToken)
     {
-        var a = lab.Addresses;
+        // Of both families: what is left of a lab does not tell which it had.
+        LabAddresses[] both = [new(lab.Index), new(lab.Index, IsIPv6: true)];
         await HostCommand.TryRunAsync("nft", ["delete", "table", "inet", TableOf(lab)], null, cancellationToken);
-        await HostCommand.TryRunAsync("ip", ["route", "flush", "root", a.PodRange], null, cancellationToken);
-        foreach (var range in new[] { a.MachineRange, a.PodRange })
+        foreach (var a in both)
+        {
+            await HostCommand.TryRunAsync("ip", [a.IsIPv6 ? "-6" : "-4", "route", "flush", "root", a.PodRange], null, cancellationToken);
+        }
+
+        foreach (var range in both.SelectMany(a => new[] { a.MachineRange, a.PodRange }))
         {
             await HostCommand.TryRunAsync("ip", ["route", "del", "unreachable", range, "metric", "4000"], null, cancellationToken);
         }
@@ -51,7 +55,10 @@ internal static class HostGuard
         var (_, tables) = await HostCommand.TryRunAsync("nft", ["list", "tables"], null, cancellationToken);
         if (!tables.Contains("inet trireme-lab-", StringComparison.Ordinal))
         {
-            await HostCommand.TryRunAsync("ip", ["route", "del", "unreachable", a.ServiceRange, "metric", "4000"], null, cancellationToken);
+            foreach (var a in both)
+            {
+                await HostCommand.TryRunAsync("ip", ["route", "del", "unreachable", a.ServiceRange, "metric", "4000"], null, cancellationToken);
+            }
 
             // Whoever else translates addresses by now (Docker, virtual machines, a cluster's node) needs forwarding, whether or not it found it switched on.
             await HostCommand.TryShellAsync(
@@ -66,21 +73,21 @@ internal static class HostGuard
     {
         var a = lab.Addresses;
         var name = TableOf(lab);
-        var ranges = $"{{ {a.MachineRange}, {a.PodRange}, {a.ServiceRange} }}";
-        var own = $"{{ {a.MachineRange}, {a.PodRange} }}";
+        var ranges = lab.OfMachines.Select(f => $"{f.Ip} daddr {{ {f.MachineRange}, {f.PodRange}, {f.ServiceRange} }}").ToList();
+        var own = lab.OfMachines.Select(f => $"{f.Ip} daddr {{ {f.MachineRange}, {f.PodRange} }}").ToList();
         return $$"""
             table inet {{name}} { }
             flush table inet {{name}}
             table inet {{name}} {
               chain forward {
                 type filter hook forward priority -10;
-                iifname "{{a.HostInterface}}" ip daddr {{ranges}} drop
+                {{Drop($"iifname \"{a.HostInterface}\"", ranges)}}
                 {{(egress ? "" : $"iifname \"{a.HostInterface}\" drop")}}
-                oifname != "{{a.HostInterface}}" ip daddr {{own}} drop
+                {{Drop($"oifname != \"{a.HostInterface}\"", own)}}
               }
               chain output {
                 type filter hook output priority 10;
-                oifname != { "{{a.HostInterface}}", "lo" } ip daddr {{ranges}} drop
+                {{Drop($"oifname != {{ \"{a.HostInterface}\", \"lo\" }}", ranges)}}
               }
               chain postrouting {
                 type nat hook postrouting priority 100;
@@ -88,5 +95,7 @@ internal static class HostGuard
               }
             }
             """;
+
+        static string Drop(string way, List<string> destinations) => string.Join('\n', destinations.Select(destination => $"{way} {destination} drop"));
     }
 }

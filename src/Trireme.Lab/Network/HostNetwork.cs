@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.NetworkInformation;
-using System.Net.Sockets;
 
 namespace Trireme.Lab.Network;
 
@@ -19,7 +18,8 @@ internal interface IHostNetwork
 internal sealed class HostNetwork : IHostNetwork
 {
     public bool IsTaken(LabAddresses addresses) =>
-        Directory.Exists($"/sys/class/net/{addresses.HostInterface}") || Holder(addresses.MachineRange) is not null || Holder(addresses.PodRange) is not null;
+        Directory.Exists($"/sys/class/net/{addresses.HostInterface}")
+        || new[] { addresses, addresses with { IsIPv6 = true } }.Any(a => Holder(a.MachineRange) is not null || Holder(a.PodRange) is not null);
 
     public string? WhyNot(string lab)
     {
@@ -37,5 +37,5 @@ internal sealed class HostNetwork : IHostNetwork
 
     /// <summary>The network interface that has an address in a range; null when none has.</summary>
     private static string? Holder(string range) => NetworkInterface.GetAllNetworkInterfaces()
-        .FirstOrDefault(i => i.GetIPProperties().UnicastAddresses.Any(a => a.Address.AddressFamily == AddressFamily.InterNetwork && IPNetwork.Parse(range).Contains(a.Address)))?.Name;
+        .FirstOrDefault(i => i.GetIPProperties().UnicastAddresses.Any(a => IPNetwork.Parse(range).Contains(a.Address)))?.Name;
 }

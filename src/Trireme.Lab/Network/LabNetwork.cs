@@ -26,7 +26,7 @@ public sealed class LabNetwork(LabSpec lab)
         {
             var space = NamespaceOf(machine.Name);
             script.Append(CultureInfo.InvariantCulture,
-                $"if [ -e {FileOf(space)} ]; then ip -n {Switch} link show dev {machine.Name}; ip -n {space} -4 -o addr show dev eth0 | grep -q ' {machine.Address}/'; fi\n");
+                $"if [ -e {FileOf(space)} ]; then ip -n {Switch} link show dev {machine.Name}; ip -n {space} -o addr show dev eth0 | grep -q ' {machine.Address}/'; fi\n");
         }
 
         return (await HostCommand.TryRunAsync("/bin/sh", ["-c", script.ToString()], null, cancellationToken)).ExitCode == 0;
@@ -38,13 +38,9 @@ public sealed class LabNetwork(LabSpec lab)
     {
         await HostGuard.CloseAsync(lab, cancellationToken);
         await IpAsync($"netns add {Switch}", cancellationToken);
-        await IpAsync(
-            $"""
-            link add {_addresses.HostInterface} type veth peer name host netns {Switch}
-            addr add {_addresses.Host}/24 dev {_addresses.HostInterface}
-            link set {_addresses.HostInterface} up
-            """,
-            cancellationToken);
+        await IpAsync($"link add {_addresses.HostInterface} type veth peer name host netns {Switch}", cancellationToken);
+        await PrepareIPv6Async(_addresses.HostInterface, null, cancellationToken);
+        await IpAsync(ForEachFamily(a => AddressLine(a, a.Host, a.HostInterface)) + $"link set {_addresses.HostInterface} up", cancellationToken);
         await IpAsync(
             """
             link add br0 type bridge
@@ -66,7 +62,8 @@ public sealed class LabNetwork(LabSpec lab)
         var batch = new StringBuilder();
         foreach (var (machine, podRange) in podRanges)
         {
-            batch.Append("route replace ").Append(podRange).Append(" via ").AppendLine(lab.Machine(machine).Address);
+            var family = _addresses with { IsIPv6 = podRange.Contains(':', StringComparison.Ordinal) };
+            batch.Append("route replace ").Append(podRange).Append(" via ").AppendLine(AddressOf(lab.Machine(machine), family));
         }
 
         await IpAsync(batch.ToString(), cancellationToken);
@@ -156,21 +153,19 @@ public sealed class LabNetwork(LabSpec lab)
     /// <exception cref="LabException">A tool failed.</exception>
     public async Task ConnectAsync(LabMachine machine, CancellationToken cancellationToken)
     {
-        var number = lab.Machines.Select((m, i) => (Machine: m, Number: i + 1)).First(m => m.Machine == machine).Number;
         var space = NamespaceOf(machine.Name);
         await DisconnectAsync(machine, cancellationToken);
         await IpAsync($"netns add {space}", cancellationToken);
-        await IpAsync($"link add eth0 address {MacOf(number)} type veth peer name {machine.Name} netns {Switch}", cancellationToken, space);
+        await IpAsync($"link add eth0 address {MacOf(NumberOf(machine))} type veth peer name {machine.Name} netns {Switch}", cancellationToken, space);
         await IpAsync($"link set {machine.Name} master br0\nlink set {machine.Name} up", cancellationToken, Switch);
+        await PrepareIPv6Async("eth0", space, cancellationToken);
         await IpAsync(
-            $"""
-            link set lo up
-            addr add {machine.Address}/24 dev eth0
-            link set eth0 up
-            route add unreachable {_addresses.MachineRange} metric 4000
-            route add unreachable {_addresses.PodRange} metric 4000
-            route add default via {_addresses.Host}
-            """,
+            "link set lo up\nlink set eth0 up\n" + ForEachFamily(a => $"""
+                {AddressLine(a, AddressOf(machine, a), "eth0")}
+                route add unreachable {a.MachineRange} metric 4000
+                route add unreachable {a.PodRange} metric 4000
+                route add default via {a.Host}
+                """),
             cancellationToken,
             space);
 
@@ -180,12 +175,14 @@ public sealed class LabNetwork(LabSpec lab)
             "nsenter",
             ["--net=" + FileOf(space), "nft", "-f", "-"],
             cancellationToken,
-            $$"""
-            table ip trireme-lab {
-              chain output { type filter hook output priority 10; ip daddr {{_addresses.ServiceRange}} reject with icmp type host-unreachable; }
-              chain forward { type filter hook forward priority 10; ip daddr {{_addresses.ServiceRange}} reject with icmp type host-unreachable; }
-            }
-            """);
+            ForEachFamily(a => $$"""
+                table {{a.Ip}} trireme-lab {
+                  chain output { type filter hook output priority 10; {{Refusal(a)}}; }
+                  chain forward { type filter hook forward priority 10; {{Refusal(a)}}; }
+                }
+                """));
+
+        static string Refusal(LabAddresses a) => $"{a.Ip} daddr {a.ServiceRange} reject with {(a.IsIPv6 ? "icmpv6 type addr-unreachable" : "icmp type host-unreachable")}";
     }
 
     /// <summary>
@@ -205,6 +202,24 @@ public sealed class LabNetwork(LabSpec lab)
         if (!File.Exists(FileOf(Switch)))
         {
             throw new LabException($"the network of lab \"{lab.Name}\" is gone: 'trireme up --name {lab.Name}' lays it again");
+        }
+    }
+
+    private int NumberOf(LabMachine machine) => lab.Machines.Index().First(m => m.Item == machine).Index + 1;
+
+    private string AddressOf(LabMachine machine, LabAddresses family) => family == _addresses ? machine.Address : family.Machine(NumberOf(machine));
+
+    private string ForEachFamily(Func<LabAddresses, string> lines) => string.Concat(lab.OfMachines.Select(a => lines(a) + "\n"));
+
+    private static string AddressLine(LabAddresses family, string address, string device) => $"addr add {address}/{family.LinkLength} dev {device}{(family.IsIPv6 ? " nodad" : "")}";
+
+    // Whatever the host's defaults are: no second is spent on looking for doubles, and nobody on the lab's link becomes a router of the host.
+    private async Task PrepareIPv6Async(string device, string? @namespace, CancellationToken cancellationToken)
+    {
+        if (lab.Family != LabFamily.IPv4)
+        {
+            string[] write = ["/bin/sh", "-ec", $"for setting in accept_ra accept_dad disable_ipv6; do echo 0 > /proc/sys/net/ipv6/conf/{device}/$setting; done"];
+            await HostCommand.RunAsync(@namespace is null ? write[0] : "nsenter", @namespace is null ? write[1..] : ["--net=" + FileOf(@namespace), .. write], cancellationToken);
         }
     }
 

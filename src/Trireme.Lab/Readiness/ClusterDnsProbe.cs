@@ -30,13 +30,14 @@ public sealed class ClusterDnsProbe(string machineNamespace, string dnsService, 
     /// <summary>Whether the name has an address now.</summary>
     public async Task<bool> AnswersAsync(string name, CancellationToken cancellationToken)
     {
-        using var socket = NamespaceSocket.Open(LabNetwork.FileOf(machineNamespace), SocketType.Dgram, ProtocolType.Udp);
+        var server = IPAddress.Parse(dnsService);
+        using var socket = NamespaceSocket.Open(LabNetwork.FileOf(machineNamespace), server.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
         using var deadline = new CancellationTokenSource(s_attempt, time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
         try
         {
-            await socket.ConnectAsync(new IPEndPoint(IPAddress.Parse(dnsService), 53), stop.Token);
-            await socket.SendAsync(Query(name), stop.Token);
+            await socket.ConnectAsync(new IPEndPoint(server, 53), stop.Token);
+            await socket.SendAsync(Query(name, server.AddressFamily), stop.Token);
             var answer = new byte[512];
             var length = await socket.ReceiveAsync(answer, stop.Token);
             return length >= 12 && (answer[3] & 0x0f) == 0 && BinaryPrimitives.ReadUInt16BigEndian(answer.AsSpan(6)) > 0;
@@ -51,8 +52,8 @@ public sealed class ClusterDnsProbe(string machineNamespace, string dnsService, 
         }
     }
 
-    // RFC 1035: a header that asks for recursion, and one question for an A record.
-    private static byte[] Query(string name)
+    // RFC 1035: a header that asks for recursion, and one question for an A or AAAA record.
+    private static byte[] Query(string name, AddressFamily family)
     {
         var query = new List<byte> { 0x54, 0x52, 0x01, 0x00, 0, 1, 0, 0, 0, 0, 0, 0 };
         foreach (var label in name.Split('.'))
@@ -61,7 +62,7 @@ public sealed class ClusterDnsProbe(string machineNamespace, string dnsService, 
             query.AddRange(label.Select(c => (byte)c));
         }
 
-        query.AddRange([0, 0, 1, 0, 1]);
+        query.AddRange([0, 0, (byte)(family == AddressFamily.InterNetwork ? 1 : 28), 0, 1]);
         return [.. query];
     }
 }

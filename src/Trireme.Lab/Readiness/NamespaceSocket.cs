@@ -10,7 +10,7 @@ internal static partial class NamespaceSocket
 
     /// <summary>A socket that belongs to the namespace, usable from any thread.</summary>
     /// <exception cref="LabException">The namespace cannot be entered.</exception>
-    public static Socket Open(string namespaceFile, SocketType type, ProtocolType protocol)
+    public static Socket Open(string namespaceFile, AddressFamily family, SocketType type, ProtocolType protocol)
     {
         Socket? socket = null;
         Exception? error = null;
@@ -26,7 +26,7 @@ internal static partial class NamespaceSocket
                     throw new LabException($"cannot enter {namespaceFile}: {Marshal.GetLastPInvokeErrorMessage()}");
                 }
 
-                socket = new Socket(AddressFamily.InterNetwork, type, protocol);
+                socket = new Socket(family, type, protocol);
             }
             catch (Exception e) when (e is LabException or IOException or SocketException or UnauthorizedAccessException)
             {

@@ -20,10 +20,10 @@ public sealed class NodeReadiness(
     /// <summary>Longest time that a lab may take: far beyond what it takes, so that reaching it means a fault.</summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(3);
 
-    private readonly Dictionary<string, string> _podRanges = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, List<string>> _podRanges = new(StringComparer.Ordinal);
 
     /// <summary>Node name and pod range of the nodes that are Ready.</summary>
-    public IEnumerable<(string Machine, string PodRange)> PodRanges => _podRanges.Select(p => (p.Key, p.Value));
+    public IEnumerable<(string Machine, string PodRange)> PodRanges => _podRanges.SelectMany(p => p.Value.Select(range => (p.Key, range)));
 
     /// <summary>Completes when all are Ready.</summary>
     /// <returns>When each was first seen Ready, since the command began.</returns>
@@ -43,7 +43,7 @@ public sealed class NodeReadiness(
                     : [];
                 foreach (var node in nodes.Items.Where(n => IsReady(n) && (!revived.Contains(n.Metadata.Name!) || renewed.Contains(n.Metadata.Name!))))
                 {
-                    _podRanges[node.Metadata.Name!] = node.Spec!.PodCIDR!;
+                    _podRanges[node.Metadata.Name!] = node.Spec!.PodCIDRs ?? [node.Spec.PodCIDR!];
                     if (readyAfter.TryAdd(node.Metadata.Name!, time.GetElapsedTime(start)))
                     {
                         progress(new LabProgress(node.Metadata.Name!, "node is Ready", time.GetElapsedTime(start)));

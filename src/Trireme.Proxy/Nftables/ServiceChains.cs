@@ -52,7 +52,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
     private static void AddOutside(
         List<KeyValuePair<string, string>> definitions, List<(string, string)> elements, string id, ServicePortRule rule, string? cluster, IPNetwork clusterCidr)
     {
-        var protocol = NameOf(rule.Protocol);
+        var (protocol, ip) = (NameOf(rule.Protocol), TableFamily.Of(rule.ClusterAddress.AddressFamily).Ip);
         if (rule.Backends.Count + rule.ExternalBackends.Count == 0)
         {
             // Refused at once; a node port is refused by the kernel itself, as nobody listens there.
@@ -73,7 +73,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         if (rule.SourceRanges is { } ranges && rule.LoadBalancerAddresses.Count > 0)
         {
             guarded = "lb-" + id;
-            definitions.Add(new(guarded, ranges.Count == 0 ? "drop\n" : $"ip saddr != {{ {string.Join(", ", ranges)} }} drop\ngoto {entry}\n"));
+            definitions.Add(new(guarded, ranges.Count == 0 ? "drop\n" : $"{ip} saddr != {{ {string.Join(", ", ranges)} }} drop\ngoto {entry}\n"));
         }
 
         elements.AddRange(rule.ExternalAddresses.Select(a =>
@@ -90,7 +90,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
             // The policy is about clients outside: pods and the node itself reach every backend. Whoever comes from outside to a node without a backend has
             // come to the wrong one, and tries another when nothing answers.
             var inside = cluster is null ? ""
-                : $"ip saddr {clusterCidr} goto {cluster}\n"
+                : $"{ip} saddr {clusterCidr} goto {cluster}\n"
                 + $"fib saddr type local meta mark set meta mark or {MasqueradeMark}\n"
                 + $"fib saddr type local goto {cluster}\n";
             return inside + (target is null ? "drop\n" : $"goto {target}\n");
@@ -105,11 +105,12 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         }
 
         var protocol = NameOf(rule.Protocol);
+        var (ip, addressType, _, _) = TableFamily.Of(rule.ClusterAddress.AddressFamily);
         if (rule.Affinity is not { } affinity)
         {
             definitions.Add(new(chain, backends.Count == 1
-                ? $"meta l4proto {protocol} dnat ip to {backends[0]}\n"
-                : $"meta l4proto {protocol} dnat ip to numgen random mod {backends.Count} map {{ {string.Join(", ", backends.Select((b, i) => $"{i} : {b.Address} . {b.Port}"))} }}\n"));
+                ? $"meta l4proto {protocol} dnat {ip} to {backends[0]}\n"
+                : $"meta l4proto {protocol} dnat {ip} to numgen random mod {backends.Count} map {{ {string.Join(", ", backends.Select((b, i) => $"{i} : {b.Address} . {b.Port}"))} }}\n"));
             return chain;
         }
 
@@ -119,9 +120,9 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
             var suffix = SuffixOf(chain, backend);
             var clients = AffinityPrefix + suffix;
             var seconds = (int)affinity.TotalSeconds;
-            definitions.Add(new(clients, string.Create(CultureInfo.InvariantCulture, $"type ipv4_addr\nflags dynamic,timeout\ntimeout {seconds}s\n")));
-            definitions.Add(new("ep-" + suffix, $"update @{clients} {{ ip saddr }}\nmeta l4proto {protocol} dnat ip to {backend}\n"));
-            body.Append(CultureInfo.InvariantCulture, $"ip saddr @{clients} goto ep-{suffix}\n");
+            definitions.Add(new(clients, string.Create(CultureInfo.InvariantCulture, $"type {addressType}\nflags dynamic,timeout\ntimeout {seconds}s\n")));
+            definitions.Add(new("ep-" + suffix, $"update @{clients} {{ {ip} saddr }}\nmeta l4proto {protocol} dnat {ip} to {backend}\n"));
+            body.Append(CultureInfo.InvariantCulture, $"{ip} saddr @{clients} goto ep-{suffix}\n");
         }
 
         body.Append(CultureInfo.InvariantCulture, $"numgen random mod {backends.Count} vmap {{ {string.Join(", ", backends.Select((b, i) => $"{i} : goto ep-{SuffixOf(chain, b)}"))} }}\n");

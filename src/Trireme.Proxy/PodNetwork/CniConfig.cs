@@ -1,6 +1,6 @@
 using System.Buffers;
-using System.Net;
 using System.Text.Json;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.PodNetwork;
 
@@ -15,10 +15,10 @@ public static class CniConfig
     public const string Bridge = "cni0";
 
     /// <summary>The configuration for a node.</summary>
-    /// <param name="podCidr">The node's range of pod addresses.</param>
+    /// <param name="podCidr">The node's ranges of pod addresses: a pod gets one of each.</param>
     /// <param name="stateFolder">Where address leases are kept: several machines may share a root file system.</param>
     /// <param name="mtu">Largest packet; 0 leaves it to the kernel.</param>
-    public static byte[] Build(IPNetwork podCidr, string stateFolder, int mtu)
+    public static byte[] Build(AddressRanges podCidr, string stateFolder, int mtu)
     {
         var buffer = new ArrayBufferWriter<byte>();
         using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = true }))
@@ -43,11 +43,15 @@ public static class CniConfig
             json.WriteString("type", "host-local");
             json.WriteString("dataDir", stateFolder);
             json.WriteStartArray("ranges");
-            json.WriteStartArray();
-            json.WriteStartObject();
-            json.WriteString("subnet", podCidr.ToString());
-            json.WriteEndObject();
-            json.WriteEndArray();
+            foreach (var range in podCidr.All)
+            {
+                json.WriteStartArray();
+                json.WriteStartObject();
+                json.WriteString("subnet", range.ToString());
+                json.WriteEndObject();
+                json.WriteEndArray();
+            }
+
             json.WriteEndArray();
             json.WriteEndObject();
             json.WriteEndObject();

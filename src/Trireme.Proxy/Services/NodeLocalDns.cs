@@ -1,5 +1,7 @@
 using System.Net;
+using System.Net.Sockets;
 using Trireme.Api;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Services;
 
@@ -14,29 +16,34 @@ public static class NodeLocalDns
     private const string Table = "trireme-dns";
 
     /// <summary>For <c>ip -batch</c>: makes the address this machine's, without giving it to an interface, where others would take it for the machine's own.</summary>
-    public static string Route { get; } = $"route replace local {ClusterDefaults.NodeLocalDns} dev lo";
+    public static string Route(IPNetwork services) => $"route replace local {ClusterDefaults.NodeLocalDnsFor(services)} dev lo";
 
     /// <summary>The rules of services, with the way to the replicas.</summary>
     public static IReadOnlyList<ServicePortRule> WithFallBack(IEnumerable<ServicePortRule> rules, IPNetwork services)
     {
-        var dns = ClusterDefaults.DnsAddressIn(services);
-        return [.. rules.Select(r => r.Port == 53 && r.ClusterAddress.Equals(dns) ? r with { ExternalAddresses = [.. r.ExternalAddresses, ClusterDefaults.NodeLocalDns] } : r)];
+        var (dns, own) = (ClusterDefaults.DnsAddressIn(services), ClusterDefaults.NodeLocalDnsFor(services));
+        return [.. rules.Select(r => r.Port == 53 && r.ClusterAddress.Equals(dns) ? r with { ExternalAddresses = [.. r.ExternalAddresses, own] } : r)];
     }
 
     /// <summary>For <c>nft -f</c>: the way to the node's own server.</summary>
-    public static string Script(IPNetwork pods) => $$"""
-        table ip {{Table}}
-        delete table ip {{Table}}
-        table ip {{Table}} {
-        chain prerouting {
-        type filter hook prerouting priority -300
-        ip daddr {{ClusterDefaults.NodeLocalDns}} ip saddr {{pods}} udp dport 53 socket wildcard 0 notrack
-        }
-        chain output {
-        type filter hook output priority -300
-        ip saddr {{ClusterDefaults.NodeLocalDns}} udp sport 53 notrack
-        }
-        }
+    public static string Script(AddressRanges pods, IPNetwork services)
+    {
+        var address = ClusterDefaults.NodeLocalDnsFor(services);
+        var ip = address.AddressFamily == AddressFamily.InterNetwork ? "ip" : "ip6";
+        return $$"""
+            table {{ip}} {{Table}}
+            delete table {{ip}} {{Table}}
+            table {{ip}} {{Table}} {
+            chain prerouting {
+            type filter hook prerouting priority -300
+            {{ip}} daddr {{address}} {{ip}} saddr {{pods.Of(address.AddressFamily)}} udp dport 53 socket wildcard 0 notrack
+            }
+            chain output {
+            type filter hook output priority -300
+            {{ip}} saddr {{address}} udp sport 53 notrack
+            }
+            }
 
-        """;
+            """;
+    }
 }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Trireme.Api.Models.Core.V1;
 
 namespace Trireme.Proxy.Services;
@@ -17,21 +18,21 @@ internal static class PortClaims
     {
         var refusals = new List<Refusal>();
         var addresses = new Dictionary<(IPAddress, ServiceProtocol, int), Service>();
-        var nodePorts = new Dictionary<(ServiceProtocol, int), Service>();
+        var nodePorts = new Dictionary<(AddressFamily, ServiceProtocol, int), Service>();
         var settled = new List<(Service Service, ServicePortRule Rule)>();
         foreach (var (service, rule) in wanted
             .OrderBy(w => w.Service.Metadata.CreationTimestamp ?? DateTimeOffset.MaxValue).ThenBy(w => w.Rule.Name, StringComparer.Ordinal))
         {
             if (!addresses.TryAdd((rule.ClusterAddress, rule.Protocol, rule.Port), service))
             {
-                Refuse(service, "ClusterIPTaken", $"{rule.ClusterAddress}:{rule.Port}", addresses[(rule.ClusterAddress, rule.Protocol, rule.Port)]);
+                Refuse(service, "ClusterIPTaken", $"{new IPEndPoint(rule.ClusterAddress, rule.Port)}", addresses[(rule.ClusterAddress, rule.Protocol, rule.Port)]);
                 continue;
             }
 
-            var hasNodePort = rule.NodePort == 0 || nodePorts.TryAdd((rule.Protocol, rule.NodePort), service);
+            var hasNodePort = rule.NodePort == 0 || nodePorts.TryAdd((rule.ClusterAddress.AddressFamily, rule.Protocol, rule.NodePort), service);
             if (!hasNodePort)
             {
-                Refuse(service, "NodePortTaken", $"Node port {rule.NodePort}", nodePorts[(rule.Protocol, rule.NodePort)]);
+                Refuse(service, "NodePortTaken", $"Node port {rule.NodePort}", nodePorts[(rule.ClusterAddress.AddressFamily, rule.Protocol, rule.NodePort)]);
             }
 
             settled.Add((service, hasNodePort ? rule : rule with { NodePort = 0 }));
@@ -53,17 +54,17 @@ internal static class PortClaims
         {
             if (machines.Objection(address, rule.Port) is { } objection)
             {
-                refusals.Add(new Refusal(service, "ExternalAddressRefused", $"External address {address}:{rule.Port} is not served: {objection}"));
+                refusals.Add(new Refusal(service, "ExternalAddressRefused", $"External address {new IPEndPoint(address, rule.Port)} is not served: {objection}"));
                 return false;
             }
 
-            var owner = machines.Machines.Contains(address) ? nodePorts.GetValueOrDefault((rule.Protocol, rule.Port)) : null;
+            var owner = machines.Machines.Contains(address) ? nodePorts.GetValueOrDefault((address.AddressFamily, rule.Protocol, rule.Port)) : null;
             if ((owner is null || owner == service) && addresses.TryAdd((address, rule.Protocol, rule.Port), service))
             {
                 return true;
             }
 
-            Refuse(service, "ExternalAddressTaken", $"External address {address}:{rule.Port}", owner ?? addresses[(address, rule.Protocol, rule.Port)]);
+            Refuse(service, "ExternalAddressTaken", $"External address {new IPEndPoint(address, rule.Port)}", owner ?? addresses[(address, rule.Protocol, rule.Port)]);
             return false;
         }
 

@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Validation;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Services;
 
@@ -13,7 +14,7 @@ namespace Trireme.Proxy.Services;
 /// <param name="ClusterCidr">Range of pod addresses.</param>
 /// <param name="ServiceCidr">Range of service addresses.</param>
 /// <param name="Machines">Addresses of nodes and API servers, the virtual one included.</param>
-public sealed record ReservedAddresses(IPNetwork ClusterCidr, IPNetwork ServiceCidr, IReadOnlySet<IPAddress> Machines)
+public sealed record ReservedAddresses(AddressRanges ClusterCidr, AddressRanges ServiceCidr, IReadOnlySet<IPAddress> Machines)
 {
     /// <summary>The cluster's own ports, that of kube-proxy's metrics, and that of SSH, by which a machine is mended.</summary>
     private static readonly HashSet<int> s_reserved =
@@ -30,7 +31,7 @@ public sealed record ReservedAddresses(IPNetwork ClusterCidr, IPNetwork ServiceC
             .Concat((apiServers?.Endpoints ?? []).SelectMany(e => e.Addresses ?? []));
         foreach (var text in texts)
         {
-            if (AddressRules.TryParseIPv4(text, out var address))
+            if (AddressRules.TryParse(text, out var address))
             {
                 machines.Add(address);
             }

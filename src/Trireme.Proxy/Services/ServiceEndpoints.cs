@@ -2,6 +2,7 @@ using System.Net;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Validation;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Services;
 
@@ -58,9 +59,11 @@ internal sealed class ServiceEndpoints
     private sealed class Slice
     {
         private readonly HashSet<IPAddress>[] _addresses = [[], [], [], []];
+        private readonly string? _family;
 
         public Slice(EndpointSlice slice, string nodeName, int maxPerPort)
         {
+            _family = slice.AddressType;
             foreach (var port in slice.Ports ?? [])
             {
                 if (port.Port is { } number && ServiceMap.IsPort(number))
@@ -91,7 +94,7 @@ internal sealed class ServiceEndpoints
 
         private void Add(string text, bool ready, bool isLocal, int maxPerPort)
         {
-            if (!AddressRules.TryParseIPv4(text, out var address) || !AddressRules.IsGlobalUnicast(address))
+            if (!AddressRules.TryParse(text, out var address) || address.AddressFamily.Name() != _family || !AddressRules.IsGlobalUnicast(address))
             {
                 return;
             }

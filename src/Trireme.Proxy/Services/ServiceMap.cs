@@ -1,8 +1,10 @@
 using System.Net;
+using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Validation;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Services;
 
@@ -44,16 +46,20 @@ public static class ServiceMap
         IEnumerable<Service> services, IEnumerable<EndpointSlice> slices, string nodeName, ReservedAddresses machines)
     {
         var slicesByService = slices
-            .Where(s => s.AddressType == "IPv4" && s.Metadata.Labels?.ContainsKey(WellKnownLabels.ServiceName) == true)
-            .ToLookup(s => (s.Metadata.Namespace, s.Metadata.Labels![WellKnownLabels.ServiceName]));
+            .Where(s => s.Metadata.Labels?.ContainsKey(WellKnownLabels.ServiceName) == true)
+            .ToLookup(s => (s.Metadata.Namespace, s.Metadata.Labels![WellKnownLabels.ServiceName], s.AddressType));
         var wanted = new List<(Service, ServicePortRule)>();
         var cuts = new List<Refusal>();
+        var families = machines.ServiceCidr.Families.ToList();
         foreach (var service in services)
         {
-            if (service.Spec is { Type: not "ExternalName" } spec && AddressRules.TryParseIPv4(spec.ClusterIP, out var address))
+            foreach (var family in families)
             {
-                var own = slicesByService[(service.Metadata.Namespace, service.Metadata.Name!)];
-                wanted.AddRange(RulesOf(service, spec, address, own, nodeName, cuts).Select(rule => (service, rule)));
+                if (service.Spec is { Type: not "ExternalName" } spec && Addresses((spec.ClusterIPs ?? []).Prepend(spec.ClusterIP), family).FirstOrDefault() is { } address)
+                {
+                    var own = slicesByService[(service.Metadata.Namespace, service.Metadata.Name!, family.Name())];
+                    wanted.AddRange(RulesOf(service, spec, address, own, nodeName, cuts).Select(rule => (service, rule)));
+                }
             }
         }
 
@@ -74,14 +80,14 @@ public static class ServiceMap
         var share = MaxEntries / Math.Max(1, ports.Count);
         var endpointShare = spec.SessionAffinity == "ClientIP" ? MaxAffinityEntries / Math.Max(1, ports.Count) : share;
         var endpoints = new ServiceEndpoints(slices, nodeName, endpointShare);
-        var balancers = (service.Status?.LoadBalancer?.Ingress ?? [])
-            .Where(i => i.IpMode is null or "VIP").Select(i => IPv4(i.Ip)).OfType<IPAddress>().Distinct().ToList();
-        var external = Cut([.. (spec.ExternalIPs ?? []).Select(IPv4).OfType<IPAddress>().Concat(balancers).Distinct()], "external addresses");
+        var family = address.AddressFamily;
+        var balancers = Addresses((service.Status?.LoadBalancer?.Ingress ?? []).Where(i => i.IpMode is null or "VIP").Select(i => i.Ip), family).Distinct().ToList();
+        var external = Cut([.. Addresses(spec.ExternalIPs ?? [], family).Concat(balancers).Distinct()], "external addresses");
         var common = new CommonPart(
             address,
             external,
             [.. balancers.Intersect(external)],
-            spec.LoadBalancerSourceRanges is { Count: > 0 } ranges ? Cut(Disjoint(ranges), "source ranges") : null);
+            spec.LoadBalancerSourceRanges is { Count: > 0 } ranges ? Cut(Disjoint(ranges, family), "source ranges") : null);
         var rules = ports.ConvertAll(port => Rule(service, spec, port, common, endpoints));
         if (endpoints.AreCut)
         {
@@ -129,12 +135,12 @@ public static class ServiceMap
         };
     }
 
-    /// <summary>The IPv4 ranges without those inside others, which a set of ranges does not take.</summary>
-    private static List<IPNetwork> Disjoint(List<string> ranges)
+    /// <summary>The ranges of a family without those inside others, which a set of ranges does not take.</summary>
+    private static List<IPNetwork> Disjoint(List<string> ranges, AddressFamily family)
     {
         // In the order of their first addresses a range is within another exactly when it is within the last one kept.
         var disjoint = new List<IPNetwork>();
-        foreach (var range in ranges.Select(IPv4Range).OfType<IPNetwork>().OrderBy(n => ServiceBackend.Number(n.BaseAddress)).ThenBy(n => n.PrefixLength))
+        foreach (var range in ranges.Select(text => Range(text, family)).OfType<IPNetwork>().OrderBy(n => n.BaseAddress.Number()).ThenBy(n => n.PrefixLength))
         {
             if (disjoint.Count == 0 || !disjoint[^1].Contains(range.BaseAddress))
             {
@@ -145,10 +151,10 @@ public static class ServiceMap
         return disjoint;
     }
 
-    private static IPNetwork? IPv4Range(string text) =>
-        AddressRules.TryParseAround(text.Trim(), out var range) && range.BaseAddress.AddressFamily == System.Net.Sockets.AddressFamily.InterNetwork ? range : null;
+    private static IPNetwork? Range(string text, AddressFamily family) => AddressRules.TryParseAround(text.Trim(), out var range) && range.Family() == family ? range : null;
 
-    private static IPAddress? IPv4(string? text) => AddressRules.TryParseIPv4(text, out var address) ? address : null;
+    private static IEnumerable<IPAddress> Addresses(IEnumerable<string?> texts, AddressFamily family) =>
+        texts.Select(text => AddressRules.TryParse(text, out var address) && address.AddressFamily == family ? address : null).OfType<IPAddress>();
 
     internal static bool IsPort(int number) => number is > 0 and <= 65535;
 

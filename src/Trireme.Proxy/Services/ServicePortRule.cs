@@ -1,5 +1,5 @@
-using System.Buffers.Binary;
 using System.Net;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Services;
 
@@ -12,26 +12,19 @@ public enum ServiceProtocol
 }
 
 /// <summary>An address and port behind a service.</summary>
-/// <param name="Address">IPv4 address of the pod, or whatever the slice names.</param>
+/// <param name="Address">Address of the pod, or whatever the slice names.</param>
 /// <param name="Port">Port there.</param>
 public readonly record struct ServiceBackend(IPAddress Address, int Port) : IComparable<ServiceBackend>
 {
-    public int CompareTo(ServiceBackend other) => Number(Address).CompareTo(Number(other.Address)) is var order and not 0 ? order : Port.CompareTo(other.Port);
+    public int CompareTo(ServiceBackend other) => Address.Number().CompareTo(other.Address.Number()) is var order and not 0 ? order : Port.CompareTo(other.Port);
 
-    /// <summary>An IPv4 address as a number, for comparing.</summary>
-    internal static uint Number(IPAddress address)
-    {
-        Span<byte> bytes = stackalloc byte[4];
-        return address.TryWriteBytes(bytes, out _) ? BinaryPrimitives.ReadUInt32BigEndian(bytes) : 0;
-    }
-
-    public override string ToString() => $"{Address}:{Port}";
+    public override string ToString() => new IPEndPoint(Address, Port).ToString();
 }
 
-/// <summary>Everything that packet rules say about one port of one service.</summary>
+/// <summary>Everything that packet rules say about one port of one service in one family.</summary>
 public sealed record ServicePortRule
 {
-    /// <summary>Namespace and name of the service, name and number of the port: <c>default/web:http/80</c>. Told apart by it and the protocol.</summary>
+    /// <summary>Namespace and name of the service, name and number of the port: <c>default/web:http/80</c>. Told apart by it, the protocol and the family.</summary>
     public required string Name { get; init; }
 
     public required ServiceProtocol Protocol { get; init; }
@@ -39,7 +32,7 @@ public sealed record ServicePortRule
     /// <summary>Port at the service's addresses.</summary>
     public required int Port { get; init; }
 
-    /// <summary>The service's cluster address.</summary>
+    /// <summary>The service's cluster address; all other addresses of the rule are of its family.</summary>
     public required IPAddress ClusterAddress { get; init; }
 
     /// <summary>External and load balancer addresses: traffic to them comes from outside as that to node ports does.</summary>

@@ -27,11 +27,11 @@ public readonly record struct UdpFlow(IPAddress Destination, int Port, IPAddress
             {
                 if (word.StartsWith("src=", StringComparison.Ordinal) && ++sources == 2)
                 {
-                    _ = AddressRules.TryParseIPv4(word[4..], out backend);
+                    _ = AddressRules.TryParse(word[4..], out backend);
                 }
                 else if (destination is null && word.StartsWith("dst=", StringComparison.Ordinal))
                 {
-                    _ = AddressRules.TryParseIPv4(word[4..], out destination);
+                    _ = AddressRules.TryParse(word[4..], out destination);
                 }
                 else if (port == 0 && word.StartsWith("dport=", StringComparison.Ordinal))
                 {

@@ -20,14 +20,14 @@ internal static class ControllerManagerCommand
     private static readonly Option<string> s_clusterCidr = new("--cluster-cidr")
     {
         Description = "Range from which nodes get the addresses of their pods",
-        HelpName = "CIDR",
+        HelpName = "CIDR[,CIDR]",
         DefaultValueFactory = _ => s_defaults.ClusterCidr,
     };
 
     private static readonly Option<string> s_serviceRange = new("--service-cluster-ip-range")
     {
         Description = "Range of the Services' addresses",
-        HelpName = "CIDR",
+        HelpName = "CIDR[,CIDR]",
         DefaultValueFactory = _ => s_defaults.ServiceClusterIpRange,
     };
 
@@ -39,8 +39,13 @@ internal static class ControllerManagerCommand
 
     private static readonly Option<int> s_nodeCidrMaskSize = new("--node-cidr-mask-size")
     {
-        Description = "Prefix length of a node's pod range",
+        Description = "Prefix length of a node's IPv4 pod range",
         DefaultValueFactory = _ => s_defaults.NodeCidrMaskSize,
+    };
+
+    private static readonly Option<int?> s_nodeCidrMaskSizeIPv6 = new("--node-cidr-mask-size-ipv6")
+    {
+        Description = "Prefix length of a node's IPv6 pod range [default: 64, or as much more as leaves room for 256 nodes]",
     };
 
     private static readonly Option<string?> s_rootCaFile = new("--root-ca-file")
@@ -134,7 +139,7 @@ internal static class ControllerManagerCommand
         var command = new Command("controller-manager", "Runs the control loops")
         {
             s_kubeconfigFlag, s_controllers, s_clusterCidr,
-            s_serviceRange, s_allocateNodeCidrs, s_nodeCidrMaskSize, s_rootCaFile, s_signingCertFile, s_signingKeyFile, s_signingDuration, s_apiServerCertFile,
+            s_serviceRange, s_allocateNodeCidrs, s_nodeCidrMaskSize, s_nodeCidrMaskSizeIPv6, s_rootCaFile, s_signingCertFile, s_signingKeyFile, s_signingDuration, s_apiServerCertFile,
             s_serviceAccountKeyFile, s_nodeGrace, s_nodePeriod, s_podGcThreshold, s_autoscalerPeriod, s_autoscalerStabilization, s_autoscalerCpuInitialization,
             s_autoscalerReadinessDelay, s_autoscalerTolerance, s_bindAddress, s_securePort, s_verbosity,
         };
@@ -157,6 +162,7 @@ internal static class ControllerManagerCommand
         ServiceClusterIpRange = result.GetValue(s_serviceRange)!,
         AllocateNodeCidrs = result.GetValue(s_allocateNodeCidrs),
         NodeCidrMaskSize = result.GetValue(s_nodeCidrMaskSize),
+        NodeCidrMaskSizeIPv6 = result.GetValue(s_nodeCidrMaskSizeIPv6),
         RootCaFile = result.GetValue(s_rootCaFile),
         ClusterSigningCertFile = result.GetValue(s_signingCertFile),
         ClusterSigningKeyFile = result.GetValue(s_signingKeyFile),

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
@@ -20,7 +19,7 @@ internal static class DemoCommand
         {
             var builder = WebApplication.CreateSlimBuilder();
             builder.Logging.ClearProviders();
-            builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Any, parsed.GetValue(port)));
+            builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenAnyIP(parsed.GetValue(port)));
             await using var app = builder.Build();
             app.Run(context => context.Response.WriteAsync($"Hello from {Environment.MachineName}\n", cancellationToken));
             await app.ListenAsync(cancellationToken);

@@ -5,6 +5,7 @@ using Trireme.Api;
 using Trireme.Component.Flags;
 using Trireme.Dns;
 using Trireme.Output;
+using Trireme.Primitives;
 
 namespace Trireme.Commands;
 
@@ -22,10 +23,10 @@ internal static class DnsCommand
         DefaultValueFactory = _ => s_defaults.ClusterDomain,
     };
 
-    private static readonly Option<IPNetwork> s_clusterCidr = ComponentFlags.Range(
+    private static readonly Option<AddressRanges> s_clusterCidr = ComponentFlags.Range(
         "--cluster-cidr", "Range of pod addresses: these lead back to the names of endpoints", ClusterDefaults.PodRange);
 
-    private static readonly Option<IPNetwork> s_serviceCidr = ComponentFlags.Range(
+    private static readonly Option<AddressRanges> s_serviceCidr = ComponentFlags.Range(
         "--service-cluster-ip-range", "Range of service addresses: these lead back to the names of services", ClusterDefaults.ServiceRange);
 
     private static readonly Option<string[]> s_listen = ComponentFlags.List(
@@ -89,12 +90,16 @@ internal static class DnsCommand
         ? null
         : [.. texts.Select(t => TryParse(t, out var endpoint) ? endpoint : throw new UsageException($"Invalid address \"{t}\""))];
 
+    // A socket for all addresses of IPv6 takes those of IPv4 too.
+    private static IPAddress Everywhere(ParseResult result) => result.GetRequiredValue(s_clusterCidr).HasIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
+
     private static DnsOptions Options(ParseResult result) => new()
     {
         ClusterDomain = result.GetValue(s_clusterDomain)!,
-        ClusterCidr = result.GetValue(s_clusterCidr),
-        ServiceCidr = result.GetValue(s_serviceCidr),
-        Listen = Servers(result.GetValue(s_listen)) ?? s_defaults.Listen,
+        ClusterCidr = result.GetRequiredValue(s_clusterCidr),
+        ServiceCidr = result.GetRequiredValue(s_serviceCidr),
+        Listen = Servers(result.GetValue(s_listen)) ?? [new(Everywhere(result), DnsOptions.Port)],
+        HealthAddress = Everywhere(result),
         HealthPort = result.GetValue(s_healthPort) is > 0 and var port ? port : null,
         Upstreams = Servers(result.GetValue(s_upstream)),
         CacheDirectory = result.GetValue(s_cacheDir),

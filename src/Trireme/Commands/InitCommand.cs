@@ -23,8 +23,8 @@ internal static class InitCommand
         var flags = new SetUpFlags();
         var endpoint = new Option<string?>("--control-plane-endpoint") { Description = "Load balancer or DNS name before the servers", HelpName = "HOST:PORT" };
         var virtualIP = ComponentFlags.Address("--virtual-ip", "Address that always belongs to a healthy server, held by keepalived");
-        var podCidr = new Option<string?>("--pod-cidr") { Description = $"Range of pod addresses [default: {ClusterDefaults.PodRange}]" };
-        var serviceCidr = new Option<string?>("--service-cidr") { Description = $"Range of service addresses [default: {ClusterDefaults.ServiceRange}]" };
+        var podCidr = new Option<string?>("--pod-cidr") { Description = $"Range of pod addresses, or one of each IP family with a comma between [default: {ClusterDefaults.PodRange}]" };
+        var serviceCidr = new Option<string?>("--service-cidr") { Description = $"Range of service addresses, of the same families [default: {ClusterDefaults.ServiceRange}]" };
         var token = MachineOptions.Token("Token by which machines join; made when not given");
         var key = MachineOptions.CertificateKey("Key that encrypts the certificate authorities for joining servers; made when not given");
         Array.ForEach<Option>([endpoint, virtualIP, podCidr, serviceCidr, token, key], command.Add);
@@ -73,7 +73,7 @@ internal static class InitCommand
     }
 
     private static string Range(string text, string option) =>
-        MachineConfig.IsRange(text) ? text : throw new UsageException($"{option} {text} is no address range: want for example 10.96.0.0/16");
+        MachineConfig.IsRange(text) ? text : throw new UsageException($"{option} {text} is no address range: want for example 10.96.0.0/16, or one of each IP family: 10.96.0.0/16,fd00:96::/112");
 
     private static string? Endpoint(string? text) => text is null || MachineConfig.IsEndpoint(text)
         ? text

@@ -27,7 +27,8 @@ internal static class KubeletCommand
         DefaultValueFactory = _ => Environment.MachineName,
     };
 
-    private static readonly Option<IPAddress> s_nodeIP = ComponentFlags.Address("--node-ip", "Address of the node; without it that of the interface with the default route");
+    private static readonly Option<IPAddress[]> s_nodeIP = ComponentFlags.Addresses(
+        "--node-ip", "Address of the node; without it that of the interface with the default route. A second of the other family may be :: or 0.0.0.0, for that of the same interface");
 
     private static readonly Option<string[]> s_nodeLabels = ComponentFlags.List("--node-labels", "Labels of the node, KEY=VALUE");
 
@@ -142,7 +143,8 @@ internal static class KubeletCommand
         return new KubeletOptions
         {
             NodeName = parsed.GetRequiredValue(s_name),
-            NodeIP = parsed.GetValue(s_nodeIP)?.ToString(),
+            NodeIP = parsed.GetValue(s_nodeIP)?.FirstOrDefault()?.ToString(),
+            SecondNodeIP = parsed.GetValue(s_nodeIP)?.ElementAtOrDefault(1),
             NodeLabels = parsed.GetRequiredValue(s_nodeLabels).Select(l => l.Split('=', 2)).ToDictionary(p => p[0], p => p.Length > 1 ? p[1] : ""),
             RegisterWithTaints = [.. parsed.GetRequiredValue(s_taints).Select(TaintOf)],
             ContainerRuntimeEndpoint = parsed.GetRequiredValue(s_runtime),

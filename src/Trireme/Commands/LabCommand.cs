@@ -139,8 +139,8 @@ internal static class LabCommand
         json.WriteBoolean("egress", lab.Spec.Egress);
         json.WriteBoolean("simulated", lab.Spec.Simulated);
         json.WriteString("virtualIP", lab.Spec.Addresses.Virtual);
-        json.WriteString("podCIDR", lab.Spec.Addresses.PodRange);
-        json.WriteString("serviceCIDR", lab.Spec.Addresses.ServiceRange);
+        json.WriteString("podCIDR", string.Join(',', lab.Spec.OfCluster.Select(a => a.PodRange)));
+        json.WriteString("serviceCIDR", string.Join(',', lab.Spec.OfCluster.Select(a => a.ServiceRange)));
         json.WriteString("kubeconfig", lab.Store.KubeconfigOf(lab.Spec.Name));
         json.WriteStartArray("machines");
         foreach (var (machine, on, components) in states)

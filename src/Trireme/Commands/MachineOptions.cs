@@ -151,6 +151,7 @@ internal static class MachineOptions
     /// <exception cref="PhaseException">The machine has none.</exception>
     public static IPAddress DefaultAddress() => MachineAddresses.Towards(null)
         ?? MachineAddresses.All().FirstOrDefault(a => a.AddressFamily == AddressFamily.InterNetwork && !IPAddress.IsLoopback(a))
+        ?? MachineAddresses.OfIPv6()
         ?? throw new PhaseException("This machine has no address in a network: give --advertise-address");
 
     /// <summary>A point in time for people; null is never.</summary>

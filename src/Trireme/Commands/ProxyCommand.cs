@@ -23,7 +23,7 @@ internal static class ProxyCommand
         var state = new Option<string?>("--state-dir") { Description = "Folder for the last known rules, applied at a start without an API server" };
         var localDns = new Option<string?>("--node-local-dns")
         {
-            Description = $"Answer this node's pods for this cluster domain, at {ClusterDefaults.NodeLocalDns}",
+            Description = $"Answer this node's pods for this cluster domain, at {ClusterDefaults.NodeLocalDns} or {ClusterDefaults.NodeLocalDnsIPv6}",
             HelpName = "DOMAIN",
             DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.NodeLocalDnsVariable),
         };
@@ -39,8 +39,8 @@ internal static class ProxyCommand
             var options = new ProxyOptions
             {
                 NodeName = parsed.GetRequiredValue(node),
-                ClusterCidr = parsed.GetValue(clusterCidr),
-                ServiceCidr = parsed.GetValue(serviceCidr),
+                ClusterCidr = parsed.GetRequiredValue(clusterCidr),
+                ServiceCidr = parsed.GetRequiredValue(serviceCidr),
                 MachineAddresses = parsed.GetValue(virtualIP) is { } address ? [address] : [],
                 CniConfigFolder = parsed.GetValue(cniConfig),
                 CniStateFolder = parsed.GetRequiredValue(cniState),

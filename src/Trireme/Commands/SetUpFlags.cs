@@ -14,7 +14,8 @@ internal sealed class SetUpFlags
     private readonly Option<string?> _file = new("--config") { Description = "File of settings, see 'trireme config print'; flags go before it", HelpName = "FILE" };
     private readonly Option<string> _dataDirectory = MachineOptions.DataDirectory();
     private readonly Option<string> _name = MachineOptions.NodeName();
-    private readonly Option<IPAddress> _address = ComponentFlags.Address("--advertise-address", "Address under which the other machines reach this one");
+    private readonly Option<IPAddress[]> _address = ComponentFlags.Addresses(
+        "--advertise-address", "Address under which the other machines reach this one; in a cluster of two IP families also the node's address of the second");
     private readonly Option<string?> _zone = MachineOptions.Zone();
     private readonly Option<bool?> _schedulable = new("--schedulable") { Description = "Whether pods may run on this server [default: true]" };
     private readonly Option<string?> _images = MachineOptions.ImageArchive();
@@ -50,7 +51,8 @@ internal sealed class SetUpFlags
         return file with
         {
             Name = name ?? parsed.GetRequiredValue(_name),
-            AdvertiseAddress = parsed.GetValue(_address) ?? address ?? MachineOptions.DefaultAddress(),
+            AdvertiseAddress = parsed.GetValue(_address)?.FirstOrDefault() ?? address ?? MachineOptions.DefaultAddress(),
+            SecondAddress = parsed.GetValue(_address)?.ElementAtOrDefault(1) ?? file.SecondAddress,
             Zone = parsed.GetValue(_zone) ?? file.Zone,
             Schedulable = parsed.GetValue(_schedulable) ?? file.Schedulable,
             Engines = parsed.GetValue(_engines) ?? file.Engines,

@@ -22,15 +22,18 @@ internal static class UpCommand
         var zones = new Option<int?>("--zones") { Description = "Failure zones, over which machines are dealt in turn [default: 3]" };
         var witness = new Option<bool>("--witness") { Description = "One machine more that only holds a vote: with it two servers tolerate the loss of one" };
         var noEgress = new Option<bool>("--no-egress") { Description = "Machines reach nothing outside the lab" };
+        var family = new Option<LabFamily?>("--ip-family") { Description = "IP families of machines, pods and Services [default: ipv4]", HelpName = "ipv4|dual|ipv6" };
+        family.AcceptOnlyFromAmong("ipv4", "dual", "ipv6");
         var simulate = new Option<bool>("--simulate-nodes") { Description = "Pods turn Running without containers; needs neither root nor containerd" };
         var demo = new Option<bool>("--demo") { Description = "Deploy a small workload and show how to reach it" };
         var noInstall = new Option<bool>("--no-install") { Description = "Install nothing; say what is missing" };
         return new Command("up", "Start a highly available cluster of lab machines on this host, or bring it back to full strength")
         {
-            name, servers, workers, witness, zones, noEgress, simulate, demo, noInstall,
+            name, servers, workers, witness, zones, noEgress, family, simulate, demo, noInstall,
         }.Runs(async (parsed, cancellationToken) =>
         {
-            var asked = new LabSize(parsed.GetValue(servers), parsed.GetValue(workers), parsed.GetValue(zones), parsed.GetValue(noEgress), parsed.GetValue(simulate), parsed.GetValue(witness));
+            var asked = new LabSize(
+                parsed.GetValue(servers), parsed.GetValue(workers), parsed.GetValue(zones), parsed.GetValue(noEgress), parsed.GetValue(simulate), parsed.GetValue(witness), parsed.GetValue(family));
             return await UpAsync(parsed.GetRequiredValue(name), asked, parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
         });
     }
@@ -38,7 +41,7 @@ internal static class UpCommand
     private static async Task<ExitCode> UpAsync(string name, LabSize asked, bool demo, bool mayInstall, CancellationToken cancellationToken)
     {
         var time = TimeProvider.System;
-        var plan = new LabPlan(name, asked.Servers ?? 3, asked.Workers ?? 0, asked.Zones ?? 3, Egress: !asked.NoEgress, asked.Simulated, asked.Witness);
+        var plan = new LabPlan(name, asked.Servers ?? 3, asked.Workers ?? 0, asked.Zones ?? 3, Egress: !asked.NoEgress, asked.Simulated, asked.Witness, asked.Family ?? LabFamily.IPv4);
         try
         {
             plan.Lay(1);
@@ -110,7 +113,8 @@ internal static class UpCommand
         var workers = spec.Nodes.Count() - servers;
         var zones = spec.Nodes.Select(m => m.Zone).Distinct().Count();
         if ((asked.Servers ?? servers) != servers || (asked.Workers ?? workers) != workers || (asked.Zones is { } wanted && Math.Min(wanted, Math.Max(servers, workers)) != zones)
-            || (asked.Witness && spec.Nodes.Count() == spec.Machines.Count) || (asked.NoEgress && spec.Egress) || (asked.Simulated && !spec.Simulated))
+            || (asked.Witness && spec.Nodes.Count() == spec.Machines.Count) || (asked.NoEgress && spec.Egress) || (asked.Simulated && !spec.Simulated)
+            || (asked.Family ?? spec.Family) != spec.Family)
         {
             throw new LabException($"lab \"{spec.Name}\" is there with {Describe(spec)}{(spec.Egress ? "" : ", no egress")}{(spec.Simulated ? ", simulated" : "")}: run 'trireme up --name {spec.Name}' for it as it is, 'trireme down --name {spec.Name}' first, or choose another --name");
         }
@@ -120,7 +124,8 @@ internal static class UpCommand
     {
         var servers = spec.Machines.Count(m => m.Server);
         var witness = spec.Machines.Any(m => m.Witness) ? ", a witness" : "";
-        return $"{servers} servers, {spec.Nodes.Count() - servers} workers{witness}, {spec.Machines.Select(m => m.Zone).Distinct().Count()} zones";
+        var family = spec.Family switch { LabFamily.Dual => ", IPv4 and IPv6", LabFamily.IPv6 => ", IPv6", _ => "" };
+        return $"{servers} servers, {spec.Nodes.Count() - servers} workers{witness}, {spec.Machines.Select(m => m.Zone).Distinct().Count()} zones{family}";
     }
 
     private static void ShowProgress(LabProgress progress)
@@ -150,5 +155,5 @@ internal static class UpCommand
     }
 
     /// <summary>What the command line says about the lab; null where it says nothing.</summary>
-    private sealed record LabSize(int? Servers, int? Workers, int? Zones, bool NoEgress, bool Simulated, bool Witness);
+    private sealed record LabSize(int? Servers, int? Workers, int? Zones, bool NoEgress, bool Simulated, bool Witness, LabFamily? Family);
 }

@@ -26,12 +26,30 @@ public sealed class NodeIpamTests
         Assert.Equal(2, Ranges(harness).Distinct().Count());
     }
 
+    [Fact]
+    public async Task A_node_gets_a_range_of_each_family_in_the_order_of_the_cluster_and_none_that_another_has()
+    {
+        await using var harness = new ControllerHarness(new ControllerManagerOptions { ClusterCidr = "fd00:201::/32,10.201.0.0/16" });
+        harness.Add(c => new NodeIpamController(c));
+        var older = Objects.Node("older");
+        (older.Spec!.PodCIDR, older.Spec.PodCIDRs) = ("fd00:201:0:1::/64", ["fd00:201:0:1::/64", "10.201.0.0/24"]);
+        harness.Api.Seed(older);
+        harness.Api.Seed(Objects.Node("new"));
+        await harness.StartAsync();
+        await harness.UntilAsync(() => Ranges(harness).Count == 2);
+
+        var given = harness.Api.Peek<Node>(null, "new")!.Spec!;
+        Assert.Equal(["fd00:201::/64", "fd00:201::/64", "10.201.1.0/24"], given.PodCIDRs!.Prepend(given.PodCIDR));
+    }
+
     [Theory]
     [InlineData("10.201.0.0/16", 24, 256)]
     [InlineData("10.201.0.0/24", 24, 1)]
+    [InlineData("fd00:201::/56", 64, 256)]
+    [InlineData("64:ff9b:1::/112", 120, 256)]
     public void A_range_is_cut_into_parts_that_are_found_again(string cluster, int length, int count)
     {
-        var set = new CidrSet(cluster, length);
+        var set = new CidrSet(System.Net.IPNetwork.Parse(cluster), length);
         Assert.Equal(count, set.Count);
         Assert.All(Enumerable.Range(0, count), i => Assert.Equal(i, set.IndexOf(set[i])));
         Assert.Null(set.IndexOf("192.168.0.0/24"));

@@ -7,6 +7,7 @@ using Trireme.Api.Documents;
 using Trireme.Api.Validation;
 using Trireme.ApiServer.Bootstrap;
 using Trireme.ApiServer.Requests;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry.Strategies;
@@ -17,9 +18,7 @@ namespace Trireme.ApiServer.Registry.Strategies;
 /// </summary>
 internal sealed class ServiceStrategy(ResourceRegistryOptions options) : ResourceStrategy
 {
-    private const string Addresses = "ranges/serviceips/";
-
-    private readonly IPNetwork _range = ServiceRange.Parse(options.ServiceClusterIpRange);
+    private readonly ServiceAddresses _addresses = new(ServiceRange.Parse(options.ServiceClusterIpRange));
 
     /// <inheritdoc/>
     public override bool Allocates => true;
@@ -55,17 +54,7 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
             return claims;
         }
 
-        if (spec.GetString("clusterIP") is { Length: > 0 } ip && ip != "None")
-        {
-            // Under the canonical name, so that one address cannot be held under two.
-            claims.Add(new Claim(
-                Addresses + (AddressRules.TryParse(ip, out var address) ? address.ToString() : ip),
-                FieldError.Invalid(
-                    FieldPath.Of("spec", "clusterIPs"),
-                    ApiArray.OfStrings([ip]),
-                    $"failed to allocate IP {ip}: provided IP is already allocated")));
-        }
-
+        claims.AddRange(ServiceAddresses.Claims(spec));
         var index = 0;
         foreach (var port in spec.GetArray("ports")?.Objects ?? [])
         {
@@ -96,23 +85,7 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
             return;
         }
 
-        var ip = obj.Spec?.GetString("clusterIP");
-        if (ip is { Length: > 0 } and not "None" && IPAddress.TryParse(ip, out var address) && !_range.Contains(address))
-        {
-            errors.Add(FieldError.Invalid(
-                FieldPath.Of("spec", "clusterIPs"),
-                ApiArray.OfStrings([ip]),
-                $"failed to allocate IP {ip}: the provided IP ({ip}) is not in the valid range. The range of valid IPs is {_range}"));
-        }
-
-        if (old is null && (ip != "None" || obj.Spec?["selector"] is not null))
-        {
-            var (families, policy) = (obj.Spec?.GetArray("ipFamilies")?.Strings ?? [], obj.Spec?.GetString("ipFamilyPolicy"));
-            errors.AddRange(policy == "RequireDualStack" ? [FieldError.Invalid(FieldPath.Of("spec", "ipFamilyPolicy"), policy, "this cluster is not configured for dual-stack services")] : []);
-            errors.AddRange(families.Index().Where(f => (f.Item == "IPv6") != (_range.BaseAddress.AddressFamily == AddressFamily.InterNetworkV6))
-                .Select(f => FieldError.Invalid(FieldPath.Of("spec", "ipFamilies").Index(f.Index), f.Item, "not configured on this cluster")));
-        }
-
+        errors.AddRange(_addresses.Objections(obj.Spec ?? [], old?.Spec));
         var index = 0;
         foreach (var port in obj.Spec?.GetArray("ports")?.Objects ?? [])
         {
@@ -140,25 +113,7 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
             return false;
         }
 
-        var ip = spec.GetString("clusterIP") is { Length: > 0 } given
-            ? given
-            : spec.GetArray("clusterIPs")?.Strings.FirstOrDefault() is { Length: > 0 } first ? first : old?.GetString("clusterIP") ?? "";
-        var chosen = ip.Length == 0;
-        if (chosen)
-        {
-            ip = PickAddress(seed, taken);
-        }
-
-        spec.Set("clusterIP", ip);
-        spec.Set("clusterIPs", ApiArray.OfStrings([ip]));
-        spec["ipFamilies"] ??= ApiArray.OfStrings([ip.Contains(':', StringComparison.Ordinal) ? "IPv6" : "IPv4"]);
-        spec["ipFamilyPolicy"] ??= ip == "None" && (spec.GetObject("selector")?.Count ?? 0) == 0 ? "RequireDualStack" : "SingleStack";
-        if (ip == "None" && spec.GetString("ipFamilyPolicy") == "RequireDualStack" && spec.GetArray("ipFamilies") is { Count: 1 } families)
-        {
-            families.Add(families[0].AsString() == "IPv4" ? "IPv6" : "IPv4");
-        }
-
-        return chosen;
+        return _addresses.Complete(spec, old, range => PickAddress(range, seed, taken));
     }
 
     private bool AllocatePorts(ApiObject spec, ApiObject? old, uint seed, TakenClaims taken)
@@ -238,13 +193,13 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
     }
 
     /// <summary>An address of the range that is neither network nor broadcast nor one of the two that have a meaning.</summary>
-    private string PickAddress(uint seed, TakenClaims taken)
+    /// <remarks>Of a larger range the first 16 million are given: more than a store holds Services. Any other may be asked for.</remarks>
+    private static string PickAddress(IPNetwork range, uint seed, TakenClaims taken)
     {
-        var size = (uint)Math.Min(1L << (32 - _range.PrefixLength), 1L << 24);
-        var first = new BigInteger(_range.BaseAddress.GetAddressBytes(), isUnsigned: true, isBigEndian: true);
-        return Shuffle(seed, size).Where(offset => offset is not (0 or 1 or 10) && offset != size - 1)
-            .Select(offset => new IPAddress((first + offset).ToByteArray(isUnsigned: true, isBigEndian: true)).ToString())
-            .FirstOrDefault(address => !taken.Contains(Addresses + address)) ?? throw Full("serviceIP");
+        var size = (uint)UInt128.Min(range.LastOffset(), (1u << 24) - 1) + 1;
+        return Shuffle(seed, size).Where(offset => offset is not (0 or 1 or 10) && (offset != size - 1 || range.Family() == AddressFamily.InterNetworkV6))
+            .Select(offset => range.At(offset).ToString())
+            .FirstOrDefault(address => !taken.Contains(ServiceAddresses.KeyOf(address))) ?? throw Full("serviceIP");
     }
 
     private long PickPort(uint seed, HashSet<long> used, TakenClaims taken) =>

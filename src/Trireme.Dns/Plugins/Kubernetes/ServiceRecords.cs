@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Validation;
 using Trireme.Dns.Wire;
+using Trireme.Primitives;
 
 namespace Trireme.Dns.Plugins.Kubernetes;
 
@@ -26,7 +27,7 @@ namespace Trireme.Dns.Plugins.Kubernetes;
 /// <param name="ttl">Seconds for which answers may be kept.</param>
 /// <param name="clusterCidr">Range of pod addresses.</param>
 /// <param name="serviceCidr">Range of service addresses.</param>
-internal sealed class ServiceRecords(DnsName zone, uint ttl, IPNetwork clusterCidr, IPNetwork serviceCidr)
+internal sealed class ServiceRecords(DnsName zone, uint ttl, AddressRanges clusterCidr, AddressRanges serviceCidr)
 {
     /// <summary>Endpoints of a service that have names. No answer holds the addresses of more (64 KiB).</summary>
     public const int MaxEndpoints = 4000;

@@ -1,0 +1,62 @@
+using System.Net;
+using System.Net.Sockets;
+using Trireme.Primitives;
+
+namespace Trireme.Cluster;
+
+/// <content>IPv4, IPv6 or both: what the ranges of the cluster ask of each other, and of a machine.</content>
+public sealed partial record MachineConfig
+{
+    // A node's part has 8 bits more, and room for its pods.
+    private const int LongestIPv6PodPrefix = 112;
+
+    // Cluster DNS has the tenth address.
+    private const int LongestIPv6ServicePrefix = 124;
+
+    /// <summary><see cref="PodCidr"/> as ranges.</summary>
+    public AddressRanges PodRanges => AddressRanges.Parse(PodCidr);
+
+    /// <summary><see cref="ServiceCidr"/> as ranges.</summary>
+    public AddressRanges ServiceRanges => AddressRanges.Parse(ServiceCidr);
+
+    /// <summary>The kubelet's <c>--node-ip</c>.</summary>
+    internal string NodeIPs => PodRanges.IsDual ? $"{AdvertiseAddress},{SecondAddress ?? AdvertiseAddress.AddressFamily.Other().Unspecified()}" : AdvertiseAddress.ToString();
+
+    /// <summary>Why this machine does not suit the families of the cluster, with the remedy; null when it does. To be asked once the ranges are the cluster's.</summary>
+    /// <param name="present">What the machine has.</param>
+    public string? FamilyProblem(IReadOnlyList<InterfaceAddress> present)
+    {
+        var (first, other) = (ServiceRanges.First.Family(), ServiceRanges.First.Family().Other());
+        if (AdvertiseAddress.AddressFamily != first)
+        {
+            return $"The cluster's first IP family is {first.Name()} ({ServiceCidr}), which {AdvertiseAddress} is not of: give --advertise-address with an {first.Name()} address";
+        }
+
+        if (!IsNode || !PodRanges.IsDual)
+        {
+            return SecondAddress is null || !IsNode ? null : $"The cluster has {first.Name()} only, and no use for the second address {SecondAddress}: leave it out";
+        }
+
+        return SecondAddress switch
+        {
+            null when InterfaceAddress.Beside(AdvertiseAddress, present) is null =>
+                $"The cluster has both IP families, and the interface of {AdvertiseAddress} no {other.Name()} address: give it one, or name another by --advertise-address {AdvertiseAddress},ADDRESS",
+            { } given when given.AddressFamily != other || !present.Any(a => a.Address.Equals(given)) => $"{given} is no {other.Name()} address of this machine: give another as the second",
+            _ => null,
+        };
+    }
+
+    private string?[] RangeContradictions()
+    {
+        var (pods, services) = (PodRanges, ServiceRanges);
+        return
+        [
+            pods.Overlaps(services) ? $"the ranges of pods ({PodCidr}) and services ({ServiceCidr}) overlap" : null,
+            pods.Families.SequenceEqual(services.Families) ? null : $"the ranges of pods ({PodCidr}) and services ({ServiceCidr}) must be of the same IP families, in the same order",
+            TooSmall("pods", pods.Of(AddressFamily.InterNetworkV6), LongestIPv6PodPrefix),
+            TooSmall("services", services.Of(AddressFamily.InterNetworkV6), LongestIPv6ServicePrefix),
+        ];
+
+        static string? TooSmall(string what, IPNetwork? range, int longest) => range?.PrefixLength > longest ? $"the range of {what} {range} is too small: give a /{longest} at least" : null;
+    }
+}
