@@ -11,6 +11,7 @@ using Trireme.Dns.Plugins.Forward;
 using Trireme.Dns.Plugins.Kubernetes;
 using Trireme.Dns.Transport;
 using Trireme.Dns.Wire;
+using Trireme.Primitives;
 using EndpointPort = Trireme.Api.Models.Discovery.V1.EndpointPort;
 
 namespace Trireme.Dns.Tests;
@@ -20,7 +21,7 @@ internal sealed class DnsFixture
 {
     public static readonly DnsName Zone = DnsName.Parse("cluster.local");
 
-    public static readonly ServiceRecords Records = new(Zone, 5, IPNetwork.Parse("10.1.0.0/16"), IPNetwork.Parse("10.96.0.0/16"));
+    public static readonly ServiceRecords Records = new(Zone, 5, AddressRanges.Parse("10.1.0.0/16,fd00:1::/48"), AddressRanges.Parse("10.96.0.0/16,fd00:96::/112"));
 
     public DnsFixture(params FakeUpstream[] upstreams)
     {

@@ -14,7 +14,7 @@ public sealed class MachineTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         var store = new LabStore(_folder, TimeProvider.System);
-        var spec = new LabPlan($"t{Environment.ProcessId}", Servers: 3, Workers: 0, Zones: 3, Egress: false, Simulated: false).Lay(LabAddresses.MaxIndex);
+        var spec = new LabPlan($"t{Environment.ProcessId}", Servers: 3, Workers: 0, Zones: 3, Egress: false, Simulated: false, Family: LabFamily.Dual).Lay(LabAddresses.MaxIndex);
         _lab = new LabHost(store, spec, "/bin/true");
         Directory.CreateDirectory(store.FolderOf(spec.Name));
         try
@@ -179,6 +179,23 @@ public sealed class MachineTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task IPv6_reaches_the_other_machines_and_the_host_and_nothing_beyond()
+    {
+        var addresses = _lab.Spec.OfCluster[1];
+        Assert.True(await ReachesAsync("server-1", addresses.Machine(2)));
+        Assert.True(await ReachesAsync("server-1", addresses.Host));
+        foreach (var target in new[] { addresses.Machine(77), addresses.PodRange.Replace("/48", "7", StringComparison.Ordinal), addresses.DnsService })
+        {
+            var (code, route) = await HostCommand.TryRunAsync("ip", ["route", "get", target], null, Cancelled);
+            Assert.True(code != 0 || route.Contains(addresses.HostInterface, StringComparison.Ordinal), $"{target}: {route}");
+        }
+
+        // For a host that forwards IPv6 of its own accord.
+        var (_, rules) = await HostCommand.TryRunAsync("nft", ["list", "chain", "inet", $"trireme-lab-{_lab.Spec.Name}", "forward"], null, Cancelled);
+        Assert.Contains($"iifname \"{addresses.HostInterface}\" drop", rules, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Removal_leaves_no_trace_and_may_be_repeated()
     {
         await _lab.RemoveAsync(Cancelled);
@@ -188,6 +205,8 @@ public sealed class MachineTests : IAsyncLifetime
         Assert.DoesNotContain(_lab.Network.NamespaceOf("server-1"), spaces, StringComparison.Ordinal);
         var (_, tables) = await HostCommand.TryRunAsync("nft", ["list", "tables"], null, Cancelled);
         Assert.DoesNotContain($"trireme-lab-{_lab.Spec.Name}", tables, StringComparison.Ordinal);
+        var (_, routes) = await HostCommand.TryRunAsync("ip", ["-6", "route"], null, Cancelled);
+        Assert.DoesNotContain(_lab.Spec.OfCluster[1].PodRange, routes, StringComparison.Ordinal);
         Assert.DoesNotContain(_folder, await File.ReadAllTextAsync("/proc/self/mountinfo", Cancelled), StringComparison.Ordinal);
         Assert.Empty(Directory.EnumerateDirectories("/sys/fs/cgroup", _lab.Spec.Name, new EnumerationOptions { RecurseSubdirectories = true, MaxRecursionDepth = 3 }));
         Assert.False(Directory.Exists(_lab.Store.FolderOf(_lab.Spec.Name)));

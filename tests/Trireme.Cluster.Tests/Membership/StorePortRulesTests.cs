@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Cluster.Membership;
+using Trireme.Primitives;
 using Trireme.TestKit.Network;
 
 namespace Trireme.Cluster.Tests.Membership;
@@ -55,6 +56,24 @@ public sealed class StorePortRulesTests : IDisposable
 
         Assert.True(Reaches(_pod, Ports.ApiServer));
         Assert.True(Reaches(_podOfServer, Ports.ApiServer));
+    }
+
+    [Fact]
+    public void A_store_at_an_IPv6_address_is_closed_to_pods_too()
+    {
+        var server = IPAddress.Parse("fd00:9::1");
+        _server.Inside("ip", "-batch -", $"addr add {server}/128 dev lo nodad\naddr add fd00:201::1/128 dev lo nodad").Succeeded();
+        _server.Inside("nft", "-f -", StorePortRules.Script([server], AddressRanges.Parse("fd00:201::/48,10.201.0.0/16"))).Succeeded();
+        var (listener, machine, pod) = _server.Within(() => (New(), New(), New()));
+        _sockets.AddRange([listener, machine, pod]);
+        listener.Bind(new IPEndPoint(server, Ports.EtcdClient));
+        listener.Listen();
+        pod.Bind(IPEndPoint.Parse("[fd00:201::1]:0"));
+
+        machine.Connect(server, Ports.EtcdClient);
+        Assert.Equal(SocketError.ConnectionRefused, Assert.ThrowsAny<SocketException>(() => pod.Connect(server, Ports.EtcdClient)).SocketErrorCode);
+
+        static Socket New() => new(AddressFamily.InterNetworkV6, SocketType.Stream, ProtocolType.Tcp);
     }
 
     [Fact]

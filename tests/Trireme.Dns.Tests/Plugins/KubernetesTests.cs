@@ -95,6 +95,22 @@ public sealed class KubernetesTests
     }
 
     [Fact]
+    public async Task A_service_of_two_families_has_an_address_of_each_and_both_lead_back()
+    {
+        var service = Service("both", "10.96.0.30");
+        service.Spec!.ClusterIPs = ["10.96.0.30", "fd00:96::1e"];
+        _dns.Add(service, Slice("both", ("fd00:1::5", "first", true)));
+
+        Assert.EndsWith(" 10.96.0.30", Assert.Single((await _dns.AskAsync("both.default.svc.cluster.local")).Answers), StringComparison.Ordinal);
+        Assert.EndsWith(" fd00:96::1e", Assert.Single((await _dns.AskAsync("both.default.svc.cluster.local", DnsType.AAAA)).Answers), StringComparison.Ordinal);
+        foreach (var (digits, name) in new[] { ("fd00009600000000000000000000001e", " both"), ("fd000001000000000000000000000005", " first.both") })
+        {
+            var answer = await _dns.AskAsync(string.Join('.', digits.Reverse()) + ".ip6.arpa", DnsType.PTR);
+            Assert.EndsWith(name + ".default.svc.cluster.local.", Assert.Single(answer.Answers), StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
     public void Ports_and_endpoints_do_not_multiply_without_end()
     {
         var slice = Slice("db", [.. Enumerable.Range(1, 200).Select(i => ("10.1.1." + i, (string?)null, (bool?)true))]);
