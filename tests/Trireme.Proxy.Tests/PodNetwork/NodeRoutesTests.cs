@@ -79,7 +79,7 @@ public class NodeRoutesTests
 
         var ranges = PodRanges.Of(nodes, "n1", Cluster);
 
-        Assert.Equal("10.201.1.0/24", ranges.Own.ToString());
+        Assert.Equal("10.201.1.0/24", ranges.Own?.ToString());
         Assert.Equal(["10.201.2.0/24 via 10.99.1.2", "10.201.3.0/24 via 10.99.1.3"], Text(NodeRoutes.Build(ranges.Others)));
         Assert.Equal(["old", "thief", "wide"], ranges.Refusals.Select(r => r.About.Metadata.Name).Order(StringComparer.Ordinal));
     }
