@@ -126,7 +126,7 @@ public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
         return (lists.Select(list => list.Complaint).FirstOrDefault(complaint => complaint is not null), string.Concat(lists.Select(list => list.Output)));
     }
 
-    private static async Task<(string? Complaint, string Output)> RunAsync(string program, string[] arguments, string? input, CancellationToken cancellationToken)
+    internal static async Task<(string? Complaint, string Output)> RunAsync(string program, string[] arguments, string? input, CancellationToken cancellationToken)
     {
         Process process;
         try

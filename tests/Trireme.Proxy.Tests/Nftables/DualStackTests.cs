@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Primitives;
 using Trireme.Proxy.Nftables;
+using Trireme.Proxy.PodNetwork;
 using Trireme.Proxy.Services;
 using Trireme.Proxy.Tests.Services;
 using Trireme.TestKit.Network;
@@ -116,6 +117,33 @@ public sealed class DualStackTests : IDisposable
             await _host.ForgetFlowsAsync(Assert.Single(StaleFlows.Of(flows, before, after)), Cancelled);
             Assert.Equal("10.201.1.2", Assert.Single(await _host.ReadFlowsAsync(Cancelled)).Backend.ToString());
         });
+    }
+
+    [Fact]
+    public async Task Each_range_of_another_node_is_routed_to_its_address_of_that_family()
+    {
+        Node[] nodes =
+        [
+            NodeOf("n1", "10.201.1.0/24 fd00:201:0:1::/64", "10.9.0.1 fd00:9::1"), NodeOf("n2", "10.201.2.0/24 fd00:201:0:2::/64", "10.9.0.2 fd00:9::2"),
+            NodeOf("n3", "10.201.3.0/24 fd00:201:0:3::/64", "10.9.0.3"), NodeOf("thief", "10.201.4.0/24 fd00:201:0:2:8000::/65", "10.9.0.4 fd00:9::4"),
+        ];
+        var ranges = PodRanges.Of(nodes, "n1", s_pods);
+        Assert.Equal(("10.201.1.0/24,fd00:201:0:1::/64", "thief"), (ranges.Own?.ToString(), Assert.Single(ranges.Refusals).About.Metadata.Name));
+
+        await _node.RunWithinAsync(async () =>
+        {
+            Assert.Null(await _host.ApplyRoutesAsync(NodeRoutes.ToBatch(NodeRoutes.Build(ranges.Others)), Cancelled));
+            Assert.Equal(
+                ["10.201.2.0/24 10.9.0.2", "10.201.3.0/24 10.9.0.3", "10.201.4.0/24 10.9.0.4", "fd00:201:0:2::/64 fd00:9::2"],
+                (await _host.ReadRoutesAsync(Cancelled))!.Select(r => $"{r.Key} {r.Value}").Order(StringComparer.Ordinal));
+        });
+
+        static Node NodeOf(string name, string ranges, string addresses) => new()
+        {
+            Metadata = new() { Name = name },
+            Spec = new() { PodCIDR = ranges.Split(' ')[0], PodCIDRs = [.. ranges.Split(' ')] },
+            Status = new() { Addresses = [.. addresses.Split(' ').Select(a => new NodeAddress { Type = "InternalIP", Address = a })] },
+        };
     }
 
     [Fact]
