@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Primitives;
 using Trireme.Proxy.Overlay;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
@@ -12,6 +13,8 @@ namespace Trireme.Proxy.Tests.Overlay;
 /// <summary>Two nodes with a pod each, and between them a router that knows nothing of pods. Node N is 10.99.N.2, its pod 10.201.N.5.</summary>
 internal sealed class TwoNetworks : IAsyncDisposable
 {
+    private static readonly AddressRanges s_pods = AddressRanges.Parse("10.201.0.0/16,fd00:201::/48");
+
     public TwoNetworks(bool mayEncrypt = false)
     {
         Prepare(Router);
@@ -97,7 +100,7 @@ internal sealed class TwoNetworks : IAsyncDisposable
         /// <summary>As a new process does.</summary>
         public OverlayKeeper Start(OverlayMode mode = OverlayMode.Auto)
         {
-            var options = new ProxyOptions { NodeName = $"n{_number}", ClusterCidr = IPNetwork.Parse("10.201.0.0/16"), StateFolder = State["proxy"], CniConfigFolder = State["cni"], Overlay = mode };
+            var options = new ProxyOptions { NodeName = $"n{_number}", ClusterCidr = s_pods, StateFolder = State["proxy"], CniConfigFolder = State["cni"], Overlay = mode };
             return Keeper = new OverlayKeeper(options, _all.Api, WireGuard, TimeSpan.FromMilliseconds(300), TimeProvider.System, NullLogger.Instance) { MayEncrypt = _mayEncrypt };
         }
 
