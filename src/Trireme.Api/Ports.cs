@@ -27,6 +27,9 @@ public static class Ports
     public const int Scheduler = 10259;
     public const int ProxyHealthz = 10256;
 
+    /// <summary>Health and metrics of the ingress proxy, on loopback.</summary>
+    public const int IngressHealthz = 10254;
+
     /// <summary>UDP: tunnels between the pods of machines in different networks. Not a usual port of VXLAN, which a machine's owner may use.</summary>
     public const int Vxlan = 8484;
 

@@ -86,6 +86,9 @@ public readonly record struct LabAddresses(int Index, bool IsIPv6 = false)
     /// <summary>Address that always belongs to a live server.</summary>
     public string Virtual => Machine(100);
 
+    /// <summary>Addresses for Services of type LoadBalancer.</summary>
+    public string Balancers => $"{Machine(200)}-{Machine(249)}";
+
     /// <summary>Range of pod addresses; every node has a /24 or a /64 of it.</summary>
     public string PodRange => IsIPv6 ? $"{Prefix}:{200 + Index}::/48" : $"10.{200 + Index}.0.0/16";
 
