@@ -27,12 +27,18 @@ public static class Ports
     public const int Scheduler = 10259;
     public const int ProxyHealthz = 10256;
 
-    /// <summary>Health and metrics of the ingress proxy, on loopback.</summary>
-    public const int IngressHealthz = 10254;
-
     /// <summary>UDP: tunnels between the pods of machines in different networks. Not a usual port of VXLAN, which a machine's owner may use.</summary>
     public const int Vxlan = 8484;
 
     /// <summary>UDP: the same, encrypted. Not WireGuard's usual port either.</summary>
     public const int WireGuard = 51884;
+
+    /// <summary>Health and metrics of the ingress proxy, on loopback.</summary>
+    public const int IngressHealthz = 10254;
+
+    /// <summary>What no Service may take on a machine's address: the cluster's own ports, those of kube-proxy's metrics, of BGP and BFD, and that of SSH, by which a machine is mended.</summary>
+    public static IReadOnlySet<int> OfMachines { get; } = new HashSet<int>
+    {
+        22, 179, 3784, 10249, EtcdClient, EtcdPeer, EtcdMetrics, ApiServer, Programs, Search, Kubelet, KubeletHealthz, ProxyHealthz, ControllerManager, Scheduler, Vxlan, WireGuard,
+    };
 }

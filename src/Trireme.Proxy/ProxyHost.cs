@@ -57,7 +57,7 @@ public static class ProxyHost
             time,
             cancellationToken);
         await Loops.RunTogetherAsync(
-            cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync,
-            stop => overlay.RunAsync(nodes, stop), resets.RunAsync, checks.RunAsync, speaker.RunAsync);
+            cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, proxier.RunAsync, speaker.RunAsync,
+            stop => overlay.RunAsync(nodes, stop), resets.RunAsync, checks.RunAsync);
     }
 }

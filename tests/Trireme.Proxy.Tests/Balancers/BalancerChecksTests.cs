@@ -67,7 +67,8 @@ public sealed class BalancerChecksTests : IEventRecorder, IAsyncDisposable
         idlers.ForEach(s => s.Dispose());
 
         Assert.StartsWith("HTTP/1.1 200 ", answer, StringComparison.Ordinal);
-        Assert.EndsWith("""Weight: 2{"service":{"namespace":"default","name":"web"},"localEndpoints":2,"serviceProxyHealthy":true}""", answer.Replace("\r\n", "", StringComparison.Ordinal), StringComparison.Ordinal);
+        Assert.Contains("X-Load-Balancing-Endpoint-Weight: 2\r\n", answer, StringComparison.Ordinal);
+        Assert.EndsWith("""{"service":{"namespace":"default","name":"web"},"localEndpoints":2,"serviceProxyHealthy":true}""", answer, StringComparison.Ordinal);
         _isServing = false;
         Assert.Equal("503", StatusOf(Port, "/"));
         _isServing = true;
