@@ -143,9 +143,9 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
     [
         .. CommonArguments(lab, machine, images),
         "--virtual-ip", lab.Spec.Addresses.Virtual,
-        "--load-balancer-addresses", lab.Spec.Addresses.Balancers,
-        "--pod-cidr", lab.Spec.Addresses.PodRange,
-        "--service-cidr", lab.Spec.Addresses.ServiceRange,
+        "--load-balancer-addresses", string.Join(',', lab.Spec.OfCluster.Select(a => a.Balancers)),
+        "--pod-cidr", string.Join(',', lab.Spec.OfCluster.Select(a => a.PodRange)),
+        "--service-cidr", string.Join(',', lab.Spec.OfCluster.Select(a => a.ServiceRange)),
         secrets.Argument,
     ];
 

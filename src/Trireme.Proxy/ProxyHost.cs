@@ -6,6 +6,7 @@ using Trireme.Client.Informers;
 using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
+using Trireme.Primitives;
 using Trireme.Proxy.Balancers;
 using Trireme.Proxy.LoadBalancing;
 using Trireme.Proxy.Overlay;
@@ -30,10 +31,16 @@ public static class ProxyHost
         ProxyOptions options, IApiClient client, IApiClient asNode, Func<IInformerFactory, MetricsRegistry, CancellationToken, Task> beside,
         ILoggerFactory loggers, TimeProvider time, CancellationToken cancellationToken)
     {
+        if (!options.ClusterCidr.Families.Order().SequenceEqual(options.ServiceCidr.Families.Order()))
+        {
+            throw new ConfigurationException($"The ranges of pods ({options.ClusterCidr}) and services ({options.ServiceCidr}) are not of the same IP families");
+        }
+
         var informers = new InformerFactory(client, loggers, time);
         var events = new EventRecorder(client, "kube-proxy", options.NodeName, loggers.CreateLogger<EventRecorder>(), time);
+        var host = new HostTools(loggers.CreateLogger<HostTools>()) { Families = [.. options.ClusterCidr.Families] };
         var overlay = new OverlayKeeper(options, asNode, time, loggers.CreateLogger<OverlayKeeper>());
-        var proxier = new Proxier(options, informers, new HostTools(loggers.CreateLogger<HostTools>()), events, time, loggers.CreateLogger<Proxier>()) { Overlay = overlay };
+        var proxier = new Proxier(options, informers, host, events, time, loggers.CreateLogger<Proxier>()) { Overlay = overlay };
         var (nodes, slices) = (informers.For<Node>(), new ServiceSlices(informers));
         var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, new HostConnections(time), time, loggers.CreateLogger<ConnectionResetter>());
         var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing, events, time, loggers.CreateLogger<BalancerChecks>());

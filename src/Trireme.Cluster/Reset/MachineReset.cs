@@ -36,6 +36,8 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         ["nft", "delete", "table", "inet", LoadBalancers.FilterTable], ["ip", "route", "flush", "table", LoadBalancers.RouteTable], ["ip", "-6", "route", "flush", "table", LoadBalancers.RouteTable],
         ["nft", "delete", "table", "inet", "trireme-policy"], ["nft", "delete", "table", "bridge", "trireme-policy"],
         ["ip", "link", "delete", "cni0"], ["ip", "route", "flush", "proto", "84"],
+        ["nft", "delete", "table", "ip6", "trireme-proxy"], ["nft", "delete", "table", "ip6", StorePortRules.Table], ["nft", "delete", "table", "ip6", "trireme-dns"],
+        ["ip", "route", "del", "local", $"{ClusterDefaults.NodeLocalDnsIPv6}", "dev", "lo"], ["ip", "-6", "route", "flush", "proto", "84"],
         ["ip", "link", "delete", "trireme-vxlan"], ["ip", "link", "delete", "trireme-wg"], ["nft", "delete", "table", "inet", "trireme-overlay"],
     ];
 

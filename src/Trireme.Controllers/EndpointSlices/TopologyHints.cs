@@ -1,7 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
-using Trireme.Api.Pods;
 
 namespace Trireme.Controllers.EndpointSlices;
 

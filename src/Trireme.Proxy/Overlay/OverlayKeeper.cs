@@ -163,7 +163,7 @@ public sealed class OverlayKeeper
     private async Task<bool> PlanAsync(Node own, IReadOnlyCollection<Node> nodes, CancellationToken cancellationToken)
     {
         var ranges = PodRanges.Of(nodes, _options.NodeName, _options.ClusterCidr);
-        if (ranges.Own is not { } range || OverlayPlan.AddressOf(own) is not { } address)
+        if (ranges.Own is not { All: var ownRanges } || OverlayPlan.AddressOf(own) is not { } address)
         {
             return false;
         }
@@ -186,7 +186,7 @@ public sealed class OverlayKeeper
         var known = (address.Equals(_plan?.Address) ? _plan.Peers : []).ToLookup(p => p.Identity, p => p.PathMtu);
         var peers = OverlayPlan.Choose(address, _offer, ranges.Others).ConvertAll(p => p with { PathMtu = known[p.Identity].FirstOrDefault() });
         _eagerRounds = peers.Exists(p => p.Way != Way.Plain && !known.Contains(p.Identity)) ? 10 : _eagerRounds;
-        _plan = new OverlayPlan(address, [range], mtu, peers);
+        _plan = new OverlayPlan(address, ownRanges, mtu, peers);
         return true;
     }
 

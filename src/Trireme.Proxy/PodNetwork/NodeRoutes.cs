@@ -1,6 +1,8 @@
 using System.Net;
+using System.Net.Sockets;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Validation;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.PodNetwork;
 
@@ -11,13 +13,13 @@ public static class NodeRoutes
     /// <summary>Number by which the kernel's table tells our routes from others.</summary>
     public const string Protocol = "84";
 
-    /// <summary>Pod range to the address of its node; IPv4, as services and pods are. Nodes without an address have none.</summary>
+    /// <summary>Pod range to the address of its node in the same family. Nodes without such an address have none.</summary>
     public static IReadOnlyDictionary<IPNetwork, IPAddress> Build(IEnumerable<(Node Node, IPNetwork Range)> ranges)
     {
         var routes = new Dictionary<IPNetwork, IPAddress>();
         foreach (var (node, range) in ranges)
         {
-            if (AddressOf(node) is { } address)
+            if (AddressOf(node, range.Family()) is { } address)
             {
                 routes[range] = address;
             }
@@ -46,8 +48,8 @@ public static class NodeRoutes
         {
             // The range of one address is listed as the address alone.
             if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [var text, "via", var via, ..]
-                && AddressRules.TryParseRange(text.Contains('/', StringComparison.Ordinal) ? text : text + "/32", out var range)
-                && AddressRules.TryParseIPv4(via, out var gateway))
+                && AddressRules.TryParse(via, out var gateway)
+                && AddressRules.TryParseRange(text.Contains('/', StringComparison.Ordinal) ? text : $"{text}/{gateway.AddressFamily.Bits()}", out var range))
             {
                 routes[range] = gateway;
             }
@@ -56,11 +58,11 @@ public static class NodeRoutes
         return routes;
     }
 
-    private static IPAddress? AddressOf(Node node)
+    private static IPAddress? AddressOf(Node node, AddressFamily family)
     {
         foreach (var address in node.Status?.Addresses ?? [])
         {
-            if (address.Type == "InternalIP" && AddressRules.TryParseIPv4(address.Address, out var parsed) && AddressRules.IsGlobalUnicast(parsed))
+            if (address.Type == "InternalIP" && AddressRules.TryParse(address.Address, out var parsed) && parsed.AddressFamily == family && AddressRules.IsGlobalUnicast(parsed))
             {
                 return parsed;
             }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 
 namespace Trireme.Proxy.Services;
 
@@ -17,7 +18,7 @@ public static class StaleFlows
     public static IEnumerable<UdpFlow> Of(IEnumerable<UdpFlow> flows, IReadOnlyList<ServicePortRule> before, IReadOnlyList<ServicePortRule> after)
     {
         var services = new Dictionary<(IPAddress Address, int Port), HashSet<IPAddress>>();
-        var nodePorts = new Dictionary<int, HashSet<IPAddress>>();
+        var nodePorts = new Dictionary<(AddressFamily Family, int Port), HashSet<IPAddress>>();
         foreach (var rule in before.Where(r => r.Protocol == ServiceProtocol.Udp))
         {
             Add(rule, [], []);
@@ -33,7 +34,7 @@ public static class StaleFlows
             services.TryGetValue((flow.Destination, flow.Port), out var backends) ? IsStale(flow, backends)
 
             // Any address may be the node's own, and any program may use the port elsewhere: what was not translated and is answered is none of ours.
-            : nodePorts.TryGetValue(flow.Port, out backends) && (flow.IsTranslated || flow.IsUnreplied) && IsStale(flow, backends));
+            : nodePorts.TryGetValue((flow.Destination.AddressFamily, flow.Port), out backends) && (flow.IsTranslated || flow.IsUnreplied) && IsStale(flow, backends));
 
         void Add(ServicePortRule rule, HashSet<IPAddress> inside, HashSet<IPAddress> outside)
         {
@@ -45,7 +46,7 @@ public static class StaleFlows
 
             if (rule.NodePort > 0)
             {
-                nodePorts[rule.NodePort] = outside;
+                nodePorts[(rule.ClusterAddress.AddressFamily, rule.NodePort)] = outside;
             }
         }
     }

@@ -24,8 +24,8 @@ internal static class InitCommand
         var flags = new SetUpFlags();
         var endpoint = new Option<string?>("--control-plane-endpoint") { Description = "Load balancer or DNS name before the servers", HelpName = "HOST:PORT" };
         var virtualIP = ComponentFlags.Address("--virtual-ip", "Address that always belongs to a healthy server, held by keepalived");
-        var podCidr = new Option<string?>("--pod-cidr") { Description = $"Range of pod addresses [default: {ClusterDefaults.PodRange}]" };
-        var serviceCidr = new Option<string?>("--service-cidr") { Description = $"Range of service addresses [default: {ClusterDefaults.ServiceRange}]" };
+        var podCidr = new Option<string?>("--pod-cidr") { Description = $"Range of pod addresses, or one of each IP family with a comma between [default: {ClusterDefaults.PodRange}]" };
+        var serviceCidr = new Option<string?>("--service-cidr") { Description = $"Range of service addresses, of the same families [default: {ClusterDefaults.ServiceRange}]" };
         var pool = new Option<string>("--load-balancer-addresses")
         {
             Description = $"Addresses for Services of type LoadBalancer: free ones such as 192.0.2.10-192.0.2.19, {AddressPool.Machines} for the machines' own, or {AddressPool.None}",
@@ -81,7 +81,7 @@ internal static class InitCommand
     }
 
     private static string Range(string text, string option) =>
-        MachineConfig.IsRange(text) ? text : throw new UsageException($"{option} {text} is no address range: want for example 10.96.0.0/16");
+        MachineConfig.IsRange(text) ? text : throw new UsageException($"{option} {text} is no address range: want for example 10.96.0.0/16, or one of each IP family: 10.96.0.0/16,fd00:96::/112");
 
     private static AddressPool Pool(string text)
     {
