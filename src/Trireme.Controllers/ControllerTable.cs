@@ -54,6 +54,7 @@ public static class ControllerTable
         ("node-lifecycle-controller", c => new NodeLifecycleController(c, c.Shared<NodeDisruption>())),
         ("taint-eviction-controller", c => new TaintEvictionController(c, c.Shared<NodeDisruption>())),
         ("persistentvolume-binder-controller", c => new PersistentVolumeController(c)),
+        ("persistentvolume-attach-detach-controller", c => new AttachDetachController(c)),
         ("persistentvolumeclaim-protection-controller", c => new ClaimProtectionController(c)),
         ("persistentvolume-protection-controller", c => new VolumeProtectionController(c)),
         ("volumeattributesclass-protection-controller", c => new AttributesClassProtectionController(c)),

@@ -29,6 +29,7 @@ using Trireme.Kubelet.Status;
 using Trireme.Kubelet.Streaming;
 using Trireme.Kubelet.Variables;
 using Trireme.Kubelet.Volumes;
+using Trireme.Kubelet.Volumes.Csi;
 using Trireme.Kubelet.Workers;
 
 namespace Trireme.Kubelet;
@@ -118,8 +119,12 @@ public static class KubeletHost
             cri, configs, images, new LifecycleHooks(cri, http, time), probes, cgroups, users, logLinks, events, new RuntimeClasses(client, store), time,
             loggers.CreateLogger<PodRuntime>());
         var persistent = new PersistentVolumes(client, store);
+        await using var csi = new CsiHost(options.NodeName, paths, client, objects, events, time, loggers);
         var volumes = new VolumeManager(
-            paths, new VolumePayload(objects, () => allocatable), persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>());
+            paths, new VolumePayload(objects, () => allocatable), persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())
+        {
+            Drivers = csi.Volumes,
+        };
         var localVolumes = new LocalVolumeProvisioner(
             options.NodeName, new LocalVolumeDirectories(paths.LocalVolumes, total => options.Reserved(EvictionSignal.NodeFsAvailable, total)),
             persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>());
@@ -136,6 +141,7 @@ public static class KubeletHost
         probes.Changed = workers.Wake;
         objects.Changed = workers.Wake;
         resizes.Changed = workers.Wake;
+        csi.Volumes.Wake = workers.Wake;
         admission.Preempt = (pod, reason) =>
         {
             events.Event(pod, "Warning", reason.Reason, reason.Message);
@@ -178,7 +184,7 @@ public static class KubeletHost
             Running,
             (pod, grace, reason) => workers.Kill(pod, grace, reason, removed: false),
             pod => workers.Kill(pod, null, null, removed: true), // as it is wanted all the same, it begins anew
-            pods.HasEnded,
+            uid => pods.HasEnded(uid) && !csi.Volumes.Holds(uid), // a volume that is still in use could not follow its pod
             events,
             time,
             loggers.CreateLogger<NodeShutdown>());
@@ -197,7 +203,11 @@ public static class KubeletHost
             eviction.DiskPressure,
             eviction.PidPressure);
         var nodeStatus = new NodeStatusManager(
-            options, client, informers, cri, monitor, node, Problems, time, loggers.CreateLogger<NodeStatusManager>());
+            options, client, informers, cri, monitor, node, Problems, time, loggers.CreateLogger<NodeStatusManager>())
+        {
+            VolumesInUse = csi.Attachments.InUse,
+        };
+        (csi.Attachments.Changed, csi.Attachments.Node) = (nodeStatus.Wake, () => nodeStatus.Node);
         monitor.Changed = nodeStatus.Wake;
         eviction.Changed = nodeStatus.Wake;
         shutdown.Changed = nodeStatus.Wake;
@@ -241,6 +251,7 @@ public static class KubeletHost
             objects.RunAsync,
             objects.FollowTokenKeyAsync,
             localVolumes.RunAsync,
+            csi.RunAsync,
             statuses.RunAsync,
             pods.RunAsync,
             pleg.RunAsync,
@@ -250,7 +261,7 @@ public static class KubeletHost
             containerCollector.RunAsync,
             imageCollector.RunAsync,
             logManager.RunAsync,
-            new VolumeMetrics(metrics, persistent, paths, time).RunAsync,
+            new VolumeMetrics(metrics, persistent, paths, time) { OfDrivers = () => csi.Upkeep.Usage }.RunAsync,
             eviction.RunAsync,
             shutdownWatch.RunAsync);
         log.LogInformation("Kubelet of node {Node} stops; containers run on", options.NodeName);

@@ -22,7 +22,7 @@ public sealed record KubeletOptions
     public string ContainerRuntimeEndpoint { get; init; } = "unix:///run/containerd/containerd.sock";
 
     /// <summary>Where volumes, checkpoints and the serving certificate live.</summary>
-    public string RootDirectory { get; init; } = "/var/lib/kubelet";
+    public string RootDirectory { get; init; } = KubeletPaths.UsualRoot;
 
     /// <summary>Directory (or file) of static pods; null for none.</summary>
     public string? PodManifestPath { get; init; }

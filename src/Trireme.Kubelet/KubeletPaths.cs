@@ -6,7 +6,16 @@ namespace Trireme.Kubelet;
 /// <summary>Where things lie under the kubelet's root directory; the same layout as upstream's where tools know it.</summary>
 public sealed record KubeletPaths(string Root, string PodLogs)
 {
+    /// <summary>Where manifests of storage drivers expect the root directory.</summary>
+    public const string UsualRoot = "/var/lib/kubelet";
+
     public string Pods => Path.Combine(Root, "pods");
+
+    /// <summary>Sockets of drivers, and volumes that they have prepared for the node.</summary>
+    public string Plugins => Path.Combine(Root, "plugins");
+
+    /// <summary>Sockets by which drivers make themselves known.</summary>
+    public string PluginRegistry => Path.Combine(Root, "plugins_registry");
 
     public string Checkpoints => Path.Combine(Root, "checkpoints");
 
@@ -25,9 +34,21 @@ public sealed record KubeletPaths(string Root, string PodLogs)
     /// <summary>Localhost seccomp profiles.</summary>
     public string Seccomp => Path.Combine(Root, "seccomp");
 
+    /// <summary>What a manifest means by a path of the machine: <see cref="UsualRoot"/>, and the folders in it that drivers use, are this kubelet's, wherever that is.</summary>
+    /// <remarks>No link on the machine does it: the machines of a lab share their files, and the place may be another kubelet's.</remarks>
+    public string Meant(string path) => path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
+    {
+        ["var", "lib", "kubelet"] => Root,
+        ["var", "lib", "kubelet", "pods" or "plugins" or "plugins_registry", ..] parts => Path.Combine([Root, .. parts[3..]]),
+        _ => path,
+    };
+
     public string Pod(string uid) => Path.Combine(Pods, uid);
 
     public string Volumes(string uid) => Path.Combine(Pod(uid), "volumes");
+
+    /// <summary>Where drivers mount the volumes of a pod.</summary>
+    public string DriverVolumes(string uid) => Path.Combine(Volumes(uid), "kubernetes.io~csi");
 
     /// <summary>Volumes of a pod that may hold secrets.</summary>
     public string SecretVolumes(string uid) => Path.Combine(Memory, "volumes", uid);

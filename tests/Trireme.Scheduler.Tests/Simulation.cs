@@ -218,6 +218,14 @@ internal sealed class Simulation : IPodWriter, IDisposable
 
         public Dictionary<string, StorageClass> Classes { get; } = [];
 
+        public Dictionary<string, CSIDriver> Drivers { get; } = [];
+
+        public Dictionary<string, CSINode> NodeDrivers { get; } = [];
+
+        public List<CSIStorageCapacity> Room { get; } = [];
+
+        public List<VolumeAttachment> Attached { get; } = [];
+
         public void Add(PersistentVolume volume) => _volumes[volume.Metadata.Name!] = volume;
 
         public void Add(PersistentVolumeClaim claim) => _claims[claim.Metadata.Name!] = claim;
@@ -239,5 +247,13 @@ internal sealed class Simulation : IPodWriter, IDisposable
         IEnumerable<PersistentVolume> IVolumeLister.Volumes() => _volumes.Values;
 
         public StorageClass? Class(string name) => Classes.GetValueOrDefault(name);
+
+        public CSIDriver? Driver(string name) => Drivers.GetValueOrDefault(name);
+
+        public CSINode? DriversOf(string node) => NodeDrivers.GetValueOrDefault(node);
+
+        public IEnumerable<CSIStorageCapacity> Capacities(string storageClass) => Room.Where(c => c.StorageClassName == storageClass);
+
+        public IEnumerable<VolumeAttachment> Attachments(string node) => Attached.Where(a => a.Spec!.NodeName == node);
     }
 }

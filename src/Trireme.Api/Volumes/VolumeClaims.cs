@@ -87,11 +87,12 @@ public static class VolumeClaims
     /// <summary>Whether somebody makes volumes of a class.</summary>
     public static bool IsProvisioned(StorageClass? storageClass) => storageClass?.Provisioner is { Length: > 0 } and not NoProvisioner;
 
-    /// <summary>Whether the volume is large enough and of the kind, class and labels that the claim asks for.</summary>
+    /// <summary>Whether the volume is large enough and of the kind, classes and labels that the claim asks for.</summary>
     public static bool Satisfies(PersistentVolume volume, PersistentVolumeClaim claim)
     {
         return IsLargeEnough(volume, claim)
             && (volume.Spec?.StorageClassName ?? "") == (claim.Spec?.StorageClassName ?? "")
+            && (volume.Spec?.VolumeAttributesClassName ?? "") == (claim.Spec?.VolumeAttributesClassName ?? "")
             && (claim.Spec?.AccessModes ?? []).TrueForAll(m => volume.Spec?.AccessModes?.Contains(m) == true)
             && (claim.Spec?.Selector is not { } selector || LabelRequirements.Of(selector).Matches(volume.Metadata.Labels));
     }

@@ -180,6 +180,7 @@ internal sealed class PersistentVolumeController : Controller
         {
             var changed = claim.Clone();
             changed.Status = new PersistentVolumeClaimStatus { Phase = PersistentVolumeClaimPhase.Bound, AccessModes = volume.Spec!.AccessModes, Capacity = volume.Spec.Capacity };
+            changed.Status.CurrentVolumeAttributesClassName = volume.Spec.VolumeAttributesClassName;
             await Client.UpdateStatusAsync(changed, cancellationToken);
         }
     }
@@ -217,6 +218,12 @@ internal sealed class PersistentVolumeController : Controller
             free.Metadata.Annotations!.Remove(VolumeClaims.BoundByController);
             await Client.UpdateAsync(free, cancellationToken);
         }
+        else if (!string.IsNullOrEmpty(claim.Spec?.VolumeName) && volume.Spec is { Csi: not null, PersistentVolumeReclaimPolicy: PersistentVolumeReclaimPolicy.Delete }
+            && volume.Metadata.Annotations?.ContainsKey(LocalVolumes.ProvisionedBy) == true)
+        {
+            // It was made for a claim that got another one meanwhile: nobody has used it, and nobody will.
+            await ReleaseAsync(volume, cancellationToken);
+        }
     }
 
     private Task ReleaseAsync(PersistentVolume volume, CancellationToken cancellationToken)
@@ -230,8 +237,8 @@ internal sealed class PersistentVolumeController : Controller
         return SetPhaseAsync(volume, PersistentVolumePhase.Failed, message, cancellationToken);
     }
 
-    /// <summary>Whoever made the volume also deletes it, once it is released.</summary>
-    private static bool IsProvisionedElsewhere(PersistentVolume volume) => volume.Metadata.Annotations?.ContainsKey(LocalVolumes.ProvisionedBy) == true;
+    /// <summary>Whoever made the volume also deletes it, once it is released; one of a CSI driver is that driver's to delete.</summary>
+    private static bool IsProvisionedElsewhere(PersistentVolume volume) => volume.Spec?.Csi is not null || volume.Metadata.Annotations?.ContainsKey(LocalVolumes.ProvisionedBy) == true;
 
     private async Task<PersistentVolume> SetPhaseAsync(PersistentVolume volume, string phase, string? message, CancellationToken cancellationToken)
     {

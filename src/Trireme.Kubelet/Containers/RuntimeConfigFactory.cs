@@ -95,6 +95,7 @@ internal sealed class RuntimeConfigFactory(
         config.Args.AddRange((container.Args ?? []).Select(Expand));
         config.Envs.AddRange(variables.Select(v => new KeyValue { Key = v.Key, Value = v.Value }));
         AddMounts(config, pod, container, parts, Expand);
+        config.Devices.AddRange((container.VolumeDevices ?? []).Select(device => DeviceOf(pod, container, device, parts)));
         MapUsers(config, users.Find(pod.Uid()));
         AddIdentity(config.Labels, pod);
         config.Labels[RuntimeLabels.ContainerName] = container.Name!;
@@ -187,7 +188,15 @@ internal sealed class RuntimeConfigFactory(
     }
 
     /// <summary>What the kubelet writes itself, and what was claimed for reading, is not written by containers.</summary>
-    private static bool IsReadOnly(Volume? volume) => volume is not null && (VolumePayload.Handles(volume) || volume.PersistentVolumeClaim?.ReadOnly == true);
+    private static bool IsReadOnly(Volume? volume) =>
+        volume is not null && (VolumePayload.Handles(volume) || volume.PersistentVolumeClaim?.ReadOnly == true || volume.Csi?.ReadOnly == true);
+
+    /// <summary>Only a claim stands for a device: with the path of any other volume the runtime would hand out all devices below it.</summary>
+    private static Device DeviceOf(Pod pod, Container container, VolumeDevice device, ContainerParts parts) =>
+        pod.Spec?.Volumes?.Find(v => v.Name == device.Name) is { } volume && (volume.PersistentVolumeClaim ?? (object?)volume.Ephemeral) is not null
+        && parts.Volumes.TryGetValue(device.Name!, out var place)
+            ? new Device { ContainerPath = device.DevicePath, HostPath = place, Permissions = IsReadOnly(volume) ? "r" : "mrw" }
+            : throw new ContainerConfigException($"cannot find volume \"{device.Name}\" to pass into container \"{container.Name}\"");
 
     private string BindPart(Pod pod, Container container, int index, ImageVolume image, string subPath) => image.Place is { } place
         ? Bind(pod, container, index, place, subPath, null, isImage: true)

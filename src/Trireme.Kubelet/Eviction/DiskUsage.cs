@@ -41,7 +41,8 @@ internal sealed class DiskUsage(ICri cri, KubeletPaths paths, IPersistentVolumes
             .ToDictionary(v => v.Name!, v => paths.Volume(pod.Uid(), "empty-dir", v.Name!), StringComparer.Ordinal);
 
         // All that a pod can fill, its /etc/hosts included; parts of other volumes that are bound for a moment do not count.
-        var others = SizeOf(paths.Pod(pod.Uid()), [paths.SubPaths(pod.Uid()), .. emptyDirs.Values]) + SizeOf(logs, [.. containers.Select(c => Path.Combine(logs, c.Name))]);
+        var others = SizeOf(paths.Pod(pod.Uid()), [paths.SubPaths(pod.Uid()), paths.DriverVolumes(pod.Uid()), .. emptyDirs.Values])
+            + SizeOf(logs, [.. containers.Select(c => Path.Combine(logs, c.Name))]);
         return new PodDisk(
             containers,
             emptyDirs.ToDictionary(v => v.Key, v => SizeOf(v.Value), StringComparer.Ordinal),

@@ -79,7 +79,6 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine)
                 Architecture = machine.Architecture,
             },
             Images = images ?? old?.Images,
-            VolumesInUse = old?.VolumesInUse,
             VolumesAttached = old?.VolumesAttached,
             Config = old?.Config,
         };

@@ -40,6 +40,9 @@ internal sealed class NodeStatusManager(
     /// <summary>The node as the API has it; null until it was seen.</summary>
     public Node? Node => _informer.Indexer.Get(null, options.NodeName);
 
+    /// <summary>The volumes that must not be detached; asked once for each write.</summary>
+    public Func<IReadOnlyList<string>> VolumesInUse { get; init; } = () => [];
+
     public void Wake() => _wake.Writer.TryWrite(true);
 
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -83,6 +86,7 @@ internal sealed class NodeStatusManager(
         var images = await ImagesAsync(cancellationToken);
         var status = builder.Build(node.Status, problems(), runtime.Version, images, time.GetUtcNow());
         (status.RuntimeHandlers, status.Features) = (runtime.Handlers, runtime.Features);
+        status.VolumesInUse = VolumesInUse() is { Count: > 0 } used ? [.. used] : null;
         var ready = status.Conditions!.Any(c => c is { Type: NodeConditionType.Ready, Status: "True" });
         var changed = node.Status is null
             || !ModelJson.JsonEquals(NodeStatusBuilder.WithoutHeartbeat(node.Status), NodeStatusBuilder.WithoutHeartbeat(status));

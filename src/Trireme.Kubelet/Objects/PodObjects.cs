@@ -60,10 +60,17 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
     public string? TokenKeyFile { get; init; }
 
     public Task<ConfigMap?> FindConfigMapAsync(Pod pod, string name, CancellationToken cancellationToken) =>
-        FindAsync<ConfigMap>(pod, name, static m => m.Immutable == true, cancellationToken);
+        FindAsync<ConfigMap>(pod, pod.Namespace(), name, static m => m.Immutable == true, cancellationToken);
 
-    public Task<Secret?> FindSecretAsync(Pod pod, string name, CancellationToken cancellationToken) =>
-        FindAsync<Secret>(pod, name, static s => s.Immutable == true, cancellationToken);
+    public Task<Secret?> FindSecretAsync(Pod pod, string name, CancellationToken cancellationToken) => FindSecretAsync(pod, pod.Namespace(), name, cancellationToken);
+
+    /// <summary>A Secret that a volume of the pod names, which may be of another namespace.</summary>
+    public Task<Secret?> FindSecretAsync(Pod pod, string @namespace, string name, CancellationToken cancellationToken) =>
+        FindAsync<Secret>(pod, @namespace, name, static s => s.Immutable == true, cancellationToken);
+
+    /// <summary>As <see cref="GetTokenAsync"/>, with the time at which the token ends.</summary>
+    public Task<Api.Models.Authentication.V1.TokenRequestStatus> GetTokenStatusAsync(Pod pod, string? audience, long expirationSeconds, CancellationToken cancellationToken) =>
+        _tokens.GetStatusAsync(pod, audience, expirationSeconds, cancellationToken);
 
     public Task<string> GetTokenAsync(Pod pod, string? audience, long expirationSeconds, CancellationToken cancellationToken) =>
         _tokens.GetAsync(pod, audience, expirationSeconds, cancellationToken);
@@ -201,10 +208,10 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
         return ValueTask.CompletedTask;
     }
 
-    private Task<T?> FindAsync<T>(Pod pod, string name, Func<T, bool> isImmutable, CancellationToken cancellationToken)
+    private Task<T?> FindAsync<T>(Pod pod, string @namespace, string name, Func<T, bool> isImmutable, CancellationToken cancellationToken)
         where T : class, IKubernetesObject<T>
     {
-        var key = (T.Resource.Kind, pod.Namespace(), name);
+        var key = (T.Resource.Kind, @namespace, name);
         WatchedObject<T> watched;
         lock (_lock)
         {
@@ -212,7 +219,7 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
             {
                 var checkpoints = typeof(T) == typeof(Secret) ? _secrets : _checkpoints;
                 watched = new WatchedObject<T>(
-                    _client, checkpoints, _time, _logger, pod.Namespace(), name, isImmutable, () => OnChanged(key));
+                    _client, checkpoints, _time, _logger, @namespace, name, isImmutable, () => OnChanged(key));
                 _watched[key] = entry = new Entry(watched, watched.Stop, checkpoints, watched.File);
             }
 

@@ -40,7 +40,11 @@ internal sealed class ServiceAccountTokens(
 
     /// <exception cref="ApiUnavailableException">The API is away and there never was a token.</exception>
     /// <exception cref="ApiException">The API refuses one and there never was one.</exception>
-    public async Task<string> GetAsync(Pod pod, string? audience, long expirationSeconds, CancellationToken cancellationToken)
+    public async Task<string> GetAsync(Pod pod, string? audience, long expirationSeconds, CancellationToken cancellationToken) =>
+        (await GetStatusAsync(pod, audience, expirationSeconds, cancellationToken)).Token!;
+
+    /// <inheritdoc cref="GetAsync"/>
+    public async Task<TokenRequestStatus> GetStatusAsync(Pod pod, string? audience, long expirationSeconds, CancellationToken cancellationToken)
     {
         var account = pod.Spec?.ServiceAccountName is { Length: > 0 } name ? name : "default";
         var key = KeyOf(account, audience, expirationSeconds);
@@ -48,7 +52,7 @@ internal sealed class ServiceAccountTokens(
         var current = Find(pod.Uid(), key, file);
         if (current is not null && !NeedsRefresh(current))
         {
-            return current.Status!.Token!;
+            return current.Status!;
         }
 
         try
@@ -71,12 +75,12 @@ internal sealed class ServiceAccountTokens(
             }
 
             checkpoints.TrySave(file, ModelJson.ToUtf8(answer));
-            return answer.Status!.Token!;
+            return answer.Status!;
         }
         catch (Exception e) when (e is ApiException or ApiUnavailableException && current is not null)
         {
             logger.LogWarning("Token of service account {Account} for pod {Pod} was not renewed: {Error}", account, pod.Describe(), e.Message);
-            return current.Status!.Token!;
+            return current.Status!;
         }
     }
 

@@ -83,6 +83,15 @@ internal static partial class Linux
             : null;
     }
 
+    /// <summary>Group of what a path leads to; null when it leads nowhere.</summary>
+    public static uint? GroupOf(string path)
+    {
+        const uint groupOnly = 0x10;
+        const int groupOffset = 24;
+        Span<byte> result = stackalloc byte[256];
+        return StatxNative(CurrentDirectory, path, 0, groupOnly, ref MemoryMarshal.GetReference(result)) == 0 ? BitConverter.ToUInt32(result[groupOffset..]) : null;
+    }
+
     /// <summary>The path without links, as the kernel's own list of mounts has it.</summary>
     /// <exception cref="IOException">There is no such path.</exception>
     public static string RealPath(string path)

@@ -1,3 +1,4 @@
+using Trireme.Client;
 using Trireme.Component.Metrics;
 using Trireme.Kubelet.Eviction;
 using Trireme.Kubelet.Os;
@@ -22,7 +23,10 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
         metrics.Gauge("kubelet_volume_stats_inodes_free", "Files that can still be made.", s_labels),
     ];
 
-    private List<HostVolume> _told = [];
+    private List<NamespacedName> _told = [];
+
+    /// <summary>What CSI drivers say of their volumes, in the order of the metrics.</summary>
+    public Func<IEnumerable<(NamespacedName Claim, long[] Figures)>> OfDrivers { get; init; } = () => [];
 
     /// <summary>Counts now and then, until cancelled: no scrape waits for a million files.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -36,15 +40,16 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
 
     internal void Count()
     {
-        var present = volumes.Found().Distinct().ToList();
-        foreach (var gone in _told.Except(present))
+        List<(NamespacedName Claim, long[] Figures)> present = [.. volumes.Found().Distinct().Select(v => (v.Claim, Figures(v))), .. OfDrivers()];
+        foreach (var gone in _told.Except(present.Select(p => p.Claim)))
         {
-            Array.ForEach(_families, f => f.Remove(gone.Claim.Namespace, gone.Claim.Name));
+            Array.ForEach(_families, f => f.Remove(gone.Namespace, gone.Name));
         }
 
-        foreach (var volume in _told = present)
+        _told = present.ConvertAll(p => p.Claim);
+        foreach (var volume in present)
         {
-            foreach (var (family, value) in _families.Zip(Figures(volume)))
+            foreach (var (family, value) in _families.Zip(volume.Figures))
             {
                 family.With(volume.Claim.Namespace, volume.Claim.Name).Set(value);
             }

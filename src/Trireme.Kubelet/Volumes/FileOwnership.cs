@@ -1,3 +1,4 @@
+using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Os;
 
 namespace Trireme.Kubelet.Volumes;
@@ -11,6 +12,17 @@ internal static class FileOwnership
     private const UnixFileMode ReadOnlyMask = UnixFileMode.UserRead | UnixFileMode.GroupRead;
     private const UnixFileMode ExecMask = UnixFileMode.UserExecute | UnixFileMode.GroupExecute;
 
+    /// <summary>Gives a volume that outlives its pods to the fsGroup of one, unless the pod is content with a top directory that has it.</summary>
+    public static void GiveTo(string path, PodSecurityContext security)
+    {
+        const UnixFileMode given = ReadWriteMask | ExecMask | UnixFileMode.SetGroup;
+        if (security.FsGroup is { } group
+            && !(security.FsGroupChangePolicy == PodFSGroupChangePolicy.OnRootMismatch && Linux.GroupOf(path) == group && File.GetUnixFileMode(path).HasFlag(given)))
+        {
+            SetGroup(path, group, readOnly: false);
+        }
+    }
+
     /// <summary>Links are not followed, also not those that a running container puts in a directory's place meanwhile.</summary>
     /// <param name="path">Root of the volume.</param>
     /// <param name="group">The fsGroup.</param>
@@ -18,8 +30,6 @@ internal static class FileOwnership
     public static void SetGroup(string path, long group, bool readOnly)
     {
         using var root = HeldFile.Open(path);
-        root.ChangeGroup([0], group);
-        OpenToGroup(root, readOnly);
         var directories = new Stack<byte[]>(["."u8.ToArray()]);
         while (directories.TryPop(out var place))
         {
@@ -34,6 +44,10 @@ internal static class FileOwnership
                 }
             }
         }
+
+        // Last, so that it says whether all below is done.
+        root.ChangeGroup([0], group);
+        OpenToGroup(root, readOnly);
     }
 
     /// <summary>Null for a link, and for what has gone meanwhile.</summary>

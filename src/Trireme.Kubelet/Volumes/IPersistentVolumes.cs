@@ -17,6 +17,12 @@ internal readonly record struct HostVolume(string Path, string? Type, bool IsMan
 {
     /// <summary>Whose it is.</summary>
     public NamespacedName Claim { get; init; }
+
+    /// <summary>The volume, if it has no place until a CSI driver gives it one.</summary>
+    public PersistentVolume? OfDriver { get; init; }
+
+    /// <summary>Whether its claim is for a device rather than a file system.</summary>
+    public bool IsBlock { get; init; }
 }
 
 /// <summary>Finds what stands behind a pod's persistentVolumeClaim.</summary>
@@ -29,14 +35,14 @@ internal interface IPersistentVolumes
     /// <exception cref="VolumeException">The claim is not bound, or to a volume that this kubelet cannot mount.</exception>
     Task<HostVolume> FindPathAsync(Pod pod, string claimName, bool isEphemeral, CancellationToken cancellationToken);
 
-    /// <summary>What was found for a pod, or for all pods when none is named.</summary>
+    /// <summary>The directories that were found for a pod, or for all pods when none is named.</summary>
     IEnumerable<HostVolume> Found(string? podUid = null);
 
     /// <summary>Forgets what was found for a pod.</summary>
     void Release(string podUid);
 }
 
-/// <summary>Claims bound to <c>hostPath</c> and <c>local</c> volumes: those need no driver.</summary>
+/// <summary>Claims bound to <c>hostPath</c>, <c>local</c> and <c>csi</c> volumes.</summary>
 /// <remarks>
 /// A bound claim stays bound to its volume, whose source is immutable: found once, it needs no API again. It is kept on disk, so that the pod also starts
 /// after a restart while no API server can be reached.
@@ -66,7 +72,8 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
         return _found[(pod.Uid(), claimName)] = place;
     }
 
-    public IEnumerable<HostVolume> Found(string? podUid = null) => _found.Where(f => podUid is null || f.Key.Uid == podUid).Select(f => f.Value);
+    public IEnumerable<HostVolume> Found(string? podUid = null) =>
+        _found.Where(f => (podUid is null || f.Key.Uid == podUid) && f.Value is { OfDriver: null, IsBlock: false }).Select(f => f.Value);
 
     public void Release(string podUid)
     {
@@ -78,12 +85,16 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
         store.Delete(Path.Combine(Folder, podUid));
     }
 
-    private static HostVolume PlaceOf(PersistentVolume volume) =>
-        SourceOf(volume) with { Claim = new NamespacedName(volume.Spec?.ClaimRef?.Namespace ?? "", volume.Spec?.ClaimRef?.Name ?? "") };
+    private static HostVolume PlaceOf(PersistentVolume volume) => SourceOf(volume) with
+    {
+        Claim = new NamespacedName(volume.Spec?.ClaimRef?.Namespace ?? "", volume.Spec?.ClaimRef?.Name ?? ""),
+        IsBlock = volume.Spec?.VolumeMode == PersistentVolumeMode.Block,
+    };
 
     private static HostVolume SourceOf(PersistentVolume volume) =>
         volume.Spec?.HostPath is { Path: { } path } host ? new HostVolume(path, host.Type, IsManaged: false)
         : volume.Spec?.Local is { Path: { } local } ? new HostVolume(local, HostPathType.Directory, IsManaged: true, volume.Spec.Capacity?.GetValueOrDefault("storage").LongValue ?? 0)
+        : volume.Spec?.Csi is not null ? new HostVolume("", null, IsManaged: false) { OfDriver = volume }
         : throw new VolumeException($"persistentvolume \"{volume.Metadata.Name}\" needs a driver that is not installed");
 
     private PersistentVolume? Recall(string checkpoint)

@@ -5,6 +5,7 @@ using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
+using Trireme.Kubelet.Volumes.Csi;
 
 namespace Trireme.Kubelet.Volumes;
 
@@ -24,6 +25,9 @@ internal sealed record MountedVolumes(IReadOnlyDictionary<string, string> Places
 internal sealed class VolumeManager(
     KubeletPaths paths, VolumePayload payload, IPersistentVolumes claims, long memory, TimeProvider time, ILogger<VolumeManager> logger)
 {
+    /// <summary>Brings the volumes of CSI drivers; without it there are none.</summary>
+    public CsiVolumes? Drivers { get; init; }
+
     /// <summary>Makes every volume ready and returns where each lies on the machine.</summary>
     /// <remarks>
     /// Images (KEP-4639) are the runtime's, which mounts them into containers itself. Files that were written once stay when they
@@ -66,15 +70,23 @@ internal sealed class VolumeManager(
     /// <summary>Unmounts and removes what was set up for a pod; hostPath and claimed content stays.</summary>
     /// <param name="podUid">Uid of the pod.</param>
     /// <param name="wholePod">Whether its termination messages and /etc/hosts go too.</param>
-    public void TearDown(string podUid, bool wholePod)
+    /// <param name="cancellationToken">Ends waiting for drivers.</param>
+    /// <exception cref="VolumeException">A volume of a driver had to stay; nothing was removed then.</exception>
+    public async Task TearDownAsync(string podUid, bool wholePod, CancellationToken cancellationToken)
     {
+        // First: these may show volumes that outlive the pod.
+        var isUnbound = new SubPaths(paths).Release(podUid);
+        if (Drivers is not null)
+        {
+            await (isUnbound || !Drivers.Holds(podUid) ? Drivers.TearDownAsync(podUid, cancellationToken) : throw new VolumeException("parts of the pod's volumes are still bound"));
+        }
+
         if (wholePod)
         {
             claims.Release(podUid);
         }
 
-        // First: these may show volumes that outlive the pod.
-        if (!new SubPaths(paths).Release(podUid))
+        if (!isUnbound)
         {
             logger.LogWarning("Parts of volumes that were bound for pod {Uid} were not taken down", podUid);
             return;
@@ -115,6 +127,11 @@ internal sealed class VolumeManager(
             return await SetUpFilesAsync(pod, volume, cancellationToken);
         }
 
+        if (volume.Csi is { } inline && Drivers is not null)
+        {
+            return await Drivers.SetUpAsync(PodVolume.Inline(pod, volume.Name!, inline), cancellationToken);
+        }
+
         if (volume.EmptyDir is { } empty)
         {
             return SetUpEmptyDir(pod, volume.Name!, empty);
@@ -122,15 +139,21 @@ internal sealed class VolumeManager(
 
         if (volume.HostPath is { Path: { } hostPath } host)
         {
-            HostPaths.Ensure(hostPath, host.Type);
-            return hostPath;
+            HostPaths.Ensure(paths.Meant(hostPath), host.Type);
+            return paths.Meant(hostPath);
         }
 
         if (VolumeClaims.NameOf(pod, volume) is { } claim)
         {
             var source = await claims.FindPathAsync(pod, claim, volume.Ephemeral is not null, cancellationToken);
-            HostPaths.Ensure(source.Path, source.Type);
-            if (source.IsManaged && volume.PersistentVolumeClaim?.ReadOnly != true)
+            CheckUse(pod, volume.Name!, source.IsBlock);
+            if (source.OfDriver is { } driven)
+            {
+                return await (Drivers ?? throw new VolumeException("no volume plugin matched")).SetUpAsync(PodVolume.Claimed(pod, claim, driven), cancellationToken);
+            }
+
+            HostPaths.Ensure(source.Path, source.IsBlock ? HostPathType.BlockDevice : source.Type);
+            if (source is { IsManaged: true, IsBlock: false } && volume.PersistentVolumeClaim?.ReadOnly != true)
             {
                 GiveToGroup(pod, volume.Name!, source.Path);
             }
@@ -139,6 +162,14 @@ internal sealed class VolumeManager(
         }
 
         throw new VolumeException("no volume plugin matched");
+    }
+
+    private static void CheckUse(Pod pod, string name, bool isBlock)
+    {
+        if (pod.EveryContainer().Any(c => isBlock ? c.VolumeMounts?.Exists(m => m.Name == name) == true : c.VolumeDevices?.Exists(d => d.Name == name) == true))
+        {
+            throw new VolumeException($"volume {name} has volumeMode {(isBlock ? "Block, but is specified in volumeMounts" : "Filesystem, but is specified in volumeDevices")}");
+        }
     }
 
     private async Task<string> SetUpFilesAsync(Pod pod, Volume volume, CancellationToken cancellationToken)
@@ -187,9 +218,9 @@ internal sealed class VolumeManager(
     private void GiveToGroup(Pod pod, string name, string path)
     {
         var done = paths.Volume(pod.Uid(), "local-volume", name);
-        if (pod.Spec?.SecurityContext?.FsGroup is { } group && !Directory.Exists(done))
+        if (pod.Spec?.SecurityContext is { FsGroup: not null } security && !Directory.Exists(done))
         {
-            FileOwnership.SetGroup(path, group, readOnly: false);
+            FileOwnership.GiveTo(path, security);
             Directory.CreateDirectory(done);
         }
     }

@@ -176,7 +176,16 @@ internal sealed class PodSyncer(
     public async Task SyncTerminatedPodAsync(Pod pod, bool removed, CancellationToken cancellationToken)
     {
         var uid = pod.Uid();
-        volumes.TearDown(uid, wholePod: removed);
+        try
+        {
+            await volumes.TearDownAsync(uid, wholePod: removed, cancellationToken);
+        }
+        catch (VolumeException e) when (pod.Spec is not null)
+        {
+            events.Event(pod, "Warning", "FailedUnmount", e.Message);
+            throw;
+        }
+
         var current = await PodRuntimeStatus.ReadAsync(cri, uid, cancellationToken);
         if (removed)
         {

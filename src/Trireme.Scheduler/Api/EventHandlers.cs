@@ -30,6 +30,10 @@ internal sealed class EventHandlers(SchedulerCache cache, SchedulingQueue queue,
         AddVolumes<PersistentVolume>(informers, EventResource.PersistentVolume);
         AddVolumes<PersistentVolumeClaim>(informers, EventResource.PersistentVolumeClaim);
         AddVolumes<StorageClass>(informers, EventResource.StorageClass);
+        AddVolumes<CSINode>(informers, EventResource.CsiNode);
+        AddVolumes<CSIDriver>(informers, EventResource.CsiDriver);
+        AddVolumes<CSIStorageCapacity>(informers, EventResource.CsiStorageCapacity);
+        informers.For<VolumeAttachment>().AddEventHandler(new ResourceEventHandler<VolumeAttachment>(OnDelete: _ => Move(EventResource.VolumeAttachment, EventAction.Delete)));
     }
 
     private void AddVolumes<T>(IInformerFactory informers, EventResource resource)

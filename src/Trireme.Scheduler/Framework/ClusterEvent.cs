@@ -18,6 +18,10 @@ internal enum EventResource
     PersistentVolume,
     PersistentVolumeClaim,
     StorageClass,
+    CsiNode,
+    CsiDriver,
+    CsiStorageCapacity,
+    VolumeAttachment,
 }
 
 /// <summary>What changed about it.</summary>

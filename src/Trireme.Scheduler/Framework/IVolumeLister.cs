@@ -17,4 +17,16 @@ internal interface IVolumeLister
 
     /// <summary>The class; null when it is not known.</summary>
     StorageClass? Class(string name);
+
+    /// <summary>What a CSI driver says of itself; null when it says nothing.</summary>
+    CSIDriver? Driver(string name);
+
+    /// <summary>The CSI drivers of a node; null when it has none.</summary>
+    CSINode? DriversOf(string node);
+
+    /// <summary>What drivers say of the room that a class has.</summary>
+    IEnumerable<CSIStorageCapacity> Capacities(string storageClass);
+
+    /// <summary>What is attached to a node, or on its way there or back.</summary>
+    IEnumerable<VolumeAttachment> Attachments(string node);
 }

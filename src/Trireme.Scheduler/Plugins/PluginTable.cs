@@ -8,11 +8,13 @@ using Trireme.Scheduler.Plugins.NodeName;
 using Trireme.Scheduler.Plugins.NodePorts;
 using Trireme.Scheduler.Plugins.NodeResources;
 using Trireme.Scheduler.Plugins.NodeUnschedulable;
+using Trireme.Scheduler.Plugins.NodeVolumeLimits;
 using Trireme.Scheduler.Plugins.PodTopologySpread;
 using Trireme.Scheduler.Plugins.PrioritySort;
 using Trireme.Scheduler.Plugins.SchedulingGates;
 using Trireme.Scheduler.Plugins.TaintToleration;
 using Trireme.Scheduler.Plugins.VolumeBinding;
+using Trireme.Scheduler.Plugins.VolumeRestrictions;
 
 namespace Trireme.Scheduler.Plugins;
 
@@ -30,6 +32,8 @@ internal static class PluginTable
         new(new NodeAffinityPlugin(), Weight: 2),
         new(new NodePortsPlugin()),
         new(new FitPlugin(), Weight: 1),
+        new(new VolumeRestrictionsPlugin(volumes)),
+        new(new NodeVolumeLimitsPlugin(volumes)),
         new(new VolumeBindingPlugin(volumes, pods, time)),
         new(new PodTopologySpreadPlugin(lister), Weight: 2),
         new(new InterPodAffinityPlugin(lister), Weight: 2),

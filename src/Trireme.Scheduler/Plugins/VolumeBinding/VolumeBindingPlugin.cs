@@ -11,7 +11,6 @@ namespace Trireme.Scheduler.Plugins.VolumeBinding;
 /// each node that is looked at, the smallest free volume that is reachable there; or, if there is none and its class has a provisioner, the promise of one. What was
 /// chosen is set aside in Reserve, so that the next pod does not choose it too, and written in PreBind; the volume controller completes the binding, and the pod is
 /// bound when that is done. A provisioner that cannot make the volume for the chosen node takes the choice off the claim: another node gets its turn.
-/// Upstream's plugin of this name, without capacity tracking and without limits per node.
 /// </remarks>
 internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writer, TimeProvider time)
     : IPreFilterPlugin, IFilterPlugin, IReservePlugin, IPreBindPlugin, IEnqueueExtensions
@@ -38,6 +37,8 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
 
     private static readonly SchedulingStatus s_refused = SchedulingStatus.Unresolvable(PluginName, "node(s) could not make a volume for a claim of the pod");
 
+    private static readonly SchedulingStatus s_noRoom = SchedulingStatus.Unresolvable(PluginName, "node(s) did not have enough free storage");
+
     // Volumes that were chosen for a claim and do not say so yet, as far as the informers know. Written by the scheduling thread and by bindings.
     private readonly Lock _lock = new();
     private readonly Dictionary<string, string> _setAside = new(StringComparer.Ordinal);
@@ -50,6 +51,8 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
         new(new ClusterEvent(EventResource.PersistentVolume, EventAction.Add | EventAction.UpdateOther)),
         new(new ClusterEvent(EventResource.PersistentVolumeClaim, EventAction.Add | EventAction.UpdateOther)),
         new(new ClusterEvent(EventResource.StorageClass, EventAction.Add | EventAction.UpdateOther)),
+        new(new ClusterEvent(EventResource.CsiDriver, EventAction.Add | EventAction.UpdateOther)),
+        new(new ClusterEvent(EventResource.CsiStorageCapacity, EventAction.Add | EventAction.UpdateOther)),
         new(new ClusterEvent(EventResource.Node, EventAction.Add | EventAction.UpdateNodeLabel)),
     ];
 
@@ -88,6 +91,7 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
                 }
 
                 claims.Unbound.Add(claim);
+                claims.Places[claim] = new ProvisioningPlaces(claim, volumes);
             }
             else if (volumes.Volume(claim.Spec!.VolumeName!) is { } bound)
             {
@@ -131,6 +135,7 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
             claims.Nodes[node.Name] = node;
             return ChooseLocked(claims, node) is not { } chosen ? s_noVolume
                 : chosen.Exists(c => c.Volume is null && _refused.Contains(c.Claim, node.Name)) ? s_refused
+                : chosen.Exists(c => c.Volume is null && !claims.Places[c.Claim].HasRoom(node)) ? s_noRoom
                 : SchedulingStatus.Success;
         }
     }
@@ -309,7 +314,7 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
                     && (string.IsNullOrEmpty(claim.Spec?.VolumeName) || claim.Spec.VolumeName == v.Metadata.Name)
                     && (!_setAside.TryGetValue(v.Metadata.Name!, out var other) || other == claim.Metadata.Uid)
                     && new ReachMatcher(v).Reaches(node));
-            if (volume is null && !CanBeMade(claim, node))
+            if (volume is null && !(CanBeMade(claim, node) && claims.Places[claim].Allows(node)))
             {
                 return null;
             }
@@ -352,6 +357,9 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
         public List<ReachMatcher> Bound { get; } = [];
 
         public List<PersistentVolumeClaim> Unbound { get; } = [];
+
+        /// <summary>Where a volume could be made for each of <see cref="Unbound"/>.</summary>
+        public Dictionary<PersistentVolumeClaim, ProvisioningPlaces> Places { get; } = [];
 
         /// <summary>The nodes that were looked at, for Reserve.</summary>
         public Dictionary<string, NodeInfo> Nodes { get; } = new(StringComparer.Ordinal);
