@@ -72,6 +72,23 @@ public sealed class StorageProtectionTests
     }
 
     [Fact]
+    public async Task A_claim_gets_a_volume_with_its_class_of_attributes_which_is_left_to_its_driver_afterwards()
+    {
+        await using var harness = await StartAsync();
+        var (claim, volume) = (Claim("c"), Volume("with"));
+        (claim.Spec!.VolumeAttributesClassName, volume.Spec!.VolumeAttributesClassName) = ("fast", "fast");
+        (volume.Spec.HostPath, volume.Spec.Csi, volume.Spec.PersistentVolumeReclaimPolicy) = (null, new() { Driver = "d", VolumeHandle = "h" }, "Delete");
+        harness.Api.Seed(Volume("plain"));
+        harness.Api.Seed(volume);
+        harness.Api.Seed(claim);
+
+        await harness.UntilAsync(() => Claim(harness, "c")?.Status?.Phase == "Bound");
+        Assert.Equal(("with", "fast"), (Claim(harness, "c")!.Spec!.VolumeName, Claim(harness, "c")!.Status!.CurrentVolumeAttributesClassName));
+        harness.Api.Remove<PersistentVolumeClaim>(Objects.Ns, "c");
+        await harness.UntilAsync(() => harness.Api.Peek<PersistentVolume>(null, "with")!.Status!.Phase == "Released");
+    }
+
+    [Fact]
     public async Task An_ephemeral_volume_gets_a_claim_of_its_pod()
     {
         await using var harness = await StartAsync();

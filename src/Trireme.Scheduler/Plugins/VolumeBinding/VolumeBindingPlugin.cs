@@ -238,7 +238,12 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
             var isLate = time.GetElapsedTime(began) > timeout;
             if (open.Find(c => IsTakenBack(c, nodeName) || (isLate && IsAskedOf(c))) is { } refused)
             {
-                Refuse(refused, nodeName);
+                // A driver that gives a node back expects to be asked again, and tells by CSIStorageCapacity where not.
+                if (IsMadeByNode(refused))
+                {
+                    Refuse(refused, nodeName);
+                }
+
                 return SchedulingStatus.Error(PluginName, new InvalidOperationException($"provisioning failed for PVC \"{refused.Metadata.Name}\" on node {nodeName}"));
             }
 
