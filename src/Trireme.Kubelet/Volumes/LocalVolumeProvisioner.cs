@@ -139,6 +139,7 @@ internal sealed class LocalVolumeProvisioner
         return storageClass?.Provisioner != LocalVolumes.Provisioner ? "there is no such class of this provisioner"
             : claim.Spec?.VolumeMode == PersistentVolumeMode.Block ? "only volumes with a file system are made"
             : claim.Spec?.Selector is not null ? "claim Selector is not supported"
+            : claim.Spec is { DataSource: not null } or { DataSourceRef: not null } ? "only empty volumes are made: clones and snapshots take a CSI driver"
             : claim.Spec?.AccessModes?.Exists(m => m is not (PersistentVolumeAccessMode.ReadWriteOnce or PersistentVolumeAccessMode.ReadWriteOncePod)) == true
                 ? "a volume on a node's own disk can only be ReadWriteOnce or ReadWriteOncePod"
             : size.LongValue > free ? $"{size} are asked for, {free >> 20}Mi are free on its disk"

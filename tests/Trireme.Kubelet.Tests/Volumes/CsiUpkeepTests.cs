@@ -90,7 +90,7 @@ public sealed class CsiUpkeepTests : IAsyncDisposable
         Assert.Empty(Claim.Status.Conditions ?? []);
         Assert.Empty(Claim.Status.AllocatedResourceStatuses ?? []);
 
-        Driver.Before = (_, _) => throw new RpcException(new Status(StatusCode.OutOfRange, "too large"));
+        Driver.Before = (_, _) => throw new RpcException(new Grpc.Core.Status(StatusCode.OutOfRange, "too large"));
         Enlarge("4Gi");
         await LookAsync();
         await LookAsync();

@@ -105,7 +105,7 @@ public sealed class CsiVolumesTests : IAsyncDisposable
         await _rig.RestartAsync();
         Assert.Equal([id.UniqueName], _rig.Csi.Attachments.InUse());
         await Eventually.HoldsAsync(() => _rig.Csi.Drivers.Drivers.Count == 1, "the driver is registered");
-        Driver.Before = (call, _) => call == "unstage" ? throw new RpcException(new Status(StatusCode.Internal, "busy")) : Task.CompletedTask;
+        Driver.Before = (call, _) => call == "unstage" ? throw new RpcException(new Grpc.Core.Status(StatusCode.Internal, "busy")) : Task.CompletedTask;
         await Assert.ThrowsAsync<VolumeException>(() => _rig.TearDownAsync(pod));
         Assert.Equal([id.UniqueName], _rig.Csi.Attachments.InUse());
         Driver.Before = null;
@@ -166,7 +166,7 @@ public sealed class CsiVolumesTests : IAsyncDisposable
     public async Task A_call_that_may_have_had_its_effect_is_undone_and_one_that_was_refused_is_not(string failing, StatusCode code, string calls)
     {
         _rig.Claim("disk");
-        Driver.Before = (call, _) => call == failing ? throw new RpcException(new Status(code, "no")) : Task.CompletedTask;
+        Driver.Before = (call, _) => call == failing ? throw new RpcException(new Grpc.Core.Status(code, "no")) : Task.CompletedTask;
         await _rig.StartAsync();
         var pod = _rig.Pod("a");
 

@@ -97,6 +97,18 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
     }
 
     [Fact]
+    public async Task A_claim_for_a_clone_gets_no_empty_volume()
+    {
+        Start();
+        var claim = Claim("c");
+        claim.Spec!.DataSource = new() { Kind = "PersistentVolumeClaim", Name = "original" };
+        _api.Seed(claim);
+
+        await Eventually.HoldsAsync(() => Selected("c") is null, "the claim is given back");
+        Assert.Empty(_api.PeekAll<PersistentVolume>());
+    }
+
+    [Fact]
     public async Task A_kubelet_that_was_killed_at_any_step_goes_on_there()
     {
         // The directory is made, and the volume, but the answer is lost.

@@ -47,9 +47,6 @@ public sealed partial class TestDriver : IAsyncDisposable
     /// <summary>Called with the name of a call and its volume before it is carried out; it may wait, or throw an <see cref="RpcException"/>.</summary>
     public Func<string, string, Task>? Before { get; set; }
 
-    /// <summary>As <see cref="Before"/>, when it has been carried out.</summary>
-    public Func<string, string, Task>? After { get; set; }
-
     /// <summary>While true it says that it has unmounted, and has not.</summary>
     public bool Lies { get; set; }
 
@@ -76,7 +73,7 @@ public sealed partial class TestDriver : IAsyncDisposable
     {
         foreach (var mount in Mounts)
         {
-            await RunAsync("umount", "--lazy", mount);
+            await UnmountAsync(mount);
         }
 
         _published.Clear();
@@ -110,7 +107,6 @@ public sealed partial class TestDriver : IAsyncDisposable
             _calls.Enqueue((call, request));
             await (Before?.Invoke(call, volume) ?? Task.CompletedTask);
             await work();
-            await (After?.Invoke(call, volume) ?? Task.CompletedTask);
             return new Nothing();
         }
         finally
@@ -174,7 +170,7 @@ public sealed partial class TestDriver : IAsyncDisposable
         if (_published.TryGetValue(target, out var published) && !Lies)
         {
             Demand(published.VolumeId == request.VolumeId, $"unpublish of {request.VolumeId} where another volume is");
-            await RunAsync("umount", target);
+            await UnmountAsync(target);
             _published.TryRemove(target, out _);
         }
     }
@@ -186,7 +182,7 @@ public sealed partial class TestDriver : IAsyncDisposable
         if (_staged.TryGetValue(path, out var staged))
         {
             Demand(staged == request.VolumeId, $"unstage of {request.VolumeId} where another volume is");
-            await RunAsync("umount", path);
+            await UnmountAsync(path);
             _staged.TryRemove(path, out _);
         }
     }
@@ -212,6 +208,9 @@ public sealed partial class TestDriver : IAsyncDisposable
             throw new RpcException(new Status(StatusCode.FailedPrecondition, violation));
         }
     }
+
+    // Lazily: a process that another test is starting has, for a moment, every file open that this one had.
+    private Task<string> UnmountAsync(string path) => RunAsync("umount", "--lazy", path);
 
     private async Task<string> RunAsync(params string[] command)
     {
