@@ -142,16 +142,15 @@ public sealed partial class TestDriver : IAsyncDisposable
         }
 
         Demand(request.VolumeCapability.AccessMode.Mode != Access.SingleNodeSingleWriter || _published.Values.All(p => p.VolumeId != volume), $"publish of {volume} for a second writer");
-        string source;
+        string? source;
         if (request.VolumeCapability.Block is not null)
         {
-            if (!_devices.ContainsKey(volume))
+            if (!_devices.TryGetValue(volume, out source))
             {
                 await File.WriteAllBytesAsync(DiskOf(volume), new byte[1 << 20]);
-                _devices[volume] = (await RunAsync("losetup", "--find", "--show", DiskOf(volume))).Trim();
+                source = _devices[volume] = (await RunAsync("losetup", "--find", "--show", DiskOf(volume))).Trim();
             }
 
-            source = _devices[volume];
             await File.WriteAllBytesAsync(target, []);
         }
         else
