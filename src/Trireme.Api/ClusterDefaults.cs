@@ -14,6 +14,12 @@ public static class ClusterDefaults
     /// <summary>Zone in which cluster DNS answers.</summary>
     public const string Domain = "cluster.local";
 
+    /// <summary>What an IngressClass names to be served by Trireme.</summary>
+    public const string IngressController = "trireme.dev/ingress-controller";
+
+    /// <summary>In <c>kube-system</c>: of the replica that writes the statuses of Ingresses and Gateways.</summary>
+    public const string IngressLease = "trireme-ingress";
+
     /// <summary>Where pods reach the DNS server of their own node; as with Kubernetes' NodeLocal DNSCache (KEP-1024).</summary>
     public static IPAddress NodeLocalDns { get; } = new([169, 254, 20, 10]);
 

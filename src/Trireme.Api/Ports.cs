@@ -26,4 +26,7 @@ public static class Ports
     public const int ControllerManager = 10257;
     public const int Scheduler = 10259;
     public const int ProxyHealthz = 10256;
+
+    /// <summary>Health and metrics of the ingress proxy, on loopback.</summary>
+    public const int IngressHealthz = 10254;
 }

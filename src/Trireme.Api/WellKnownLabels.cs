@@ -30,4 +30,7 @@ public static class WellKnownLabels
 
     /// <summary>On Endpoints of which no EndpointSlices are to be made.</summary>
     public const string SkipMirror = "endpointslice.kubernetes.io/skip-mirror";
+
+    /// <summary>With the value <c>true</c>, of a Service that leads to Trireme's ingress proxy.</summary>
+    public const string Ingress = "trireme.dev/ingress";
 }

@@ -68,6 +68,12 @@ public sealed partial record MachineConfig
     /// <summary>Whether a node keeps the Secrets and tokens of its pods on its disk, encrypted; else in memory, and after a power cut these pods wait for the API.</summary>
     public bool KeepsPodSecrets { get; init; } = true;
 
+    /// <summary>Whether servers serve Ingresses and Gateways.</summary>
+    public bool ServesIngress { get; init; } = true;
+
+    /// <summary>Whether they write a line for each of those requests.</summary>
+    public bool LogsIngressRequests { get; init; } = true;
+
     /// <summary>Whether pods may run here; false taints a server as Kubernetes taints control-plane nodes.</summary>
     public bool Schedulable { get; init; } = true;
 

@@ -137,6 +137,8 @@ public sealed record MachineDirectory(string Root)
 
     public string SchedulerKubeconfig => Path.Combine(Root, "scheduler.conf");
 
+    public string IngressKubeconfig => Path.Combine(Root, "ingress.conf");
+
     public string ProxyKubeconfig => Path.Combine(Root, "proxy.conf");
 
     /// <summary>Configuration and track file of keepalived.</summary>

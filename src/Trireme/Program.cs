@@ -40,6 +40,7 @@ var root = new RootCommand("A highly available Kubernetes: one program that turn
     KubeletCommand.Create(),
     HollowKubeletCommand.Create(),
     DnsCommand.Create(),
+    IngressCommand.Create(),
 };
 using var signals = new ShutdownSignals();
 try

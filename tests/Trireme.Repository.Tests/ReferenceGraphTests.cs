@@ -22,6 +22,7 @@ public class ReferenceGraphTests
         ["Kubelet"] = ["Client", "Component", "Api", "Primitives"],
         ["Proxy"] = ["Client", "Component", "Api", "Primitives"],
         ["Dns"] = ["Client", "Component", "Api", "Primitives"],
+        ["Ingress"] = ["Client", "Component", "Api", "Primitives"],
         ["Audit"] = ["Client", "Component", "Api", "Primitives"],
         ["Chaos"] = ["Lab", "Cluster", "Client", "Api", "Primitives"],
         ["Cluster"] = ["Audit", "Client", "Component", "Api", "Primitives", "Storage.Etcd"],

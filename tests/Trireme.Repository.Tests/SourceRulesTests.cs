@@ -47,6 +47,7 @@ public partial class SourceRulesTests
     [InlineData("Trireme.ApiServer")]
     [InlineData("Trireme.Controllers")]
     [InlineData("Trireme.Dns")]
+    [InlineData("Trireme.Ingress")]
     [InlineData("Trireme.Kubelet")]
     [InlineData("Trireme.Proxy")]
     [InlineData("Trireme.Scheduler")]

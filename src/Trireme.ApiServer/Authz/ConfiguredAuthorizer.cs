@@ -44,5 +44,6 @@ internal sealed class ConfiguredAuthorizer : IAuthorizer
 
     private static bool IsOwn(UserInfo user) =>
         user.Name is ClusterIdentities.ControllerManager or ClusterIdentities.Scheduler or ClusterIdentities.Proxy or ClusterIdentities.KubeletClient or ClusterIdentities.Dns
+            or ClusterIdentities.Ingress
         || user.IsIn(ClusterIdentities.Supervisors) || user.IsIn(ClusterIdentities.Administrators) || user.NodeName is not null;
 }

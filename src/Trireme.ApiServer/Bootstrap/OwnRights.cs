@@ -27,6 +27,7 @@ internal static class OwnRights
     /// </summary>
     public static List<ClusterRole> ClusterRoles() =>
     [
+        IngressRights.ClusterRole(),
         new() { Metadata = new ObjectMeta { Name = Balancer }, Rules = [new PolicyRule { NonResourceURLs = ["/readyz"], Verbs = ["get"] }] },
         new() { Metadata = new ObjectMeta { Name = PageFiles }, Rules = [new PolicyRule { NonResourceURLs = ["/ui", "/ui/", "/ui/page.css", "/ui/page.js"], Verbs = ["get"] }] },
         new() { Metadata = new ObjectMeta { Name = "trireme:ui-viewer" }, Rules = [new PolicyRule { NonResourceURLs = ["/ui/picture"], Verbs = ["get"] }] },
@@ -48,6 +49,7 @@ internal static class OwnRights
 
     public static List<ClusterRoleBinding> ClusterRoleBindings() =>
     [
+        IngressRights.ClusterRoleBinding(),
         Bind("trireme:cluster-admins", "cluster-admin", GroupOf(ClusterIdentities.Administrators)),
         Bind("trireme:kubelet-client", "system:kubelet-api-admin", new RbacSubject { ApiGroup = Group, Kind = "User", Name = ClusterIdentities.KubeletClient }),
         Bind(PageFiles, PageFiles, GroupOf(WellKnownUsers.Authenticated), GroupOf(WellKnownUsers.Unauthenticated)),
@@ -57,6 +59,7 @@ internal static class OwnRights
     /// <summary>It reads where they are, and supervisors agree on who announces the virtual address.</summary>
     public static List<Role> Roles() =>
     [
+        IngressRights.Role(),
         new()
         {
             Metadata = new ObjectMeta { Namespace = "default", Name = ApiServers },
@@ -75,6 +78,7 @@ internal static class OwnRights
 
     public static List<RoleBinding> RoleBindings() =>
     [
+        IngressRights.RoleBinding(),
         new()
         {
             Metadata = new ObjectMeta { Namespace = "default", Name = ApiServers },

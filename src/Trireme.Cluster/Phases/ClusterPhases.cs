@@ -42,9 +42,10 @@ internal static class ClusterPhases
     public static Phase Addons() => new(
         "addons",
         "cluster DNS is deployed, and there is a default StorageClass",
-        _ => ["write Deployment, Service and roles of cluster DNS", "write StorageClass local, unless the cluster has had it"],
+        _ => ["write Deployment, Service and roles of cluster DNS", "write StorageClass local, unless the cluster has had it", "write IngressClass trireme likewise"],
         (context, stop) => Task.WhenAll(
             ApplyAsync(context, ClusterDns.Manifests(context.Config), stop),
+            context.Config.ServesIngress ? ApiRetry.RunAsync(token => DefaultIngress.EnsureAsync(context.Admin(), JoinMaterial.Settings, token), context.Time, stop) : Task.CompletedTask,
             ApiRetry.RunAsync(token => DefaultStorage.EnsureAsync(context.Admin(), JoinMaterial.Settings, token), context.Time, stop)));
 
     /// <summary>Belongs to the second server: see <see cref="ClusterDns.Budget"/>.</summary>

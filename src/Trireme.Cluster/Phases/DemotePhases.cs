@@ -72,7 +72,7 @@ internal static class DemotePhases
             [
                 .. Directory.GetFiles(directory.Pki, "*", SearchOption.AllDirectories).Except(s_workerFiles.Select(context.Pki.PathOf)),
                 directory.EncryptionConfig, Path.Combine(directory.Root, S3Target.CredentialsFile), .. directory.WebhookFiles(),
-                directory.AdminKubeconfig, directory.SuperAdminKubeconfig, directory.ControllerManagerKubeconfig, directory.SchedulerKubeconfig,
+                directory.AdminKubeconfig, directory.SuperAdminKubeconfig, directory.ControllerManagerKubeconfig, directory.SchedulerKubeconfig, directory.IngressKubeconfig,
             ];
             Array.ForEach(files, File.Delete);
             if (Directory.Exists(directory.Former))

@@ -70,6 +70,7 @@ public sealed record CertificateInventory(IReadOnlyList<CertificateEntry> Entrie
         [ServerCertificates.ControllerManager] = "controller manager to API",
         [ServerCertificates.Scheduler] = "scheduler to API",
         [ServerCertificates.Proxy] = "proxy to API",
+        [ServerCertificates.Ingress] = "ingress to API",
         [ServerCertificates.Admin] = "admin.conf",
         [ServerCertificates.Supervisor] = "supervisor to API servers",
     };

@@ -19,6 +19,7 @@ public static class ServerCertificates
     public const string ControllerManager = "controller-manager";
     public const string Scheduler = "scheduler";
     public const string Proxy = "proxy";
+    public const string Ingress = "ingress";
     public const string Admin = "admin";
 
     /// <summary>Client certificate of the supervisor, which asks API servers whether they are ready and where the others are.</summary>
@@ -46,6 +47,7 @@ public static class ServerCertificates
             new(ControllerManager, PkiDirectory.ClusterCa, Client(ClusterIdentities.ControllerManager)),
             new(Scheduler, PkiDirectory.ClusterCa, Client(ClusterIdentities.Scheduler)),
             new(Proxy, PkiDirectory.ClusterCa, Client(ClusterIdentities.Proxy)),
+            new(Ingress, PkiDirectory.ClusterCa, Client(ClusterIdentities.Ingress)),
             new(Admin, PkiDirectory.ClusterCa, Client("kubernetes-admin", ClusterIdentities.Administrators)),
             new(Supervisor, PkiDirectory.ClusterCa, Client("trireme-supervisor:" + names.Name, ClusterIdentities.Supervisors)),
         };

@@ -38,5 +38,6 @@ internal static class ComponentKubeconfigs
         yield return (directory.ControllerManagerKubeconfig, ClusterIdentities.ControllerManager, ServerCertificates.ControllerManager);
         yield return (directory.SchedulerKubeconfig, ClusterIdentities.Scheduler, ServerCertificates.Scheduler);
         yield return (directory.ProxyKubeconfig, ClusterIdentities.Proxy, ServerCertificates.Proxy);
+        yield return (directory.IngressKubeconfig, ClusterIdentities.Ingress, ServerCertificates.Ingress);
     }
 }

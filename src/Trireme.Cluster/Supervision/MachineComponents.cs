@@ -18,6 +18,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     public const string Kubelet = "kubelet";
     public const string Proxy = "proxy";
     public const string Keepalived = "keepalived";
+    public const string Ingress = "ingress";
 
     /// <summary>Stands for the proxy's <c>--node-local-dns</c>: during an upgrade or a rollback it may be of a version that would refuse the flag.</summary>
     public const string NodeLocalDnsVariable = "TRIREME_NODE_LOCAL_DNS";
@@ -43,6 +44,13 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         Keepalived => config.SpeaksVrrp,
         _ => config.IsNode,
     })];
+
+    /// <summary>Those and the ingress. It runs beside the scheduler and is never named in <c>config.yaml</c>: an upgraded server gets it by itself, and an earlier version can read the file.</summary>
+    public static IReadOnlyList<string> All { get; } = [.. Order, Ingress];
+
+    /// <summary>Names of those that a machine runs now, in the order of <see cref="All"/>.</summary>
+    public static IReadOnlyList<string> Running(MachineConfig config) =>
+        [.. All.Where(name => name == Ingress ? config.ServesIngress && config.Components.Contains(Scheduler) : config.Components.Contains(name))];
 
     /// <summary>The specification of a component.</summary>
     /// <exception cref="ArgumentException">There is no such component.</exception>
@@ -70,6 +78,13 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 .. config.VirtualIP is { } address ? (string[])["--virtual-ip", address.ToString()] : [],
             ],
             -999),
+        Ingress => Own(
+            name,
+            [
+                "--kubeconfig", directory.IngressKubeconfig, "--hostname-override", config.Name, "--node-ip", config.AdvertiseAddress.ToString(),
+                "--state-dir", Path.Combine(directory.Root, "ingress"), .. config.LogsIngressRequests ? (string[])["--access-log"] : [],
+            ],
+            -500), // strangers decide how much memory it takes: it goes before the control plane does
         Keepalived => new ComponentSpec(name, programs.Keepalived, new KeepalivedConfig(directory, config).Arguments)
         {
             OomScoreAdjust = -999,

@@ -120,6 +120,10 @@ public sealed partial class SupervisorHost
                 }
 
                 await DefaultStorage.EnsureAsync(client, JoinMaterial.Settings, cancellationToken);
+                if (_config.ServesIngress)
+                {
+                    await DefaultIngress.EnsureAsync(client, JoinMaterial.Settings, cancellationToken);
+                }
             }
             catch (Exception e) when (e is ApiException or ApiUnavailableException)
             {

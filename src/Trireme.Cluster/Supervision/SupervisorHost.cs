@@ -19,7 +19,7 @@ public sealed record SupervisorOptions(MachineDirectory Directory);
 /// and when it dies nothing else does: its successor finds the components running and watches over them again.
 /// </summary>
 /// <remarks>
-/// On SIGTERM it stops every component in reverse order of <see cref="MachineComponents.Order"/>. The control socket (<see cref="SupervisorRequest"/>)
+/// On SIGTERM it stops every component in reverse order of <see cref="MachineComponents.All"/>. The control socket (<see cref="SupervisorRequest"/>)
 /// is open from its first moment.
 /// </remarks>
 public sealed partial class SupervisorHost : IUpgradedSupervisor
@@ -45,6 +45,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     private MachineConfig _config;
     private ApiBalancer? _balancer;
     private string? _successor;
+    private bool _wantsIngress;
 
     private SupervisorHost(MachineDirectory directory, MachineConfig config, MachinePrograms chosen, ILoggerFactory loggerFactory, TimeProvider time)
     {
@@ -190,7 +191,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
             StartUnits();
         }
 
-        _logger.LogInformation("Supervisor of {Name} runs {Components}", _config.Name, string.Join(", ", _config.Components));
+        _logger.LogInformation("Supervisor of {Name} runs {Components}", _config.Name, string.Join(", ", MachineComponents.Running(_config)));
 
         await using (cancellationToken.Register(() => _shutdown.TrySetResult()))
         {
@@ -359,11 +360,33 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     private void StartUnits()
     {
         var components = new MachineComponents(_directory, _config, _endpoints.Known, _programs);
-        foreach (var name in _config.Components.Where(n => !_units.ContainsKey(n)))
+        var running = MachineComponents.Running(_config);
+        FollowIngress(running.Contains(MachineComponents.Ingress));
+        foreach (var name in running.Where(n => !_units.ContainsKey(n)))
         {
             var unit = new ComponentUnit(components.Spec(name), _directory, _time, _logger);
             _units[name] = (unit, _loops.KeepAsync(name, unit.RunAsync, _leave.Token));
         }
+    }
+
+    // No phase starts or stops it: it follows from the configuration. One that the supervisor before this one has left has no unit.
+    private void FollowIngress(bool isWanted)
+    {
+        var unit = _units.GetValueOrDefault(MachineComponents.Ingress).Unit;
+        if (isWanted && !_wantsIngress)
+        {
+            unit?.Start();
+        }
+        else if (!isWanted && unit is not null && _wantsIngress)
+        {
+            _ = unit.StopAsync(CancellationToken.None);
+        }
+        else if (!isWanted && unit is null)
+        {
+            ProcessLauncher.Recall(_directory.PidFileOf(MachineComponents.Ingress))?.Send(Signal.Terminate);
+        }
+
+        _wantsIngress = isWanted;
     }
 
     /// <summary>Gives every component the command line that is right by now; it counts from the next start on.</summary>
@@ -386,7 +409,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     }
 
     private IEnumerable<ComponentUnit> Units() =>
-        MachineComponents.Order.Where(_config.Components.Contains).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
+        MachineComponents.Running(_config).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
 
     private async Task RotateLogsAsync(CancellationToken cancellationToken)
     {

@@ -18,6 +18,9 @@ public static class ClusterIdentities
     /// <summary>User as whom the proxies of servers act.</summary>
     public const string Proxy = "system:kube-proxy";
 
+    /// <summary>User as whom the servers' proxies for Ingresses and Gateways act.</summary>
+    public const string Ingress = "system:trireme-ingress";
+
     /// <summary>User as whom the replicas of cluster DNS read; they alone have a service account's token and no certificate.</summary>
     public const string Dns = "system:serviceaccount:kube-system:coredns";
 

@@ -33,7 +33,7 @@ internal sealed class UnattendedController : IController
         Say<Service>("NoLoadBalancer", s => s.Spec?.Type != "LoadBalancer" || s.Status?.LoadBalancer?.Ingress?.Count > 0 || IsNew(s) ? null
             : "No load balancer has given this Service an address, and Trireme brings none yet: install one, or use the Service's node ports");
         Say<Ingress>("NoIngressController", i => i.Status?.LoadBalancer?.Ingress?.Count > 0 || IsNew(i) ? null
-            : "No ingress controller has given this Ingress an address, and Trireme brings none yet");
+            : "No ingress controller has given this Ingress an address: see that its class is served, and for the class trireme the events of Service kube-system/trireme-ingress");
         Say<Job>("NoController", j => JobController.IsOurs(j) || j.Status?.StartTime is not null || j.Status?.Conditions?.Count > 0 || IsNew(j) ? null
             : $"\"{j.Spec?.ManagedBy}\", by which this Job is managed, has not taken it up: see that it runs");
         Say<Pod>("NoScheduler", p => p.Spec is not { NodeName: null or "", SchedulerName: not "default-scheduler" } || p.Status?.Conditions?.Count > 0 || IsNew(p) ? null

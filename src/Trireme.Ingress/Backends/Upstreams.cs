@@ -1,0 +1,154 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using Trireme.Api.Models.Discovery.V1;
+using Trireme.Client;
+
+namespace Trireme.Ingress.Backends;
+
+/// <summary>The ports of Services that routes lead to, kept equal to their EndpointSlices, and the connections to them. Thread-safe.</summary>
+internal sealed class Upstreams : IDisposable
+{
+    private const int MaxTargets = 2000;
+    private const int ProbesPerRound = 256;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<NamespacedName, Dictionary<string, Upstream>> _services = [];
+    private readonly ConcurrentDictionary<IPEndPoint, Target> _targets = new();
+    private readonly Func<NamespacedName, IEnumerable<EndpointSlice>> _slices;
+    private readonly Func<IPEndPoint, IPEndPoint> _dial;
+    private readonly AddressFamily _family;
+    private readonly TimeProvider _time;
+    private int _nextProbe;
+
+    /// <param name="slices">Those of a Service.</param>
+    /// <param name="family">Of pods with two addresses the one of this family is taken.</param>
+    /// <param name="dial">Where an endpoint is reached.</param>
+    /// <param name="time">Clock of the targets' health.</param>
+    public Upstreams(Func<NamespacedName, IEnumerable<EndpointSlice>> slices, AddressFamily family, Func<IPEndPoint, IPEndPoint> dial, TimeProvider time)
+    {
+        (_slices, _family, _dial, _time) = (slices, family, dial, time);
+        Handler = new SocketsHttpHandler
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ActivityHeadersPropagator = null,
+            EnableMultipleHttp2Connections = true,
+            PooledConnectionIdleTimeout = TimeSpan.FromSeconds(50),
+
+            // Bytes pass as they are.
+            RequestHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
+            ResponseHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
+            ConnectCallback = (context, token) =>
+            {
+                var address = new IPEndPoint(IPAddress.Parse(context.DnsEndPoint.Host), context.DnsEndPoint.Port);
+                return (_targets.GetValueOrDefault(address) ?? Make(address)).ConnectAsync(token);
+            },
+        };
+    }
+
+    /// <summary>Sends to the <see cref="Target.Origin"/> of a target.</summary>
+    public HttpMessageHandler Handler { get; }
+
+    public IEnumerable<Target> Targets => _targets.Select(t => t.Value).Where(t => t.Users > 0);
+
+    /// <summary>Begins to follow a port, by its name.</summary>
+    public Upstream Add(NamespacedName service, string port)
+    {
+        lock (_lock)
+        {
+            var ports = _services.TryGetValue(service, out var known) ? known : _services[service] = [];
+            var upstream = ports[port] = new Upstream();
+            Fill(service, port, upstream);
+            return upstream;
+        }
+    }
+
+    /// <summary>Requests that are under way keep the targets that it had.</summary>
+    public void Remove(NamespacedName service, string port)
+    {
+        lock (_lock)
+        {
+            _services[service].Remove(port, out var upstream);
+            Count(upstream!, -1);
+            if (_services[service].Count == 0)
+            {
+                _services.Remove(service);
+            }
+        }
+    }
+
+    /// <summary>The slices of a Service have changed.</summary>
+    public void Refresh(NamespacedName service)
+    {
+        lock (_lock)
+        {
+            foreach (var (port, upstream) in _services.GetValueOrDefault(service) ?? [])
+            {
+                Count(upstream, -1);
+                Fill(service, port, upstream);
+            }
+        }
+    }
+
+    /// <summary>Starts the probes that are due, of a crowd those whose turn it is, and forgets the targets that nobody uses.</summary>
+    public void Probe(CancellationToken cancellationToken)
+    {
+        List<Target> due;
+        lock (_lock)
+        {
+            foreach (var (address, _) in _targets.Where(t => t.Value is { Users: 0, Waiting: 0 }))
+            {
+                _targets.TryRemove(address, out _);
+            }
+
+            due = [.. _targets.Select(t => t.Value).Where(t => t.IsProbeDue)];
+        }
+
+        for (var i = 0; i < Math.Min(due.Count, ProbesPerRound); i++)
+        {
+            _nextProbe = (_nextProbe + 1) % due.Count;
+            _ = due[_nextProbe].ProbeAsync(cancellationToken);
+        }
+    }
+
+    public void Dispose() => Handler.Dispose();
+
+    private static void Count(Upstream upstream, int by)
+    {
+        foreach (var target in upstream.Targets)
+        {
+            target.Users += by;
+        }
+    }
+
+    private Target Make(IPEndPoint address) => new(address, _dial(address), _time);
+
+    private void Fill(NamespacedName service, string port, Upstream upstream)
+    {
+        // Slices of names are passed over: a name could lead to what only this machine reaches.
+        var found = (
+            from slice in _slices(service)
+            where slice.AddressType is "IPv4" or "IPv6"
+            let number = slice.Ports?.Find(p => (p.Name ?? "") == port && p.Protocol is null or "TCP")?.Port
+            where number is > 0 and <= ushort.MaxValue
+            from endpoint in slice.Endpoints ?? []
+            let isReady = endpoint.Conditions?.Ready != false
+            where isReady || endpoint.Conditions is { Terminating: true, Serving: not false }
+            let address = IPAddress.TryParse(endpoint.Addresses?.FirstOrDefault(), out var parsed) ? parsed : null
+            where address is not null && IsOutside(address)
+            orderby isReady descending
+            select (Address: new IPEndPoint(address, number.GetValueOrDefault()), IsReady: isReady)).ToList();
+        var hasOwnFamily = found.Exists(e => e.Address.AddressFamily == _family);
+        var targets = found.Where(e => !hasOwnFamily || e.Address.AddressFamily == _family).DistinctBy(e => e.Address).Take(MaxTargets)
+            .ToLookup(e => e.IsReady, e => _targets.GetOrAdd(e.Address, Make));
+        upstream.Set([.. targets[true]], [.. targets[false]]);
+        Count(upstream, 1);
+    }
+
+    // The API refuses these too. But this process runs on a server's own network, and does not rest on that.
+    private static bool IsOutside(IPAddress address) =>
+        !IPAddress.IsLoopback(address) && !address.IsIPv4MappedToIPv6 && !address.IsIPv6LinkLocal && !address.Equals(IPAddress.IPv6Any) && address.GetAddressBytes() is not ([0, _, _, _] or [169, 254, _, _]);
+}

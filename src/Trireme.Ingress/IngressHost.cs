@@ -1,0 +1,192 @@
+using System.Net;
+using Microsoft.Extensions.Logging;
+using Trireme.Client;
+using Trireme.Client.Events;
+using Trireme.Component.Lifetime;
+using Trireme.Component.Metrics;
+using Trireme.Ingress.Backends;
+using Trireme.Ingress.Planning;
+using Trireme.Ingress.Publishing;
+using Trireme.Ingress.Routing;
+using Trireme.Ingress.Serving;
+using Trireme.Ingress.Watching;
+
+namespace Trireme.Ingress;
+
+/// <summary>One replica of the proxy for Ingresses and Gateways. All replicas serve, each by its own copy of the objects, and go on with it while no API server answers.</summary>
+/// <remarks>
+/// <code>
+/// Watching ──► Planning ──► doors with their Routing ──► Serving ──► Backends ◄── EndpointSlices
+///                  └──► Publishing: this replica's slices; and by the elected one Services, statuses, events
+/// </code>
+/// Without an Ingress or a Gateway of ours it holds a few silent watches and nothing else: no port, no lease, no copy of Services.
+/// </remarks>
+public sealed class IngressHost
+{
+    private static readonly TimeSpan s_tick = TimeSpan.FromMilliseconds(125);
+    private static readonly TimeSpan s_again = TimeSpan.FromSeconds(2);
+
+    // For a watch that never comes to its first list, as of a kind whose conversion webhook is dead: the rest is served without it.
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
+
+    private readonly IngressOptions _options;
+    private readonly IApiClient _client;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly Bell _changed;
+    private readonly ClusterView _view;
+    private readonly Upstreams _upstreams;
+    private readonly Stock _stock;
+    private readonly AccessLog _accessLog;
+    private readonly RequestHandler _handler;
+    private readonly OpenDoors _doors;
+    private readonly EventRecorder _events;
+    private readonly ReplicaSlices _slices;
+    private readonly ChoreList _ownChores;
+    private readonly Leader _leader;
+    private readonly HealthPort _health;
+    private volatile string? _whyNotReady = "the objects are not known yet";
+    private long? _incompleteSince;
+    private Plan _plan = new();
+
+    private IngressHost(IngressOptions options, IApiClient client, ILoggerFactory loggers, TimeProvider time, CancellationToken ended)
+    {
+        (_options, _client, _time, _logger, _changed) = (options, client, time, loggers.CreateLogger("Ingress"), new Bell(time));
+        var metrics = new MetricsRegistry();
+        var context = new WatchContext(client, _changed, loggers, time, ended);
+        _upstreams = new Upstreams(service => _view!.Slices.Under(service.ToString()), options.NodeAddress.AddressFamily, options.Locate, time);
+        _view = new ClusterView(context, _upstreams.Refresh);
+        _stock = new Stock(context, _upstreams, metrics);
+        _accessLog = new AccessLog(options.AccessLog, metrics, time);
+        _handler = new RequestHandler(_upstreams.Handler, new RouteMeter(metrics, "none"), _accessLog, time);
+        _doors = new OpenDoors(options.Locate(new IPEndPoint(options.NodeAddress, 0)).Address, new LocalPorts(options.StateFolder, _logger), _handler, options.ShutdownGrace, loggers, time);
+        _events = new EventRecorder(client, "trireme-ingress", options.NodeName, _logger, time);
+        _slices = new ReplicaSlices(options.NodeName, options.NodeAddress, _doors.Find);
+        _ownChores = new ChoreList(_events, _logger, time);
+        _leader = new Leader(client, options.Election, new ReplicaWatch(options.NodeName, options.Locate, _logger, time), _events, _logger, time);
+        _health = new HealthPort(options.HealthPort, () => _whyNotReady, metrics, loggers, time);
+
+        ProcessMetrics.AddTo(metrics);
+        var endpoints = metrics.Gauge("trireme_ingress_endpoints", "Endpoints that routes lead to, by whether they get requests", "healthy");
+        metrics.OnScrape(() =>
+        {
+            endpoints.With("true").Set(_upstreams.Targets.Count(t => t.IsHealthy));
+            endpoints.With("false").Set(_upstreams.Targets.Count(t => !t.IsHealthy));
+        });
+    }
+
+    /// <summary>Serves until cancelled. Then it says that it is not ready, serves on for <see cref="IngressOptions.ShutdownDelay"/>, and lets the requests end that run.</summary>
+    public static async Task RunAsync(IngressOptions options, IApiClient client, ILoggerFactory loggers, TimeProvider time, CancellationToken cancellationToken)
+    {
+        // Endpoints are followed to the last request.
+        using var ended = new CancellationTokenSource();
+        var host = new IngressHost(options, client, loggers, time, ended.Token);
+        try
+        {
+            await host.ServeAsync(cancellationToken);
+        }
+        finally
+        {
+            await ended.CancelAsync();
+            await host._accessLog.FlushAsync();
+            host._upstreams.Dispose();
+        }
+    }
+
+    private async Task ServeAsync(CancellationToken cancellationToken)
+    {
+        await using var health = new Switch(_health.RunAsync, _logger);
+        await using var tending = new Switch(TendAsync, _logger);
+        await using var campaign = new Switch(_leader.RunAsync, _logger);
+        await Loops.RunTogetherAsync(cancellationToken, _events.RunAsync, token => _ownChores.RunAsync(_client, token), async token =>
+        {
+            while (true)
+            {
+                var began = _time.GetTimestamp();
+                var isSettled = await ReplanAsync(token);
+                health.Set(_plan.Fronts.Count > 0 || _view.OwnServices.All.Count > 0);
+                tending.Set(_plan.Fronts.Count > 0);
+                campaign.Set(_plan.Fronts.Count > 0 || _plan.Chores.Count > 0);
+
+                // Whoever changes his objects without a pause gets at most half a processor's time for it.
+                await Task.Delay(TimeSpan.FromMilliseconds(Math.Clamp(_time.GetElapsedTime(began).TotalMilliseconds, 10, 500)), _time, token);
+                await _changed.WaitAsync(isSettled ? Timeout.InfiniteTimeSpan : s_again, token);
+            }
+        });
+        campaign.Set(false);
+        await DrainAsync();
+    }
+
+    private Task TendAsync(CancellationToken cancellationToken) => Loops.RunTogetherAsync(
+        cancellationToken,
+        token => Loops.EveryAsync(s_tick, _time, _ => _accessLog.FlushAsync(), token),
+        token => Loops.EveryAsync(
+            s_tick,
+            _time,
+            round =>
+            {
+                _upstreams.Probe(round);
+                return Task.CompletedTask;
+            },
+            token));
+
+    /// <returns>Whether there is nothing to do until an object changes.</returns>
+    private async Task<bool> ReplanAsync(CancellationToken cancellationToken)
+    {
+        Plan plan;
+        try
+        {
+            plan = MakePlan();
+        }
+        catch (Exception e) when (e is not OperationCanceledException)
+        {
+            _logger.LogError(e, "The objects could not be worked through: what was served is served on");
+            return false;
+        }
+
+        // Half a picture would answer 404 to what another replica serves, or lack a certificate for a moment.
+        _incompleteSince = plan.IsComplete ? null : _incompleteSince ?? _time.GetTimestamp();
+        if (!_view.Services.IsKnown || !_view.Slices.IsKnown || (_incompleteSince is { } since && _time.GetElapsedTime(since) < (_doors.Count == 0 ? s_patience : s_again)))
+        {
+            return false;
+        }
+
+        var areOpen = await _doors.SetAsync([.. plan.Fronts.SelectMany(f => f.Doors)], plan.IsComplete, cancellationToken);
+        _plan = plan;
+        _stock.Sweep();
+        _whyNotReady = areOpen || _doors.Count > 0 ? null : "no port can be opened";
+        _ownChores.Set(_slices.Chores(plan, isLeaving: false));
+        _leader.Follow(plan.IsComplete ? plan : new Plan());
+        return areOpen && plan.IsComplete;
+    }
+
+    private Plan MakePlan()
+    {
+        // Asked before the objects are read: a list that arrives in between must not count as seen.
+        var plan = new Plan { IsComplete = _view.FollowDefinitions() && _view.IngressClasses.IsKnown && _view.Ingresses.IsKnown && _view.OwnServices.IsKnown };
+        var (ingresses, gateways) = (IngressPlanner.Ours(_view), GatewayPlanner.Ours(_view));
+        var isNeeded = ingresses.Count + gateways.Count > 0;
+        plan.IsComplete &= _view.Services.Set(isNeeded).IsKnown & _view.Slices.Set(isNeeded).IsKnown & _view.Namespaces.Set(gateways.Count > 0).IsKnown;
+        _view.BeginPlan();
+        var references = new References(_view, _stock, plan);
+        new IngressPlanner(_view, references, _stock, plan).Add(ingresses);
+        new GatewayPlanner(_view, references, _stock, plan, _time.GetUtcNow()).Add(gateways);
+        plan.Chores.AddRange(FrontServices.Chores(plan, _view));
+        _view.EndPlan(plan.Services);
+        return plan;
+    }
+
+    private async Task DrainAsync()
+    {
+        _whyNotReady = "the process is stopping";
+        if (_doors.Count > 0)
+        {
+            _handler.Drain();
+            using var delay = new CancellationTokenSource(_options.ShutdownDelay, _time);
+            _ownChores.Set(_slices.Chores(_plan, isLeaving: true));
+            await _ownChores.RunAsync(_client, delay.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        await _doors.CloseAsync();
+    }
+}

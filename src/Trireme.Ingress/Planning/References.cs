@@ -1,0 +1,89 @@
+using System.Net.Security;
+using Trireme.Api;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
+using Trireme.Ingress.Objects;
+using Trireme.Ingress.Routing;
+using Trireme.Ingress.Watching;
+
+namespace Trireme.Ingress.Planning;
+
+/// <summary>Follows what objects refer to while one plan is made, as far as they may and within the bounds of their namespace.</summary>
+internal sealed class References(ClusterView view, Stock stock, Plan plan)
+{
+    private readonly Allowance _secrets = new(1000, "Secrets with certificates");
+
+    public Allowance Matches { get; } = new(50_000, "matches, counted for each host name and listener");
+
+    public Allowance Patterns { get; } = new(100, "regular expressions");
+
+    public Allowance Ports { get; } = new(128, "ports of Gateways");
+
+    /// <summary>Where objects compete the oldest wins, then the first in the alphabet.</summary>
+    public static IEnumerable<T> OldestFirst<T>(IEnumerable<T> objects)
+        where T : IKubernetesObject => objects.OrderBy(o => o.Metadata.CreationTimestamp).ThenBy(o => NamespacedName.Of(o).ToString(), StringComparer.Ordinal);
+
+    public RouteMeter MeterOf(string kind, IKubernetesObject route) => stock.Meters[$"{kind}/{NamespacedName.Of(route)}"];
+
+    public Dice NewDice() => new(stock.Random.Next());
+
+    /// <summary>The backend of a route; one without an upstream, and why, if it cannot be had.</summary>
+    public (Backend Backend, Problem? Problem) Backend(IKubernetesObject route, Reference to, bool isGrpc)
+    {
+        var name = new NamespacedName(to.Namespace ?? route.Metadata.Namespace!, to.Name ?? "");
+        return (to.Group ?? "", to.Kind ?? "Service") != ("", "Service") ? Nowhere("InvalidKind", $"{to.Kind}.{to.Group} \"{to.Name}\" is no Service")
+            : !IsPermitted(route, "Service", name) ? Nowhere("RefNotPermitted", $"No ReferenceGrant permits the reference to Service \"{name}\"")
+            : Backend(name, to.Port ?? 0, null, isGrpc);
+    }
+
+    /// <summary>A port of a Service, by its name or else by its number.</summary>
+    public (Backend Backend, Problem? Problem) Backend(NamespacedName name, int number, string? portName, bool isGrpc)
+    {
+        plan.Services.Add(name);
+        return view.Services.Get(name.Namespace, name.Name)?.Spec switch
+        {
+            null => Nowhere("BackendNotFound", $"Service \"{name}\" not found"),
+            { Type: "ExternalName" } => Nowhere("BackendNotFound", $"Service \"{name}\" is of type ExternalName, which is not followed"),
+            var spec => spec.Ports?.Find(p => p.Protocol is null or "TCP" && (portName is null or "" ? p.Port == number : p.Name == portName)) switch
+            {
+                null => Nowhere("BackendNotFound", $"Service \"{name}\" has no TCP port {(portName is null or "" ? $"{number}" : portName)}"),
+                { AppProtocol: "https" or "HTTPS" or "grpcs" or "kubernetes.io/wss" } => Nowhere("UnsupportedProtocol", $"Service \"{name}\" wants TLS, which is not spoken to backends"),
+                var port => (new Backend(stock.Upstreams[(name, port.Name ?? "")], isGrpc || IsHttp2(port)), null),
+            },
+        };
+    }
+
+    /// <summary>A certificate of a Gateway's listener.</summary>
+    public (SslServerAuthenticationOptions? Tls, Problem? Problem) Certificate(Gateway gateway, Reference to)
+    {
+        var name = new NamespacedName(to.Namespace ?? gateway.Metadata.Namespace!, to.Name ?? "");
+        return (to.Group ?? "", to.Kind ?? "Secret") != ("", "Secret") ? (null, new("InvalidCertificateRef", $"{to.Kind}.{to.Group} \"{to.Name}\" is no Secret"))
+            : !IsPermitted(gateway, "Secret", name) ? (null, new("RefNotPermitted", $"No ReferenceGrant permits the reference to Secret \"{name}\""))
+            : Certificate(gateway, name);
+    }
+
+    /// <summary>A certificate that an object may refer to.</summary>
+    public (SslServerAuthenticationOptions? Tls, Problem? Problem) Certificate(IKubernetesObject from, NamespacedName name)
+    {
+        // The name becomes part of a selector.
+        var refusal = NameRules.Dns1123Subdomain(name.Name).Count > 0 ? $"\"{name.Name}\" is no name of a Secret" : _secrets.TryTake(from.Metadata.Namespace!, name.ToString()) ? null : _secrets.Exceeded;
+        if (refusal is not null)
+        {
+            return (null, new("InvalidCertificateRef", refusal));
+        }
+
+        var secret = stock.Secrets[name];
+        plan.IsComplete &= secret.IsKnown;
+        var (tls, problem) = secret.Current;
+        return (tls, problem is null ? null : new("InvalidCertificateRef", problem));
+    }
+
+    private static (Backend, Problem?) Nowhere(string reason, string message) => (new Backend(null, false), new Problem(reason, message));
+
+    private static bool IsHttp2(ServicePort port) => port.AppProtocol is "kubernetes.io/h2c" or "h2c" or "http2" or "grpc";
+
+    private bool IsPermitted(IKubernetesObject from, string kind, NamespacedName to) => to.Namespace == from.Metadata.Namespace || view.Grants.In(to.Namespace).Any(grant =>
+        grant.Spec.From.Exists(f => f.Group == GatewayApi.Group && f.Kind == from.Kind && f.Namespace == from.Metadata.Namespace)
+        && grant.Spec.To.Exists(t => string.IsNullOrEmpty(t.Group) && t.Kind == kind && (t.Name is null || t.Name == to.Name)));
+}

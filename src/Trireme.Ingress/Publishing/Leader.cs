@@ -1,0 +1,60 @@
+using Microsoft.Extensions.Logging;
+using Trireme.Client;
+using Trireme.Client.Events;
+using Trireme.Client.LeaderElection;
+using Trireme.Component.Lifetime;
+using Trireme.Ingress.Planning;
+
+namespace Trireme.Ingress.Publishing;
+
+/// <summary>What one replica does for all: Services, statuses, events, and the slices of the dead. Serving does not depend on it.</summary>
+internal sealed class Leader(IApiClient client, LeaderElectionOptions election, ReplicaWatch replicas, IEventRecorder events, ILogger logger, TimeProvider time)
+{
+    // Events last an hour.
+    private static readonly TimeSpan s_again = TimeSpan.FromMinutes(45);
+
+    private readonly ChoreList _chores = new(events, logger, time);
+    private volatile Plan _plan = new();
+    private Dictionary<(string?, string), long> _said = [];
+
+    /// <summary>Is told every plan that is complete, elected or not.</summary>
+    public void Follow(Plan plan)
+    {
+        _plan = plan;
+        _chores.Set(plan.Chores);
+    }
+
+    /// <summary>Campaigns until cancelled.</summary>
+    public Task RunAsync(CancellationToken cancellationToken)
+    {
+        var elector = new LeaderElector(client, election, logger, time);
+        var inTerm = client.InTerm(() => elector.Term);
+        return elector.RunAsync(
+            term => Loops.RunTogetherAsync(
+                term,
+                token => _chores.RunAsync(inTerm, token),
+                token => Loops.EveryAsync(TimeSpan.FromSeconds(1), time, round => LookAsync(inTerm, round), token)),
+            cancellationToken);
+    }
+
+    private Task LookAsync(IApiClient inTerm, CancellationToken cancellationToken)
+    {
+        var (plan, said, left) = (_plan, new Dictionary<(string?, string), long>(), 20);
+        foreach (var (regarding, reason, message) in plan.Notices)
+        {
+            var key = (regarding.Metadata.Uid, message);
+            if (_said.TryGetValue(key, out var at) && time.GetElapsedTime(at) < s_again)
+            {
+                said[key] = at;
+            }
+            else if (left > 0 && said.TryAdd(key, time.GetTimestamp()))
+            {
+                left--;
+                events.Event(regarding, "Warning", reason, message);
+            }
+        }
+
+        _said = said;
+        return replicas.LookAsync(inTerm, plan.Fronts.SelectMany(f => f.Slices), cancellationToken);
+    }
+}

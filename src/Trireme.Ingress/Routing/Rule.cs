@@ -1,0 +1,65 @@
+using Trireme.Ingress.Backends;
+
+namespace Trireme.Ingress.Routing;
+
+/// <summary>Where a share of a rule's requests goes.</summary>
+/// <param name="Upstream">Null when the reference leads nowhere: that share gets an error.</param>
+/// <param name="IsHttp2">Whether it is spoken to in HTTP/2 without TLS.</param>
+internal sealed record Backend(Upstream? Upstream, bool IsHttp2)
+{
+    public int Weight { get; init; } = 1;
+
+    public Filters Filters { get; init; } = Filters.None;
+}
+
+/// <summary>When a request is sent again although a backend may have seen it.</summary>
+internal sealed record RetryPolicy(int Attempts, int[] Codes, TimeSpan Backoff);
+
+/// <summary>Numbers from 0 to below 1 that are evenly spread over any stretch of requests, however short.</summary>
+internal sealed class Dice(int seed)
+{
+    private const uint GoldenRatio = 2654435769;
+
+    private uint _count = (uint)seed;
+
+    public double Next() => unchecked(Interlocked.Increment(ref _count) * GoldenRatio) / (uint.MaxValue + 1.0);
+}
+
+/// <summary>What is done with the requests that a match has chosen.</summary>
+internal sealed class Rule(RouteMeter meter, Backend[] backends, Dice dice)
+{
+    private readonly long _total = backends.Sum(b => (long)b.Weight);
+
+    public RouteMeter Meter => meter;
+
+    /// <summary>The status for a request that has no valid backend.</summary>
+    public int WithoutBackend { get; init; } = 500;
+
+    public Filters Filters { get; init; } = Filters.None;
+
+    /// <summary>For all of a request; null for no limit.</summary>
+    public TimeSpan? Timeout { get; init; }
+
+    /// <summary>For each try; null for no limit.</summary>
+    public TimeSpan? BackendTimeout { get; init; }
+
+    /// <summary>Whether the rule says anything of timeouts, if only that there shall be none.</summary>
+    public bool IsPatient { get; init; }
+
+    public RetryPolicy? Retry { get; init; }
+
+    /// <summary>One of the backends, by their weights; null when none has any.</summary>
+    public Backend? Choose()
+    {
+        var left = backends.Length > 1 ? (long)(dice.Next() * _total) : 0;
+        foreach (var backend in backends)
+        {
+            if ((left -= backend.Weight) < 0)
+            {
+                return backend;
+            }
+        }
+
+        return null;
+    }
+}

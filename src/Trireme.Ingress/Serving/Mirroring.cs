@@ -1,0 +1,61 @@
+using System.Net;
+using Microsoft.AspNetCore.Http;
+using Trireme.Ingress.Routing;
+
+namespace Trireme.Ingress.Serving;
+
+/// <summary>Sends copies of requests to mirrors. Nobody waits for them: a mirror that is slow gets fewer.</summary>
+internal sealed class Mirroring(HttpMessageHandler handler, TimeProvider time)
+{
+    private const int MaxWaiting = 64;
+
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(10);
+
+    private readonly HttpMessageInvoker _invoker = new(handler, disposeHandler: false);
+
+    /// <summary>Returns when the copies are made.</summary>
+    /// <param name="http">The request, as its backend gets it.</param>
+    /// <param name="exchange">What is known of it.</param>
+    /// <param name="body">Empty if it has none; null if it was not kept.</param>
+    public async Task CopyAsync(HttpContext http, Exchange exchange, ReadOnlyMemory<byte>? body)
+    {
+        var rule = exchange.Match!.Rule;
+        foreach (var mirror in rule.Filters.Mirrors.Concat(exchange.Backend!.Filters.Mirrors).Where(m => m.Dice.Next() < m.Share))
+        {
+            if (body is not { } whole || mirror.Backend.Upstream?.Pick() is not { Waiting: < MaxWaiting } target || HttpMethods.IsConnect(http.Request.Method))
+            {
+                rule.Meter.CountUnmirrored();
+                continue;
+            }
+
+            var copy = new HttpRequestMessage(HttpMethod.Parse(http.Request.Method), (Uri?)null)
+            {
+                Version = mirror.Backend.IsHttp2 ? HttpVersion.Version20 : HttpVersion.Version11,
+                VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+                Content = whole.IsEmpty ? null : new ReadOnlyMemoryContent(whole),
+            };
+            await exchange.TransformRequestAsync(http, copy, target.Origin, CancellationToken.None);
+            copy.RequestUri = exchange.UrlAt(target);
+            _ = SendAsync(copy, target, rule.Meter);
+        }
+    }
+
+    private async Task SendAsync(HttpRequestMessage copy, Backends.Target target, RouteMeter meter)
+    {
+        using var timeout = new CancellationTokenSource(s_patience, time);
+        target.Begin();
+        try
+        {
+            (await _invoker.SendAsync(copy, timeout.Token)).Dispose();
+        }
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException or ObjectDisposedException)
+        {
+            meter.CountUnmirrored();
+        }
+        finally
+        {
+            target.End();
+            copy.Dispose();
+        }
+    }
+}

@@ -1,0 +1,214 @@
+using System.Globalization;
+using System.Net;
+using System.Text.RegularExpressions;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Ingress.Routing;
+using Yarp.ReverseProxy.Forwarder;
+
+namespace Trireme.Ingress.Serving;
+
+/// <summary>The way of a request: listener, match, filters, backend, and the line in the log.</summary>
+/// <param name="backends">Connections to all targets.</param>
+/// <param name="unrouted">Counts the requests that no rule takes.</param>
+/// <param name="log">Gets a line for each.</param>
+/// <param name="time">Clock of timeouts.</param>
+internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unrouted, AccessLog log, TimeProvider time)
+{
+    private const int ClientHasLeft = 499;
+
+    // How long nothing may pass in either direction; by HTTP/2 or not, and by whether long silence is to be expected.
+    private static readonly ForwarderRequestConfig[] s_configs =
+        [Config(HttpVersion.Version11, 5), Config(HttpVersion.Version11, 24 * 60), Config(HttpVersion.Version20, 5), Config(HttpVersion.Version20, 24 * 60)];
+
+    // Its log would have a stack trace for each failed request, at any client's wish: the access log has the failure.
+    private readonly Lazy<IHttpForwarder> _forwarder = new(() => new ServiceCollection()
+        .AddSingleton<ILoggerFactory>(NullLoggerFactory.Instance).AddLogging().AddHttpForwarder().BuildServiceProvider().GetRequiredService<IHttpForwarder>());
+
+    private readonly Mirroring _mirroring = new(backends, time);
+    private volatile bool _isDraining;
+
+    /// <summary>From now on every answer asks its client to connect anew, which leads to another replica.</summary>
+    public void Drain() => _isDraining = true;
+
+    /// <param name="http">The request.</param>
+    /// <param name="door">By which it came.</param>
+    /// <param name="altSvc">Where clients find HTTP/3; null if nowhere.</param>
+    public async Task HandleAsync(HttpContext http, Door door, string? altSvc)
+    {
+        var began = time.GetTimestamp();
+        var exchange = new Exchange(door, http.Connection.RemoteIpAddress?.ToString() ?? "", http.Request.Headers.Host.ToString());
+        if (_isDraining)
+        {
+            http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+        }
+
+        if (altSvc is not null)
+        {
+            http.Response.Headers.AltSvc = altSvc;
+        }
+
+        var status = Route(http, exchange) ?? Filter(http, exchange) ?? await ForwardAsync(http, exchange, began);
+        if (!http.Response.HasStarted)
+        {
+            http.Response.StatusCode = status;
+        }
+
+        var took = time.GetElapsedTime(began);
+        (exchange.Match?.Rule.Meter ?? unrouted).Count(status, took);
+        log.Add(exchange, http.Request, status, took);
+    }
+
+    private static ForwarderRequestConfig Config(Version version, int minutes) =>
+        new() { Version = version, VersionPolicy = HttpVersionPolicy.RequestVersionExact, ActivityTimeout = TimeSpan.FromMinutes(minutes) };
+
+    /// <summary>Finds the match; returns a status if there is none.</summary>
+    private static int? Route(HttpContext http, Exchange exchange)
+    {
+        var request = http.Request;
+        var raw = http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
+        var rawPath = !raw.StartsWith('/') ? request.Path.ToUriComponent() : raw.IndexOf('?', StringComparison.Ordinal) is >= 0 and var mark ? raw[..mark] : raw;
+        exchange.Query = request.QueryString.Value ?? "";
+        if (!RequestPath.TryParse(rawPath, out var path) || !RequestPath.IsPrintable(exchange.Query))
+        {
+            return StatusCodes.Status400BadRequest;
+        }
+
+        exchange.Path = path;
+        var host = exchange.HostName;
+        if (exchange.Door.Listeners.Find(host) is not { } listener)
+        {
+            return StatusCodes.Status404NotFound;
+        }
+
+        // Browsers use one connection for all names of its certificate: this tells them to make another.
+        if (exchange.Door.IsTls && http.Features.Get<ITlsHandshakeFeature>() is { } handshake && exchange.Door.Listeners.Find(handshake.HostName) != listener)
+        {
+            return StatusCodes.Status421MisdirectedRequest;
+        }
+
+        ForwardedHeaders.Replace(request.Headers, exchange);
+
+        // A web socket is a GET, in whichever version of HTTP. And backends get "delete" as DELETE.
+        var method = http.Features.Get<IHttpExtendedConnectFeature>()?.IsExtendedConnect == true ? HttpMethods.Get : HttpMethods.GetCanonicalizedValue(request.Method);
+        try
+        {
+            if (HttpMethods.IsConnect(method) || Door.Match(listener, host, request, method, path, loosely: false) is not { } match)
+            {
+                return StatusCodes.Status404NotFound;
+            }
+
+            // "/admin%2Fusers" must not get by the rule for "/admin" to a backend that takes it for "/admin/users".
+            if (path.Loose != path.Text && Door.Match(listener, host, request, method, path, loosely: true) is { } other && other.Rule != match.Rule)
+            {
+                return StatusCodes.Status400BadRequest;
+            }
+
+            exchange.Match = match;
+            return null;
+        }
+        catch (RegexMatchTimeoutException)
+        {
+            return StatusCodes.Status503ServiceUnavailable;
+        }
+    }
+
+    /// <summary>Chooses the backend and makes the request what that is to get; returns a status if it gets none.</summary>
+    private static int? Filter(HttpContext http, Exchange exchange)
+    {
+        var (match, headers) = (exchange.Match!, http.Request.Headers);
+        exchange.Backend = match.Rule.Choose();
+        var (ofRule, ofBackend) = (match.Rule.Filters, exchange.Backend?.Filters ?? Filters.None);
+        var via = ForwardedHeaders.Via(headers.Via);
+        int? status = (ofBackend.Cors ?? ofRule.Cors) is not null && Cors.IsPreflight(http.Request) ? StatusCodes.Status204NoContent
+            : (ofRule.Redirect ?? ofBackend.Redirect) is { } redirect ? Redirect(http, exchange, redirect)
+            : exchange.Backend?.Upstream is null ? match.Rule.WithoutBackend
+            : via is null ? StatusCodes.Status508LoopDetected
+            : (exchange.Target = exchange.Backend.Upstream.Pick()) is null ? StatusCodes.Status503ServiceUnavailable
+            : null;
+        if (status is not null)
+        {
+            exchange.FilterAnswer(http);
+            return status;
+        }
+
+        ofRule.Request?.Apply(headers, inOneLine: true);
+        ofBackend.Request?.Apply(headers, inOneLine: true);
+        headers.Via = via;
+        var rewrite = ofBackend.Rewrite ?? ofRule.Rewrite;
+        exchange.SentPath = rewrite?.PathOf(exchange.Path.Text, match) ?? exchange.Path.Text;
+        if (rewrite?.Host is { } host)
+        {
+            headers.Host = host;
+        }
+
+        return null;
+    }
+
+    private static int Redirect(HttpContext http, Exchange exchange, Location to)
+    {
+        var scheme = to.Scheme ?? exchange.Door.Scheme;
+        var usual = scheme == "https" ? 443 : 80;
+        var port = to.Port ?? (to.Scheme is null ? exchange.Door.Port : usual);
+        var portText = port == usual ? "" : string.Create(CultureInfo.InvariantCulture, $":{port}");
+        http.Response.Headers.Location = $"{scheme}://{to.Host ?? exchange.HostName.ToString()}{portText}{to.PathOf(exchange.Path.Text, exchange.Match!)}{exchange.Query}";
+        return to.Status;
+    }
+
+    private async ValueTask<int> ForwardAsync(HttpContext http, Exchange exchange, long began)
+    {
+        var (rule, backend) = (exchange.Match!.Rule, exchange.Backend!);
+        using var deadline = (rule.Timeout ?? rule.BackendTimeout) is null ? null : new CancellationTokenSource(rule.Timeout ?? Timeout.InfiniteTimeSpan, time);
+        var token = deadline?.Token ?? default;
+        var hasBody = http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
+        var hasMirrors = rule.Filters.Mirrors.Length + backend.Filters.Mirrors.Length > 0;
+
+        // Only what says that it is small is waited for: a stream may wait for its answer.
+        var readsFirst = hasBody && rule.Retry is not null && http.Request.ContentLength <= KeptBody.MaxBytes;
+        var kept = readsFirst || (hasBody && hasMirrors) ? new KeptBody(http.Request.Body) : null;
+        try
+        {
+            if (!backend.Upstream!.Enter())
+            {
+                return StatusCodes.Status503ServiceUnavailable;
+            }
+
+            if (kept is not null)
+            {
+                http.Request.Body = kept;
+                await (readsFirst ? kept.CopyToAsync(Stream.Null, token) : Task.CompletedTask);
+            }
+
+            if (hasMirrors && !hasBody)
+            {
+                await _mirroring.CopyAsync(http, exchange, ReadOnlyMemory<byte>.Empty);
+            }
+
+            var isPatient = rule.IsPatient || exchange.Match.Grpc is not null || http.Request.Headers.Upgrade.Count > 0 || HttpMethods.IsConnect(http.Request.Method);
+            using var tries = new Tries(backends, exchange, time) { HasBody = hasBody, Body = kept?.Whole, Deadline = deadline, Began = began };
+            var error = await _forwarder.Value.SendAsync(http, exchange.Target!.Origin, tries, s_configs[(backend.IsHttp2 ? 2 : 0) + (isPatient ? 1 : 0)], exchange, token);
+            if (hasMirrors && hasBody)
+            {
+                await _mirroring.CopyAsync(http, exchange, kept!.Whole);
+            }
+
+            return error == ForwarderError.None || http.Response.HasStarted ? http.Response.StatusCode
+                : http.RequestAborted.IsCancellationRequested ? ClientHasLeft
+                : tries.HasTimedOut || token.IsCancellationRequested ? StatusCodes.Status504GatewayTimeout
+                : http.Response.StatusCode;
+        }
+        catch (Exception e) when (e is IOException or OperationCanceledException)
+        {
+            // The body that was waited for did not come.
+            return token.IsCancellationRequested ? StatusCodes.Status408RequestTimeout : StatusCodes.Status400BadRequest;
+        }
+        finally
+        {
+            backend.Upstream!.Leave();
+        }
+    }
+}

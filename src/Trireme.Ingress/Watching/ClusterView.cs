@@ -1,0 +1,120 @@
+using Trireme.Api;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Apiextensions.V1;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Discovery.V1;
+using Trireme.Api.Models.Networking.V1;
+using Trireme.Client;
+using Trireme.Ingress.Objects;
+using IngressObject = Trireme.Api.Models.Networking.V1.Ingress;
+
+namespace Trireme.Ingress.Watching;
+
+/// <summary>What is known of the cluster. Services, their endpoints and namespaces are watched only while there is an Ingress or a Gateway of ours.</summary>
+internal sealed class ClusterView
+{
+    /// <summary>On the replicas' own EndpointSlices.</summary>
+    public const string ManagedByLabel = "endpointslice.kubernetes.io/managed-by";
+
+    /// <summary>The value of that label.</summary>
+    public const string Manager = "ingress.trireme.dev";
+
+    private static readonly Projection s_definition = Projection.Parse("metadata{name uid resourceVersion} spec{versions[]{name served}} status{conditions}");
+
+    private readonly WatchContext _context;
+    private readonly List<Func<bool>> _optional = [];
+    private volatile HashSet<NamespacedName> _referred = [];
+    private volatile bool _isPlanning;
+
+    /// <param name="context">What all watches share.</param>
+    /// <param name="endpointsChanged">Is told the Service. Endpoints change often, and need no new plan.</param>
+    public ClusterView(WatchContext context, Action<NamespacedName> endpointsChanged)
+    {
+        _context = context;
+        IngressClasses = new Followed<IngressClass>(context).Set(true);
+        Ingresses = new Followed<IngressObject>(context).Set(true);
+        OwnServices = new Followed<Service>(context) { Selection = new() { LabelSelector = WellKnownLabels.Ingress + "=true" } }.Set(true);
+        Namespaces = new Followed<Namespace>(context) { Projection = Projection.Parse("metadata{name uid resourceVersion labels}") };
+        Services = new Followed<Service>(context) { Matters = (former, present) => _isPlanning || _referred.Contains(NamespacedName.Of((present ?? former)!)) };
+        Slices = new Followed<EndpointSlice>(context)
+        {
+            Projection = Projection.Parse("metadata{name namespace uid resourceVersion labels ownerReferences} addressType ports endpoints[]{addresses conditions nodeName}"),
+            Index = slice => ServiceOf(slice) is { } service ? [service.ToString()] : [],
+            Matters = (former, present) =>
+            {
+                foreach (var service in new[] { ServiceOf(former), ServiceOf(present) }.OfType<NamespacedName>().Distinct())
+                {
+                    endpointsChanged(service);
+                }
+
+                return IsOwn(former) || IsOwn(present);
+            },
+        };
+        GatewayClasses = Optional<GatewayClass>(served => HasGatewayApi = served);
+        Gateways = Optional<Gateway>();
+        HttpRoutes = Optional<HttpRoute>();
+        GrpcRoutes = Optional<GrpcRoute>();
+        Grants = Optional<ReferenceGrant>();
+    }
+
+    public Followed<IngressClass> IngressClasses { get; }
+
+    public Followed<IngressObject> Ingresses { get; }
+
+    /// <summary>Those by which traffic arrives.</summary>
+    public Followed<Service> OwnServices { get; }
+
+    public Followed<Service> Services { get; }
+
+    public Followed<EndpointSlice> Slices { get; }
+
+    public Followed<Namespace> Namespaces { get; }
+
+    public Followed<GatewayClass> GatewayClasses { get; }
+
+    public Followed<Gateway> Gateways { get; }
+
+    public Followed<HttpRoute> HttpRoutes { get; }
+
+    public Followed<GrpcRoute> GrpcRoutes { get; }
+
+    public Followed<ReferenceGrant> Grants { get; }
+
+    /// <summary>Whether there can be GatewayClasses.</summary>
+    public bool HasGatewayApi { get; private set; }
+
+    public static bool IsOwn(EndpointSlice? slice) => slice?.Metadata.Labels?.GetValueOrDefault(ManagedByLabel) == Manager;
+
+    /// <summary>Watches the kinds of Gateway API that are installed by now; true when all their objects are known.</summary>
+    public bool FollowDefinitions() => _optional.Count(follow => !follow()) == 0;
+
+    /// <summary>Until <see cref="EndPlan"/> every Service matters: which of them the new plan refers to is not known yet.</summary>
+    public void BeginPlan() => _isPlanning = true;
+
+    public void EndPlan(HashSet<NamespacedName> referred)
+    {
+        _referred = referred;
+        _isPlanning = false;
+    }
+
+    private static NamespacedName? ServiceOf(EndpointSlice? slice) =>
+        slice?.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.ServiceName) is { } name ? new NamespacedName(slice.Metadata.Namespace!, name) : null;
+
+    private Followed<T> Optional<T>(Action<bool>? told = null)
+        where T : class, IKubernetesObject<T>
+    {
+        var name = $"{T.Resource.Plural}.{T.Resource.Group}";
+        var definitions = new Followed<CustomResourceDefinition>(_context) { Selection = new() { FieldSelector = "metadata.name=" + name }, Projection = s_definition }.Set(true);
+        var objects = new Followed<T>(_context);
+        _optional.Add(() =>
+        {
+            var isKnown = definitions.IsKnown;
+            var isServed = definitions.Get(null, name) is { } definition
+                && definition.Spec?.Versions?.Exists(v => v.Served && v.Name == T.Resource.Version) == true
+                && definition.Status?.Conditions?.Exists(c => c is { Type: "Established", Status: "True" }) == true;
+            told?.Invoke(isServed);
+            return objects.Set(isServed).IsKnown && isKnown;
+        });
+        return objects;
+    }
+}
