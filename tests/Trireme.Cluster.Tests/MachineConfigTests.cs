@@ -183,6 +183,17 @@ public sealed class MachineConfigTests
     }
 
     [Fact]
+    public void The_ingress_runs_beside_the_scheduler_without_being_named_in_the_file()
+    {
+        var server = Config with { Components = ["scheduler", "proxy"] };
+
+        Assert.Equal(["scheduler", "proxy", "ingress"], MachineComponents.Due(server));
+        Assert.Equal(["proxy"], MachineComponents.Due(server with { Components = ["proxy"] }));
+        Assert.Equal(["scheduler", "proxy"], MachineComponents.Due(MachineConfig.Parse((server with { ServesIngress = false }).ToYaml(), "config.yaml")));
+        Assert.DoesNotContain("ingress", server.ToYaml(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Each_role_runs_its_components()
     {
         Assert.Equal(MachineComponents.Order, MachineComponents.Of(Config));

@@ -49,7 +49,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     public static IReadOnlyList<string> All { get; } = [.. Order, Ingress];
 
     /// <summary>Names of those that a machine runs now, in the order of <see cref="All"/>.</summary>
-    public static IReadOnlyList<string> Running(MachineConfig config) =>
+    public static IReadOnlyList<string> Due(MachineConfig config) =>
         [.. All.Where(name => name == Ingress ? config.ServesIngress && config.Components.Contains(Scheduler) : config.Components.Contains(name))];
 
     /// <summary>The specification of a component.</summary>

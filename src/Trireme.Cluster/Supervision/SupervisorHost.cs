@@ -191,7 +191,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
             StartUnits();
         }
 
-        _logger.LogInformation("Supervisor of {Name} runs {Components}", _config.Name, string.Join(", ", MachineComponents.Running(_config)));
+        _logger.LogInformation("Supervisor of {Name} runs {Components}", _config.Name, string.Join(", ", MachineComponents.Due(_config)));
 
         await using (cancellationToken.Register(() => _shutdown.TrySetResult()))
         {
@@ -360,7 +360,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     private void StartUnits()
     {
         var components = new MachineComponents(_directory, _config, _endpoints.Known, _programs);
-        var running = MachineComponents.Running(_config);
+        var running = MachineComponents.Due(_config);
         FollowIngress(running.Contains(MachineComponents.Ingress));
         foreach (var name in running.Where(n => !_units.ContainsKey(n)))
         {
@@ -409,7 +409,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     }
 
     private IEnumerable<ComponentUnit> Units() =>
-        MachineComponents.Running(_config).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
+        MachineComponents.Due(_config).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
 
     private async Task RotateLogsAsync(CancellationToken cancellationToken)
     {

@@ -86,7 +86,7 @@ internal sealed class ClusterView
     public static bool IsOwn(EndpointSlice? slice) => slice?.Metadata.Labels?.GetValueOrDefault(ManagedByLabel) == Manager;
 
     /// <summary>Watches the kinds of Gateway API that are installed by now; true when all their objects are known.</summary>
-    public bool FollowDefinitions() => _optional.Count(follow => !follow()) == 0;
+    public bool FollowDefinitions() => _optional.ConvertAll(follow => follow()).TrueForAll(isKnown => isKnown);
 
     /// <summary>Until <see cref="EndPlan"/> every Service matters: which of them the new plan refers to is not known yet.</summary>
     public void BeginPlan() => _isPlanning = true;
