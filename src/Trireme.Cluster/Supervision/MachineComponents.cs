@@ -18,6 +18,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     public const string Kubelet = "kubelet";
     public const string Proxy = "proxy";
     public const string Keepalived = "keepalived";
+    public const string Bird = "bird";
     public const string Ingress = "ingress";
 
     /// <summary>Stands for the proxy's <c>--node-local-dns</c>: during an upgrade or a rollback it may be of a version that would refuse the flag.</summary>
@@ -34,7 +35,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     private const int Important = -5;
 
     /// <summary>All names, in the order in which they are started; they are stopped in the reverse one.</summary>
-    public static IReadOnlyList<string> Order { get; } = [Containerd, Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, Proxy, Keepalived];
+    public static IReadOnlyList<string> Order { get; } = [Containerd, Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, Proxy, Keepalived, Bird];
 
     /// <summary>Names of those that a machine of this configuration runs in the end.</summary>
     public static IReadOnlyList<string> Of(MachineConfig config) => [.. Order.Where(name => name switch
@@ -42,15 +43,20 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         Etcd => config.HoldsStore,
         ApiServer or ControllerManager or Scheduler => config.IsServer,
         Keepalived => config.SpeaksVrrp,
+        Bird => config.SpeaksBgp,
         _ => config.IsNode,
     })];
 
     /// <summary>Those and the ingress. It runs beside the scheduler and is never named in <c>config.yaml</c>: an upgraded server gets it by itself, and an earlier version can read the file.</summary>
     public static IReadOnlyList<string> All { get; } = [.. Order, Ingress];
 
-    /// <summary>Names of those that a machine runs now, in the order of <see cref="All"/>.</summary>
-    public static IReadOnlyList<string> Due(MachineConfig config) =>
-        [.. All.Where(name => name == Ingress ? config.ServesIngress && config.Components.Contains(Scheduler) : config.Components.Contains(name))];
+    /// <summary>Names of those that are to run by now. BIRD comes with the proxy, and comes and goes with its setting.</summary>
+    public static IReadOnlyList<string> Due(MachineConfig config) => [.. All.Where(name => name switch
+    {
+        Bird => config.SpeaksBgp && config.Components.Contains(Proxy),
+        Ingress => config.ServesIngress && config.Components.Contains(Scheduler),
+        _ => config.Components.Contains(name),
+    })];
 
     /// <summary>The specification of a component.</summary>
     /// <exception cref="ArgumentException">There is no such component.</exception>
@@ -77,7 +83,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 "--state-dir", Path.Combine(directory.Root, "proxy"),
                 .. config.VirtualIP is { } address ? (string[])["--virtual-ip", address.ToString()] : [],
             ],
-            -999),
+            -999) with { Nice = Important },
         Ingress => Own(
             name,
             [
@@ -91,6 +97,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             Nice = Urgent,
             RemovedBeforeStart = new KeepalivedConfig(directory, config).PidFiles,
         },
+        Bird => new ComponentSpec(name, programs.Bird, new BirdConfig(directory, config).Arguments) { OomScoreAdjust = -999, Nice = Urgent },
         _ => throw new ArgumentException($"Component {name} is not known"),
     };
 
@@ -227,6 +234,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--cluster-cidr", config.PodCidr,
         "--service-cluster-ip-range", config.ServiceCidr,
         "--allocate-node-cidrs",
+        .. config.VirtualIP is { } address ? (string[])["--virtual-ip", address.ToString()] : [],
         "--root-ca-file", Pki("ca.crt"),
         "--cluster-signing-cert-file", Pki("ca.crt"),
         "--cluster-signing-key-file", Pki("ca.key"),

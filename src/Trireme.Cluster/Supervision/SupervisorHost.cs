@@ -360,9 +360,15 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     private void StartUnits()
     {
         var components = new MachineComponents(_directory, _config, _endpoints.Known, _programs);
-        var running = MachineComponents.Due(_config);
-        FollowIngress(running.Contains(MachineComponents.Ingress));
-        foreach (var name in running.Where(n => !_units.ContainsKey(n)))
+
+        // One that an earlier supervisor started goes on, and reads its file anew.
+        if (_config.SpeaksBgp && new BirdConfig(_directory, _config).Write())
+        {
+            ProcessLauncher.Recall(_directory.PidFileOf(MachineComponents.Bird))?.Send(Signal.Hangup);
+        }
+
+        FollowIngress(MachineComponents.Due(_config).Contains(MachineComponents.Ingress));
+        foreach (var name in MachineComponents.Due(_config).Where(n => !_units.ContainsKey(n)))
         {
             var unit = new ComponentUnit(components.Spec(name), _directory, _time, _logger);
             _units[name] = (unit, _loops.KeepAsync(name, unit.RunAsync, _leave.Token));
