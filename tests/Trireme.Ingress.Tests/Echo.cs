@@ -83,6 +83,7 @@ internal sealed class Echo(string name) : IAsyncDisposable
             http.Response.Headers["Saw-" + header] = values;
         }
 
+        http.Response.Headers.StrictTransportSecurity = "max-age=1";
         http.Response.Headers["Saw-Protocol"] = http.Request.Protocol;
         await http.Response.WriteAsync($"{name} {request}");
         if (http.Response.SupportsTrailers() && http.Request.Protocol == "HTTP/2")

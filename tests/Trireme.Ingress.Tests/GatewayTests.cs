@@ -150,7 +150,7 @@ public class GatewayTests(ServingRig rig) : IClassFixture<ServingRig>
         await Rig.BecomesAsync("second", () => visitor.HandshakeAsync("a.example.com"));
         echo.Release.SetResult();
         using var answer = await held;
-        Assert.Equal("https", answer.Header("Saw-X-Forwarded-Proto"));
+        Assert.Equal(("https", "max-age=1"), (answer.Header("Saw-X-Forwarded-Proto"), answer.Header("Strict-Transport-Security")));
     }
 
     [Fact]

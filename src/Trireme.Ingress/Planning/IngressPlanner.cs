@@ -34,13 +34,10 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
 
     public void Add(List<IngressObject> ingresses)
     {
-        var served = ingresses.Select(i => i.Metadata.Uid!).ToHashSet();
-        foreach (var former in view.Ingresses.All.Where(i => stock.Ingresses.Contains(i.Metadata.Uid!) && !served.Contains(i.Metadata.Uid!)))
-        {
-            Report(former, []);
-        }
-
-        stock.Ingresses = served;
+        // One that has changed its class loses our address, unless its new controller has been quicker.
+        var left = view.Ingresses.All.Except(ingresses).Where(i => stock.Ingresses.GetValueOrDefault(i.Metadata.Uid!) is { Length: > 0 } given && given == AddressesOf(i)).ToList();
+        left.ForEach(former => Report(former, []));
+        stock.Ingresses = ingresses.Concat(left).DistinctBy(i => i.Metadata.Uid).ToDictionary(i => i.Metadata.Uid!, AddressesOf);
         if (ingresses.Count == 0)
         {
             return;
@@ -74,6 +71,8 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
         secure.Listeners.Add("", listener);
         front.Doors.AddRange(plain, secure);
     }
+
+    private static string AddressesOf(IngressObject ingress) => string.Join(',', (ingress.Status?.LoadBalancer?.Ingress ?? []).Select(a => a.Ip ?? a.Hostname));
 
     private void AddRules(IngressObject ingress)
     {

@@ -23,8 +23,8 @@ internal sealed class Stock(WatchContext context, Upstreams upstreams, MetricsRe
     /// <summary>Each for the whole of a text, in a time that grows with its length only; null for what is no such pattern.</summary>
     public Kept<string, Regex?> Patterns { get; } = new(Compile);
 
-    /// <summary>The Ingresses whose status is ours, by uid.</summary>
-    public HashSet<string> Ingresses { get; set; } = [];
+    /// <summary>The Ingresses whose status is ours, by uid, with the addresses that they were given.</summary>
+    public Dictionary<string, string> Ingresses { get; set; } = [];
 
     public Random Random { get; } = new();
 

@@ -49,6 +49,13 @@ internal sealed class Exchange(Door door, string client, string host) : HttpTran
     public override async ValueTask<bool> TransformResponseAsync(HttpContext httpContext, HttpResponseMessage? proxyResponse, CancellationToken cancellationToken)
     {
         var copiesBody = await base.TransformResponseAsync(httpContext, proxyResponse, cancellationToken);
+
+        // YARP takes it for the proxy's own business. Here it is the site's.
+        if (proxyResponse?.Headers.NonValidated.TryGetValues("Strict-Transport-Security", out var strict) == true)
+        {
+            httpContext.Response.Headers.StrictTransportSecurity = strict.ToString();
+        }
+
         FilterAnswer(httpContext);
         return copiesBody;
     }
