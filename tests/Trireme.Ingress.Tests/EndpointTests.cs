@@ -27,7 +27,8 @@ public class EndpointTests(ServingRig rig) : IClassFixture<ServingRig>
         await rig.EndpointAsync(ns, "a", "next", next.Port, "ready: false, serving: false");
         Assert.Equal("a", await visitor.WhoAsync("POST /"));
         await rig.EndpointAsync(ns, "a", "next", next.Port);
-        await Eventually.HoldsAsync(async () => await visitor.WhoAsync("POST /") is var who && (who is "a" or "next" ? who == "next" : throw new InvalidOperationException(who)), "the next one serves");
+        await Eventually.HoldsAsync(async () => await visitor.WhoAsync("POST /") is var who && (who is "a" or "next" ? who == "next" : throw new InvalidOperationException(who)),
+            "the next one serves");
         Assert.Equal(["next", "next"], [await visitor.WhoAsync("/"), await visitor.WhoAsync("/")]);
 
         await rig.DeleteAsync("EndpointSlice", ns, "a");

@@ -15,8 +15,10 @@ public class HttpRouteTests(ServingRig rig) : IClassFixture<ServingRig>
         var visitor = await rig.RouteAsync(ns, string.Join('\n', new[]
         {
             "{}", "{path: {value: /v}}", "{path: {value: /v/}, queryParams: [{name: q, value: 'a b'}]}", "{path: {value: /v}, headers: [{name: h, value: '1'}, {name: H, value: '2'}]}",
-            "{path: {value: /v}, method: POST}", "{path: {value: /v/long}}", "{path: {type: RegularExpression, value: '/v/long/[0-9]+'}}", "{path: {type: Exact, value: /v/long/1}}", "{path: {value: /v}}",
-        }.Select((match, i) => $"- {{matches: [{match}], backendRefs: [{{name: a, port: 80}}], filters: [{{type: URLRewrite, urlRewrite: {{path: {{type: ReplaceFullPath, replaceFullPath: /{i}}}}}}}]}}")));
+            "{path: {value: /v}, method: POST}", "{path: {value: /v/long}}", "{path: {type: RegularExpression, value: '/v/long/[0-9]+'}}", "{path: {type: Exact, value: /v/long/1}}",
+            "{path: {value: /v}}",
+        }.Select((match, i) => $"- {{matches: [{match}], backendRefs: [{{name: a, port: 80}}], "
+            + $"filters: [{{type: URLRewrite, urlRewrite: {{path: {{type: ReplaceFullPath, replaceFullPath: /{i}}}}}}}]}}")));
 
         Assert.Equal("a /0", await visitor.AskAsync("/vv"));
         Assert.Equal("a /0", await visitor.AskAsync("/V"));
@@ -97,10 +99,12 @@ public class HttpRouteTests(ServingRig rig) : IClassFixture<ServingRig>
             """);
 
         using var answer = await visitor.SendAsync(
-            "/", null, false, "X-Forwarded-For: 6.6.6.6", "X-Forwarded-Proto: https", "X_Forwarded_For: 6.6.6.6", "Forwarded: for=6.6.6.6", "X-Forwarded-Prefix: /x", "X-Real-IP: 6.6.6.6", "Connection: X-Real-IP");
+            "/", null, false, "X-Forwarded-For: 6.6.6.6", "X-Forwarded-Proto: https", "X_Forwarded_For: 6.6.6.6", "Forwarded: for=6.6.6.6", "X-Forwarded-Prefix: /x",
+            "X-Real-IP: 6.6.6.6", "Connection: X-Real-IP");
         Assert.Equal(
             ["127.0.0.1", "http", "example.com", "80", "127.0.0.1", null, null, null, "example.com"],
-            new[] { "X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "X-Forwarded-Port", "X-Real-IP", "X_Forwarded_For", "Forwarded", "X-Forwarded-Prefix", "Host" }.Select(h => answer.Header("Saw-" + h)));
+            new[] { "X-Forwarded-For", "X-Forwarded-Proto", "X-Forwarded-Host", "X-Forwarded-Port", "X-Real-IP", "X_Forwarded_For", "Forwarded", "X-Forwarded-Prefix", "Host" }
+                .Select(h => answer.Header("Saw-" + h)));
         foreach (var path in new[] { "/x/../admin", "/%61dmin", "/x/%2e%2e/admin/y" })
         {
             Assert.Equal((path, "500"), (path, await visitor.AskAsync(path)));

@@ -78,7 +78,8 @@ public sealed class IngressTests : IAsyncLifetime
         await Rig.BecomesAsync("200", () => replica.AskAsync("/readyz"));
         Assert.Null(AddressOf("theirs"));
 
-        await _rig.DeleteAsync("Ingress", "default", "i");
+        await _rig.ApplyAsync("Ingress", "default", "i", $"spec: {{ingressClassName: nginx, defaultBackend: {To("a")}}}");
+        await Eventually.HoldsAsync(() => AddressOf("i") is null, "it has our address no more");
         await Eventually.HoldsAsync(() => _rig.Api.Peek<Service>(Own, Front) is null, "the Service goes");
         await Rig.BecomesAsync("closed", () => replica.AskAsync("/readyz"));
 

@@ -110,7 +110,8 @@ public class Rig : IAsyncLifetime
 
     internal async Task PatchStatusAsync(string kind, string? @namespace, string name, string json)
     {
-        using var answer = await Api.SendAsync(HttpMethod.Patch, PathOf(kind, @namespace, name) + "/status", Encoding.UTF8.GetBytes($$"""{"status":{{json}} }"""), "application/merge-patch+json", Token);
+        var body = Encoding.UTF8.GetBytes($$"""{"status":{{json}} }""");
+        using var answer = await Api.SendAsync(HttpMethod.Patch, PathOf(kind, @namespace, name) + "/status", body, "application/merge-patch+json", Token);
         Assert.True(answer.IsSuccessStatusCode, await answer.Content.ReadAsStringAsync(Token));
     }
 

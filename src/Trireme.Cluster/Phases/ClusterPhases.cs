@@ -42,7 +42,11 @@ internal static class ClusterPhases
     public static Phase Addons() => new(
         "addons",
         "cluster DNS is deployed, and there is a default StorageClass",
-        _ => ["write Deployment, Service and roles of cluster DNS", "write StorageClass local and IngressClass trireme, unless the cluster has had them", "write the load balancer's settings, unless there are some"],
+        _ =>
+        [
+            "write Deployment, Service and roles of cluster DNS", "write StorageClass local and IngressClass trireme, unless the cluster has had them",
+            "write the load balancer's settings, unless there are some",
+        ],
         (context, stop) => Task.WhenAll(
             ApplyAsync(context, ClusterDns.Manifests(context.Config), stop),
             ApiRetry.RunAsync(token => LoadBalancerSettings.EnsureAsync(context.Admin(), context.LoadBalancerAddresses, token), context.Time, stop),

@@ -150,5 +150,6 @@ internal sealed class Upstreams : IDisposable
 
     // The API refuses these too. But this process runs on a server's own network, and does not rest on that.
     private static bool IsOutside(IPAddress address) =>
-        !IPAddress.IsLoopback(address) && !address.IsIPv4MappedToIPv6 && !address.IsIPv6LinkLocal && !address.Equals(IPAddress.IPv6Any) && address.GetAddressBytes() is not ([0, _, _, _] or [169, 254, _, _]);
+        !IPAddress.IsLoopback(address) && !address.IsIPv4MappedToIPv6 && !address.IsIPv6LinkLocal && !address.Equals(IPAddress.IPv6Any)
+        && address.GetAddressBytes() is not ([0, _, _, _] or [169, 254, _, _]);
 }

@@ -58,7 +58,8 @@ internal sealed class GatewayPlanner(ClusterView view, References references, St
         gateways.ForEach(AddGateway);
     }
 
-    private static Problem? ParametersOf(Reference? parameters) => parameters is null ? null : new("InvalidParameters", $"There are no parameters: {parameters.Kind} \"{parameters.Name}\" cannot be used");
+    private static Problem? ParametersOf(Reference? parameters) =>
+        parameters is null ? null : new("InvalidParameters", $"There are no parameters: {parameters.Kind} \"{parameters.Name}\" cannot be used");
 
     // As the API server would have completed it.
     private static JsonObject ParentOf(Reference parent)
@@ -145,7 +146,8 @@ internal sealed class GatewayPlanner(ClusterView view, References references, St
             : allowing.Count == 0 ? new("NotAllowedByListeners", "No listener allows routes of this kind from this namespace")
             : fitting.Count == 0 ? new("NoMatchingListenerHostname", "No listener serves any of the route's host names")
             : compiled.HasNoValidRule ? compiled.Unsupported
-            : !references.Matches.TryTake(route.Metadata.Namespace!, (long)compiled.Matches.Count * fitting.Sum(l => l.HostsOf(route.Spec).Count)) ? new("UnsupportedValue", references.Matches.Exceeded)
+            : !references.Matches.TryTake(route.Metadata.Namespace!, (long)compiled.Matches.Count * fitting.Sum(l => l.HostsOf(route.Spec).Count))
+                ? new("UnsupportedValue", references.Matches.Exceeded)
             : null;
         if (refusal is null)
         {
@@ -180,7 +182,10 @@ internal sealed class GatewayPlanner(ClusterView view, References references, St
         {
             ["addresses"] = StatusWriter.ArrayOf(front.Addresses.Take(16).Select(a => new JsonObject { ["type"] = a.Ip is null ? "Hostname" : "IPAddress", ["value"] = a.Ip ?? a.Hostname })),
             ["conditions"] = _writer.Conditions(
-                gateway, status["conditions"], StatusWriter.Unless("Accepted", refusal ?? partly, valid) with { Holds = refusal is null }, StatusWriter.Unless("Programmed", unserved, "The Gateway is served")),
+                gateway,
+                status["conditions"],
+                StatusWriter.Unless("Accepted", refusal ?? partly, valid) with { Holds = refusal is null },
+                StatusWriter.Unless("Programmed", unserved, "The Gateway is served")),
             ["listeners"] = StatusWriter.ArrayOf(listeners.Select(l => l.Status(_writer, status["listeners"], waiting))),
         });
     }

@@ -29,7 +29,9 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
         var ours = classes.Where(c => c.Spec?.Controller == ClusterDefaults.IngressController).Select(c => c.Metadata.Name).ToHashSet();
         var byDefault = classes.Where(c => c.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.IsDefaultIngressClass) == "true")
             .OrderByDescending(c => c.Metadata.CreationTimestamp).ThenBy(c => c.Metadata.Name, StringComparer.Ordinal).FirstOrDefault()?.Metadata.Name;
-        return [.. References.OldestFirst(view.Ingresses.All.Where(i => ours.Contains(i.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.IngressClass) ?? i.Spec?.IngressClassName ?? byDefault)))];
+        return [.. References.OldestFirst(view.Ingresses.All.Where(i => ours.Contains(ClassOf(i) ?? byDefault)))];
+
+        static string? ClassOf(IngressObject ingress) => ingress.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.IngressClass) ?? ingress.Spec?.IngressClassName;
     }
 
     public void Add(List<IngressObject> ingresses)

@@ -67,7 +67,8 @@ internal sealed class References(ClusterView view, Stock stock, Plan plan)
     public (SslServerAuthenticationOptions? Tls, Problem? Problem) Certificate(IKubernetesObject from, NamespacedName name)
     {
         // The name becomes part of a selector.
-        var refusal = NameRules.Dns1123Subdomain(name.Name).Count > 0 ? $"\"{name.Name}\" is no name of a Secret" : _secrets.TryTake(from.Metadata.Namespace!, name.ToString()) ? null : _secrets.Exceeded;
+        var refusal = NameRules.Dns1123Subdomain(name.Name).Count > 0 ? $"\"{name.Name}\" is no name of a Secret"
+            : _secrets.TryTake(from.Metadata.Namespace!, name.ToString()) ? null : _secrets.Exceeded;
         if (refusal is not null)
         {
             return (null, new("InvalidCertificateRef", refusal));

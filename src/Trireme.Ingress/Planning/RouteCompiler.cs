@@ -83,7 +83,8 @@ internal sealed class RouteCompiler
     private static RequestPath PathOf(string written) => RequestPath.TryParseWritten(written, out var path) ? path : throw new UnsupportedValueException($"\"{written}\" is no path");
 
     private static string? Text(JsonElement? value, string name) =>
-        value is { ValueKind: JsonValueKind.Object } obj && obj.TryGetProperty(name, out var text) && text.ValueKind == JsonValueKind.String && text.GetString() is { Length: > 0 } given ? given : null;
+        value is { ValueKind: JsonValueKind.Object } obj && obj.TryGetProperty(name, out var text) && text.ValueKind == JsonValueKind.String
+            && text.GetString() is { Length: > 0 } given ? given : null;
 
     private Backend Find(Reference to)
     {

@@ -73,7 +73,8 @@ internal static class FrontServices
                 labels[GatewayApi.NameLabel] = gateway.Metadata.Name;
             }
 
-            service.Metadata.OwnerReferences = [new OwnerReference { ApiVersion = gateway.ApiVersion, Kind = gateway.Kind, Name = gateway.Metadata.Name, Uid = gateway.Metadata.Uid, Controller = true }];
+            service.Metadata.OwnerReferences =
+                [new OwnerReference { ApiVersion = gateway.ApiVersion, Kind = gateway.Kind, Name = gateway.Metadata.Name, Uid = gateway.Metadata.Uid, Controller = true }];
             spec.LoadBalancerIP = front.WantedAddress;
         }
 

@@ -33,6 +33,12 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
             KeptBody.Attach(body, request);
         }
 
+        // What has no content .NET sends again by itself when a connection ends without an answer.
+        if (request.Method == HttpMethod.Post || request.Method == HttpMethod.Patch)
+        {
+            request.Content ??= new ByteArrayContent([]);
+        }
+
         var rule = exchange.Match!.Rule;
         var isRepeatable = !HasBody || Body is not null;
         var isHarmless = request.Method == HttpMethod.Get || request.Method == HttpMethod.Head || request.Method == HttpMethod.Options;
