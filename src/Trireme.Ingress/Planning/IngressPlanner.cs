@@ -37,9 +37,10 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
     public void Add(List<IngressObject> ingresses)
     {
         // One that has changed its class loses our address, unless its new controller has been quicker.
-        var left = view.Ingresses.All.Except(ingresses).Where(i => stock.Ingresses.GetValueOrDefault(i.Metadata.Uid!) is { Length: > 0 } given && given == AddressesOf(i)).ToList();
+        var left = view.Ingresses.All.ExceptBy(ingresses.Select(i => i.Metadata.Uid), i => i.Metadata.Uid)
+            .Where(i => stock.Ingresses.GetValueOrDefault(i.Metadata.Uid!) is { Length: > 0 } given && given == AddressesOf(i)).ToList();
         left.ForEach(former => Report(former, []));
-        stock.Ingresses = ingresses.Concat(left).DistinctBy(i => i.Metadata.Uid).ToDictionary(i => i.Metadata.Uid!, AddressesOf);
+        stock.Ingresses = left.ToDictionary(i => i.Metadata.Uid!, AddressesOf);
         if (ingresses.Count == 0)
         {
             return;
@@ -52,6 +53,7 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
             AddRules(ingress);
             AddCertificates(ingress, secure);
             Report(ingress, front.Addresses.ConvertAll(a => new IngressLoadBalancerIngress { Ip = a.Ip, Hostname = a.Hostname }));
+            stock.Ingresses[ingress.Metadata.Uid!] = string.Join(',', front.Addresses.Select(a => a.Ip ?? a.Hostname));
             if (front.IsTaken)
             {
                 Say(ingress, "NoAddress", $"Service \"{front.Name}\" is somebody else's: delete it, and one is made for the Ingresses");

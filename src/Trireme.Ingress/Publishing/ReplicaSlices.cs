@@ -26,18 +26,18 @@ internal sealed class ReplicaSlices(string node, IPAddress address, Func<Door, (
             var name = $"{front.Name.Name}.{Front.Shortened(node, NameRules.LabelMaxLength)}";
             var (present, wanted) = (front.Slices.FirstOrDefault(s => s.Metadata.Name == name), Wanted(front, name, isLeaving));
             var key = $"EndpointSlice/{front.Name.Namespace}/{name}";
-            if (present is null && wanted.Ports!.Count > 0 && !isLeaving)
+            if (wanted.Ports!.Count > 0 && (present is null || isLeaving))
             {
-                yield return new Chore(key, front.Gateway, (client, token) => client.CreateAsync(wanted, token));
+                // No plan follows the last word of a process: it is said whatever was seen, also of a slice that is too new to have been.
+                yield return new Chore(key, front.Gateway, (client, token) => isLeaving ? client.UpdateAsync(wanted, token) : client.CreateAsync(wanted, token));
             }
-            else if (present is not null && (wanted.Ports!.Count == 0 || present.AddressType != wanted.AddressType))
+            else if (present is not null && (wanted.Ports.Count == 0 || present.AddressType != wanted.AddressType))
             {
                 yield return new Chore(key, null, (client, token) => client.DeleteAsync<EndpointSlice>(front.Name.Namespace, name, new DeleteRequest(PreconditionUid: present.Metadata.Uid), token));
             }
             else if (present is not null && !Essence(present).SequenceEqual(Essence(wanted)))
             {
-                // The last word of a process is not tried twice.
-                wanted.Metadata.ResourceVersion = isLeaving ? null : present.Metadata.ResourceVersion;
+                wanted.Metadata.ResourceVersion = present.Metadata.ResourceVersion;
                 yield return new Chore(key, front.Gateway, (client, token) => client.UpdateAsync(wanted, token));
             }
         }
