@@ -19,6 +19,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     public const string Proxy = "proxy";
     public const string Keepalived = "keepalived";
     public const string Bird = "bird";
+    public const string Ingress = "ingress";
 
     /// <summary>Stands for the proxy's <c>--node-local-dns</c>: during an upgrade or a rollback it may be of a version that would refuse the flag.</summary>
     public const string NodeLocalDnsVariable = "TRIREME_NODE_LOCAL_DNS";
@@ -52,9 +53,16 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         _ => config.IsNode,
     })];
 
+    /// <summary>Those and the ingress. It runs beside the scheduler and is never named in <c>config.yaml</c>: an upgraded server gets it by itself, and an earlier version can read the file.</summary>
+    public static IReadOnlyList<string> All { get; } = [.. Order, Ingress];
+
     /// <summary>Names of those that are to run by now. BIRD comes with the proxy, and comes and goes with its setting.</summary>
-    public static IReadOnlyList<string> Due(MachineConfig config) =>
-        [.. Order.Where(name => name == Bird ? config.SpeaksBgp && config.Components.Contains(Proxy) : config.Components.Contains(name))];
+    public static IReadOnlyList<string> Due(MachineConfig config) => [.. All.Where(name => name switch
+    {
+        Bird => config.SpeaksBgp && config.Components.Contains(Proxy),
+        Ingress => config.ServesIngress && config.Components.Contains(Scheduler),
+        _ => config.Components.Contains(name),
+    })];
 
     /// <summary>The specification of a component.</summary>
     /// <exception cref="ArgumentException">There is no such component.</exception>
@@ -83,6 +91,13 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 .. config.VirtualIP is { } address ? (string[])["--virtual-ip", address.ToString()] : [],
             ],
             -999) with { Nice = Important },
+        Ingress => Own(
+            name,
+            [
+                "--kubeconfig", directory.IngressKubeconfig, "--hostname-override", config.Name, "--node-ip", config.AdvertiseAddress.ToString(),
+                "--state-dir", Path.Combine(directory.Root, "ingress"), .. config.LogsIngressRequests ? (string[])["--access-log"] : [],
+            ],
+            -500), // strangers decide how much memory it takes: it goes before the control plane does
         Keepalived => new ComponentSpec(name, programs.Keepalived, new KeepalivedConfig(directory, config).Arguments)
         {
             OomScoreAdjust = -999,
