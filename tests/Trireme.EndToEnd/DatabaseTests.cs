@@ -1,53 +1,70 @@
-using System.Globalization;
+using System.Net;
 using System.Text.RegularExpressions;
 using Trireme.EndToEnd.Traffic;
 
 namespace Trireme.EndToEnd;
 
-/// <summary>Debian's PostgreSQL under Patroni, which elects its leader through our API: <c>examples/postgres</c>.</summary>
+/// <summary>Debian's PostgreSQL under Patroni, which elects its leader through our API, and a shop before it, behind a Gateway: <c>examples/postgres</c> and <c>examples/shop</c>.</summary>
 public class DatabaseTests(LabFixture lab, ITestOutputHelper output)
 {
     private const string Space = "database";
 
+    // A machine takes the order with it that is under way, and the next may be sent before the client or a proxy knows: once for each of the two hops.
+    private const int InFlight = 3;
+
     [Fact]
-    public async Task Every_committed_row_outlives_API_servers_the_leader_of_the_store_and_machines()
+    public async Task A_shop_loses_no_order_with_API_servers_the_leader_of_the_store_or_any_machine()
     {
         var example = Path.Combine(Repository.Root, "examples", "postgres");
         await LabFixture.LabAsync("load", (await Shell.RunAsync(Path.Combine(example, "image"), [], timeout: TimeSpan.FromMinutes(10))).Trim());
         await lab.KubectlAsync("create", "namespace", Space);
         await KubectlAsync("apply", "-f", Path.Combine(example, "postgres.yaml"));
-        var port = await KubectlAsync("patch", "service", "db", "-p", """{"spec":{"type":"NodePort"}}""", "-o", "jsonpath={.spec.ports[0].nodePort}");
+        using var certificate = Gateways.Certificate(Buyer.Host);
+        await lab.AskAsync(["apply", "-n", Space, "-f", "-"], $"{Gateways.Definitions}---\n{Gateways.Secret("shop-tls", certificate)}");
+        await KubectlAsync("apply", "-f", Path.Combine(Repository.Root, "examples", "shop", "shop.yaml"));
         await WholeAsync();
+        await KubectlAsync("wait", "gateways.gateway.networking.k8s.io/shop", "--for=condition=Programmed");
+        var address = IPAddress.Parse(await KubectlAsync("get", "gateways.gateway.networking.k8s.io/shop", "-o", "jsonpath={.status.addresses[0].value}"));
 
-        await using (var writer = new RowWriter(lab.WebUrl.Host, int.Parse(port, CultureInfo.InvariantCulture), "only-for-a-lab"))
+        await using (var buyer = new Buyer(address, certificate))
         {
-            await writer.AwaitRowsAsync(20);
+            await buyer.AwaitOrdersAsync(20);
             foreach (var server in LabFaults.Servers)
             {
                 await BreakAsync("kill", server, "apiserver");
             }
 
             await BreakAsync("kill", await LabFaults.EtcdLeaderAsync(), "etcd");
-            foreach (var (fault, mend) in new[] { ("poweroff", "poweron"), ("cut", "heal") })
+
+            // The leader is cut off, then each machine loses power: the next leader last, so that there is one change of leader more and not three.
+            await LoseAsync("cut", "heal", await LeadingMachineAsync());
+            var leader = await LeadingMachineAsync();
+            foreach (var machine in LabFaults.Servers.OrderBy(machine => machine == leader))
             {
-                await WholeAsync();
-                var leader = await LeadingMachineAsync();
-                await BreakAsync(fault, leader);
-                Assert.NotEqual(leader, await LeadingMachineAsync());
-                await LabFixture.LabAsync(mend, leader);
+                await LoseAsync("poweroff", "poweron", machine);
             }
 
-            await WholeAsync();
-            output.WriteLine($"{await writer.VerifyAsync()} rows were acknowledged, and all are there");
+            output.WriteLine($"{await buyer.VerifyAsync()} orders were confirmed, and all are there");
+
+            async Task LoseAsync(string fault, string mend, string machine)
+            {
+                await BreakAsync(fault, machine);
+                Assert.NotEqual(machine, await LeadingMachineAsync());
+                await LabFixture.LabAsync(mend, machine);
+                await WholeAsync();
+            }
 
             async Task BreakAsync(params string[] fault)
             {
                 await LabFixture.LabAsync(fault);
-                output.WriteLine($"{string.Join(' ', fault)}: longest gap {(await writer.AwaitRowsAsync(40)).TotalSeconds:0.00} s between commits");
+                var (gap, failures) = await buyer.AwaitOrdersAsync(30);
+                output.WriteLine($"{string.Join(' ', fault)}: longest gap {gap.TotalSeconds:0.00} s between orders, {failures.Count} failed {string.Join("; ", failures.Distinct())}");
+                Assert.InRange(failures.Count, 0, InFlight);
             }
         }
 
         await lab.AskAsync(["delete", "namespace", Space, "--ignore-not-found"]);
+        await Gateways.RemoveAsync(lab);
     }
 
     private Task<string> KubectlAsync(params string[] arguments) => lab.AskAsync(["-n", Space, .. arguments]);
@@ -58,6 +75,7 @@ public class DatabaseTests(LabFixture lab, ITestOutputHelper output)
     private async Task WholeAsync()
     {
         await LabFaults.WholeAsync();
+        await KubectlAsync("rollout", "status", "deployment/shop", "--timeout=120s");
         await LabFixture.EventuallyAsync("the leader has two standbys", TimeSpan.FromMinutes(3), async () =>
         {
             const string Standbys = "select string_agg(sync_state, ' ' order by sync_state) from pg_stat_replication where state = 'streaming'";
