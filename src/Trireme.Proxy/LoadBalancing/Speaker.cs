@@ -12,7 +12,7 @@ using Trireme.Component.Lifetime;
 
 namespace Trireme.Proxy.LoadBalancing;
 
-/// <summary>Draws traffic for the addresses of the pool to this machine, while it can serve them: from neighbours by a <see cref="LinkSpeaker"/>, from routers by <see cref="OfferedRoutes"/>.</summary>
+/// <summary>Draws traffic for the pool's addresses to this machine while it can serve them: from neighbours by a <see cref="LinkSpeaker"/>, from routers by <see cref="OfferedRoutes"/>.</summary>
 /// <param name="options">The node.</param>
 /// <param name="informers">The API.</param>
 /// <param name="host">The kernel's routes and rules.</param>
@@ -147,7 +147,7 @@ public sealed class Speaker(
             _apart.IntersectWith(offers.Select(o => o.Address));
             foreach (var address in byLink[null!].Where(o => o.Rank == 0 && _owners.ContainsKey(o.Address)).Select(o => o.Address).Where(_apart.Add))
             {
-                events.Event(_owners[address], "Normal", "AddressNotOnLink", $"{address} is in no network of node {options.NodeName}: it is reached there only if a router leads to it, as by bgpPeers");
+                events.Event(_owners[address], "Normal", "AddressNotOnLink", $"{address} is in no network of node {options.NodeName}: a router has to lead to it, as by bgpPeers");
             }
         }
         catch (Exception e) when (e is SocketException or NetworkInformationException)

@@ -55,7 +55,7 @@ public sealed class PolicyNetwork : IAsyncLifetime
 
     internal NetworkNamespace Node { get; } = new();
 
-    internal static ProxyOptions Options => new() { NodeName = "n1", ClusterCidr = IPNetwork.Parse("10.201.0.0/16") };
+    internal static ProxyOptions Options => new() { NodeName = "n1", ClusterCidr = Primitives.AddressRanges.Parse("10.201.0.0/16,fd00::/16") };
 
     internal static Node[] Nodes => [NodeOf(N1, 1), NodeOf(N2, 2)];
 
