@@ -52,13 +52,19 @@ public class DatabaseTests(LabFixture lab, ITestOutputHelper output)
                 Assert.NotEqual(machine, await LeadingMachineAsync());
                 await LabFixture.LabAsync(mend, machine);
                 await WholeAsync();
+                await GoesOnAsync($"{mend} {machine}", 5);
             }
 
             async Task BreakAsync(params string[] fault)
             {
                 await LabFixture.LabAsync(fault);
-                var (gap, failures) = await buyer.AwaitOrdersAsync(30);
-                output.WriteLine($"{string.Join(' ', fault)}: longest gap {gap.TotalSeconds:0.00} s between orders, {failures.Count} failed {string.Join("; ", failures.Distinct())}");
+                await GoesOnAsync(string.Join(' ', fault), 30);
+            }
+
+            async Task GoesOnAsync(string after, int orders)
+            {
+                var (gap, failures) = await buyer.AwaitOrdersAsync(orders);
+                output.WriteLine($"{after}: longest gap {gap.TotalSeconds:0.00} s between orders, {failures.Count} failed {string.Join("; ", failures.Distinct())}");
                 Assert.InRange(failures.Count, 0, InFlight);
             }
         }

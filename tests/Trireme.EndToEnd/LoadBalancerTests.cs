@@ -16,11 +16,14 @@ public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
             "spec":{"terminationGracePeriodSeconds":1,"containers":[{"name":"c","image":"localhost/trireme:dev","args":["demo","--port","8080"]}]}}}}
             """);
         await lab.KubectlAsync("rollout", "status", "daemonset/front", "--timeout=120s");
-        await lab.AskAsync(["apply", "-f", "-"], """
-            {"apiVersion":"v1","kind":"Service","metadata":{"name":"front"},"spec":{"type":"LoadBalancer","externalTrafficPolicy":"Local","selector":{"app":"front"},"ports":[{"port":80,"targetPort":8080}]}}
+
+        // The last of the pool: the machines' logs say nothing of it yet.
+        var address = new IPAddress([.. IPAddress.Parse(lab.WebUrl.Host).GetAddressBytes()[..3], 249]);
+        await lab.AskAsync(["apply", "-f", "-"], $$$"""
+            {"apiVersion":"v1","kind":"Service","metadata":{"name":"front"},"spec":{"type":"LoadBalancer","loadBalancerIP":"{{{address}}}","externalTrafficPolicy":"Local",
+            "selector":{"app":"front"},"ports":[{"port":80,"targetPort":8080}]}}
             """);
         await lab.KubectlAsync("wait", "service/front", "--for=condition=trireme.dev/AddressAssigned", "--timeout=60s");
-        var address = IPAddress.Parse(await lab.KubectlAsync("get", "service", "front", "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}"));
         using var http = new HttpClient(new SocketsHttpHandler { PooledConnectionLifetime = TimeSpan.Zero, UseProxy = false }) { Timeout = TimeSpan.FromSeconds(2) };
         await ServedAsync();
 

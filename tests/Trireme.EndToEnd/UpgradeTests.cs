@@ -103,7 +103,7 @@ public sealed class UpgradeTests(LabFixture lab, ITestOutputHelper output) : IDi
         {
             var processes = await LabFaults.ProcessesAsync(server);
             Assert.All(
-                ["supervisor", "apiserver", "controller-manager", "scheduler", "kubelet", "proxy"], name => Assert.Equal((server, name, hash), (server, name, Hash($"/proc/{processes[name]}/exe"))));
+                ["supervisor", "apiserver", "controller-manager", "scheduler", "kubelet", "proxy", "ingress"], name => Assert.Equal((server, name, hash), (server, name, Hash($"/proc/{processes[name]}/exe"))));
         }
     }
 }
