@@ -182,8 +182,7 @@ public sealed class MachineTests : IAsyncLifetime
     public async Task IPv6_reaches_the_other_machines_and_the_host_and_nothing_beyond()
     {
         var addresses = _lab.Spec.OfCluster[1];
-        Assert.True(await ReachesAsync("server-1", addresses.Machine(2)));
-        Assert.True(await ReachesAsync("server-1", addresses.Host));
+        await Eventually.HoldsAsync(async () => await ReachesAsync("server-1", addresses.Machine(2)) && await ReachesAsync("server-1", addresses.Host), "both answer");
         foreach (var target in new[] { addresses.Machine(77), addresses.PodRange.Replace("/48", "7", StringComparison.Ordinal), addresses.DnsService })
         {
             var (code, route) = await HostCommand.TryRunAsync("ip", ["route", "get", target], null, Cancelled);

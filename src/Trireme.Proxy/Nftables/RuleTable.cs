@@ -189,7 +189,7 @@ internal sealed class RuleTable
         type nat hook postrouting priority 100
         meta mark and {{ServiceChains.MasqueradeMark}} == {{ServiceChains.MasqueradeMark}} masquerade
         {{family.Ip}} saddr . {{family.Ip}} daddr @hairpin ct status dnat masquerade
-        {{(podCidr is null ? "" : $"{family.Ip} saddr {podCidr} {family.Ip} daddr != {clusterCidr} masquerade")}}
+        {{(podCidr is null ? "" : $"{family.Ip} saddr {podCidr.Value.ForNft()} {family.Ip} daddr != {clusterCidr.ForNft()} masquerade")}}
         }
         chain refuse {
         meta l4proto tcp reject with tcp reset
@@ -197,7 +197,7 @@ internal sealed class RuleTable
         }
         chain forward {
         type filter hook forward priority 5
-        {{family.Ip}} daddr {{serviceCidr}} goto refuse
+        {{family.Ip}} daddr {{serviceCidr.ForNft()}} goto refuse
         ct state new {{family.Ip}} daddr . meta l4proto . th dport @refused goto refuse
         }
         chain filter-input {
@@ -207,7 +207,7 @@ internal sealed class RuleTable
         }
         chain filter-output {
         type filter hook output priority 5
-        {{family.Ip}} daddr {{serviceCidr}} goto refuse
+        {{family.Ip}} daddr {{serviceCidr.ForNft()}} goto refuse
         ct state new {{family.Ip}} daddr . meta l4proto . th dport @refused goto refuse
         }
 

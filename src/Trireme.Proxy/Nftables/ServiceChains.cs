@@ -37,7 +37,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         var cluster = AddBalancing(definitions, "svc-" + id, rule, rule.Backends);
         if (cluster is not null)
         {
-            elements.Add(("services", $"{rule.ClusterAddress} . {protocol} . {rule.Port} : goto {cluster}"));
+            elements.Add(("services", $"{rule.ClusterAddress.ForNft()} . {protocol} . {rule.Port} : goto {cluster}"));
         }
 
         if (rule.ExternalAddresses.Count > 0 || rule.NodePort > 0)
@@ -45,7 +45,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
             AddOutside(definitions, elements, id, rule, cluster, clusterCidr);
         }
 
-        elements.AddRange(rule.Backends.Concat(rule.ExternalBackends).Select(b => b.Address).Distinct().Select(a => ("hairpin", $"{a} . {a}")));
+        elements.AddRange(rule.Backends.Concat(rule.ExternalBackends).Select(b => b.Address).Distinct().Select(a => ("hairpin", $"{a.ForNft()} . {a.ForNft()}")));
         return new ServiceChains(definitions, elements);
     }
 
@@ -56,7 +56,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         if (rule.Backends.Count + rule.ExternalBackends.Count == 0)
         {
             // Refused at once; a node port is refused by the kernel itself, as nobody listens there.
-            elements.AddRange(rule.ExternalAddresses.Select(a => ("refused", $"{a} . {protocol} . {rule.Port}")));
+            elements.AddRange(rule.ExternalAddresses.Select(a => ("refused", $"{a.ForNft()} . {protocol} . {rule.Port}")));
             return;
         }
 
@@ -73,11 +73,11 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         if (rule.SourceRanges is { } ranges && rule.LoadBalancerAddresses.Count > 0)
         {
             guarded = "lb-" + id;
-            definitions.Add(new(guarded, ranges.Count == 0 ? "drop\n" : $"{ip} saddr != {{ {string.Join(", ", ranges)} }} drop\ngoto {entry}\n"));
+            definitions.Add(new(guarded, ranges.Count == 0 ? "drop\n" : $"{ip} saddr != {{ {string.Join(", ", ranges.Select(r => r.ForNft()))} }} drop\ngoto {entry}\n"));
         }
 
         elements.AddRange(rule.ExternalAddresses.Select(a =>
-            ("services", $"{a} . {protocol} . {rule.Port} : goto {(rule.LoadBalancerAddresses.Contains(a) ? guarded : entry)}")));
+            ("services", $"{a.ForNft()} . {protocol} . {rule.Port} : goto {(rule.LoadBalancerAddresses.Contains(a) ? guarded : entry)}")));
 
         string Entry()
         {
@@ -90,7 +90,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
             // The policy is about clients outside: pods and the node itself reach every backend. Whoever comes from outside to a node without a backend has
             // come to the wrong one, and tries another when nothing answers.
             var inside = cluster is null ? ""
-                : $"{ip} saddr {clusterCidr} goto {cluster}\n"
+                : $"{ip} saddr {clusterCidr.ForNft()} goto {cluster}\n"
                 + $"fib saddr type local meta mark set meta mark or {MasqueradeMark}\n"
                 + $"fib saddr type local goto {cluster}\n";
             return inside + (target is null ? "drop\n" : $"goto {target}\n");
@@ -118,7 +118,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         {
             definitions.Add(new(chain, backends.Count == 1
                 ? $"meta l4proto {protocol} dnat {ip} to {backends[0]}\n"
-                : $"meta l4proto {protocol} dnat {ip} to numgen random mod {backends.Count} map {{ {string.Join(", ", backends.Select((b, i) => $"{i} : {b.Address} . {b.Port}"))} }}\n"));
+                : $"meta l4proto {protocol} dnat {ip} to numgen random mod {backends.Count} map {{ {string.Join(", ", backends.Select((b, i) => $"{i} : {b.Address.ForNft()} . {b.Port}"))} }}\n"));
             return chain;
         }
 

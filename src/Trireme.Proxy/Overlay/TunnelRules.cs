@@ -58,5 +58,5 @@ internal static class TunnelRules
 
     private static string FamilyOf(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork ? "ip" : "ip6";
 
-    private static string Elements(IEnumerable<IPAddress> addresses) => string.Join(", ", addresses.Distinct()) is { Length: > 0 } list ? $"elements = {{ {list} }};" : "";
+    private static string Elements(IEnumerable<IPAddress> addresses) => string.Join(", ", addresses.Distinct().Select(a => a.ForNft())) is { Length: > 0 } list ? $"elements = {{ {list} }};" : "";
 }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Trireme.Primitives;
 
 namespace Trireme.Proxy.Services;
@@ -18,7 +19,7 @@ public readonly record struct ServiceBackend(IPAddress Address, int Port) : ICom
 {
     public int CompareTo(ServiceBackend other) => Address.Number().CompareTo(other.Address.Number()) is var order and not 0 ? order : Port.CompareTo(other.Port);
 
-    public override string ToString() => new IPEndPoint(Address, Port).ToString();
+    public override string ToString() => Address.AddressFamily == AddressFamily.InterNetwork ? $"{Address}:{Port}" : $"[{Address.ForNft()}]:{Port}";
 }
 
 /// <summary>Everything that packet rules say about one port of one service in one family.</summary>

@@ -97,6 +97,21 @@ public sealed class DualStackTests : IDisposable
         await _node.RunWithinAsync(async () => Assert.False(await _host.HasRulesAsync(Cancelled)));
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(17)]
+    public void No_address_that_a_tenant_names_makes_the_kernel_refuse_the_rules(int backends)
+    {
+        var service = Web();
+        (service.Spec!.ClusterIPs![1], service.Spec.ExternalIPs) = ("fd00:96::5efe:1:7", ["2001:db8::5efe:1:7"]);
+        service.Spec.LoadBalancerSourceRanges = ["::ffff:0:1:0/112"];
+
+        Apply(Ruleset.Build(RulesOf(service, "TCP", [.. Enumerable.Range(1, backends).Select(i => $"fd00:201::5efe:1:{i}")]), s_pods, s_services, null).ToScript());
+
+        Assert.Contains("fd00:201::5efe:1:1", Listing(), StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Only_flows_to_a_backend_that_is_gone_are_forgotten()
     {

@@ -14,7 +14,8 @@ public sealed class DualStackTunnelTests
         {
             var node = net.Api.Peek<Node>(null, $"n{n}")!;
             net.Api.Remove<Node>(null, $"n{n}");
-            net.Api.Seed(new Node { Metadata = new() { Name = $"n{n}" }, Spec = new() { PodCIDR = $"{machine.Range}", PodCIDRs = [$"{machine.Range}", $"fd00:201:0:{n}::/64"] }, Status = node.Status });
+            var spec = new NodeSpec { PodCIDR = $"{machine.Range}", PodCIDRs = [$"{machine.Range}", $"fd00:201:0:{n}::/64"] };
+            net.Api.Seed(new Node { Metadata = new() { Name = $"n{n}" }, Spec = spec, Status = node.Status });
             machine.Node.Inside("sysctl", "-w net.ipv6.conf.all.forwarding=1").Succeeded();
             machine.Node.Ip($"addr add fd00:201:0:{n}::1/64 dev cni0 nodad");
             machine.Pod.Inside("ip", "-batch -", $"addr add fd00:201:0:{n}::5/64 dev eth0 nodad\nroute add default via fd00:201:0:{n}::1").Succeeded();

@@ -1,0 +1,15 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace Trireme.Proxy;
+
+/// <summary>Addresses as nft reads them.</summary>
+/// <remarks>.NET ends some of IPv6 with four decimal numbers (<c>2001:db8::5efe:1.2.3.4</c>). nft refuses the whole script then, and any tenant may name such an address.</remarks>
+internal static class NftText
+{
+    public static string ForNft(this IPAddress address) => address.ToString() is var text && address.AddressFamily == AddressFamily.InterNetworkV6 && text.Contains('.', StringComparison.Ordinal)
+        ? string.Join(':', address.GetAddressBytes().Chunk(2).Select(group => Convert.ToHexStringLower(group)))
+        : text;
+
+    public static string ForNft(this IPNetwork range) => $"{range.BaseAddress.ForNft()}/{range.PrefixLength}";
+}
