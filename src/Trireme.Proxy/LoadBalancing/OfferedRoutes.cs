@@ -13,7 +13,8 @@ internal static class OfferedRoutes
     /// <summary>A script for <c>nft</c> that refuses what no Service has translated: it would go back to the router that sent it, to and fro.</summary>
     public static string Script(IReadOnlyCollection<IPAddress> addresses)
     {
-        var rules = addresses.GroupBy(a => a.AddressFamily).Select(family => $"{(family.Key == AddressFamily.InterNetwork ? "ip" : "ip6")} daddr {{ {string.Join(", ", family)} }} goto refuse");
+        var rules = addresses.GroupBy(a => a.AddressFamily)
+            .Select(family => $"{(family.Key == AddressFamily.InterNetwork ? "ip" : "ip6")} daddr {{ {string.Join(", ", family.Select(a => a.ForNft()))} }} goto refuse");
         var anew = $"table inet {LoadBalancers.FilterTable} {{ }}\ndelete table inet {LoadBalancers.FilterTable}\n";
         return addresses.Count == 0 ? anew : anew + $$"""
             table inet {{LoadBalancers.FilterTable}} {
