@@ -131,9 +131,8 @@ public sealed class IngressTests : IAsyncLifetime
     {
         using var folder = new TempDirectory();
         await File.WriteAllTextAsync(folder["ports"], "kube-system/trireme-ingress/http-80 64999\nrubbish\n", Rig.Token);
-        var time = new HeldDelay();
+        var (time, echo) = (new HeldDelay(), await ServeAsync());
         var replica = _rig.Start("one", o => o with { StateFolder = folder.Path, ShutdownDelay = HeldDelay.Duration, ShutdownGrace = Eventually.Limit }, time);
-        var echo = await ServeAsync();
         var visitor = await _rig.VisitorAsync(Own, Front);
         var held = visitor.AskAsync("/?hold");
         await Eventually.HoldsAsync(() => !echo.Seen.IsEmpty, "the request is there");
