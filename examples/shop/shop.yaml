@@ -27,6 +27,8 @@ data:
                     with self.db, self.db.cursor() as cursor:
                         cursor.execute('create table if not exists orders (n int primary key); ' + statement, values)
                         return cursor.fetchone()[0]
+                except psycopg2.DataError:
+                    raise
                 except psycopg2.Error as error:
                     print(error, flush=True)
                     self.db = None

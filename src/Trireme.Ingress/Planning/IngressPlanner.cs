@@ -121,6 +121,12 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
             // Without hosts it is for those of the rules, and for all if they name none.
             var named = tls.Hosts is { Count: > 0 } ? tls.Hosts : [.. (ingress.Spec!.Rules ?? []).Select(r => r.Host ?? "").DefaultIfEmpty("")];
             var hosts = named.FindAll(host => MayUse(ingress, host));
+            if (ingress.Spec!.Rules is null or [])
+            {
+                // They are its default backend's, not a stranger's whose rules name no host.
+                hosts.ForEach(host => _hosts.TryAdd(host, []));
+            }
+
             if (string.IsNullOrEmpty(tls.SecretName))
             {
                 continue; // a wildcard's of another Ingress may serve it
@@ -152,9 +158,18 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
 
     private bool MayUse(IngressObject ingress, string host)
     {
-        if (host.Length == 0 || _owners.TryAdd(host, ingress) || _owners[host].Metadata is var owner && (owner.Namespace == ingress.Metadata.Namespace
-            || owner.Annotations?.GetValueOrDefault(SharedWith)?.Split(',', StringSplitOptions.TrimEntries).Any(n => n == "*" || n == ingress.Metadata.Namespace) == true))
+        if (host.Length == 0)
         {
+            return true;
+        }
+
+        // A name under an older wildcard would be served with that one's certificate.
+        var dot = host.IndexOf('.', StringComparison.Ordinal);
+        var owner = (_owners.GetValueOrDefault(host) ?? (dot < 0 ? null : _owners.GetValueOrDefault("*" + host[dot..])) ?? ingress).Metadata;
+        if (owner.Namespace == ingress.Metadata.Namespace
+            || owner.Annotations?.GetValueOrDefault(SharedWith)?.Split(',', StringSplitOptions.TrimEntries).Any(n => n == "*" || n == ingress.Metadata.Namespace) == true)
+        {
+            _owners.TryAdd(host, ingress);
             return true;
         }
 

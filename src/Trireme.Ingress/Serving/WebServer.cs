@@ -30,6 +30,9 @@ internal sealed class WebServer : IHttpApplication<HttpContext>
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Services.AddSingleton(loggers);
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => kestrel.AddServerHeader = false).ConfigureKestrel(configure);
+
+        // Strangers choose how many connections there are: each may have a sixteenth of Kestrel's megabyte unread.
+        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = 64 << 10);
         if (withHttp3)
         {
             builder.WebHost.UseQuic();

@@ -75,6 +75,9 @@ internal sealed class Buyer : IAsyncDisposable
             catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
             {
                 _failures.Enqueue(e.GetBaseException().Message);
+
+                // As a person would.
+                await Task.Delay(TimeSpan.FromSeconds(1), _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
