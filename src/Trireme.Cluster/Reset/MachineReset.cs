@@ -302,7 +302,8 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
 
     private async Task UnmountAsync(CancellationToken cancellationToken)
     {
-        foreach (var mount in MountPoints.Below(directory.Root).Concat(MountPoints.Below(directory.ContainerdState)).Where(m => m != directory.Root))
+        var root = MountPoints.RealPath(directory.Root);
+        foreach (var mount in MountPoints.Below(root).Concat(MountPoints.Below(MountPoints.RealPath(directory.ContainerdState))).Where(m => m != root))
         {
             await RunAsync(["umount", "--lazy", mount], cancellationToken);
         }

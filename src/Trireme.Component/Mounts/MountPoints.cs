@@ -5,6 +5,19 @@ public static class MountPoints
 {
     public static bool IsMountPoint(string path) => Read().Contains(path);
 
+    /// <summary>An absolute path without links, as the kernel's list has it. What does not exist of it stays as it is.</summary>
+    /// <exception cref="IOException">Links lead in a circle.</exception>
+    public static string RealPath(string path)
+    {
+        if (Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(path)) is not { } parent)
+        {
+            return path;
+        }
+
+        var own = new FileInfo(Path.Combine(RealPath(parent), Path.GetFileName(Path.TrimEndingDirectorySeparator(path))));
+        return own.LinkTarget is null ? own.FullName : RealPath(own.ResolveLinkTarget(returnFinalTarget: true)!.FullName);
+    }
+
     /// <summary>Mount points at or below a directory, deepest first.</summary>
     public static IReadOnlyList<string> Below(string directory) =>
         [.. Read().Where(p => p == directory || p.StartsWith(directory + "/", StringComparison.Ordinal)).OrderByDescending(p => p.Length)];
@@ -13,7 +26,7 @@ public static class MountPoints
     /// <exception cref="IOException">Something is mounted at or below it; nothing was removed.</exception>
     public static void DeleteDirectory(string path)
     {
-        if (Below(path) is [var mounted, ..])
+        if (Below(Path.Combine(RealPath(Path.GetDirectoryName(path)!), Path.GetFileName(path))) is [var mounted, ..])
         {
             throw new IOException($"{mounted} is still mounted: end what uses it and run 'umount {mounted}'");
         }

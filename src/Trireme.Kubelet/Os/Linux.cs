@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using System.Text;
 
 namespace Trireme.Kubelet.Os;
 
@@ -92,16 +91,6 @@ internal static partial class Linux
         return StatxNative(CurrentDirectory, path, 0, groupOnly, ref MemoryMarshal.GetReference(result)) == 0 ? BitConverter.ToUInt32(result[groupOffset..]) : null;
     }
 
-    /// <summary>The path without links, as the kernel's own list of mounts has it.</summary>
-    /// <exception cref="IOException">There is no such path.</exception>
-    public static string RealPath(string path)
-    {
-        const int longest = 4096;
-        Span<byte> resolved = stackalloc byte[longest];
-        Check(RealpathNative(path, ref MemoryMarshal.GetReference(resolved)) == 0 ? -1 : 0, $"realpath {path}");
-        return Encoding.UTF8.GetString(resolved[..resolved.IndexOf((byte)0)]);
-    }
-
     /// <summary>Size and free space of the file system on which a path lies.</summary>
     public static (long TotalBytes, long AvailableBytes) DiskSpace(string path)
     {
@@ -152,9 +141,6 @@ internal static partial class Linux
 
     [LibraryImport(Libc, EntryPoint = "statvfs", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int StatvfsNative(string path, ref long result);
-
-    [LibraryImport(Libc, EntryPoint = "realpath", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial nint RealpathNative(string path, ref byte resolved);
 
     [LibraryImport(Libc, EntryPoint = "rmdir", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int RmdirNative(string path);

@@ -34,6 +34,10 @@ internal static class TunnelRules
             {{ip}} saddr @peers {{ip}} daddr {{plan.Address}} accept
             drop
             }
+            chain prerouting {
+            type filter hook prerouting priority -300
+            udp dport {{Ports.Vxlan}} {{ip}} saddr @peers {{ip}} daddr {{plan.Address}} notrack
+            }
             chain input {
             type filter hook input priority -5
             udp dport {{Ports.Vxlan}} goto arrival

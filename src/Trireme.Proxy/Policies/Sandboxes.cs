@@ -33,7 +33,7 @@ internal sealed class Sandboxes(string folder, RunProgram run, Action changed, I
     private FileSystemWatcher? _watcher;
     private bool _complained;
 
-    /// <summary>Those that there are, the newest first; none when that cannot be told. From now on changes are told.</summary>
+    /// <summary>Those that there are, the newest first; those from before when that cannot be told. From now on changes are told.</summary>
     /// <param name="thorough">Whether the bridge is looked at also when the notes are the same as before.</param>
     /// <param name="cancellationToken">Stops.</param>
     public async Task<IReadOnlyList<Sandbox>> ReadAsync(bool thorough, CancellationToken cancellationToken)
@@ -45,7 +45,12 @@ internal sealed class Sandboxes(string folder, RunProgram run, Action changed, I
         if (thorough || _notes.Count != before.Count || !_notes.Keys.All(before.ContainsKey))
         {
             // 7: veth90c437e5@if2: <BROADCAST,...
-            var (_, links) = await run("ip", ["-o", "link", "show", "master", CniConfig.Bridge], null, cancellationToken);
+            var (complaint, links) = await run("ip", ["-o", "link", "show", "master", CniConfig.Bridge], null, cancellationToken);
+            if (complaint is not null)
+            {
+                return _present;
+            }
+
             var ports = links.Split('\n').Select(line => line.Split(':', '@') is [_, var name, ..] ? name.Trim() : "").ToHashSet(StringComparer.Ordinal);
             _present = [.. _notes.SelectMany(n => n.Value.Where(s => ports.Contains(s.Port)).Select(s => (s, File.GetLastWriteTimeUtc(n.Key)))).OrderByDescending(n => n.Item2).Select(n => n.s)];
         }

@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Pods;
@@ -103,7 +104,7 @@ internal sealed class ConnectionResetter(
 
         _suspects = suspects;
         var due = suspects.Where(s => WaitOf(s.Value) <= TimeSpan.Zero).OrderBy(s => s.Value.KnockedAt ?? long.MinValue).Take(MaxKnocks).ToList();
-        var knocks = await Task.WhenAll(due.Select(s => host.KnockAsync(s.Key.Backend, cancellationToken)));
+        var knocks = await Task.WhenAll(due.Select(s => host.KnockAsync(DoorOf(s.Key.Service, s.Key.Backend, s.Value), cancellationToken)));
         var lost = new List<TcpFlow>();
         foreach (var ((key, suspect), knock) in due.Zip(knocks))
         {
@@ -151,6 +152,13 @@ internal sealed class ConnectionResetter(
         Knock.Refused => suspect.Standing == Standing.Left && time.GetElapsedTime(suspect.RefusesSince!.Value) >= DrainTime,
         _ => suspect.Standing == Standing.Left && !options.ClusterCidr.Contains(backend.Address),
     };
+
+    /// <summary>Of a silent node the machine is asked: a network policy may keep us from a pod that is well.</summary>
+    private IPEndPoint DoorOf(string service, IPEndPoint backend, Suspect suspect) => suspect.Standing == Standing.OnSilentNode
+        && slices.Of(service).SelectMany(s => s.Endpoints ?? []).FirstOrDefault(e => e.Addresses?.Contains($"{backend.Address}") == true)?.NodeName is { } name
+        && AddressRules.TryParse(nodes.Indexer.Get(null, name)?.Status?.Addresses?.Find(a => a.Type == "InternalIP")?.Address, out var machine)
+            ? new IPEndPoint(machine, Ports.Kubelet)
+            : backend;
 
     private TimeSpan WaitOf(Suspect suspect) => suspect.KnockedAt is { } knocked ? s_sparedPeriod - time.GetElapsedTime(knocked) : Grace - time.GetElapsedTime(suspect.Since);
 

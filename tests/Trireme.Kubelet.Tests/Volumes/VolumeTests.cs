@@ -1,6 +1,7 @@
 using System.Text;
 using CsCheck;
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Volumes;
 using Trireme.TestKit;
@@ -82,8 +83,8 @@ public sealed class VolumeTests : IDisposable
         Directory.CreateDirectory(_directory["real"]);
         Directory.CreateSymbolicLink(_directory["link"], _directory["real"]);
 
-        Assert.Equal(Linux.RealPath(_directory["real"]), Linux.RealPath(_directory["link"]));
-        Assert.Throws<IOException>(() => Linux.RealPath(_directory["none"]));
+        Assert.Equal(MountPoints.RealPath(_directory["real"]), MountPoints.RealPath(_directory["link"]));
+        Assert.Equal(Path.Combine(MountPoints.RealPath(_directory["real"]), "none"), MountPoints.RealPath(Path.Combine(_directory["link"], "none")));
     }
 
     [Fact]

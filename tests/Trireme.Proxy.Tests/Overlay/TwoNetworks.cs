@@ -104,8 +104,16 @@ internal sealed class TwoNetworks : IAsyncDisposable
             return Keeper = new OverlayKeeper(options, _all.Api, WireGuard, TimeSpan.FromMilliseconds(300), TimeProvider.System, NullLogger.Instance) { MayEncrypt = _mayEncrypt };
         }
 
-        public Task RoundAsync(bool isCheck = false, bool hasApi = true) =>
-            Node.RunWithinAsync(async () => Assert.Null(await Keeper.RoundAsync(hasApi ? _all.Api.PeekAll<Node>() : null, isCheck, CancellationToken.None)));
+        /// <summary>Again when the API was too slow for it, as the proxy would.</summary>
+        public Task RoundAsync(bool isCheck = false, bool hasApi = true) => Node.RunWithinAsync(async () =>
+        {
+            string? complaint = null;
+            await Eventually.HoldsAsync(
+                async () => (complaint = await Keeper.RoundAsync(hasApi ? _all.Api.PeekAll<Node>() : null, isCheck, CancellationToken.None))
+                    ?.StartsWith("the other nodes were not told", StringComparison.Ordinal) != true,
+                "the API takes the node's word");
+            Assert.Null(complaint);
+        });
 
         /// <summary>Fails unless a packet of this size gets from this node's pod to the other's and back.</summary>
         public void Reach(int size = 100) => Pod.Inside("ping", $"-c 1 -i 0.2 -w 30 -M do -s {size - 28} 10.201.{3 - _number}.5").Succeeded();

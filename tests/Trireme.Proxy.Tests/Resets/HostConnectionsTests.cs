@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.Extensions.Time.Testing;
 using Trireme.Proxy.Resets;
 using Trireme.TestKit;
 using Trireme.TestKit.Network;
@@ -48,7 +49,7 @@ public sealed class HostConnectionsTests : IDisposable
 
         await _node.RunWithinAsync(async () =>
         {
-            var host = new HostConnections(TimeProvider.System);
+            var host = new HostConnections(new FakeTimeProvider());
             IReadOnlyList<TcpFlow> flows = [];
             await Eventually.HoldsAsync(async () => (flows = await host.ReadAsync(deadline.Token)).Count(f => f.IsEstablished) == 4, "the translated ones are known");
             Assert.Equal((Knock.Accepted, Knock.Refused), (await host.KnockAsync(flows[0].Backend, deadline.Token), await host.KnockAsync(IPEndPoint.Parse("10.99.1.2:1"), deadline.Token)));

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Storage.V1;
 using Trireme.Api.Volumes;
@@ -58,5 +59,6 @@ internal sealed class Attachments(string nodeName, Publications publications, IA
     }
 
     private static bool Lists(Node? node, CsiVolumeId id) =>
-        node?.Status is { VolumesInUse: { } used, VolumesAttached: { } attached } && used.Contains(id.UniqueName) && attached.Exists(v => v.Name == id.UniqueName);
+        node?.Status is { VolumesInUse: { } used, VolumesAttached: { } attached } && used.Contains(id.UniqueName) && attached.Exists(v => v.Name == id.UniqueName)
+        && node.Spec?.Taints?.Exists(t => t.Key == WellKnownTaints.OutOfService) != true; // its volumes are being taken away
 }

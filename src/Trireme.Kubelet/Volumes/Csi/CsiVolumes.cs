@@ -135,6 +135,13 @@ internal sealed class CsiVolumes(
             async stop =>
             {
                 await PublishAsync(publication, driver, stage, publish, stop);
+
+                // The pod would write to the node's own disk, and lose it with its end.
+                if (paths.Root != KubeletPaths.UsualRoot && !IsMounted(publication.Target) && MountPoints.IsMountPoint(Path.Combine(KubeletPaths.UsualRoot, publication.Target)))
+                {
+                    throw new VolumeException($"the driver has mounted the volume below the machine's {KubeletPaths.UsualRoot}: tell it that the kubelet's folder is {paths.Root}");
+                }
+
                 if (volume.NeedsGroup(driver, spec) && volume.Pod.Spec?.SecurityContext is { FsGroup: not null } security)
                 {
                     // On a thread of its own: the volume may hold millions of files, or its server may be dead.

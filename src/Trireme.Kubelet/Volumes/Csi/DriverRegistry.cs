@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.Logging;
+using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Volumes.Csi.Plugins;
 using Trireme.Kubelet.Volumes.Csi.V1;
@@ -203,7 +204,8 @@ internal sealed partial class DriverRegistry(KubeletPaths paths, TimeProvider ti
         }
 
         // Whoever has told a driver where the kubelet's folder really is has mounted it under that name.
-        var root = endpoint.StartsWith(paths.Root + "/", StringComparison.Ordinal) ? paths.Root : KubeletPaths.UsualRoot;
+        var told = endpoint.IndexOf("/plugins", StringComparison.Ordinal) is > 0 and var end ? endpoint[..end] : null;
+        var root = endpoint.StartsWith(paths.Root + "/", StringComparison.Ordinal) ? paths.Root : told is not null && MountPoints.RealPath(told) == paths.Root ? told : KubeletPaths.UsualRoot;
         var driver = new Driver(plugin.Name, new PluginSocket(endpoint.Length == 0 ? path : paths.Meant(endpoint), time), root);
         var info = await driver.CallAsync((d, o) => d.NodeGetInfoAsync(new Nothing(), o), cancellationToken, s_infoTimeout);
         if (info.NodeId.Length is 0 or > 256)
