@@ -206,7 +206,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         }
 
         // Those that a supervisor left behind when it was killed.
-        foreach (var name in MachineComponents.All.Reverse())
+        foreach (var name in MachineComponents.Order.Reverse())
         {
             if (ProcessLauncher.Recall(directory.PidFileOf(name)) is { } orphan)
             {

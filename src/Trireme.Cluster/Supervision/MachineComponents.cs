@@ -35,7 +35,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     private const int Important = -5;
 
     /// <summary>All names, in the order in which they are started; they are stopped in the reverse one.</summary>
-    public static IReadOnlyList<string> Order { get; } = [Containerd, Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, Proxy, Keepalived, Bird];
+    public static IReadOnlyList<string> Order { get; } = [Containerd, Etcd, ApiServer, ControllerManager, Scheduler, Kubelet, Proxy, Keepalived, Bird, Ingress];
 
     /// <summary>Names of those that a machine of this configuration runs in the end.</summary>
     public static IReadOnlyList<string> Of(MachineConfig config) => [.. Order.Where(name => name switch
@@ -43,15 +43,12 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         Etcd => config.HoldsStore,
         ApiServer or ControllerManager or Scheduler => config.IsServer,
         Keepalived => config.SpeaksVrrp,
-        Bird => false, // never written down, where an earlier version would stumble over it
+        Bird or Ingress => false, // never written down, where an earlier version would stumble over it
         _ => config.IsNode,
     })];
 
-    /// <summary>Those and the ingress. It runs beside the scheduler and is never named in <c>config.yaml</c>: an upgraded server gets it by itself, and an earlier version can read the file.</summary>
-    public static IReadOnlyList<string> All { get; } = [.. Order, Ingress];
-
-    /// <summary>Names of those that are to run by now. BIRD comes with the proxy, and comes and goes with its setting.</summary>
-    public static IReadOnlyList<string> Due(MachineConfig config) => [.. All.Where(name => name switch
+    /// <summary>Names of those that are to run by now. BIRD comes with the proxy and the ingress with the scheduler, and each comes and goes with its setting.</summary>
+    public static IReadOnlyList<string> Due(MachineConfig config) => [.. Order.Where(name => name switch
     {
         Bird => config.SpeaksBgp && config.Components.Contains(Proxy),
         Ingress => config.ServesIngress && config.Components.Contains(Scheduler),

@@ -19,7 +19,7 @@ public sealed record SupervisorOptions(MachineDirectory Directory);
 /// and when it dies nothing else does: its successor finds the components running and watches over them again.
 /// </summary>
 /// <remarks>
-/// On SIGTERM it stops every component in reverse order of <see cref="MachineComponents.All"/>. The control socket (<see cref="SupervisorRequest"/>)
+/// On SIGTERM it stops every component in reverse order of <see cref="MachineComponents.Order"/>. The control socket (<see cref="SupervisorRequest"/>)
 /// is open from its first moment.
 /// </remarks>
 public sealed partial class SupervisorHost : IUpgradedSupervisor

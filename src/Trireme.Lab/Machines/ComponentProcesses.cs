@@ -23,7 +23,7 @@ public sealed record ComponentState(string Name, string State, int? ProcessId);
 public static class ComponentProcesses
 {
     /// <summary>Every component a machine may have, the supervisor first.</summary>
-    public static IReadOnlyList<string> Names { get; } = ["supervisor", .. MachineComponents.All];
+    public static IReadOnlyList<string> Names { get; } = ["supervisor", .. MachineComponents.Order];
 
     /// <summary>Name of a signal as <c>kill</c> takes it.</summary>
     internal static string NameOf(ComponentSignal signal) => signal switch
