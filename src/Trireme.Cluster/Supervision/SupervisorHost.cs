@@ -415,7 +415,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     }
 
     private IEnumerable<ComponentUnit> Units() =>
-        MachineComponents.All.Intersect([MachineComponents.Bird, .. MachineComponents.Due(_config)]).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
+        MachineComponents.Order.Intersect([MachineComponents.Bird, .. MachineComponents.Due(_config)]).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
 
     private async Task RotateLogsAsync(CancellationToken cancellationToken)
     {
