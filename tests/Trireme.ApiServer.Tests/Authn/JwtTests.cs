@@ -121,7 +121,10 @@ public sealed class JwtTests : IAsyncDisposable
     private ServiceAccountKeys NewKeys()
     {
         using var key = RSA.Create(2048);
-        File.WriteAllText(_directory["key"], key.ExportPkcs8PrivateKeyPem());
-        return new ServiceAccountKeys([], _directory["key"], TimeProvider.System, NullLogger.Instance);
+
+        // A file of its own: keys follow theirs, and earlier ones would become these.
+        var file = _directory[Path.GetRandomFileName()];
+        File.WriteAllText(file, key.ExportPkcs8PrivateKeyPem());
+        return new ServiceAccountKeys([], file, TimeProvider.System, NullLogger.Instance);
     }
 }
