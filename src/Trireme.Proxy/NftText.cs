@@ -11,5 +11,8 @@ internal static class NftText
         ? string.Join(':', address.GetAddressBytes().Chunk(2).Select(group => Convert.ToHexStringLower(group)))
         : text;
 
+    /// <summary>The header in which addresses of a family stand.</summary>
+    public static string ForNft(this AddressFamily family) => family == AddressFamily.InterNetwork ? "ip" : "ip6";
+
     public static string ForNft(this IPNetwork range) => $"{range.BaseAddress.ForNft()}/{range.PrefixLength}";
 }

@@ -252,9 +252,7 @@ public sealed class Proxier(
                 return null;
             }
 
-            Directory.CreateDirectory(folder);
-            File.WriteAllBytes(path + ".new", content);
-            File.Move(path + ".new", path, overwrite: true);
+            StateFile.Write(path, content);
             return null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using Trireme.Proxy.Nftables;
 using Trireme.Proxy.PodNetwork;
 
@@ -53,15 +54,9 @@ internal sealed class SavedState(string? folder, IHostTools host)
 
         try
         {
-            Directory.CreateDirectory(folder);
             var batch = NodeRoutes.ToBatch(routes);
-            foreach (var (name, text) in new[] { (Rules, rules().ToScript()), (Routes, batch) })
-            {
-                var path = Path.Combine(folder, name);
-                File.WriteAllText(path + ".new", text);
-                File.Move(path + ".new", path, overwrite: true);
-            }
-
+            StateFile.Write(Path.Combine(folder, Rules), Encoding.UTF8.GetBytes(rules().ToScript()));
+            StateFile.Write(Path.Combine(folder, Routes), Encoding.UTF8.GetBytes(batch));
             _savedRoutes = batch;
             return null;
         }

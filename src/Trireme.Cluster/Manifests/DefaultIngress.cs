@@ -1,6 +1,4 @@
-using System.Text;
 using Trireme.Api;
-using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Models.Networking.V1;
 using Trireme.Client;
@@ -10,42 +8,25 @@ namespace Trireme.Cluster.Manifests;
 /// <summary>The IngressClass <c>trireme</c>, whose Ingresses the servers serve.</summary>
 internal static class DefaultIngress
 {
-    /// <summary>On the ConfigMap with the cluster's settings: the class was made once. From then on it is the users' to change, or to delete.</summary>
-    private const string Made = "trireme.dev/ingress-class";
-
     /// <summary>Makes the class if this cluster has never had it. It is no default where there is another, or where Ingresses without a class are.</summary>
     /// <param name="client">May do everything.</param>
     /// <param name="settings">The ConfigMap with the cluster's settings.</param>
     /// <param name="cancellationToken">Ends the work.</param>
     /// <exception cref="ApiException">Not found: the cluster is still being set up.</exception>
-    public static async Task EnsureAsync(IApiClient client, NamespacedName settings, CancellationToken cancellationToken)
-    {
-        var map = await client.GetAsync<ConfigMap>(settings.Namespace, settings.Name, cancellationToken);
-        if (map.Metadata.Annotations?.ContainsKey(Made) == true)
-        {
-            return;
-        }
+    public static Task EnsureAsync(IApiClient client, NamespacedName settings, CancellationToken cancellationToken) =>
+        MadeOnce.EnsureAsync(client, settings, "trireme.dev/ingress-class", () => MakeAsync(client, cancellationToken), cancellationToken);
 
+    private static async Task<IngressClass> MakeAsync(IApiClient client, CancellationToken cancellationToken)
+    {
         // Ingresses without a class are served by somebody: as the default we would serve them too, and write their status.
         var classes = await client.ListAsync<IngressClass>(null, null, cancellationToken);
         var ingresses = await client.ListAsync<Ingress>(null, null, cancellationToken);
         var hasDefault = classes.Items.Exists(c => c.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.IsDefaultIngressClass) == "true")
             || ingresses.Items.Exists(i => i.Spec?.IngressClassName is null && i.Metadata.Annotations?.ContainsKey(WellKnownAnnotations.IngressClass) != true);
-        var made = new IngressClass
+        return new IngressClass
         {
             Metadata = new ObjectMeta { Name = "trireme", Annotations = new() { [WellKnownAnnotations.IsDefaultIngressClass] = hasDefault ? "false" : "true" } },
             Spec = new IngressClassSpec { Controller = ClusterDefaults.IngressController },
         };
-        try
-        {
-            await client.CreateAsync(made, cancellationToken);
-        }
-        catch (ApiException e) when (e.IsAlreadyExists)
-        {
-            // By another server, or by somebody else: then it is his.
-        }
-
-        var mark = Encoding.UTF8.GetBytes($$$"""{"metadata":{"annotations":{"{{{Made}}}":"made"} } }""");
-        await client.PatchAsync<ConfigMap>(settings.Namespace, settings.Name, Patch.Merge(mark), null, cancellationToken);
     }
 }

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using Trireme.Api.Balancers;
 
 namespace Trireme.Proxy.LoadBalancing;
@@ -14,7 +13,7 @@ internal static class OfferedRoutes
     public static string Script(IReadOnlyCollection<IPAddress> addresses)
     {
         var rules = addresses.GroupBy(a => a.AddressFamily)
-            .Select(family => $"{(family.Key == AddressFamily.InterNetwork ? "ip" : "ip6")} daddr {{ {string.Join(", ", family.Select(a => a.ForNft()))} }} goto refuse");
+            .Select(family => $"{family.Key.ForNft()} daddr {{ {string.Join(", ", family.Select(a => a.ForNft()))} }} goto refuse");
         var anew = $"table inet {LoadBalancers.FilterTable} {{ }}\ndelete table inet {LoadBalancers.FilterTable}\n";
         return addresses.Count == 0 ? anew : anew + $$"""
             table inet {{LoadBalancers.FilterTable}} {

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Text;
 using Trireme.Api.Validation;
 
 namespace Trireme.Proxy.LoadBalancing;
@@ -41,9 +42,8 @@ internal sealed class SavedOffers(string? folder, TimeProvider time)
     {
         if (folder is not null)
         {
-            var path = Path.Combine(Directory.CreateDirectory(folder).FullName, name);
-            File.WriteAllLines(path + ".new", lines.Select(l => string.Create(CultureInfo.InvariantCulture, $"{l.Address} {l.Number} {l.Flag}")));
-            File.Move(path + ".new", path, overwrite: true);
+            var text = string.Concat(lines.Select(l => string.Create(CultureInfo.InvariantCulture, $"{l.Address} {l.Number} {l.Flag}\n")));
+            StateFile.Write(Path.Combine(folder, name), Encoding.UTF8.GetBytes(text));
         }
     }
 }

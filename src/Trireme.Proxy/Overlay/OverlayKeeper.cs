@@ -230,14 +230,7 @@ public sealed class OverlayKeeper
         {
             if (_file is not null && text != _saved)
             {
-                Directory.CreateDirectory(Path.GetDirectoryName(_file)!);
-                using (var file = File.Create(_file + ".new"))
-                {
-                    file.Write(Encoding.UTF8.GetBytes(text));
-                    file.Flush(flushToDisk: true);
-                }
-
-                File.Move(_file + ".new", _file, overwrite: true);
+                StateFile.Write(_file, Encoding.UTF8.GetBytes(text), durable: true);
                 _saved = text;
             }
 

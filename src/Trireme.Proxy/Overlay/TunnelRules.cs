@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Proxy.PodNetwork;
 
@@ -60,7 +59,7 @@ internal static class TunnelRules
             """;
     }
 
-    private static string FamilyOf(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork ? "ip" : "ip6";
+    private static string FamilyOf(IPAddress address) => address.AddressFamily.ForNft();
 
     private static string Elements(IEnumerable<IPAddress> addresses) => string.Join(", ", addresses.Distinct().Select(a => a.ForNft())) is { Length: > 0 } list ? $"elements = {{ {list} }};" : "";
 }

@@ -67,13 +67,7 @@ internal sealed class SavedPlan(string? folder)
             else
             {
                 // A file that a power cut has left empty would leave the pods open.
-                using (var file = File.Create(_path + ".new"))
-                {
-                    file.Write(content);
-                    file.Flush(flushToDisk: true);
-                }
-
-                File.Move(_path + ".new", _path, overwrite: true);
+                StateFile.Write(_path, content, durable: true);
             }
 
             _saved = content;

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Primitives;
 
@@ -29,7 +28,7 @@ public static class NodeLocalDns
     public static string Script(AddressRanges pods, IPNetwork services)
     {
         var address = ClusterDefaults.NodeLocalDnsFor(services);
-        var ip = address.AddressFamily == AddressFamily.InterNetwork ? "ip" : "ip6";
+        var ip = address.AddressFamily.ForNft();
         return $$"""
             table {{ip}} {{Table}}
             delete table {{ip}} {{Table}}
