@@ -7,6 +7,7 @@ using Trireme.TestKit.Containerd;
 namespace Trireme.EndToEnd;
 
 /// <summary>docs/ip-families.md: a pod on one machine, and all ways to it from a pod on another and from outside.</summary>
+[Collection<OwnLabs>]
 public class IpFamilyTests
 {
     private const string Image = "localhost/families:1";

@@ -37,7 +37,7 @@ public sealed class LabFixture : IAsyncLifetime, INotifyTestLifecycleAsync
     /// <summary>A test that fails may leave the lab in pieces. Its logs are kept in <c>artifacts/failures</c>, and the next test gets a new one: one fault is one failure.</summary>
     public async ValueTask OnTestFinishedAsync(IXunitTest test)
     {
-        if (TestContext.Current.TestState!.Result != TestResult.Failed)
+        if (TestContext.Current.TestState!.Result != TestResult.Failed || test.TestCase.TestCollection.CollectionDefinition == typeof(OwnLabs))
         {
             return;
         }

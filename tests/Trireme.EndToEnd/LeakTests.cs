@@ -3,6 +3,7 @@ using System.Diagnostics;
 namespace Trireme.EndToEnd;
 
 /// <summary>No packet for a lab's ranges leaves the host, whatever is asked for.</summary>
+[Collection<Alone>]
 public class LeakTests(LabFixture lab)
 {
     [Fact]

@@ -4,6 +4,7 @@ using Trireme.EndToEnd.Traffic;
 namespace Trireme.EndToEnd;
 
 /// <summary>Clusters whose objects come from, or stay in, another store than a new one of Trireme's.</summary>
+[Collection<OwnLabs>]
 public class OtherStoreTests
 {
     [Fact]

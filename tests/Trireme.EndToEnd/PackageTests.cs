@@ -1,6 +1,7 @@
 namespace Trireme.EndToEnd;
 
 /// <summary>The Debian package holds a program that runs, and does not leave a machine of a cluster without it.</summary>
+[Collection<OwnLabs>]
 public class PackageTests
 {
     [Fact]

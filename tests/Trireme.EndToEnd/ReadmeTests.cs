@@ -3,12 +3,12 @@ using System.Text.RegularExpressions;
 namespace Trireme.EndToEnd;
 
 /// <summary>Every line of the README's tour does what it says.</summary>
-public partial class ReadmeTests(LabFixture lab)
+[Collection<OwnLabs>]
+public partial class ReadmeTests
 {
     [Fact]
     public async Task The_tour_of_the_README_runs_from_its_first_to_its_last_line()
     {
-        _ = lab;
         var readme = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "README.md"), TestContext.Current.CancellationToken);
         var tour = Tour().Match(readme).Groups[1].Value.Trim();
         Assert.True(tour.Split('\n').Length > 10, "the tour was not found");

@@ -3,6 +3,7 @@ using System.Text.RegularExpressions;
 namespace Trireme.EndToEnd;
 
 /// <summary>The virtual address and a load balancer's by BGP. The witness's machine is the router, and the clients' too.</summary>
+[Collection<OwnLabs>]
 public class RoutingTests
 {
     private const string Router = "witness-1";

@@ -6,6 +6,7 @@ using System.Text.RegularExpressions;
 namespace Trireme.EndToEnd;
 
 /// <summary>The steps of docs/operations.md that no other scenario takes.</summary>
+[Collection<OwnLabs>]
 public class RunbookTests
 {
     private const string Server = "server-1";

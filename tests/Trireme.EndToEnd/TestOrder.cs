@@ -4,7 +4,7 @@ using Trireme.EndToEnd;
 using Xunit.Sdk;
 using Xunit.v3;
 
-[assembly: TestCollectionOrderer<TestOrder>]
+[assembly: TestClassOrderer<TestOrder>]
 [assembly: TestMethodOrderer<TestOrder>]
 
 namespace Trireme.EndToEnd;
@@ -13,10 +13,11 @@ namespace Trireme.EndToEnd;
 /// The tests share a lab, and each meets what those before have done to it. So that a failure can be had again, their order is the same on every machine: by name, or shuffled by
 /// the word in <c>TRIREME_TEST_ORDER</c>. Every order has to pass.
 /// </summary>
-public sealed class TestOrder : ITestCollectionOrderer, ITestMethodOrderer
+public sealed class TestOrder : ITestClassOrderer, ITestMethodOrderer
 {
-    IReadOnlyCollection<T> ITestCollectionOrderer.OrderTestCollections<T>(IReadOnlyCollection<T> testCollections) =>
-        [.. testCollections.OrderBy(c => Rank(c.TestCollectionDisplayName.Split(" (")[0]), StringComparer.Ordinal)];
+    public IReadOnlyCollection<T?> OrderTestClasses<T>(IReadOnlyCollection<T?> testClasses)
+        where T : notnull, ITestClass =>
+        [.. testClasses.OrderBy(c => Rank(c?.TestClassName ?? ""), StringComparer.Ordinal)];
 
     public IReadOnlyCollection<T?> OrderTestMethods<T>(IReadOnlyCollection<T?> testMethods)
         where T : notnull, ITestMethod =>

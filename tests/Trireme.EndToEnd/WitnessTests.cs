@@ -4,6 +4,7 @@ using Trireme.EndToEnd.Traffic;
 namespace Trireme.EndToEnd;
 
 /// <summary>Two servers and a machine that only has a vote: either server may be lost, and the third holds nothing that is worth stealing.</summary>
+[Collection<OwnLabs>]
 public class WitnessTests
 {
     [Fact]

@@ -11,6 +11,12 @@ namespace Trireme.Chaos.Evidence;
 /// <param name="Notes">What was chosen or noticed on the way: "lost 30 % of packets".</param>
 public sealed record Episode(string Fault, IReadOnlyList<string> Machines, Harm Harm, double Began, double Ended, double? Whole, double BoundSeconds, IReadOnlyList<string> Notes);
 
+/// <summary>A fault that did not come about.</summary>
+/// <param name="Fault">Its name.</param>
+/// <param name="Began">When it was tried, in seconds of the <see cref="RunClock"/>.</param>
+/// <param name="Why">For people.</param>
+public sealed record MissedFault(string Fault, double Began, string Why);
+
 /// <summary>What a fault does by its nature, and no cluster can be blamed for.</summary>
 [Flags]
 public enum Harm

@@ -15,6 +15,9 @@ public sealed record Findings(IReadOnlyList<Invariant> Invariants, IReadOnlyList
 /// <param name="Unchecked">Why it could not be checked, or not to the end; null when it was.</param>
 public sealed record Invariant(string Name, string Promise, long Checked, IReadOnlyList<Violation> Violations, string? Unchecked = null)
 {
+    /// <summary>The name of the one whose violations are lost writes, each with the acknowledgement as its first line.</summary>
+    public const string NothingLost = "nothing-lost";
+
     /// <summary>What was never looked at has not held.</summary>
     public Verdict Verdict => Violations.Count > 0 ? Verdict.Broken : Unchecked is not null || Checked == 0 ? Verdict.Unchecked : Verdict.Held;
 }

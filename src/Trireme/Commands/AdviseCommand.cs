@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text.Json;
 using Spectre.Console;
 using Trireme.Audit.Advising;
-using Trireme.Chaos;
+using Trireme.Chaos.Reporting;
 using Trireme.Output;
 using Trireme.Primitives;
 
@@ -65,7 +65,8 @@ internal static class AdviseCommand
         var given = new Dictionary<Assumption, (double, string)>();
         if (parsed.GetValue(s_measured) is { } file)
         {
-            var gap = ConfigurationException.Reading(file, () => JsonSerializer.Deserialize(File.ReadAllText(file), DrillJson.Default.DrillReport))?.Faults?.Max(f => f?.WriteGapSeconds);
+            var gap = ConfigurationException.Reading(file, () => JsonSerializer.Deserialize(File.ReadAllText(file), ReportJson.Default.RunReport))
+                ?.Faults?.Where(f => f is { Missed: null, BeyondTolerance: false }).Max(f => f?.WriteGapSeconds);
             given[Assumption.FailoverSeconds] = (gap ?? throw new ConfigurationException($"{file} is not what 'trireme chaos run -o json' prints"), "measured");
         }
 

@@ -5,6 +5,7 @@ using System.Text.RegularExpressions;
 namespace Trireme.EndToEnd.Attacks;
 
 /// <summary>A tenant with the right to edit one namespace wants to stop the others, by what he stores, runs and asks for. He stops himself at most.</summary>
+[Collection<Alone>]
 public class GreedyTenantTests(LabFixture lab)
 {
     [Fact]

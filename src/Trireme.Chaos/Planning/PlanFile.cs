@@ -1,0 +1,112 @@
+using System.Globalization;
+using System.Text.Json;
+using Trireme.Api.Documents;
+using Trireme.Chaos.Faults;
+using Trireme.Primitives;
+
+namespace Trireme.Chaos.Planning;
+
+/// <summary>A plan as YAML or JSON; docs/chaos.md has the fields. What is written reads back the same.</summary>
+public static class PlanFile
+{
+    private static readonly TimeSpan s_longest = TimeSpan.FromDays(7);
+
+    /// <summary>How an aim or a spread is spelt.</summary>
+    public static string Word<T>(T value)
+        where T : struct, Enum => JsonNamingPolicy.KebabCaseLower.ConvertName(value.ToString());
+
+    /// <summary>A duration of a plan, as Go writes them; null for anything else, and for more than a week.</summary>
+    public static TimeSpan? DurationOf(string? text) => text is not null && GoDuration.TryParse(text, out var span) && span >= TimeSpan.Zero && span <= s_longest ? span : null;
+
+    /// <summary>The document of a plan.</summary>
+    public static ApiObject Write(Plan plan)
+    {
+        var file = new ApiObject { { "seed", plan.Seed } };
+        file.SetOrRemove("every", plan.Every > TimeSpan.Zero ? Seconds(plan.Every) : null);
+        file.SetOrRemove("for", plan.For is { } length ? Seconds(length) : null);
+        file.Set("faults", new ApiArray(plan.Steps.Select(Write)));
+        return file;
+    }
+
+    /// <param name="path">The file.</param>
+    /// <param name="named">Finds a fault, or throws.</param>
+    /// <param name="seed">In place of the file's.</param>
+    /// <exception cref="ConfigurationException">It is no plan; the message names the field.</exception>
+    /// <exception cref="IOException">It cannot be read.</exception>
+    internal static Plan Read(string path, Func<string, Fault> named, int? seed)
+    {
+        try
+        {
+            var file = Fields(YamlDocuments.ParseValues(File.ReadAllText(path)) is [var only] ? only : null, "a plan", "seed", "every", "for", "faults");
+            var number = seed ?? Number(file, "seed") ?? 0;
+            var dice = new Random(number);
+            return new Plan(
+                Path.GetFileName(path), number, file.ContainsKey("faults") ? Steps(file, "faults", named, dice) : throw new FormatException("faults: Required value"),
+                Duration(file, "every") ?? TimeSpan.Zero, Duration(file, "for"));
+        }
+        catch (Exception e) when (e is FormatException or ApiDocumentException)
+        {
+            throw new ConfigurationException($"{path} is no plan: {e.Message}", e);
+        }
+    }
+
+    private static ApiNode Write(Step step)
+    {
+        var entry = new ApiObject { { "fault", step.Fault.Name } };
+        entry["machines"] = step.Machines.Count > 0 ? ApiArray.OfStrings(step.Machines) : null;
+        entry.SetOrRemove("aim", step.Machines.Count > 0 ? null : Word(step.Aim));
+        entry.SetOrRemove("spread", step.Machines.Count > 0 ? null : Word(step.Spread));
+        entry.SetOrRemove("hold", step.Fault.Lasts ? Seconds(step.Hold) : null);
+        entry.Set("seed", step.Seed);
+        entry["meanwhile"] = step.Meanwhile.Count > 0 ? new ApiArray(step.Meanwhile.Select(Write)) : null;
+        return entry;
+    }
+
+    private static string Seconds(TimeSpan span) => string.Create(CultureInfo.InvariantCulture, $"{span.TotalSeconds:0.###}s");
+
+    private static List<Step> Steps(ApiObject parent, string field, Func<string, Fault> named, Random dice) => [.. List(parent, field).Select(item =>
+    {
+        var entry = item.AsString() is { } name ? new ApiObject { { "fault", name } } : Fields(item, $"an entry of {field}", "fault", "aim", "spread", "machines", "hold", "seed", "meanwhile");
+        var fault = named(entry.GetString("fault") ?? throw new FormatException("fault: Required value"));
+        var step = new Step(fault, Number(entry, "seed") ?? dice.Next());
+        step = step with
+        {
+            Aim = Choice<Aim>(entry, "aim") ?? step.Aim,
+            Spread = Choice<Spread>(entry, "spread") ?? Spread.One,
+            Machines = [.. List(entry, "machines").Select(m => m.AsString() ?? throw new FormatException($"machines: Invalid value: {m}: must be a name")).Distinct()],
+            Hold = Duration(entry, "hold") ?? step.Hold,
+            Meanwhile = Steps(entry, "meanwhile", named, dice),
+        };
+        var mistake = step switch
+        {
+            { Machines.Count: > 0 } when entry.ContainsKey("aim") || entry.ContainsKey("spread") => "has machines, and so neither aim nor spread",
+            { Machines.Count: > 1, Fault.Widest: Spread.One } => "hits one machine at most",
+            _ when step.Spread > fault.Widest => $"has the spread {Word(fault.Widest)} at most",
+            _ when fault.IsBoundToAim && step.Aim != fault.Aim => $"has the aim {Word(fault.Aim)} only",
+            _ when !fault.Lasts && (entry.ContainsKey("hold") || step.Meanwhile.Count > 0) => "is over at once, and has neither hold nor meanwhile",
+            _ => null,
+        };
+        return mistake is null ? step : throw new FormatException($"{fault.Name} {mistake}");
+    })];
+
+    private static ApiObject Fields(ApiNode? node, string what, params string[] known) => node switch
+    {
+        ApiObject fields when fields.Names.ToArray().Except(known).FirstOrDefault() is { } other => throw new FormatException($"unknown field \"{other}\": {what} has {string.Join(", ", known)}"),
+        ApiObject fields => fields,
+        _ => throw new FormatException($"{what} has the fields {string.Join(", ", known)}"),
+    };
+
+    private static ApiArray List(ApiObject parent, string field) => parent[field] is not { } value ? [] : value.AsArray() ?? throw Invalid(field, value, "must be a list");
+
+    private static int? Number(ApiObject parent, string field) => parent[field] is not { } value ? null : value.AsInt32() ?? throw Invalid(field, value, "must be a whole number");
+
+    private static TimeSpan? Duration(ApiObject parent, string field) =>
+        parent[field] is not { } value ? null : DurationOf(value.AsString()) ?? throw Invalid(field, value, "must be a duration such as 90s, of a week at most");
+
+    private static T? Choice<T>(ApiObject parent, string field)
+        where T : struct, Enum => parent[field] is not { } value ? null
+        : Enum.GetValues<T>().Where(v => Word(v) == value.AsString()).Cast<T?>().FirstOrDefault()
+            ?? throw new FormatException($"{field}: Unsupported value: {value}: supported values: {string.Join(", ", Enum.GetValues<T>().Select(Word))}");
+
+    private static FormatException Invalid(string field, ApiNode value, string why) => new($"{field}: Invalid value: {value}: {why}");
+}

@@ -1,0 +1,110 @@
+using Trireme.Api.Documents;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Chaos.Evidence;
+using Trireme.Chaos.Planning;
+using Trireme.Chaos.Reporting;
+using Trireme.Cluster;
+using Trireme.Primitives;
+
+namespace Trireme.Chaos.Running;
+
+/// <summary>Observers use a cluster, a plan breaks it, and the observers judge.</summary>
+/// <param name="subject">The cluster.</param>
+/// <param name="observersOf">Makes the observers.</param>
+/// <param name="time">Clock.</param>
+/// <param name="say">Takes lines of progress.</param>
+public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserver>> observersOf, TimeProvider time, Action<string> say)
+{
+    // Of the cluster at peace, to compare with.
+    private static readonly TimeSpan s_calm = TimeSpan.FromSeconds(2);
+
+    // For a cluster that has just been built, or left by another run.
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(15);
+
+    /// <summary>A name for a run's namespace that no other run has.</summary>
+    public static string NewNamespace() => "trireme-chaos-" + Random.Shared.GetHexString(6, lowercase: true);
+
+    /// <summary>Runs a plan, and leaves its report and histories in a folder.</summary>
+    /// <param name="plan">What is done.</param>
+    /// <param name="namespace">Is made for the run, and deleted after it.</param>
+    /// <param name="folder">Is made if it is not there.</param>
+    /// <param name="stop">Ends the run early. What is in force is taken back, and what was seen is judged.</param>
+    /// <exception cref="PhaseException">The cluster is not whole to begin with, or has not the machines of the plan; nothing was done.</exception>
+    public async Task<RunReport> RunAsync(Plan plan, string @namespace, string folder, CancellationToken stop)
+    {
+        var clock = new RunClock(time);
+        await subject.Client.ListAsync<Node>(null, new() { Limit = 1 }, stop); // status takes a refusal for a cluster without nodes
+        var start = await subject.StatusAsync(stop);
+        if (Named(plan.Steps).Except(Victims.MachinesOf(start)).FirstOrDefault() is { } unknown)
+        {
+            throw new PhaseException($"The plan names the machine {unknown}, and the cluster has {string.Join(", ", Victims.MachinesOf(start))}");
+        }
+
+        (var since, start, var lacking) = await new Wholeness(subject, start, clock).AwaitAsync([], s_patience, stop);
+        if (since is null)
+        {
+            throw new PhaseException($"The cluster is not whole, and one more fault might stop it: {lacking}");
+        }
+
+        Directory.CreateDirectory(folder);
+        await File.WriteAllTextAsync(Path.Combine(folder, "plan.yaml"), YamlDocuments.ToYaml(PlanFile.Write(plan)), stop);
+        await subject.Client.CreateAsync(new Namespace { Metadata = new() { Name = @namespace } }, stop);
+        IReadOnlyList<IObserver> observers = [];
+        try
+        {
+            observers = observersOf(new Stage(subject.Entrances, subject.Client, @namespace, clock, plan.Seed, folder));
+            say($"Plan {plan.Name} with seed {plan.Seed}: clients get ready in the namespace {@namespace}");
+            await Task.WhenAll(observers.Select(o => o.PrepareAsync(stop)));
+            var striker = new Striker(subject, new Wholeness(subject, start, clock), clock, say);
+            var span = await ObservedAsync(observers, () => striker.RunAsync(plan, start, stop), clock);
+            say("Checking what clients saw");
+            var findings = await Task.WhenAll(observers.Select(o => o.ConcludeAsync(striker.Episodes, CancellationToken.None)));
+            var report = RunReport.Of(
+                new(subject.Name, plan.Name, plan.Seed, clock.Began, span.From, span.To, striker.BrokenOff), striker.Episodes, striker.Missed, [.. findings, new([striker.Recovery], [])]);
+            await ReportFiles.WriteAsync(report, folder);
+            return report;
+        }
+        finally
+        {
+            foreach (var observer in observers)
+            {
+                await TidyAsync(() => observer.DisposeAsync().AsTask());
+            }
+
+            await TidyAsync(() => subject.Client.DeleteAsync<Namespace>(null, @namespace, null, CancellationToken.None));
+        }
+
+        async Task TidyAsync(Func<Task> tidy)
+        {
+            try
+            {
+                await tidy();
+            }
+            catch (Exception e) when (ExpectedFailure.Is(e))
+            {
+                say($"Something of this run stays in the cluster ({e.Message}): 'kubectl delete namespace {@namespace}' removes it");
+            }
+        }
+    }
+
+    private static IEnumerable<string> Named(IEnumerable<Step> steps) => steps.SelectMany(step => step.Machines.Concat(Named(step.Meanwhile)));
+
+    private async Task<(double From, double To)> ObservedAsync(IReadOnlyList<IObserver> observers, Func<Task> strike, RunClock clock)
+    {
+        using var end = new CancellationTokenSource();
+        var from = clock.Now;
+        var running = Task.WhenAll(observers.Select(o => Task.Run(() => o.RunAsync(end.Token))));
+        try
+        {
+            await Task.Delay(s_calm, time);
+            await strike();
+            await Task.Delay(s_calm, time);
+            return (from, clock.Now);
+        }
+        finally
+        {
+            await end.CancelAsync();
+            await running;
+        }
+    }
+}

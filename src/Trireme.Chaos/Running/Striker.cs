@@ -1,0 +1,142 @@
+using Trireme.Chaos.Evidence;
+using Trireme.Chaos.Faults;
+using Trireme.Chaos.Planning;
+using Trireme.Cluster.Reporting;
+using Trireme.Primitives;
+
+namespace Trireme.Chaos.Running;
+
+/// <summary>Takes the steps of a plan, each into a cluster that is whole, and stops at the first from which it does not recover.</summary>
+internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clock, Action<string> say)
+{
+    private readonly List<Episode> _episodes = [];
+    private readonly List<MissedFault> _missed = [];
+    private readonly List<Violation> _violations = [];
+
+    // What was not taken back leaves the cluster broken through no fault of its own.
+    private string? _stuck;
+
+    /// <summary>What has happened, in the order of its beginning.</summary>
+    public IReadOnlyList<Episode> Episodes => _episodes;
+
+    /// <summary>What did not come about.</summary>
+    public IReadOnlyList<MissedFault> Missed => _missed;
+
+    /// <summary>Why the run ended before its time, if it was not for the cluster's failure.</summary>
+    public string? BrokenOff { get; private set; }
+
+    /// <summary>Whether the cluster came back each time.</summary>
+    public Invariant Recovery => new("recovers-in-time", "After each fault the cluster is whole again within the bound that is stated for it.", _episodes.Count(e => e.Whole is not null), _violations);
+
+    /// <summary>Returns when the plan is through, or is told to stop; what is in force then has been taken back.</summary>
+    public async Task RunAsync(Plan plan, ClusterStatus status, CancellationToken stop)
+    {
+        var end = clock.Now + (plan.For?.TotalSeconds ?? double.PositiveInfinity);
+        var due = clock.Now;
+        try
+        {
+            foreach (var (index, step) in plan.Steps.Index().TakeWhile(_ => _violations.Count == 0 && _stuck is null && Math.Max(due, clock.Now) < end))
+            {
+                if (due > clock.Now)
+                {
+                    await UntilAsync(due, stop);
+                    status = await subject.StatusAsync(stop) is var fresh && !wholeness.Lacking(fresh).Any() ? fresh : status;
+                }
+
+                due = clock.Now + plan.Every.TotalSeconds;
+                status = await TakeAsync(step, status, plan.For is null ? $"[{index + 1}/{plan.Steps.Count}]" : $"[{TimeSpan.FromSeconds(Math.Max(end - clock.Now, 0)):hh\\:mm\\:ss} left]", stop);
+            }
+
+            await UntilAsync(plan.For is null || _violations.Count > 0 || _stuck is not null ? 0 : end, stop);
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            BrokenOff = "it was interrupted";
+        }
+
+        BrokenOff = _stuck ?? BrokenOff;
+    }
+
+    private Task UntilAsync(double time, CancellationToken stop) => Task.Delay(TimeSpan.FromSeconds(Math.Max(time - clock.Now, 0)), clock.Time, stop);
+
+    private async Task<ClusterStatus> TakeAsync(Step step, ClusterStatus before, string progress, CancellationToken stop)
+    {
+        var first = _episodes.Count;
+        await StrikeAsync(step, before, [], progress, stop);
+        var episodes = _episodes[first..];
+        if (_stuck is not null || episodes.Count == 0)
+        {
+            return before;
+        }
+
+        var bound = episodes.Max(e => e.BoundSeconds);
+        var (since, status, lacking) = await wholeness.AwaitAsync(episodes.SelectMany(e => e.Machines), TimeSpan.FromSeconds(bound), stop);
+        for (var i = first; i < _episodes.Count; i++)
+        {
+            _episodes[i] = _episodes[i] with { Whole = since };
+        }
+
+        var (fault, began, ended) = (episodes[0].Fault, episodes[0].Began, episodes[0].Ended);
+        if (since is null)
+        {
+            _violations.Add(new(
+                $"The cluster was not whole {bound:0} s after {fault} had ended.", new(began, ended, "chaos", $"{fault} on {string.Join(", ", episodes[0].Machines)}"),
+                new(clock.Now, clock.Now, "status", lacking), [.. status.Warnings.Select(w => new Line(clock.Now, clock.Now, "status", w))]));
+        }
+
+        say(since is null ? $"  not whole after {bound:0} s: {lacking}" : $"  whole after {since - ended:0.0} s");
+        return status;
+    }
+
+    private async Task StrikeAsync(Step step, ClusterStatus before, IReadOnlyList<string> hitAlready, string progress, CancellationToken stop)
+    {
+        var dice = new Random(step.Seed);
+        var machines = step.Fault.Machines ?? Victims.Of(step, before, step.Aim == Aim.VirtualAddress ? await subject.HolderAsync(stop) : null, dice);
+        var strike = new Strike(machines, before, dice);
+
+        // Work goes from machine to machine, so that what happens in the midst of it may meet any.
+        IReadOnlyList<string> hit = [.. hitAlready, .. step.Fault.IsWork && step.Meanwhile.Count > 0 ? Victims.MachinesOf(before) : machines];
+        var (place, began) = (_episodes.Count, clock.Now);
+        say($"{progress} {step.Fault.Name} on {string.Join(", ", machines)}");
+        try
+        {
+            await (machines.Count > 0 ? step.Fault.InjectAsync(strike, stop) : throw new FaultMissedException("the cluster has no node that is ready"));
+            var until = clock.Now + step.Hold.TotalSeconds;
+            foreach (var other in step.Meanwhile)
+            {
+                await Task.Delay(step.Hold / (step.Meanwhile.Count + 1), clock.Time, stop);
+                await StrikeAsync(other, before, hit, "  meanwhile", stop);
+            }
+
+            await UntilAsync(until, stop);
+        }
+        catch (Exception e) when (ExpectedFailure.Is(e))
+        {
+            // What it did until then may have done harm, so it is an episode all the same.
+            _missed.Add(new(step.Fault.Name, began, e.Message));
+            say($"  it did not come about: {e.Message}");
+        }
+        finally
+        {
+            await UndoAsync(step.Fault, strike);
+            if (machines.Count > 0)
+            {
+                var harm = step.Fault.Harm | (Victims.AreTooMany(hit, before) ? Harm.BeyondTolerance : Harm.None);
+                _episodes.Insert(place, new(step.Fault.Name, machines, harm, began, clock.Now, null, step.Fault.Bound.TotalSeconds, strike.Notes));
+            }
+        }
+    }
+
+    private async Task UndoAsync(Fault fault, Strike strike)
+    {
+        try
+        {
+            await strike.UndoAsync();
+        }
+        catch (Exception e) when (ExpectedFailure.Is(e))
+        {
+            _stuck = $"{fault.Name} on {string.Join(", ", strike.Machines)} could not be taken back: {e.Message}";
+            say("  " + _stuck);
+        }
+    }
+}

@@ -1,0 +1,13 @@
+[assembly: CollectionBehavior(CollectionBehavior.CollectionPerAssembly)]
+
+namespace Trireme.EndToEnd;
+
+/// <summary>
+/// Tests that never touch the shared lab. They run one after the other, and beside those that do: most of the time of either is spent waiting for leases and grace periods.
+/// </summary>
+[CollectionDefinition]
+public sealed class OwnLabs;
+
+/// <summary>Tests that take all processors, or look at the whole host: they run last, with nothing beside them.</summary>
+[CollectionDefinition(DisableParallelization = true)]
+public sealed class Alone;
