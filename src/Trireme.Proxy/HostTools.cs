@@ -4,6 +4,8 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Balancers;
+using Trireme.Api.Validation;
 using Trireme.Primitives;
 using Trireme.Proxy.Nftables;
 using Trireme.Proxy.PodNetwork;
@@ -31,6 +33,9 @@ public interface IHostTools
     /// <summary>The proxy's routes in the kernel, range to gateway; null when they cannot be told.</summary>
     Task<IReadOnlyDictionary<IPNetwork, IPAddress>?> ReadRoutesAsync(CancellationToken cancellationToken);
 
+    /// <summary>The addresses in <see cref="LoadBalancers.RouteTable"/>, as far as they can be told.</summary>
+    Task<IReadOnlyList<IPAddress>> ReadOfferedAsync(CancellationToken cancellationToken);
+
     /// <summary>The UDP flows that the kernel knows; none when they cannot be told.</summary>
     Task<IReadOnlyCollection<UdpFlow>> ReadFlowsAsync(CancellationToken cancellationToken);
 
@@ -39,11 +44,15 @@ public interface IHostTools
 
     /// <summary>Lets the kernel forward packets, and show bridged ones to the rules.</summary>
     Task EnableForwardingAsync(CancellationToken cancellationToken);
+
+    /// <summary>Whether what <see cref="EnableForwardingAsync"/> could switch on is still so.</summary>
+    bool IsForwarding();
 }
 
 /// <summary>The real host.</summary>
 public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
 {
+    private IReadOnlyList<string> _switchedOn = [];
     private bool _flowsFailed;
 
     /// <summary>The families that pods have; nothing of another is looked at or changed.</summary>
@@ -71,6 +80,13 @@ public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
     {
         var routes = await ListAsync("ip", f => [f == AddressFamily.InterNetwork ? "-4" : "-6", "route", "show", "proto", NodeRoutes.Protocol], cancellationToken);
         return routes.Complaint is null ? NodeRoutes.Parse(routes.Output) : null;
+    }
+
+    public async Task<IReadOnlyList<IPAddress>> ReadOfferedAsync(CancellationToken cancellationToken)
+    {
+        // It complains of a table that has never had a route.
+        var (_, routes) = await ListAsync("ip", f => [f == AddressFamily.InterNetwork ? "-4" : "-6", "route", "show", "table", LoadBalancers.RouteTable], cancellationToken);
+        return [.. routes.Split('\n').Select(line => line.Split(' ') is ["unreachable", var text, ..] && AddressRules.TryParse(text, out var address) ? address : null).OfType<IPAddress>()];
     }
 
     public async Task<IReadOnlyCollection<UdpFlow>> ReadFlowsAsync(CancellationToken cancellationToken)
@@ -117,7 +133,11 @@ public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
                 logger.LogWarning("Failed to write {Setting}: {Reason}", setting, e.Message);
             }
         }
+
+        _switchedOn = [.. Families.SelectMany(Forwarding.Switches).Where(Forwarding.IsOn)];
     }
+
+    public bool IsForwarding() => _switchedOn.All(Forwarding.IsOn);
 
     /// <summary>What a program lists for each of the families, as one text.</summary>
     private async Task<(string? Complaint, string Output)> ListAsync(string program, Func<AddressFamily, string[]> arguments, CancellationToken cancellationToken)

@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
+using Trireme.Component.Lifetime;
 using Trireme.Primitives;
 using Trireme.Proxy.Nftables;
 using Trireme.Proxy.Overlay;
@@ -30,11 +31,18 @@ public sealed class Proxier(
     /// <summary>So many syncs in a row may be refused by the kernel before load balancers are told.</summary>
     private const int ToleratedRefusals = 3;
 
+    // What is known of the rules in the kernel; 0 before the first look.
+    private const int Yes = 1, No = 2;
+
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_maxRetryPeriod = TimeSpan.FromSeconds(10);
 
     /// <summary>Other programs flush rules and routes (a firewall that is reloaded, a network manager): so long at most nobody is served.</summary>
     private static readonly TimeSpan s_checkPeriod = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan s_minCheckPeriod = TimeSpan.FromSeconds(2);
+
+    /// <summary>Others also load their own settings of the kernel: so long at most pods of this node reach each other past the policies.</summary>
+    private static readonly TimeSpan s_settingsPeriod = TimeSpan.FromSeconds(1);
 
     private static readonly Histogram<double> s_syncs = Meters.Shared.CreateHistogram<double>("kubeproxy_sync_proxy_rules_duration_seconds", "s", "SyncProxyRules latency in seconds");
 
@@ -44,14 +52,13 @@ public sealed class Proxier(
     private readonly RouteTable _routes = new(host);
     private readonly SavedState _saved = new(options.StateFolder, host);
     private readonly RuleCache _cache = new(options.NodeName);
-    private readonly SemaphoreSlim _dirty = new(0);
+    private readonly Wakeup _wakeup = new(time);
     private HashSet<(string? Uid, string Message)> _refusals = [];
     private volatile IReadOnlyList<ServicePortRule>? _rules;
     private WantedRules? _applied;
     private bool _unsaved;
     private int _refused;
-    private int _pending;
-    private int _check;
+    private volatile int _hasRules;
     private volatile bool _synced;
 
     /// <summary>Null once rules from the API are in force; before that, what is awaited.</summary>
@@ -66,52 +73,95 @@ public sealed class Proxier(
     /// <summary>Whether the kernel's rules follow the API.</summary>
     internal bool IsServing => _synced && Volatile.Read(ref _refused) <= ToleratedRefusals;
 
+    /// <summary>Whether the kernel has rules at all, if only those from the disk or from before a refusal; null before the first look.</summary>
+    /// <remarks>Less than <see cref="IsServing"/> on purpose: a silent API, or a rule that the kernel refuses, strikes all machines alike, and old rules serve better than none.</remarks>
+    internal bool? HasRules => _hasRules is var known and not 0 ? known == Yes : null;
+
     /// <summary>Syncs on every change until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         await host.EnableForwardingAsync(cancellationToken);
+        await RestoreAsync(cancellationToken);
+        await Loops.RunTogetherAsync(cancellationToken, FollowAsync, stop => Loops.EveryAsync(s_settingsPeriod, time, KeepForwardingAsync, stop));
+    }
+
+    private async Task RestoreAsync(CancellationToken cancellationToken)
+    {
         await LeadToLocalDnsAsync(cancellationToken);
         if (await _saved.RestoreAsync(cancellationToken) is { } restored)
         {
             logger.LogInformation("Restored the last known rules and routes from disk: {Result}", restored);
         }
 
-        await _routes.ReadAsync(cancellationToken);
-        Overlay?.Changed += MarkDirty;
+        _hasRules = await host.HasRulesAsync(cancellationToken) ? Yes : No;
+    }
+
+    private async Task FollowAsync(CancellationToken cancellationToken)
+    {
+        Overlay?.Changed += _wakeup.Call;
         _services.AddEventHandler(OnChange<Service>());
         _slices.AddEventHandler(OnChange<EndpointSlice>());
-        _nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => MarkDirty(), OnNodeUpdate, _ => MarkDirty()));
-        await Task.WhenAll(_services.WaitForSyncAsync(cancellationToken), _slices.WaitForSyncAsync(cancellationToken), _nodes.WaitForSyncAsync(cancellationToken));
-        using var check = time.CreateTimer(_ => RequestCheck(), null, s_checkPeriod, s_checkPeriod);
-        using var retry = time.CreateTimer(_ => MarkDirty(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => _wakeup.Call(), OnNodeUpdate, _ => _wakeup.Call()));
+        await WaitForApiAsync(cancellationToken);
+        await _routes.ReadAsync(cancellationToken);
         var pauses = new Backoff(s_retryPeriod, s_maxRetryPeriod);
+        var (checkedAt, checkTook) = (time.GetTimestamp(), TimeSpan.Zero);
         string? last = null;
         while (true)
         {
-            Volatile.Write(ref _pending, 0);
             var began = time.GetTimestamp();
-            var complaint = await SyncAsync(cancellationToken);
+            var isCheck = UntilCheck() <= TimeSpan.Zero;
+            var complaint = await SyncAsync(isCheck, cancellationToken);
             s_syncs.Record(time.GetElapsedTime(began).TotalSeconds);
-            if (complaint is not null && complaint != last)
-            {
-                logger.LogWarning("Failed to sync, will retry: {Reason}", complaint);
-            }
-
-            // What cannot be done (a route to a gateway that is not there) is tried again ever less often; changes do not wait for that.
+            (checkedAt, checkTook) = isCheck ? (began, time.GetElapsedTime(began)) : (checkedAt, checkTook);
             if (complaint is null)
             {
                 pauses.Reset();
             }
+            else if (complaint != last)
+            {
+                logger.LogWarning("Failed to sync, will retry: {Reason}", complaint);
+            }
 
-            retry.Change(complaint is null ? Timeout.InfiniteTimeSpan : pauses.Next(), Timeout.InfiniteTimeSpan);
             last = complaint;
             await Task.Delay(options.MinSyncPeriod, time, cancellationToken);
-            await _dirty.WaitAsync(cancellationToken);
+
+            // What cannot be done (a route to a gateway that is not there) is tried again ever less often; changes do not wait for that.
+            await _wakeup.WaitAsync(TimeSpan.FromTicks(Math.Clamp(UntilCheck().Ticks, 0, (complaint is null ? s_checkPeriod : pauses.Next()).Ticks)), cancellationToken);
+        }
+
+        // Clients of a load balancer have no other machine to try: with one, checks come as often as a fiftieth of the time allows.
+        TimeSpan UntilCheck() => TimeSpan.FromTicks(
+            _rules?.Any(r => r.LoadBalancerAddresses.Count > 0) == true ? Math.Clamp(checkTook.Ticks * 50, s_minCheckPeriod.Ticks, s_checkPeriod.Ticks) : s_checkPeriod.Ticks)
+            - time.GetElapsedTime(checkedAt);
+    }
+
+    /// <summary>That may take long, and meanwhile the disk is all that rules can be made again from.</summary>
+    private async Task WaitForApiAsync(CancellationToken cancellationToken)
+    {
+        var known = Task.WhenAll(_services.WaitForSyncAsync(cancellationToken), _slices.WaitForSyncAsync(cancellationToken), _nodes.WaitForSyncAsync(cancellationToken));
+        while (await Task.WhenAny(known, Task.Delay(s_minCheckPeriod, time, cancellationToken)) != known && !cancellationToken.IsCancellationRequested)
+        {
+            if (_hasRules == Yes && !await host.HasRulesAsync(cancellationToken))
+            {
+                await RestoreAsync(cancellationToken);
+            }
+        }
+
+        await known;
+    }
+
+    private async Task KeepForwardingAsync(CancellationToken cancellationToken)
+    {
+        if (!host.IsForwarding())
+        {
+            logger.LogWarning("Somebody else has changed the {What} of this node: they are made again", "kernel's settings");
+            await host.EnableForwardingAsync(cancellationToken);
         }
     }
 
     /// <summary>One sync. Null when all of it succeeded, else what did not.</summary>
-    private async Task<string?> SyncAsync(CancellationToken cancellationToken)
+    private async Task<string?> SyncAsync(bool isCheck, CancellationToken cancellationToken)
     {
         // (1)
         var nodes = _nodes.Indexer.List();
@@ -120,11 +170,11 @@ public sealed class Proxier(
         rules = NodeLocalDns.WithFallBack(rules, options.ServiceCidr.First); // also where it is off: pods may be older than that
         var ranges = PodRanges.Of(nodes, options.NodeName, options.ClusterCidr);
         var routes = NodeRoutes.Build(ranges.Others.Where(o => Overlay?.Carries(o.Range) != true));
-        var wanted = new WantedRules(rules, some => Ruleset.Build(some, options.ClusterCidr, options.ServiceCidr, ranges.Own));
+        var doors = BackDoors.Of(rules, machines.Machines);
+        var wanted = new WantedRules(rules, some => Ruleset.Build(some, options.ClusterCidr, options.ServiceCidr, ranges.Own, doors));
         Report(ofServices.Concat(ranges.Refusals));
 
         // (2)
-        var isCheck = Interlocked.Exchange(ref _check, 0) == 1;
         if (isCheck)
         {
             await CheckAsync(cancellationToken);
@@ -211,6 +261,7 @@ public sealed class Proxier(
                 // Someone may have changed the table under us: the next attempt makes it anew.
                 _applied = null;
                 _refused++;
+                _hasRules = await host.HasRulesAsync(cancellationToken) ? Yes : No;
                 return complaint;
             }
 
@@ -220,6 +271,7 @@ public sealed class Proxier(
 
         _applied = wanted;
         _refused = 0;
+        _hasRules = Yes;
         return null;
     }
 
@@ -261,7 +313,7 @@ public sealed class Proxier(
         }
     }
 
-    private ResourceEventHandler<T> OnChange<T>() => new(_ => MarkDirty(), (_, _) => MarkDirty(), _ => MarkDirty());
+    private ResourceEventHandler<T> OnChange<T>() => new(_ => _wakeup.Call(), (_, _) => _wakeup.Call(), _ => _wakeup.Call());
 
     private static string? ZoneOf(Node? node) => node?.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.Zone);
 
@@ -270,23 +322,9 @@ public sealed class Proxier(
     {
         if (before.Spec?.PodCIDR != after.Spec?.PodCIDR || ZoneOf(before) != ZoneOf(after) || !AddressesOf(before).SequenceEqual(AddressesOf(after)))
         {
-            MarkDirty();
+            _wakeup.Call();
         }
 
         static IEnumerable<string?> AddressesOf(Node node) => (node.Status?.Addresses ?? []).Select(a => a.Address);
-    }
-
-    private void RequestCheck()
-    {
-        Volatile.Write(ref _check, 1);
-        MarkDirty();
-    }
-
-    private void MarkDirty()
-    {
-        if (Interlocked.Exchange(ref _pending, 1) == 0)
-        {
-            _dirty.Release();
-        }
     }
 }

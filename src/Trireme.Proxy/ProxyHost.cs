@@ -45,8 +45,7 @@ public static class ProxyHost
         var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, new HostConnections(time), time, loggers.CreateLogger<ConnectionResetter>());
         var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing, events, time, loggers.CreateLogger<BalancerChecks>());
         using var local = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromMilliseconds(600) };
-        var speaker = new Speaker(
-            options, informers, new HostTools(loggers.CreateLogger<HostTools>()), stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>());
+        var speaker = new Speaker(options, informers, host, () => proxier.HasRules, stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>());
         var policies = new PolicyEnforcer(options, client, informers, HostTools.RunAsync, events, loggers, time);
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);

@@ -55,6 +55,14 @@ internal sealed class FakeHost : IHostTools
 
     public IReadOnlyCollection<UdpFlow> Flows { get; init; } = [];
 
+    public bool Forwards { get; set; }
+
+    /// <summary>Whether the kernel takes no rules.</summary>
+    public bool Refuses { get; set; }
+
+    /// <summary>How many scripts it has not taken.</summary>
+    public int Refused { get; private set; }
+
     /// <summary>As a firewall does that is loaded anew.</summary>
     public void Flush()
     {
@@ -69,6 +77,12 @@ internal sealed class FakeHost : IHostTools
     {
         lock (_lock)
         {
+            if (Refuses)
+            {
+                Refused++;
+                return Task.FromResult<string?>("Error: Could not process rule");
+            }
+
             _scripts.Add(script);
             _hasRules = true;
         }
@@ -128,5 +142,13 @@ internal sealed class FakeHost : IHostTools
         return Task.CompletedTask;
     }
 
-    public Task EnableForwardingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    public Task<IReadOnlyList<IPAddress>> ReadOfferedAsync(CancellationToken cancellationToken) => Task.FromResult<IReadOnlyList<IPAddress>>([]);
+
+    public Task EnableForwardingAsync(CancellationToken cancellationToken)
+    {
+        Forwards = true;
+        return Task.CompletedTask;
+    }
+
+    public bool IsForwarding() => Forwards;
 }

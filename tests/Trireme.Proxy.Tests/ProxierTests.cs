@@ -96,6 +96,51 @@ public sealed class ProxierTests : IEventRecorder, IAsyncDisposable
     }
 
     [Fact]
+    public async Task Settings_of_the_kernel_are_kept_also_while_the_api_is_away()
+    {
+        _api.Unreachable = true;
+        var host = new FakeHost();
+        await using var proxy = Start(host);
+        await UntilAsync(() => proxy.HasRules == false, "it has looked, and found no rules");
+
+        host.Forwards = false;
+
+        await UntilAsync(() => host.Forwards, "they are set again");
+    }
+
+    [Fact]
+    public async Task Rules_from_the_disk_are_made_again_when_they_are_flushed_while_the_api_is_away()
+    {
+        await File.WriteAllTextAsync(_directory["rules.nft"], "saved", TestContext.Current.CancellationToken);
+        _api.Unreachable = true;
+        var host = new FakeHost();
+        await using var proxy = Start(host, state: _directory.Path);
+        await UntilAsync(() => proxy.HasRules == true, "they are in force");
+
+        host.Flush();
+
+        await UntilAsync(() => host.Scripts is ["saved", "saved"], "they are in force again");
+    }
+
+    [Fact]
+    public async Task Old_rules_count_for_load_balancers_while_the_kernel_refuses_new_ones_but_none_do_not()
+    {
+        var host = new FakeHost();
+        await using var proxy = Start(host);
+        await UntilAsync(() => proxy.HasRules == true, "all is in force");
+
+        host.Refuses = true;
+        _api.Seed(ServiceMapTests.Slice(ServiceMapTests.Pod("10.201.1.6")));
+        await UntilAsync(() => host.Refused > 5, "it has tried for long");
+        Assert.True(proxy.HasRules);
+
+        host.Flush();
+        await UntilAsync(() => proxy.HasRules == false, "they are missed");
+        host.Refuses = false;
+        await UntilAsync(() => proxy.HasRules == true, "they are back");
+    }
+
+    [Fact]
     public async Task A_disk_that_takes_nothing_does_not_end_the_proxy()
     {
         // Folders below a file cannot be made, as on a disk that is full or cannot be written.
@@ -186,6 +231,8 @@ public sealed class ProxierTests : IEventRecorder, IAsyncDisposable
         }
 
         public string? NotReadyReason => _running.IsFaulted ? _running.Exception.ToString() : _proxier.NotReadyReason;
+
+        public bool? HasRules => _proxier.HasRules;
 
         public async ValueTask DisposeAsync()
         {

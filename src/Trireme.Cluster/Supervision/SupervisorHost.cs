@@ -127,6 +127,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
             loops.Add(_loops.KeepAsync("upgrades", token => WithEventsAsync(Upgrades(balancer.Pool).FollowAsync, token), leave));
             loops.Add(_loops.KeepAsync("ports of the store", new StorePortGuard(_endpoints, () => _config, _time, _logger).RunAsync, leave));
             loops.Add(_loops.KeepAsync("images", token => images.WatchAsync(Path.Combine(_directory.Root, "images", "trireme.tar"), _time, token), leave));
+            loops.Add(_loops.KeepAsync("offers to routers", token => OfferWatch.RunAsync(() => _units.ContainsKey(MachineComponents.Proxy), _time, _logger, token), leave));
             loops.Add(_loops.KeepAsync("certificate watch", WatchCertificatesAsync, leave));
             loops.Add(_loops.KeepAsync("facts of the machine", token => ReportAsync(members, token), leave));
         }

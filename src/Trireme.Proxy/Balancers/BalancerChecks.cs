@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
+using Trireme.Primitives;
 using Trireme.Proxy.Services;
 
 namespace Trireme.Proxy.Balancers;

@@ -16,12 +16,14 @@ namespace Trireme.Proxy.LoadBalancing;
 /// <param name="options">The node.</param>
 /// <param name="informers">The API.</param>
 /// <param name="host">The kernel's routes and rules.</param>
+/// <param name="hasRules">Whether the kernel has the rules of Services; null while that is not known.</param>
 /// <param name="askIngress">Whether the ingress proxy of this machine is ready; null when it does not say in time.</param>
 /// <param name="events">Where Services are told who holds their address.</param>
 /// <param name="time">Clock.</param>
 /// <param name="logger">Log.</param>
 public sealed class Speaker(
-    ProxyOptions options, IInformerFactory informers, IHostTools host, Func<CancellationToken, Task<bool?>> askIngress, IEventRecorder events, TimeProvider time, ILogger<Speaker> logger)
+    ProxyOptions options, IInformerFactory informers, IHostTools host, Func<bool?> hasRules, Func<CancellationToken, Task<bool?>> askIngress,
+    IEventRecorder events, TimeProvider time, ILogger<Speaker> logger)
 {
     private static readonly TimeSpan s_period = TimeSpan.FromMilliseconds(200);
 
@@ -37,7 +39,7 @@ public sealed class Speaker(
     private Dictionary<IPAddress, Service> _owners = [];
     private HashSet<IPAddress> _held = [];
     private IReadOnlyList<Offer> _offers = [];
-    private IReadOnlyList<Offer> _applied = [];
+    private IReadOnlyList<Offer>? _applied;
     private IReadOnlyList<Claim> _resumed = [];
     private long _checked;
     private int _ingressMisses;
@@ -87,13 +89,15 @@ public sealed class Speaker(
     private async Task RoundAsync(CancellationToken cancellationToken)
     {
         var before = _offers;
-        if (_services.HasSynced && _slices.HasSynced && _nodes.HasSynced && Interlocked.Exchange(ref _changed, 0) == 1)
+        var isKnown = _services.HasSynced && _slices.HasSynced && _nodes.HasSynced;
+        if (isKnown && Interlocked.Exchange(ref _changed, 0) == 1)
         {
             var offers = Offer.Of(_services.Indexer.List(), _slices.Indexer.List(), _nodes.Indexer.List(), options.NodeName);
             (_offers, _owners) = ([.. offers.Select(o => o.Offer)], offers.ToDictionary(o => o.Offer.Address, o => o.Service));
         }
 
-        if (_offers.Count + before.Count == 0)
+        // Also without any the kernel is told once: the process before this one may have died before it had noted an address.
+        if (_offers.Count + before.Count == 0 && (!isKnown || _applied is []))
         {
             return;
         }
@@ -105,12 +109,18 @@ public sealed class Speaker(
             null => Math.Min(_ingressMisses + 1, 2),
             false => 2,
         };
-        IReadOnlyList<Offer> wanted = _ingressMisses < 2 ? _offers : [.. _offers.Select(o => o.NeedsIngress ? o with { Rank = null } : o)];
-        if (!wanted.SequenceEqual(_applied) || time.GetElapsedTime(_checked) > s_checkPeriod || _speakers.Values.Any(s => s.HasEnded))
+        var rules = hasRules();
+        IReadOnlyList<Offer> wanted = [.. _offers.Select(o => (rules ?? WasHeld(o.Address)) && (!o.NeedsIngress || _ingressMisses < 2) ? o : o with { Rank = null })];
+        if (rules is null)
+        {
+            // A restart moves nothing: what was held stays so, and so do the routes. Nothing is added, for the machine may just have been switched on.
+            await SpeakAsync(wanted);
+        }
+        else if (_applied is null || !wanted.SequenceEqual(_applied) || time.GetElapsedTime(_checked) > s_checkPeriod || _speakers.Values.Any(s => s.HasEnded))
         {
             await SpeakAsync(wanted);
-            await TellKernelAsync(wanted, before, cancellationToken);
-            (_applied, _checked) = (wanted, time.GetTimestamp());
+            await TellKernelAsync(wanted, cancellationToken);
+            (_applied, _checked, _resumed) = (wanted, time.GetTimestamp(), []);
         }
 
         if (!_offers.SequenceEqual(before))
@@ -125,6 +135,8 @@ public sealed class Speaker(
         }
 
         _held = held;
+
+        bool WasHeld(IPAddress address) => _resumed.Any(c => c.Address.Equals(address));
     }
 
     private async Task SpeakAsync(IReadOnlyList<Offer> offers)
@@ -154,16 +166,14 @@ public sealed class Speaker(
         {
             logger.LogWarning("Neighbours are not told of load balancers' addresses, will retry: {Reason}", e.Message);
         }
-
-        _resumed = [];
     }
 
-    private async Task TellKernelAsync(IReadOnlyList<Offer> offers, IReadOnlyList<Offer> before, CancellationToken cancellationToken)
+    private async Task TellKernelAsync(IReadOnlyList<Offer> offers, CancellationToken cancellationToken)
     {
         var served = offers.Where(o => o.Rank is not null).Select(o => o.Address).ToList();
-        if (OfferedRoutes.Batch("del", offers.Concat(before).Select(o => o.Address).Except(served)) is { Length: > 0 } removals)
+        if (OfferedRoutes.Batch("del", (await host.ReadOfferedAsync(cancellationToken)).Except(served)) is { Length: > 0 } removals)
         {
-            // Removing what is not there fails, and is as good.
+            // Removing what has gone meanwhile fails, and is as good.
             await host.ApplyRoutesAsync(removals, cancellationToken);
         }
 

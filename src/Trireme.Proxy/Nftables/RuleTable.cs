@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using System.Text;
 using Trireme.Primitives;
@@ -20,7 +21,7 @@ internal sealed class RuleTable
         """;
 
     // Maps and sets of the table itself, whose elements are all ours.
-    private static readonly (string Kind, string Name)[] s_containers = [("map", "services"), ("map", "node-ports"), ("set", "hairpin"), ("set", "refused")];
+    private static readonly (string Kind, string Name)[] s_containers = [("map", "services"), ("map", "node-ports"), ("set", "hairpin"), ("set", "refused"), ("set", "back-doors"), ("set", "machines")];
 
     private readonly List<KeyValuePair<string, string>> _definitions = [];
     private readonly Dictionary<string, string> _byName = new(StringComparer.Ordinal);
@@ -37,7 +38,8 @@ internal sealed class RuleTable
     /// <param name="clusterCidr">Range of pod addresses.</param>
     /// <param name="serviceCidr">Range of service addresses.</param>
     /// <param name="podCidr">The node's own pod range; null while it has none.</param>
-    public static RuleTable Build(IEnumerable<ServicePortRule> rules, IPNetwork clusterCidr, IPNetwork serviceCidr, IPNetwork? podCidr)
+    /// <param name="doors">What is closed to those who come past the Services; null for nothing.</param>
+    public static RuleTable Build(IEnumerable<ServicePortRule> rules, IPNetwork clusterCidr, IPNetwork serviceCidr, IPNetwork? podCidr, BackDoors? doors)
     {
         var family = TableFamily.Of(clusterCidr.Family());
         var table = new RuleTable(family, Base(family, clusterCidr, serviceCidr, podCidr));
@@ -53,6 +55,8 @@ internal sealed class RuleTable
             table._elements.UnionWith(chains.Elements);
         }
 
+        table._elements.UnionWith((doors?.Ports ?? []).Select(port => ("back-doors", port.ToString(CultureInfo.InvariantCulture))));
+        table._elements.UnionWith((doors?.Machines ?? []).Where(a => a.AddressFamily == clusterCidr.Family()).Select(a => ("machines", a.ForNft())));
         return table;
     }
 
@@ -173,6 +177,8 @@ internal sealed class RuleTable
         map node-ports { type inet_proto . inet_service : verdict; }
         set hairpin { type {{family.AddressType}} . {{family.AddressType}}; }
         set refused { type {{family.AddressType}} . inet_proto . inet_service; }
+        set back-doors { type inet_service; }
+        set machines { type {{family.AddressType}}; }
         chain translate {
         {{family.Ip}} daddr . meta l4proto . th dport vmap @services
         fib daddr type local {{family.Ip}} daddr != {{family.Loopback}} meta l4proto . th dport vmap @node-ports
@@ -203,6 +209,7 @@ internal sealed class RuleTable
         chain filter-input {
         type filter hook input priority 5
         {{(family == TableFamily.IPv4 ? LoopbackGuard : "")}}
+        ct state new meta l4proto { tcp, udp } th dport @back-doors ct status and dnat == 0 iifname != "lo" {{family.Ip}} saddr != @machines drop
         ct state new {{family.Ip}} daddr . meta l4proto . th dport @refused goto refuse
         }
         chain filter-output {

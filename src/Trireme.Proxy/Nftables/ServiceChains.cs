@@ -64,20 +64,20 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
             : rule.ExternalBackends.SequenceEqual(rule.Backends) ? cluster : AddBalancing(definitions, "out-" + id, rule, rule.ExternalBackends);
         var entry = "ext-" + id;
         definitions.Add(new(entry, Entry()));
-        if (rule.NodePort > 0)
-        {
-            elements.Add(("node-ports", $"{protocol} . {rule.NodePort} : goto {entry}"));
-        }
-
         var guarded = entry;
-        if (rule.SourceRanges is { } ranges && rule.LoadBalancerAddresses.Count > 0)
+        if (rule.SourceRanges is { } ranges && (rule.LoadBalancerAddresses.Count > 0 || rule.GuardsEveryWay))
         {
             guarded = "lb-" + id;
             definitions.Add(new(guarded, ranges.Count == 0 ? "drop\n" : $"{ip} saddr != {{ {string.Join(", ", ranges.Select(r => r.ForNft()))} }} drop\ngoto {entry}\n"));
         }
 
+        if (rule.NodePort > 0)
+        {
+            elements.Add(("node-ports", $"{protocol} . {rule.NodePort} : goto {(rule.GuardsEveryWay ? guarded : entry)}"));
+        }
+
         elements.AddRange(rule.ExternalAddresses.Select(a =>
-            ("services", $"{a.ForNft()} . {protocol} . {rule.Port} : goto {(rule.LoadBalancerAddresses.Contains(a) ? guarded : entry)}")));
+            ("services", $"{a.ForNft()} . {protocol} . {rule.Port} : goto {(rule.GuardsEveryWay || rule.LoadBalancerAddresses.Contains(a) ? guarded : entry)}")));
 
         string Entry()
         {

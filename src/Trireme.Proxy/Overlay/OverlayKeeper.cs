@@ -6,6 +6,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Validation;
 using Trireme.Client;
 using Trireme.Client.Informers;
+using Trireme.Primitives;
 using Trireme.Proxy.PodNetwork;
 
 namespace Trireme.Proxy.Overlay;

@@ -9,7 +9,7 @@ namespace Trireme.Proxy.Overlay;
 /// VXLAN believes whatever arrives at its port, so only peers may send there. What a pod sends to another machine leaves with its node's address, and would pass for
 /// that node's: so no node forwards anything to that port of a machine, and none takes what a node port or host port has led there.
 /// All that goes in comes from the node's pod range, or is made to: the answer must come back this way. The node's own connections to services begin with another address.
-/// The tunnel's own packets are kept from connection tracking: they carry the marks of what is inside, and would be translated for them.
+/// The tunnel's own packets are kept from connection tracking: they carry the marks of what is inside, and would be translated for them; and a pod with their port as its host port would get them.
 /// </remarks>
 internal static class TunnelRules
 {
@@ -36,6 +36,7 @@ internal static class TunnelRules
             chain prerouting {
             type filter hook prerouting priority -300
             udp dport {{Ports.Vxlan}} {{ip}} saddr @peers {{ip}} daddr {{plan.Address}} notrack
+            udp sport {{Ports.WireGuard}} udp dport {{Ports.WireGuard}} {{ip}} saddr @machines {{ip}} daddr {{plan.Address}} notrack
             }
             chain input {
             type filter hook input priority -5
@@ -53,6 +54,7 @@ internal static class TunnelRules
             chain output {
             type filter hook output priority -300
             udp dport {{Ports.Vxlan}} {{ip}} daddr @peers notrack
+            udp sport {{Ports.WireGuard}} udp dport {{Ports.WireGuard}} {{ip}} daddr @machines notrack
             }
             }
 

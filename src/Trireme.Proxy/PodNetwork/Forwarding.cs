@@ -9,9 +9,16 @@ internal static class Forwarding
     private const string Interfaces = "/proc/sys/net/ipv6/conf";
 
     /// <summary>Files and what to write into them, in this order.</summary>
-    public static IEnumerable<(string Path, string Value)> Settings(AddressFamily family) => family == AddressFamily.InterNetwork
-        ? [("/proc/sys/net/ipv4/ip_forward", "1"), ("/proc/sys/net/bridge/bridge-nf-call-iptables", "1")]
-        : [.. Listeners().Select(device => ($"{Interfaces}/{device}/accept_ra", "2")), ($"{Interfaces}/all/forwarding", "1"), ("/proc/sys/net/bridge/bridge-nf-call-ip6tables", "1")];
+    public static IEnumerable<(string Path, string Value)> Settings(AddressFamily family) =>
+        [.. (family == AddressFamily.InterNetwork ? [] : Listeners()).Select(device => ($"{Interfaces}/{device}/accept_ra", "2")), .. Switches(family).Select(path => (path, "1"))];
+
+    /// <summary>Those of the files that have to stay on.</summary>
+    public static IEnumerable<string> Switches(AddressFamily family) => family == AddressFamily.InterNetwork
+        ? ["/proc/sys/net/ipv4/ip_forward", "/proc/sys/net/bridge/bridge-nf-call-iptables"]
+        : [$"{Interfaces}/all/forwarding", "/proc/sys/net/bridge/bridge-nf-call-ip6tables"];
+
+    /// <summary>One that has gone with its module is not.</summary>
+    public static bool IsOn(string path) => Read(path) is not (null or "0");
 
     /// <summary>The interfaces on which the machine learns from routers. One that forwards IPv6 stops that, and drops its default route, unless it is told to go on.</summary>
     /// <remarks>
@@ -25,17 +32,17 @@ internal static class Forwarding
         [
             .. (Directory.Exists(Interfaces) ? Directory.GetDirectories(Interfaces) : []).Select(path => Path.GetFileName(path))
                 .Where(device => device is not ("all" or "default" or "lo" or CniConfig.Bridge) && !device.StartsWith("veth", StringComparison.Ordinal))
-                .Where(device => Read(device, "accept_ra") == "1" && (Read(device, "forwarding") == "0" || learned.Contains(device))),
+                .Where(device => Read($"{Interfaces}/{device}/accept_ra") == "1" && (Read($"{Interfaces}/{device}/forwarding") == "0" || learned.Contains(device))),
         ];
     }
 
-    private static string? Read(string device, string setting)
+    private static string? Read(string path)
     {
         try
         {
-            return File.ReadAllText($"{Interfaces}/{device}/{setting}").Trim();
+            return File.ReadAllText(path).Trim();
         }
-        catch (IOException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             return null; // it has gone meanwhile
         }

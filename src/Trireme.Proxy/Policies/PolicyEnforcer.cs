@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
@@ -24,7 +23,7 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
     private readonly KeptTable _rules = new("inet", run);
     private readonly KeptTable _guard = new(SourceGuard.Family, run);
     private readonly SavedPlan _saved = new(options.StateFolder);
-    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Wakeup _wakeup = new(time);
     private readonly TaskCompletionSource _prepared = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private HashSet<(string? Uid, string Message)> _refusals = [];
     private volatile PolicyPlan? _plan;
@@ -56,9 +55,8 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
         }
 
         await using var sources = new PolicySources(options, client, _nodes, () => Wake(ref _stale), loggers, time);
-        using var sandboxes = new Sandboxes(options.CniResultFolder, run, Wake, _logger);
+        using var sandboxes = new Sandboxes(options.CniResultFolder, run, _wakeup.Call, _logger);
         using var check = time.CreateTimer(_ => RequestCheck(), null, s_checkPeriod, s_checkPeriod);
-        using var retry = time.CreateTimer(_ => Wake(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         var pauses = new Backoff(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(10));
         string? last = null;
         while (true)
@@ -85,10 +83,9 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
                 Complain(complaint);
             }
 
-            retry.Change(complaint is null ? Timeout.InfiniteTimeSpan : pauses.Next(), Timeout.InfiniteTimeSpan);
             last = complaint;
             await Task.Delay(options.MinSyncPeriod, time, cancellationToken);
-            await _wake.Reader.ReadAsync(cancellationToken);
+            await _wakeup.WaitAsync(complaint is null ? Timeout.InfiniteTimeSpan : pauses.Next(), cancellationToken);
         }
     }
 
@@ -151,8 +148,6 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
     private void Wake(ref int reason)
     {
         Volatile.Write(ref reason, 1);
-        Wake();
+        _wakeup.Call();
     }
-
-    private void Wake() => _wake.Writer.TryWrite(true);
 }

@@ -6,6 +6,7 @@ using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Validation;
 using Trireme.Client.Informers;
+using Trireme.Primitives;
 using Trireme.Proxy.Services;
 
 namespace Trireme.Proxy.Resets;

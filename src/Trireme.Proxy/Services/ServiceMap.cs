@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Trireme.Api;
+using Trireme.Api.Balancers;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Validation;
@@ -18,6 +19,7 @@ namespace Trireme.Proxy.Services;
 /// </remarks>
 public static class ServiceMap
 {
+    private const string SourceRangesAnnotation = "service.beta.kubernetes.io/load-balancer-source-ranges";
     private const int DefaultAffinitySeconds = 10800;
     private const int MaxAffinitySeconds = 86400;
 
@@ -88,7 +90,7 @@ public static class ServiceMap
             address,
             external,
             [.. balancers.Intersect(external)],
-            spec.LoadBalancerSourceRanges is { Count: > 0 } ranges ? Cut(Disjoint(ranges, family), "source ranges") : null);
+            SourceRangesOf(service) is { } ranges ? Cut(Disjoint(ranges, family), "source ranges") : null);
         var rules = ports.ConvertAll(port => Rule(service, spec, port, common, endpoints));
         if (endpoints.AreCut)
         {
@@ -126,6 +128,7 @@ public static class ServiceMap
             ExternalAddresses = common.ExternalAddresses,
             LoadBalancerAddresses = common.LoadBalancerAddresses,
             SourceRanges = common.SourceRanges,
+            GuardsEveryWay = common.SourceRanges is not null && service.LeadsToIngress() && service.Assignment()?.Status == "True",
             NodePort = spec.Type is "NodePort" or "LoadBalancer" && IsPort(port.NodePort) ? port.NodePort : 0,
             Backends = spec.InternalTrafficPolicy == "Local" ? local : all,
             ExternalBackends = spec.ExternalTrafficPolicy == "Local" ? local : all,
@@ -135,6 +138,11 @@ public static class ServiceMap
                 : null,
         };
     }
+
+    /// <summary>Null for everybody. kube-proxy leaves the annotation, which is older than the field, to a cloud's balancer; here there is none before the node.</summary>
+    private static List<string>? SourceRangesOf(Service service) => service.Spec!.LoadBalancerSourceRanges is { Count: > 0 } ranges ? ranges
+        : service.Assignment() is not null && service.Metadata.Annotations?.GetValueOrDefault(SourceRangesAnnotation) is { } text && !string.IsNullOrWhiteSpace(text) ? [.. text.Split(',')]
+        : null;
 
     /// <summary>The ranges of a family without those inside others, which a set of ranges does not take.</summary>
     private static List<IPNetwork> Disjoint(List<string> ranges, AddressFamily family)

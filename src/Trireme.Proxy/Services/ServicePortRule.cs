@@ -48,6 +48,9 @@ public sealed record ServicePortRule
     /// <summary>Ranges from which a load balancer's addresses may be reached (loadBalancerSourceRanges), none within another; null for everybody.</summary>
     public IReadOnlyList<IPNetwork>? SourceRanges { get; init; }
 
+    /// <summary>Whether <see cref="SourceRanges"/> also hold at the node port and the <see cref="BackDoors"/>: for the ingress behind an address of ours, where no balancer needs those.</summary>
+    public bool GuardsEveryWay { get; init; }
+
     /// <summary>Port of every node; 0 for none.</summary>
     public int NodePort { get; init; }
 

@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Grpc.Core;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Storage.V1;
 using Trireme.Api.Volumes;
@@ -98,6 +99,9 @@ public sealed class CsiVolumesTests : IAsyncDisposable
         _rig.Api.Unconfirmed = true;
         await Assert.ThrowsAsync<VolumeException>(() => _rig.MountAsync(pod)); // may be another node's by now
         _rig.Api.Unconfirmed = false;
+        SetTaints(new Taint { Key = WellKnownTaints.OutOfService, Effect = "NoExecute" });
+        await Assert.ThrowsAsync<VolumeException>(() => _rig.MountAsync(pod)); // fenced: its volumes are being taken away
+        SetTaints();
         Assert.Empty(Driver.Calls);
         await _rig.MountAsync(pod);
 
@@ -111,6 +115,37 @@ public sealed class CsiVolumesTests : IAsyncDisposable
         Driver.Before = null;
         await _rig.TearDownAsync(pod);
         Assert.Empty(_rig.Csi.Attachments.InUse());
+
+        void SetTaints(params Taint[] taints)
+        {
+            var node = _rig.Node;
+            (node.Spec ??= new()).Taints = [.. taints];
+            _rig.Api.Seed(node);
+        }
+    }
+
+    [Fact]
+    public async Task No_pod_gets_an_empty_directory_from_a_driver_that_has_mounted_elsewhere()
+    {
+        using var elsewhere = new TempDirectory();
+        _rig.Claim("disk");
+        Driver.Abilities.Clear();
+        await _rig.StartAsync();
+        _rig.Csi.Volumes.UsualRoot = Driver.Astray = elsewhere.Path;
+        var pod = _rig.Pod("a");
+        Directory.CreateDirectory(elsewhere[$"pods/{pod.Uid()}/volumes/kubernetes.io~csi/pv-disk"]);
+        try
+        {
+            var refusal = await Assert.ThrowsAsync<VolumeException>(() => _rig.MountAsync(pod));
+
+            Assert.Contains($"tell it that the kubelet's folder is {_rig.Paths.Root}", refusal.Message);
+            await _rig.TearDownAsync(pod);
+            Assert.Empty(Driver.Mounts);
+        }
+        finally
+        {
+            await Driver.LosePowerAsync();
+        }
     }
 
     [Fact]

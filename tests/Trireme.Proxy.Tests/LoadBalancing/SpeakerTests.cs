@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using Trireme.Api;
 using Trireme.Api.Balancers;
 using Trireme.Api.Models;
@@ -28,6 +29,7 @@ public sealed class SpeakerTests : IEventRecorder, IAsyncDisposable
     private readonly TestApi _api = new();
     private readonly ConcurrentQueue<string> _events = new();
     private readonly bool?[] _ingress = [true, true];
+    private readonly bool?[] _hasRules = [true, true];
     private readonly (CancellationTokenSource Stop, Task Running)?[] _speakers = new (CancellationTokenSource, Task)?[2];
 
     public SpeakerTests()
@@ -101,6 +103,59 @@ public sealed class SpeakerTests : IEventRecorder, IAsyncDisposable
         await Eventually.HoldsAsync(() => _machines[1].Inside("nft", "list tables").Succeeded().Length == 0, "the rules are gone");
     }
 
+    [Fact]
+    public async Task A_machine_without_rules_or_with_the_label_that_excludes_it_draws_nobody()
+    {
+        Serve(0, 1);
+        _hasRules[0] = false;
+        Start(0);
+        Start(1);
+        await LeadToAsync(1);
+        await OffersAsync(0, 3);
+
+        (_hasRules[0], _hasRules[1]) = (true, false);
+        await LeadToAsync(0, asks: false);
+        await OffersAsync(3, 0);
+
+        _hasRules[1] = true;
+        await OffersAsync(3, 3);
+        var node = _api.Peek<Node>(null, "n0")!;
+        node.Metadata.Labels = new() { ["node.kubernetes.io/exclude-from-external-load-balancers"] = "" };
+        _api.Seed(node);
+        await LeadToAsync(1, asks: false);
+        await OffersAsync(0, 3);
+    }
+
+    [Fact]
+    public async Task A_restart_keeps_addresses_and_routes()
+    {
+        Serve(0);
+        Start(0);
+        await Eventually.HoldsAsync(() => s_addresses.All(a => _events.Contains($"Node n0 answers for {a}")), "it holds both");
+        await OffersAsync(3, 0);
+        await StopAsync(0);
+        _client.Ip("neigh flush dev eth0");
+
+        // Its clock stands still, so it cannot have taken them after a silence.
+        (_api.Unreachable, _hasRules[0]) = (true, null);
+        Start(0, new FakeTimeProvider(File.GetLastWriteTimeUtc(_directory["n0/load-balancer-held"])));
+
+        await LeadToAsync(0);
+        Assert.Equal(3, Offered(0));
+    }
+
+    [Fact]
+    public async Task Routes_that_a_killed_process_had_not_noted_go()
+    {
+        _api.Remove<Service>("default", "web");
+        Array.ForEach(s_addresses, address => _machines[0].Ip($"route add unreachable {address} table {LoadBalancers.RouteTable}"));
+        await OffersAsync(2, 0);
+
+        Start(0);
+
+        await OffersAsync(0, 0);
+    }
+
     private static string HardwareOf(int machine) => $"02:00:00:00:00:0{machine + 1}";
 
     private void Serve(params int[] machines)
@@ -116,11 +171,12 @@ public sealed class SpeakerTests : IEventRecorder, IAsyncDisposable
         }
     }
 
-    private void Start(int machine)
+    private void Start(int machine, TimeProvider? time = null)
     {
         var options = new ProxyOptions { NodeName = $"n{machine}", ClusterCidr = IPNetwork.Parse("10.201.0.0/16"), StateFolder = Path.Combine(_directory.Path, $"n{machine}") };
         var informers = new InformerFactory(_api, NullLoggerFactory.Instance, TimeProvider.System);
-        var speaker = new Speaker(options, informers, new HostTools(NullLogger<HostTools>.Instance), _ => Task.FromResult(_ingress[machine]), this, TimeProvider.System, NullLogger<Speaker>.Instance);
+        var host = new HostTools(NullLogger<HostTools>.Instance) { Families = [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6] };
+        var speaker = new Speaker(options, informers, host, () => _hasRules[machine], _ => Task.FromResult(_ingress[machine]), this, time ?? TimeProvider.System, NullLogger<Speaker>.Instance);
         var stop = new CancellationTokenSource();
         _speakers[machine] = (stop, Component.Lifetime.Loops.RunTogetherAsync(stop.Token, informers.RunAsync, token => _machines[machine].RunWithinAsync(() => speaker.RunAsync(token))));
     }

@@ -170,6 +170,23 @@ public sealed class DualStackTests : IDisposable
         Assert.Equal("1\n2\n1\n1\n", settings.Succeeded());
     }
 
+    [Theory]
+    [InlineData("ipv4.ip_forward")]
+    [InlineData("ipv6.conf.all.forwarding")]
+    [InlineData("bridge.bridge-nf-call-iptables")]
+    [InlineData("bridge.bridge-nf-call-ip6tables")]
+    public Task A_setting_that_somebody_switches_off_is_missed_and_made_again(string setting) => _node.RunWithinAsync(async () =>
+    {
+        await _host.EnableForwardingAsync(Cancelled);
+        Assert.True(_host.IsForwarding());
+
+        _node.Inside("sysctl", $"-w net.{setting}=0").Succeeded();
+        Assert.False(_host.IsForwarding());
+
+        await _host.EnableForwardingAsync(Cancelled);
+        Assert.Equal("1\n", _node.Inside("sysctl", $"-n net.{setting}").Succeeded());
+    });
+
     public void Dispose()
     {
         _server.Dispose();

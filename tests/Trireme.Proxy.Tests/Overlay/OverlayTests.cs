@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Proxy.Overlay;
 using Trireme.TestKit;
@@ -91,6 +92,17 @@ public sealed class OverlayTests
     }
 
     [Fact]
+    public async Task No_pod_takes_the_tunnel_away_by_a_host_port()
+    {
+        await using var net = new TwoNetworks();
+        GiveHostPort(net, Ports.Vxlan);
+
+        await net.ConnectAsync();
+
+        net.One.Reach();
+    }
+
+    [Fact]
     public async Task Where_a_firewall_keeps_the_tunnel_shut_pods_go_on_through_a_router_that_knows_them()
     {
         const string Shut = "table ip test { chain forward { type filter hook forward priority 0; udp dport 8484 drop; }; }";
@@ -126,6 +138,7 @@ public sealed class OverlayTests
         {
             await Eventually.HoldsAsync(() => daemons.TrueForAll(d => File.Exists(d.Socket)), "both listen");
             net.Router.Inside("nft", "-f -", "table ip test { chain forward { type filter hook forward priority 0; udp dport != 51884 drop; }; }").Succeeded();
+            GiveHostPort(net, Ports.WireGuard);
 
             // One after the other: two that greet each other in the same moment try again after five seconds.
             await net.One.RoundAsync();
@@ -152,6 +165,15 @@ public sealed class OverlayTests
                 process.Dispose();
                 File.Delete(socket);
             }
+        }
+    }
+
+    /// <summary>As the runtime's plugin does for a pod that asks for it, on both nodes.</summary>
+    private static void GiveHostPort(TwoNetworks net, int port)
+    {
+        foreach (var (node, pod) in new[] { (net.One.Node, "10.201.1.5"), (net.Two.Node, "10.201.2.5") })
+        {
+            node.Inside("nft", "-f -", $$"""table ip test { chain port { type nat hook prerouting priority -100; fib daddr type local udp dport {{port}} dnat to {{pod}}; }; }""").Succeeded();
         }
     }
 }

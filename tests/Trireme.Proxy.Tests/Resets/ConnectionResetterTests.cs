@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Proxy.Resets;
@@ -20,6 +21,7 @@ public sealed class ConnectionResetterTests : IHostConnections, IAsyncDisposable
     private readonly RunningInformers _copies = new();
     private readonly FakeTimeProvider _time = new();
     private readonly ConcurrentQueue<TcpFlow> _reset = new();
+    private readonly ConcurrentQueue<IPEndPoint> _asked = new();
     private readonly ConnectionResetter _resetter;
     private IReadOnlyList<TcpFlow> _flows = [];
     private Knock _knock = Knock.Unanswered;
@@ -52,6 +54,23 @@ public sealed class ConnectionResetterTests : IHostConnections, IAsyncDisposable
 
         Assert.False(await IsResetAfterAsync(TimeSpan.Zero));
         Assert.Equal(expected, await IsResetAfterAsync(ConnectionResetter.Grace) ? "soon" : await IsResetAfterAsync(ConnectionResetter.DrainTime) ? "late" : "never");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_silent_node_is_asked_at_its_kubelet_and_not_at_a_pod_that_a_policy_may_hide(bool hasLeft)
+    {
+        var node = Node("Unknown");
+        node.Status!.Addresses = [new NodeAddress { Type = "Hostname", Address = "n2" }, new NodeAddress { Type = "InternalIP", Address = OnMachine }];
+        _flows = [Flow("10.96.0.7:80", InPod)];
+        await _copies.SeedAsync(node);
+        await _copies.SeedAsync(hasLeft ? Slice() : Slice(Pod(InPod, node: "n2")));
+
+        await IsResetAfterAsync(TimeSpan.Zero);
+        await IsResetAfterAsync(ConnectionResetter.Grace);
+
+        Assert.Equal(hasLeft ? $"{InPod}:8080" : $"{OnMachine}:{Ports.Kubelet}", Assert.Single(_asked).ToString());
     }
 
     [Fact]
@@ -97,7 +116,11 @@ public sealed class ConnectionResetterTests : IHostConnections, IAsyncDisposable
         return Task.FromResult(_flows);
     }
 
-    Task<Knock> IHostConnections.KnockAsync(IPEndPoint backend, CancellationToken cancellationToken) => Task.FromResult(_knock);
+    Task<Knock> IHostConnections.KnockAsync(IPEndPoint backend, CancellationToken cancellationToken)
+    {
+        _asked.Enqueue(backend);
+        return Task.FromResult(_knock);
+    }
 
     Task<string?> IHostConnections.ResetAsync(IReadOnlyList<TcpFlow> flows, CancellationToken cancellationToken)
     {

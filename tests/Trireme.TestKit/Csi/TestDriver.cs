@@ -50,6 +50,9 @@ public sealed partial class TestDriver : IAsyncDisposable
     /// <summary>While true it says that it has unmounted, and has not.</summary>
     public bool Lies { get; set; }
 
+    /// <summary>The folder in which it mounts in place of the kubelet's, as one does that leaves its container for that; null for none.</summary>
+    public string? Astray { get; set; }
+
     /// <summary>The calls on volumes so far: <c>stage</c>, <c>publish</c>, <c>unpublish</c>, <c>unstage</c>, <c>expand</c>, <c>stats</c>.</summary>
     public IReadOnlyList<string> Calls => [.. _calls.Select(c => c.Call)];
 
@@ -196,7 +199,7 @@ public sealed partial class TestDriver : IAsyncDisposable
     private string PathOf(string path)
     {
         Demand(path.StartsWith(KnownRoot + "/", StringComparison.Ordinal), $"\"{path}\" is not in {KnownRoot}, which alone the driver has mounted");
-        return _root + path[KnownRoot.Length..];
+        return (Astray ?? _root) + path[KnownRoot.Length..];
     }
 
     private void Demand(bool holds, string violation)

@@ -30,6 +30,9 @@ internal sealed class CsiVolumes(
     /// <summary>Called with the uid of a pod that need not wait for its next try.</summary>
     public Action<string>? Wake { get; set; }
 
+    /// <summary>Where a driver that leaves its container to mount believes the kubelet's folder to be.</summary>
+    public string UsualRoot { get; set; } = KubeletPaths.UsualRoot;
+
     /// <summary>Whether something of a driver is left for a pod.</summary>
     public bool Holds(string podUid) => publications.All.Any(p => p.PodUid == podUid);
 
@@ -137,9 +140,9 @@ internal sealed class CsiVolumes(
                 await PublishAsync(publication, driver, stage, publish, stop);
 
                 // The pod would write to the node's own disk, and lose it with its end.
-                if (paths.Root != KubeletPaths.UsualRoot && !IsMounted(publication.Target) && MountPoints.IsMountPoint(Path.Combine(KubeletPaths.UsualRoot, publication.Target)))
+                if (paths.Root != UsualRoot && !IsMounted(publication.Target) && MountPoints.IsMountPoint(Path.Combine(UsualRoot, publication.Target)))
                 {
-                    throw new VolumeException($"the driver has mounted the volume below the machine's {KubeletPaths.UsualRoot}: tell it that the kubelet's folder is {paths.Root}");
+                    throw new VolumeException($"the driver has mounted the volume below the machine's {UsualRoot}: tell it that the kubelet's folder is {paths.Root}");
                 }
 
                 if (volume.NeedsGroup(driver, spec) && volume.Pod.Spec?.SecurityContext is { FsGroup: not null } security)
