@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using Trireme.Api;
 using Trireme.Api.Balancers;
 using Trireme.Api.Models.Core.V1;
@@ -14,10 +15,11 @@ using Trireme.TestKit.Network;
 namespace Trireme.Proxy.Tests.Nftables;
 
 /// <summary>Who gets through to a load balancer's backend, packet by packet in the real kernel.</summary>
-/// <remarks>Node 1 has hosts 2 and 3 outside, another machine 4 beside them, and pods 2 and 3; pod 4 is a backend, and so is the node itself, as with the ingress.</remarks>
+/// <remarks>On the node's link are two hosts and another machine of the cluster, on the node two pods. The backend is a third pod, or the node itself, as with the ingress.</remarks>
 public sealed class SourceRangesTests : IDisposable
 {
     private const int Door = 61000, NodePort = 30080, Open = 9;
+    private const string Everybody = "host2 host3 machine pod2 pod3";
 
     private static readonly AddressRanges s_pods = AddressRanges.Parse("10.201.0.0/16,fd00:201::/48");
     private static readonly AddressRanges s_services = AddressRanges.Parse("10.96.0.0/16,fd00:96::/112");
@@ -50,26 +52,26 @@ public sealed class SourceRangesTests : IDisposable
         var (link, pods, _, cluster, balancer, bits) = _family;
 
         Apply($"{link}2/{bits}", $"{pods}3/{bits}");
-        Assert.Equal("host2 pod3", await WhoReachesAsync(balancer, 80));
-        Assert.Equal("host2 host3 machine pod2 pod3", await WhoReachesAsync(link + "1", NodePort)); // as in Kubernetes
-        Assert.Contains("pod2 pod3", await WhoReachesAsync(cluster, 80), StringComparison.Ordinal);
+        await ReachAsync(balancer, 80, "host2 pod3");
+        await ReachAsync(link + "1", NodePort, Everybody); // as in Kubernetes
+        await ReachAsync(cluster, 80, Everybody);
 
         Apply($"{link}3/{bits}", $"{pods}2/{bits}");
-        Assert.Equal("host3 pod2", await WhoReachesAsync(balancer, 80));
+        await ReachAsync(balancer, 80, "host3 pod2");
 
         Apply(isIPv6 ? "0.0.0.0/0" : "::/0");
-        Assert.Equal("", await WhoReachesAsync(balancer, 80));
+        await ReachAsync(balancer, 80, "");
 
         Apply(isIPv6 ? "::/0" : "0.0.0.0/0");
-        Assert.Equal("host2 host3 machine pod2 pod3", await WhoReachesAsync(balancer, 80));
+        await ReachAsync(balancer, 80, Everybody);
 
         _service.Metadata.Annotations = new() { ["service.beta.kubernetes.io/load-balancer-source-ranges"] = $"{link}2/{bits - 1}, {pods}2/{bits}" };
         Apply();
-        Assert.Equal("host2 host3 pod2", await WhoReachesAsync(balancer, 80));
+        await ReachAsync(balancer, 80, "host2 host3 pod2");
 
         _service.Metadata.Annotations = null;
         Apply();
-        Assert.Equal("host2 host3 machine pod2 pod3", await WhoReachesAsync(balancer, 80));
+        await ReachAsync(balancer, 80, Everybody);
     }
 
     [Theory]
@@ -80,16 +82,16 @@ public sealed class SourceRangesTests : IDisposable
         Prepare(isIPv6, "Local", isIngress: true);
         var (link, _, _, cluster, balancer, bits) = _family;
         Apply();
-        Assert.Equal("host2 host3 machine pod2 pod3", await WhoReachesAsync(link + "1", Door));
+        await ReachAsync(link + "1", Door, Everybody);
 
         Apply($"{link}2/{bits}");
-        Assert.Equal("host2", await WhoReachesAsync(balancer, 80));
-        Assert.Equal("host2", await WhoReachesAsync(link + "1", NodePort));
-        Assert.Equal("machine", await WhoReachesAsync(link + "1", Door));
-        Assert.Contains("pod2 pod3", await WhoReachesAsync(cluster, 80), StringComparison.Ordinal);
+        await ReachAsync(balancer, 80, "host2");
+        await ReachAsync(link + "1", NodePort, "host2");
+        await ReachAsync(link + "1", Door, "machine");
+        await ReachAsync(cluster, 80, Everybody);
 
         Apply();
-        Assert.Equal("host2 host3 machine pod2 pod3", await WhoReachesAsync(link + "1", Door));
+        await ReachAsync(link + "1", Door, Everybody);
     }
 
     [Fact]
@@ -140,30 +142,26 @@ public sealed class SourceRangesTests : IDisposable
         _applied = wanted;
     }
 
-    /// <summary>Everybody sends a packet from a new port, and behind it on the same way one that nothing holds back: when that has arrived, so has the first, or never.</summary>
-    private async Task<string> WhoReachesAsync(string address, int port)
+    /// <summary>Everybody sends a packet from a new port. Those who are named must arrive; behind each other goes one on the same way that nothing holds back, and arrives alone.</summary>
+    private async Task ReachAsync(string address, int port, string expected)
     {
         using var deadline = Eventually.Deadline();
-        var (behind, buffer, names) = (_sockets[1], new byte[16], new List<string>());
+        var (behind, buffer) = (_sockets[1], new byte[16]);
         var (link, pods) = (_family.Link, _family.Pods);
-        foreach (var (name, own) in new[] { ("host2", link + "2"), ("host3", link + "3"), ("machine", link + "4"), ("pod2", pods + "2"), ("pod3", pods + "3") })
+        foreach (var (name, own) in Everybody.Split(' ').Zip([link + "2", link + "3", link + "4", pods + "2", pods + "3"]))
         {
             var socket = Bind(own.StartsWith(link, StringComparison.Ordinal) ? _outside : _pod, new IPEndPoint(IPAddress.Parse(own), 20000 + _sockets.Count));
-
-            // The first one has the neighbours found.
-            socket.SendTo([0], behind.LocalEndPoint!);
-            await behind.ReceiveAsync(buffer, deadline.Token);
-            socket.SendTo([0], new IPEndPoint(IPAddress.Parse(address), port));
-            socket.SendTo([0], behind.LocalEndPoint!);
-            await behind.ReceiveAsync(buffer, deadline.Token);
-            while (_server.Available > 0)
+            socket.SendTo(Encoding.ASCII.GetBytes(name), new IPEndPoint(IPAddress.Parse(address), port));
+            if (expected.Contains(name, StringComparison.Ordinal))
             {
-                _server.Receive(buffer);
-                names.Add(name);
+                Assert.Equal(name, Encoding.ASCII.GetString(buffer, 0, await _server.ReceiveAsync(buffer, deadline.Token)));
+                continue;
             }
-        }
 
-        return string.Join(' ', names);
+            socket.SendTo([0], behind.LocalEndPoint!);
+            await behind.ReceiveAsync(buffer, deadline.Token);
+            Assert.True(_server.Available == 0, $"{name} has reached {address} at port {port}");
+        }
     }
 
     private Socket Bind(NetworkNamespace where, IPEndPoint own)
