@@ -35,7 +35,7 @@ internal static class StatusCommand
             }
             else
             {
-                Write(status);
+                Write(AnsiConsole.Console, status);
             }
 
             return status switch
@@ -47,30 +47,31 @@ internal static class StatusCommand
         });
     }
 
-    private static void Write(ClusterStatus status)
+    /// <summary>As tables for people.</summary>
+    internal static void Write(IAnsiConsole console, ClusterStatus status)
     {
         if (status.Quorum is { } quorum)
         {
             var colour = quorum.Margin > 0 ? "green" : quorum.Margin == 0 ? "yellow" : "red";
-            AnsiConsole.MarkupLine($"[bold]Quorum[/] {quorum.Healthy} of {quorum.Voters} store members, {quorum.Needed} needed: [{colour}]{Markup.Escape(quorum.Summary)}[/]");
+            console.MarkupLine($"[bold]Quorum[/] {quorum.Healthy} of {quorum.Voters} store members, {quorum.Needed} needed: [{colour}]{Markup.Escape(quorum.Summary)}[/]");
             var members = Tables.Create("STORE MEMBER", "ID", "STATE", "PEER", "VERSION", "SIZE");
             foreach (var m in status.Members)
             {
                 var state = !m.Healthy ? "[red]down[/]" : m.Leader ? "[green]leader[/]" : m.Learner ? "[yellow]learner[/]" : "[green]follower[/]";
-                members.AddRow(
-                    Markup.Escape(m.Machine.Length > 0 ? m.Machine : m.Name), m.Id, state, string.Join(' ', m.PeerUrls.Select(u => new Uri(u).Authority)), m.Version, $"{m.DatabaseBytes / 1024} KiB");
+                var peers = string.Join(' ', m.PeerUrls.Select(u => new Uri(u).Authority));
+                members.AddRow(Tables.Plain(m.Machine.Length > 0 ? m.Machine : m.Name), m.Id, state, Tables.Plain(peers), m.Version, $"{m.DatabaseBytes / 1024} KiB");
             }
 
-            AnsiConsole.Write(members);
+            console.Write(members);
         }
 
         var servers = Tables.Create("API SERVER", "STATE");
         foreach (var s in status.ApiServers)
         {
-            servers.AddRow(s.Address, s.Ready ? "[green]ready[/]" : $"[red]{Markup.Escape(s.Reason ?? "not ready")}[/]");
+            servers.AddRow(Tables.Plain(s.Address), s.Ready ? "[green]ready[/]" : $"[red]{Markup.Escape(s.Reason ?? "not ready")}[/]");
         }
 
-        AnsiConsole.Write(servers);
+        console.Write(servers);
         var leaders = Tables.Create("ELECTED", "HOLDER", "RENEWED", "CHANGES");
         foreach (var l in status.Leaders)
         {
@@ -79,39 +80,40 @@ internal static class StatusCommand
             leaders.AddRow(l.Component, l.Expired ? $"[red]{holder} (expired)[/]" : holder, MachineOptions.Format(l.Renewed), $"{l.Transitions}");
         }
 
-        WriteRows(leaders);
+        WriteRows(console, leaders);
         var nodes = Tables.Create("NODE", "ZONE", "ROLE", "STATE", "ADDRESS", "VERSION");
         foreach (var n in status.Nodes)
         {
-            nodes.AddRow(n.Name, n.Zone, n.StandsBy ? "server, stands by" : n.Server ? "server" : "worker", n.Ready ? "[green]ready[/]" : "[red]not ready[/]", n.Address, n.Version);
+            var role = n.StandsBy ? "server, stands by" : n.Server ? "server" : "worker";
+            nodes.AddRow(n.Name, n.Zone, role, n.Ready ? "[green]ready[/]" : "[red]not ready[/]", Tables.Plain(n.Address), Tables.Plain(n.Version));
         }
 
-        WriteRows(nodes);
+        WriteRows(console, nodes);
         var zones = Tables.Create("ZONE", "NODES", "STORE MEMBERS", "CAN BE LOST");
         foreach (var z in status.Zones)
         {
             zones.AddRow(z.Name.Length > 0 ? z.Name : "(none)", $"{z.Nodes}", $"{z.Voters}", z.Expendable switch { true => "[green]yes[/]", false => "[red]no[/]", null => "?" });
         }
 
-        WriteRows(zones);
+        WriteRows(console, zones);
         if (status.Snapshot is { } last)
         {
             var proof = last.Proved is { } proved ? $"; the last proof by a restore was on {MachineOptions.Format(proved)}" : "";
-            AnsiConsole.MarkupLine($"[bold]Snapshot[/] {Markup.Escape($"{last.Name} of {MachineOptions.Format(last.Taken)} on {last.Machine} in {last.Place}{proof}")}");
+            console.MarkupLine($"[bold]Snapshot[/] {Markup.Escape($"{last.Name} of {MachineOptions.Format(last.Taken)} on {last.Machine} in {last.Place}{proof}")}");
         }
 
         foreach (var warning in status.Warnings)
         {
-            AnsiConsole.MarkupLine($"[yellow]{Markup.Escape(warning)}[/]");
+            console.MarkupLine($"[yellow]{Markup.Escape(warning)}[/]");
         }
     }
 
     // What could not be read is named in the warnings; a table without a row would say that there is none.
-    private static void WriteRows(Table table)
+    private static void WriteRows(IAnsiConsole console, Table table)
     {
         if (table.Rows.Count > 0)
         {
-            AnsiConsole.Write(table);
+            console.Write(table);
         }
     }
 }
