@@ -21,7 +21,8 @@ internal sealed class RuleTable
         """;
 
     // Maps and sets of the table itself, whose elements are all ours.
-    private static readonly (string Kind, string Name)[] s_containers = [("map", "services"), ("map", "node-ports"), ("set", "hairpin"), ("set", "refused"), ("set", "back-doors"), ("set", "machines")];
+    private static readonly (string Kind, string Name)[] s_containers =
+        [("map", "services"), ("map", "node-ports"), ("set", "hairpin"), ("set", "refused"), ("set", "back-doors"), ("set", "machines")];
 
     private readonly List<KeyValuePair<string, string>> _definitions = [];
     private readonly Dictionary<string, string> _byName = new(StringComparer.Ordinal);
