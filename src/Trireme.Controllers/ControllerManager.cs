@@ -119,7 +119,8 @@ public sealed class ControllerManager
 
     private EventRecorder Recorder(string component)
     {
-        var recorder = new EventRecorder(_client, component, null, _loggers.CreateLogger<EventRecorder>(), _time);
+        // With its machine, so that what is done can be held against who leads.
+        var recorder = new EventRecorder(_client, component, _options.Election.Identity.Split('_')[0], _loggers.CreateLogger<EventRecorder>(), _time);
         _recorders.Add(recorder);
         return recorder;
     }

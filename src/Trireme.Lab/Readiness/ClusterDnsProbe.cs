@@ -6,7 +6,8 @@ using Trireme.Lab.Network;
 namespace Trireme.Lab.Readiness;
 
 /// <summary>Asks cluster DNS for the API's own name from a machine, through the service address, as a pod would.</summary>
-public sealed class ClusterDnsProbe(string machineNamespace, string dnsService, TimeProvider time)
+/// <remarks>Without a machine's namespace it asks from where this program runs.</remarks>
+public sealed class ClusterDnsProbe(string? machineNamespace, string dnsService, TimeProvider time)
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan s_attempt = TimeSpan.FromMilliseconds(500);
@@ -31,7 +32,9 @@ public sealed class ClusterDnsProbe(string machineNamespace, string dnsService, 
     public async Task<bool> AnswersAsync(string name, CancellationToken cancellationToken)
     {
         var server = IPAddress.Parse(dnsService);
-        using var socket = NamespaceSocket.Open(LabNetwork.FileOf(machineNamespace), server.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
+        using var socket = machineNamespace is null
+            ? new Socket(server.AddressFamily, SocketType.Dgram, ProtocolType.Udp)
+            : NamespaceSocket.Open(LabNetwork.FileOf(machineNamespace), server.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
         using var deadline = new CancellationTokenSource(s_attempt, time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
         try

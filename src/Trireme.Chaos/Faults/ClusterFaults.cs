@@ -1,0 +1,232 @@
+using System.Net;
+using System.Text;
+using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Meta.V1;
+using Trireme.Api.Models.Policy.V1;
+using Trireme.Api.Pods;
+using Trireme.Chaos.Evidence;
+using Trireme.Client;
+using Trireme.Lab.Remote;
+
+namespace Trireme.Chaos.Faults;
+
+/// <summary>What can be done to any cluster, by what a kubeconfig and ssh allow. Of users' pods none is deleted or evicted.</summary>
+public sealed class ClusterFaults
+{
+    private const string Cordoned = "trireme.dev/cordoned-by-chaos";
+
+    // A pod has so many seconds to be reported as running before its node is cut off, and then the cut lasts so many.
+    private const int CutLead = 4, CutSeconds = 15;
+
+    private readonly IApiClient _client;
+    private readonly string _namespace;
+    private readonly TimeProvider _time;
+
+    private ClusterFaults(IApiClient client, string @namespace, TimeProvider time) => (_client, _namespace, _time) = (client, @namespace, time);
+
+    /// <summary>The table; what needs an image or ssh and has none says so in <see cref="Fault.Lacks"/>.</summary>
+    /// <param name="client">Fails over.</param>
+    /// <param name="namespace">The run's.</param>
+    /// <param name="image">Any that the nodes can get: the pod that cuts a node runs the node's own sh, ip and nft in it.</param>
+    /// <param name="ssh">To the nodes, at their addresses in <see cref="Strike.Before"/>.</param>
+    /// <param name="time">Of waiting.</param>
+    public static IEnumerable<Fault> Of(IApiClient client, string @namespace, string? image, SshLogin? ssh, TimeProvider time)
+    {
+        var faults = new ClusterFaults(client, @namespace, time);
+        var lacksImage = image is null ? "an image that the nodes can get" : null;
+        return
+        [
+            new("pod-deleted", "a pod of the run's workload is deleted", faults.DeletePodAsync) { Aim = Aim.AnyNode, Harm = Harm.Containers, Lacks = lacksImage },
+            new("system-pod-deleted", "a pod of cluster DNS or of the control plane is deleted", faults.DeleteSystemPodAsync) { Aim = Aim.AnyNode },
+            new("node-cordoned", "a node takes no new pods", faults.CordonAsync) { Aim = Aim.AnyNode, Widest = Spread.Zone, Lasts = true },
+            new("node-drained", "a node is cordoned, and the run's pods are evicted from it", faults.DrainAsync)
+            {
+                Aim = Aim.AnyNode, Widest = Spread.Zone, Harm = Harm.Containers, Lasts = true, Lacks = lacksImage,
+            },
+            new("node-cut", $"a privileged pod cuts its node off for {CutSeconds} s", (strike, stop) => Task.WhenAll(strike.Machines.Select(m => faults.CutAsync(strike, m, image!, stop))))
+            {
+                Aim = Aim.AnyNode, Widest = Spread.Zone, Harm = Harm.Reach, Lasts = true, Lacks = lacksImage,
+            },
+            .. SshFaults.Of(ssh, time),
+        ];
+    }
+
+    /// <summary>The address of a node.</summary>
+    /// <exception cref="FaultMissedException">It has none.</exception>
+    internal static IPAddress AddressOf(Strike strike, string machine) => IPAddress.TryParse(strike.Before.Nodes.FirstOrDefault(n => n.Name == machine)?.Address, out var address)
+        ? address
+        : throw new FaultMissedException($"node {machine} has no internal address");
+
+    private static Pod Cutter(string @namespace, string name, Node node, IPAddress address, string image)
+    {
+        string[] folders = ["usr", "bin", "sbin", "lib", .. node.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.Architecture) == "amd64" ? (string[])["lib64"] : []];
+        return new()
+        {
+            Metadata = new() { Namespace = @namespace, Name = name },
+            Spec = new()
+            {
+                NodeName = node.Metadata.Name,
+                HostNetwork = true,
+                RestartPolicy = "Never",
+                AutomountServiceAccountToken = false,
+                Tolerations = [new() { Operator = "Exists" }],
+                Volumes = [.. folders.Select(f => new Volume { Name = f, HostPath = new() { Path = "/" + f } })],
+                Containers =
+                [
+                    new()
+                    {
+                        Name = "cut",
+                        Image = image,
+                        ImagePullPolicy = "IfNotPresent",
+                        Command = ["/bin/sh", "-c", NodeScripts.Cut, "cut", address.ToString(), $"{CutLead}", $"{CutSeconds}"],
+                        SecurityContext = new() { Privileged = true, RunAsUser = 0 },
+                        TerminationMessagePolicy = "FallbackToLogsOnError",
+                        VolumeMounts = [.. folders.Select(f => new VolumeMount { Name = f, MountPath = "/" + f, ReadOnly = true })],
+                    },
+                ],
+            },
+        };
+    }
+
+    private async Task DeletePodAsync(Strike strike, CancellationToken cancellationToken) =>
+        await DeleteOneAsync(strike, await PodsOfAsync(_namespace, strike.Machines[0], cancellationToken), "no pod of the run", cancellationToken);
+
+    // Only what has an owner comes back.
+    private async Task DeleteSystemPodAsync(Strike strike, CancellationToken cancellationToken) => await DeleteOneAsync(
+        strike,
+        (await PodsOfAsync("kube-system", strike.Machines[0], cancellationToken)).FindAll(p => p.Metadata is { OwnerReferences.Count: > 0, Labels: { } labels }
+            && (labels.GetValueOrDefault("k8s-app") == "kube-dns" || labels.GetValueOrDefault("tier") == "control-plane")),
+        "no pod of cluster DNS or the control plane",
+        cancellationToken);
+
+    private async Task DeleteOneAsync(Strike strike, List<Pod> pods, string none, CancellationToken cancellationToken)
+    {
+        var pod = pods.Count > 0 ? pods[strike.Random.Next(pods.Count)].Metadata : throw new FaultMissedException($"{none} is on {strike.Machines[0]}");
+        var mirror = pod.Annotations?.ContainsKey(PodStates.MirrorAnnotation) == true;
+        strike.Note($"deleted {pod.Namespace}/{pod.Name}{(mirror ? ", which only mirrors a static pod: its containers run on" : "")}");
+        await _client.DeleteAsync<Pod>(pod.Namespace, pod.Name!, new(PreconditionUid: pod.Uid), cancellationToken);
+    }
+
+    private async Task CordonAsync(Strike strike, CancellationToken cancellationToken)
+    {
+        foreach (var machine in strike.Machines)
+        {
+            if ((await _client.GetAsync<Node>(null, machine, cancellationToken)).Spec?.Unschedulable == true)
+            {
+                strike.Note($"{machine} was cordoned before, and stays so");
+                continue;
+            }
+
+            // The annotation tells people who it was, should this program be killed meanwhile.
+            strike.OnUndo(() => UntilAsync($"{machine} is still cordoned", () => SetAsync(machine, false, CancellationToken.None), CancellationToken.None));
+            await SetAsync(machine, true, cancellationToken);
+        }
+
+        async Task<bool> SetAsync(string machine, bool cordoned, CancellationToken token)
+        {
+            var (mark, value) = cordoned ? ("\"true\"", "true") : ("null", "null");
+            var patch = $$"""{"metadata":{"annotations":{"{{Cordoned}}":{{mark}} } },"spec":{"unschedulable":{{value}} } }""";
+            await _client.PatchAsync<Node>(null, machine, Patch.Merge(Encoding.UTF8.GetBytes(patch)), null, token);
+            return true;
+        }
+    }
+
+    private async Task DrainAsync(Strike strike, CancellationToken cancellationToken)
+    {
+        await CordonAsync(strike, cancellationToken);
+        var pods = (await Task.WhenAll(strike.Machines.Select(m => PodsOfAsync(_namespace, m, cancellationToken)))).SelectMany(p => p).ToList();
+        foreach (var pod in pods)
+        {
+            await UntilAsync($"{pod.Metadata.Name} was not evicted", () => EvictAsync(pod.Metadata.Name!), cancellationToken);
+        }
+
+        strike.Note($"pods evicted: {pods.Count}");
+
+        async Task<bool> EvictAsync(string name)
+        {
+            try
+            {
+                await _client.CreateSubresourceAsync<Eviction, Status>(
+                    Pod.Resource, _namespace, name, "eviction", new() { Metadata = new() { Namespace = _namespace, Name = name } }, cancellationToken);
+            }
+            catch (ApiException e) when (e.IsNotFound)
+            {
+                // Scaled away meanwhile.
+            }
+
+            return true;
+        }
+    }
+
+    private async Task CutAsync(Strike strike, string machine, string image, CancellationToken cancellationToken)
+    {
+        var name = $"cut-{Guid.NewGuid():n}";
+        var pod = Cutter(_namespace, name, await _client.GetAsync<Node>(null, machine, cancellationToken), AddressOf(strike, machine), image);
+        strike.OnUndo(() => UntilAsync($"pod {name} is still there", async () =>
+        {
+            // One that runs is left to end by itself; one that has not begun must not begin later.
+            if (await _client.FindAsync<Pod>(_namespace, name, CancellationToken.None) is { Status.Phase: PodPhase.Running })
+            {
+                return false;
+            }
+
+            await _client.DeleteAsync<Pod>(_namespace, name, null, CancellationToken.None);
+            return true;
+        }, CancellationToken.None));
+        try
+        {
+            await _client.CreateAsync(pod, cancellationToken);
+        }
+        catch (ApiException e) when (e.Code is HttpStatusCode.Forbidden or HttpStatusCode.UnprocessableEntity)
+        {
+            throw new FaultMissedException($"a privileged pod is not allowed: {e.Message}");
+        }
+
+        await UntilAsync(
+            $"the pod that cuts {machine} did not start",
+            async () => (pod = await _client.GetAsync<Pod>(_namespace, name, cancellationToken)).Status?.Phase != PodPhase.Pending,
+            cancellationToken);
+        await Task.Delay(TimeSpan.FromSeconds(CutLead), _time, cancellationToken);
+        try
+        {
+            pod = await _client.Impatient(TimeSpan.FromSeconds(1)).GetAsync<Pod>(_namespace, name, cancellationToken);
+        }
+        catch (Exception e) when (e is ApiException or ApiUnavailableException)
+        {
+            // The cut may have taken the API away.
+        }
+
+        if (pod.Status?.Phase == PodPhase.Failed)
+        {
+            throw new FaultMissedException($"{machine} was not cut, which takes its own sh, ip and nft: {pod.Status.ContainerStatuses?[0].State?.Terminated?.Message?.Trim() ?? pod.Status.Message}");
+        }
+    }
+
+    private async Task<List<Pod>> PodsOfAsync(string @namespace, string machine, CancellationToken cancellationToken) =>
+        [.. (await _client.ListAsync<Pod>(@namespace, null, cancellationToken)).Items.Where(p => p.Spec?.NodeName == machine && p.IsActive())];
+
+    // Tries for two minutes, also through failures of the API.
+    private async Task UntilAsync(string otherwise, Func<Task<bool>> done, CancellationToken cancellationToken)
+    {
+        var (start, why) = (_time.GetTimestamp(), "");
+        while (_time.GetElapsedTime(start) < TimeSpan.FromMinutes(2))
+        {
+            try
+            {
+                if (await done())
+                {
+                    return;
+                }
+            }
+            catch (Exception e) when (e is ApiException or ApiUnavailableException)
+            {
+                why = ": " + e.Message;
+            }
+
+            await Task.Delay(TimeSpan.FromMilliseconds(250), _time, cancellationToken);
+        }
+
+        throw new FaultMissedException($"{otherwise} after two minutes{why}");
+    }
+}

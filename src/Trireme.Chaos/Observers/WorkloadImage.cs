@@ -1,0 +1,13 @@
+using Trireme.Cluster.Images;
+
+namespace Trireme.Chaos.Observers;
+
+/// <summary>What the pods of a run are made of: an image that answers <c>GET /</c> with 200.</summary>
+/// <param name="Reference">As a pod names it.</param>
+/// <param name="Port">Where it listens.</param>
+/// <param name="Arguments">For its program; null for the image's own.</param>
+public sealed record WorkloadImage(string Reference, int Port, IReadOnlyList<string>? Arguments = null)
+{
+    /// <summary>The one that every machine of Trireme has.</summary>
+    public static WorkloadImage Ours { get; } = new(TriremeImages.TriremeReference, 8080, ["demo", "--port", "8080"]);
+}
