@@ -1,10 +1,7 @@
-using System.Reflection;
 using Microsoft.Extensions.Logging.Abstractions;
-using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Chaos.Evidence;
 using Trireme.Chaos.Observers;
-using Trireme.Client;
 using Trireme.Client.LeaderElection;
 using Trireme.Scheduler;
 using Trireme.TestKit;
@@ -92,7 +89,7 @@ public class OneLeaderTests
         api.Seed(new Node { Metadata = new() { Name = "node" }, Status = new() { Capacity = room, Allocatable = room, Conditions = [new() { Type = "Ready", Status = "True" }] } });
         var observer = await rehearsal.StartAsync(new LeaderObserver(rehearsal.Stage));
         var isDeaf = false;
-        var old = Deaf.Of(api, name => name == lease && Volatile.Read(ref isDeaf), fenced);
+        var old = new DeafClient(api, name => name == lease && Volatile.Read(ref isDeaf), fenced);
         rehearsal.Run(stop => Rehearsal.ControllersAsync(old, Election(Controllers, "old_1"), stop));
         rehearsal.Run(stop => SchedulerHost.RunAsync(new() { Election = Election(Scheduler, "old_1"), SecurePort = null }, old, NullLoggerFactory.Instance, TimeProvider.System, stop));
         await api.CreateAsync(Set("early"), CancellationToken.None);
@@ -116,26 +113,5 @@ public class OneLeaderTests
             var deployment = new Workload(Rehearsal.Namespace, WorkloadImage.Ours).Deployment(name, 1);
             return new() { Metadata = deployment.Metadata, Spec = new() { Replicas = 1, Selector = deployment.Spec!.Selector, Template = deployment.Spec.Template } };
         }
-    }
-
-    /// <summary>The planted bug: a client that says yes to renewals which it has not sent, and may leave the term out of its writes.</summary>
-    public class Deaf : DispatchProxy
-    {
-        private (IApiClient Real, Func<string?, bool> IsDeaf, bool Fenced) _is;
-
-        public static IApiClient Of(IApiClient real, Func<string?, bool> isDeaf, bool fenced)
-        {
-            var proxy = Create<IApiClient, Deaf>();
-            ((Deaf)proxy)._is = (real, isDeaf, fenced);
-            return proxy;
-        }
-
-        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args) => (targetMethod!.Name, args) switch
-        {
-            (nameof(IApiClient.UpdateAsync), [Lease lease, _]) when _is.IsDeaf(lease.Metadata.Name) => Task.FromResult(lease),
-            (nameof(IApiClient.Impatient), _) => this,
-            (nameof(IApiClient.InTerm), _) when !_is.Fenced => this,
-            _ => targetMethod.Invoke(_is.Real, args),
-        };
     }
 }
