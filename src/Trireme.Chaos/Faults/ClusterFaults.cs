@@ -197,6 +197,11 @@ public sealed class ClusterFaults
             // The cut may have taken the API away.
         }
 
+        if (pod.Status?.Phase == PodPhase.Succeeded)
+        {
+            strike.Note($"the cut of {machine} was over before its beginning was reported");
+        }
+
         if (pod.Status?.Phase == PodPhase.Failed)
         {
             throw new FaultMissedException($"{machine} was not cut, which takes its own sh, ip and nft: {pod.Status.ContainerStatuses?[0].State?.Terminated?.Message?.Trim() ?? pod.Status.Message}");
