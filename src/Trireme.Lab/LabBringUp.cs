@@ -7,6 +7,8 @@ using Trireme.Cluster;
 using Trireme.Cluster.Images;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Pki;
+using Trireme.Lab.Cables;
+using Trireme.Lab.Machines;
 using Trireme.Lab.Readiness;
 
 namespace Trireme.Lab;
@@ -53,6 +55,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
                 revived.Add(machine.Name);
             }
 
+            await new MachineProcesses(lab, machine.Name).RelieveAsync(cancellationToken);
             if (!IsSetUp(machine))
             {
                 await control.EndSetUpAsync(cancellationToken);
@@ -107,6 +110,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         if (await lab.Network.IsWholeAsync(cancellationToken))
         {
             await lab.Network.HealAllAsync(cancellationToken);
+            await new CableFaults(lab.Spec).MendAsync(cancellationToken);
             await lab.Network.OpenAsync(cancellationToken);
             return;
         }

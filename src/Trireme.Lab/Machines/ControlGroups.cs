@@ -7,7 +7,7 @@ namespace Trireme.Lab.Machines;
 /// </remarks>
 /// <param name="root">Where the hierarchies are mounted.</param>
 /// <param name="unified">Whether there is one for all controllers.</param>
-internal sealed class ControlGroups(string root, bool unified)
+internal sealed partial class ControlGroups(string root, bool unified)
 {
     private const string Lab = "trireme-lab";
 
@@ -93,14 +93,18 @@ internal sealed class ControlGroups(string root, bool unified)
     /// <summary>Processes, by their number on the host, that the machine runs itself: not those of pods, which have groups of their own.</summary>
     public IReadOnlyList<int> ProcessesOf(string group)
     {
-        var file = unified ? $"{root}/{group}/{Inner}/cgroup.procs" : $"{root}/freezer/{group}/cgroup.procs";
-        try
+        return unified ? [.. In($"{root}/{group}/{Inner}").Union(In($"{root}/{group}/{Limited}"))] : In($"{root}/freezer/{group}");
+
+        static List<int> In(string folder)
         {
-            return [.. File.ReadLines(file).Select(l => int.Parse(l, System.Globalization.CultureInfo.InvariantCulture))];
-        }
-        catch (IOException)
-        {
-            return [];
+            try
+            {
+                return [.. File.ReadLines($"{folder}/cgroup.procs").Select(l => int.Parse(l, System.Globalization.CultureInfo.InvariantCulture))];
+            }
+            catch (IOException)
+            {
+                return [];
+            }
         }
     }
 

@@ -10,7 +10,11 @@ internal static partial class NamespaceSocket
 
     /// <summary>A socket that belongs to the namespace, usable from any thread.</summary>
     /// <exception cref="LabException">The namespace cannot be entered.</exception>
-    public static Socket Open(string namespaceFile, AddressFamily family, SocketType type, ProtocolType protocol)
+    public static Socket Open(string namespaceFile, AddressFamily family, SocketType type, ProtocolType protocol) => Open(namespaceFile, () => new Socket(family, type, protocol));
+
+    /// <summary>The same of a socket that <paramref name="open"/> makes; it runs inside the namespace.</summary>
+    /// <exception cref="LabException">The namespace cannot be entered, or the socket not be made.</exception>
+    public static Socket Open(string namespaceFile, Func<Socket> open)
     {
         Socket? socket = null;
         Exception? error = null;
@@ -26,7 +30,7 @@ internal static partial class NamespaceSocket
                     throw new LabException($"cannot enter {namespaceFile}: {Marshal.GetLastPInvokeErrorMessage()}");
                 }
 
-                socket = new Socket(family, type, protocol);
+                socket = open();
             }
             catch (Exception e) when (e is LabException or IOException or SocketException or UnauthorizedAccessException)
             {
