@@ -113,6 +113,30 @@ public sealed class MachineProcessesTests(SmallLab small) : IClassFixture<SmallL
         await Eventually.HoldsAsync(() => File.ReadAllText(log).Contains("opened", StringComparison.Ordinal), "it opens files again");
     }
 
+    // Hosts with a hierarchy for each controller have the unified one too, without controllers: so no limit is set here.
+    [Fact]
+    public async Task In_the_unified_hierarchy_a_limited_process_is_found_and_brought_back()
+    {
+        var root = File.ReadLines("/proc/mounts").Select(l => l.Split(' ')).First(m => m[2] == "cgroup2")[1];
+        var (groups, group) = (new ControlGroups(root, unified: true), ControlGroups.NameOf(small.Lab.Spec.Name, "unified"));
+        try
+        {
+            var process = await HostCommand.ShellAsync(
+                $"cd {root}; mkdir -p {group}/init {group}/limited; sleep 4321 > /dev/null 2>&1 & echo $! > {group}/limited/cgroup.procs; echo $!", Cancelled);
+            var found = Assert.Single(groups.ProcessesOf(group));
+            Assert.Equal(process, $"{found}");
+
+            await groups.LiftAsync(group, Cancelled);
+
+            Assert.EndsWith($"{group}/init\n", GroupsOf(found), StringComparison.Ordinal);
+        }
+        finally
+        {
+            await groups.KillAsync(group, CancellationToken.None);
+            await groups.RemoveAsync(group, CancellationToken.None);
+        }
+    }
+
     private static bool IsHalted(int process) => File.ReadAllText($"/proc/{process}/stat").Contains(") T ", StringComparison.Ordinal);
 
     private static string GroupsOf(int process) => File.ReadAllText($"/proc/{process}/cgroup");
