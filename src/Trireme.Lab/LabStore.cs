@@ -157,6 +157,9 @@ public sealed class LabStore(string root, TimeProvider time)
         }
     }
 
+    /// <summary>The host's clock.</summary>
+    internal TimeProvider Time => time;
+
     /// <summary>Keeps other commands from switching the same machine at the same time; waits for one that does.</summary>
     /// <exception cref="LabException">Another command does for very long, or the lab is gone by now.</exception>
     public async Task<IDisposable> LockMachineAsync(string lab, string machine, CancellationToken cancellationToken)

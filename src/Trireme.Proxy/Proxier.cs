@@ -206,6 +206,7 @@ public sealed class Proxier(
         var script = await ScriptAsync(wanted, cancellationToken);
         if (script.Length > 0)
         {
+            Failpoints.Reach(Moment.BeforeRules);
             if (await host.ApplyRulesAsync(script, cancellationToken) is { } complaint)
             {
                 // Someone may have changed the table under us: the next attempt makes it anew.
@@ -214,6 +215,7 @@ public sealed class Proxier(
                 return complaint;
             }
 
+            Failpoints.Reach(Moment.AfterRules);
             _unsaved = true;
             logger.LogDebug("Applied rules of {Count} service ports in {Bytes} bytes", count, script.Length);
         }

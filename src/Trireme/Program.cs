@@ -51,6 +51,8 @@ try
         return (int)RefuseUsage(parsed);
     }
 
+    MachineClock.ObeyLab();
+
     // Most commands end before it looks for the first time; components live for months.
     _ = new HeapTrimmer(TimeProvider.System).RunAsync(signals.Token);
 

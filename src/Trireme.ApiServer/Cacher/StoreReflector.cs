@@ -299,6 +299,7 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
     {
         if (batch.Events.Count > 0)
         {
+            Failpoints.Reach(Moment.BeforeCache);
             lock (_lock)
             {
                 Dictionary<WatchCache, List<StoreEvent>>? byCache = null;

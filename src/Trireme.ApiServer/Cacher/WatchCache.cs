@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Cacher;
@@ -300,6 +301,7 @@ public sealed class WatchCache
                 snapshot = current is null ? snapshot.Remove(change.Key) : snapshot.Set(current);
                 var cacheEvent = new WatchCacheEvent(current, previous, change.Revision);
                 _ring.Add(cacheEvent);
+                Failpoints.Reach(Moment.BeforeWatchers);
                 Dispatch(cacheEvent);
             }
 

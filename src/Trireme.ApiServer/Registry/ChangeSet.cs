@@ -1,4 +1,5 @@
 using Trireme.Api.Validation;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry;
@@ -23,6 +24,7 @@ internal sealed class ChangeSet(string root)
         {
             if (!Contains(before, claim))
             {
+                Failpoints.Reach(Moment.AddressChosen);
                 _claims.Add((_conditions.Count, claim));
                 Create(root + claim.Key, "{}"u8.ToArray());
             }

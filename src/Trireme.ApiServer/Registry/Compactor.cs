@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Microsoft.Extensions.Logging;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry;
@@ -28,10 +29,11 @@ internal sealed class Compactor(IRevisionedStore store, ResourceRegistryOptions 
         {
             while (true)
             {
-                await Task.Delay(options.CompactionInterval, time, cancellationToken);
+                var isCalledFor = await Failpoints.PauseAsync(options.CompactionInterval, [Moment.BeforeCompaction, Moment.AfterCompaction], time, cancellationToken);
                 try
                 {
-                    await CompactAsync(cancellationToken);
+                    // A lab that waits for a compaction gets one of all history: a young cluster has none that is old enough.
+                    await (isCalledFor ? CompactToAsync(await store.CurrentRevisionAsync(cancellationToken), cancellationToken) : CompactAsync(cancellationToken));
                 }
                 catch (Exception e) when (e is StoreUnavailableException or StoreCompactedException)
                 {
@@ -78,8 +80,15 @@ internal sealed class Compactor(IRevisionedStore store, ResourceRegistryOptions 
             return null;
         }
 
-        await store.CompactAsync(target.Value, cancellationToken);
+        await CompactToAsync(target.Value, cancellationToken);
         return target;
+    }
+
+    private async Task CompactToAsync(Revision target, CancellationToken cancellationToken)
+    {
+        Failpoints.Reach(Moment.BeforeCompaction);
+        await store.CompactAsync(target, cancellationToken);
+        Failpoints.Reach(Moment.AfterCompaction);
     }
 
     /// <summary>Stores the marks; false when another server was faster.</summary>

@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Cacher;
 using Trireme.ApiServer.Requests;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry;
@@ -27,7 +28,7 @@ internal sealed class FencedCommits(IRevisionedStore store, Func<WatchCache> lea
         var transaction = changes.ToTransaction();
         if (request.Term is not { } term)
         {
-            return await store.CommitAsync(transaction, request.Cancelled);
+            return await CommitAsync(request, transaction);
         }
 
         var cache = leases();
@@ -41,7 +42,7 @@ internal sealed class FencedCommits(IRevisionedStore store, Func<WatchCache> lea
 
         while (Lasts(term, lease))
         {
-            var outcome = await store.CommitAsync(transaction with { Conditions = [.. transaction.Conditions, new Condition(key, lease!.ModRevision)] }, request.Cancelled);
+            var outcome = await CommitAsync(request, transaction with { Conditions = [.. transaction.Conditions, new Condition(key, lease!.ModRevision)] });
             var newest = outcome.Succeeded ? lease : outcome.Current[^1];
             if (newest?.ModRevision == lease.ModRevision)
             {
@@ -52,6 +53,18 @@ internal sealed class FencedCommits(IRevisionedStore store, Func<WatchCache> lea
         }
 
         throw new ApiStatusException(ApiStatus.Conflict(s_leases, term.Name, $"\"{term.Holder}\" is not its holder any more"));
+    }
+
+    private async ValueTask<CommitResult> CommitAsync(WriteRequest request, Transaction transaction)
+    {
+        Failpoints.Reach(Moment.BeforeCommit, request.Namespace);
+        var outcome = await store.CommitAsync(transaction, request.Cancelled);
+        if (outcome.Succeeded)
+        {
+            Failpoints.Reach(Moment.AfterCommit, request.Namespace);
+        }
+
+        return outcome;
     }
 
     private static bool Lasts(LeaseTerm term, StoredEntry? lease)

@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.ApiServer.Cacher;
 using Trireme.ApiServer.Requests;
+using Trireme.Primitives;
 
 namespace Trireme.ApiServer.Registry;
 
@@ -21,6 +22,7 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
         ObjectRules.CheckSchema(request, obj, duplicates);
         RequestBody.CheckNamespace(request, obj);
         var created = await store.CreateAsync(request, obj);
+        Failpoints.Reach(Moment.BeforeAnswer, request.Namespace);
         await ObjectResponse.WriteAsync(request.Http, created, StatusCodes.Status201Created, request.Resource.Definition.IsCustom);
     }
 
@@ -29,6 +31,7 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
     {
         var change = await _changes.ReadAsync(request);
         var (obj, created) = await store.UpdateAsync(request, request.Info.Name, request.Format.TakesJson ? change : AnswerableAsync);
+        Failpoints.Reach(Moment.BeforeAnswer, request.Namespace);
         await ObjectResponse.WriteAsync(request.Http, obj, created ? StatusCodes.Status201Created : StatusCodes.Status200OK, request.Resource.Definition.IsCustom);
 
         async ValueTask<ApiDocument> AnswerableAsync(ApiDocument? newest)

@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Primitives;
 
 namespace Trireme.Client.LeaderElection;
 
@@ -89,6 +90,7 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
     private async Task LeadAsync(Func<CancellationToken, Task> lead, CancellationToken cancellationToken)
     {
         logger.LogInformation("Became leader of {Lease} as {Identity}", options.Name, options.Identity);
+        Failpoints.Reach(Moment.Elected, options.Name);
         Volatile.Write(ref _term, new LeaseTerm(options.Namespace, options.Name, LeaseTransitions, options.Identity));
         _isLeader = true;
         using var term = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -199,6 +201,7 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
         var began = time.GetTimestamp();
         if (_isLeader && _observed is { } known && known.Spec?.HolderIdentity == options.Identity)
         {
+            Failpoints.Reach(Moment.BeforeRenewal, options.Name);
             Observe(await _client.UpdateAsync(Record(known), cancellationToken), began);
             return true;
         }

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Membership;
 
@@ -82,11 +83,15 @@ internal sealed class MembershipExecutor(IEtcdMembers members, TimeProvider time
         switch (step)
         {
             case MembershipStep.AddLearner add:
+                Failpoints.Reach(Moment.BeforeMemberAdded);
                 await members.AddLearnerAsync(add.Machine.PeerUrl, cancellationToken);
+                Failpoints.Reach(Moment.MemberAdded);
                 logger.LogInformation("Added store member for {PeerUrl} as learner", add.Machine.PeerUrl);
                 break;
             case MembershipStep.Promote promote:
+                Failpoints.Reach(Moment.BeforePromotion);
                 await members.PromoteAsync(promote.Member.Id, cancellationToken);
+                Failpoints.Reach(Moment.AfterPromotion);
                 logger.LogInformation("Promoted store member {Name}", promote.Member.Name);
                 break;
             case MembershipStep.UpdatePeerUrl update:
@@ -98,6 +103,7 @@ internal sealed class MembershipExecutor(IEtcdMembers members, TimeProvider time
                 break;
             case MembershipStep.Remove remove:
                 await members.RemoveAsync(remove.Member.Id, cancellationToken);
+                Failpoints.Reach(Moment.MemberRemoved);
                 logger.LogInformation("Removed store member {Name}", remove.Member.Name);
                 break;
         }

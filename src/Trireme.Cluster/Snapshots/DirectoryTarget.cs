@@ -1,3 +1,5 @@
+using Trireme.Primitives;
+
 namespace Trireme.Cluster.Snapshots;
 
 /// <summary>Snapshots in a directory: of this machine, or one that is mounted from elsewhere.</summary>
@@ -33,6 +35,7 @@ public sealed class DirectoryTarget(string path) : ISnapshotTarget
                 partial, new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, Share = FileShare.None, UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite }))
             {
                 await write(file, cancellationToken);
+                Failpoints.Reach(Moment.InSnapshot);
                 file.Flush(flushToDisk: true);
             }
 

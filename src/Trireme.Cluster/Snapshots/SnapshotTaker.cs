@@ -5,6 +5,7 @@ using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Primitives;
 using Trireme.Storage;
 using Trireme.Storage.Etcd.Membership;
 using Trireme.Storage.Etcd.Snapshots;
@@ -34,6 +35,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         var database = work["saved"];
         var cluster = CertificateInspection.PublicKeyHash(pki.PathOf(PkiDirectory.ClusterCa + ".crt"));
         var created = await UnusedTimeAsync(target, cluster, cancellationToken);
+        Failpoints.Reach(Moment.BeforeSnapshot);
         var version = await ReceiveAsync(database, cancellationToken);
         var contents = await Task.Run(() => StoreContents.Read(database, cancellationToken), cancellationToken);
         var length = new FileInfo(database).Length;
@@ -63,6 +65,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         };
         var name = SnapshotName.Of(header.Cluster, created);
         await target.WriteAsync(name, (stream, stop) => SnapshotArchive.WriteAsync(stream, header, manifest, database, key, stop), cancellationToken);
+        Failpoints.Reach(Moment.AfterSnapshot);
         return new TakenSnapshot(name, header, (await target.ListAsync(cancellationToken)).FirstOrDefault(s => s.Name == name)?.Bytes ?? 0);
     }
 

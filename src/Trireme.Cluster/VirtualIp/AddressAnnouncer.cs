@@ -6,6 +6,7 @@ using Trireme.Client;
 using Trireme.Client.LeaderElection;
 using Trireme.Cluster.Balancing;
 using Trireme.Component.Links;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
 
@@ -28,6 +29,7 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
         {
             if (Holding() is not null)
             {
+                Failpoints.Reach(Moment.VirtualAddressTaken);
                 await CampaignAsync(cancellationToken);
             }
 

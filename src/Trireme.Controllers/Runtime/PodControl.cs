@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
+using Trireme.Primitives;
 
 namespace Trireme.Controllers.Runtime;
 
@@ -39,7 +40,9 @@ internal sealed class PodControl(IApiClient client, IEventRecorder events, Rando
     {
         try
         {
+            Failpoints.Reach(Moment.BeforeCreate, pod.Metadata.Namespace);
             var created = await client.CreateAsync(pod, cancellationToken);
+            Failpoints.Reach(Moment.AfterCreate, pod.Metadata.Namespace);
             events.Event(owner, "Normal", "SuccessfulCreate", $"Created pod: {created.Metadata.Name}");
             return created;
         }

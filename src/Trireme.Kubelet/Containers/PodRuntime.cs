@@ -8,6 +8,7 @@ using Trireme.Kubelet.Images;
 using Trireme.Kubelet.Logs;
 using Trireme.Kubelet.Probes;
 using Trireme.Kubelet.Variables;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Containers;
 
@@ -385,10 +386,12 @@ internal sealed class PodRuntime(
         }
 
         events.Event(pod, "Normal", "Created", $"Created container: {container.Name}", path);
+        Failpoints.Reach(Moment.ContainerCreated, pod.Metadata.Namespace);
         try
         {
             // Never cancelled, also when the pod is deleted meanwhile: the runtime forgets the process of a start that was given up, and cannot remove the container.
             await cri.StartContainerAsync(id, CancellationToken.None);
+            Failpoints.Reach(Moment.ContainerStarted, pod.Metadata.Namespace);
         }
         catch (CriException e)
         {

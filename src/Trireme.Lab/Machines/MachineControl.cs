@@ -20,6 +20,9 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
     /// <summary>The <c>--data-dir</c> of commands on this machine.</summary>
     public string DataDirectory { get; } = store.DataOf(lab.Name, machine.Name);
 
+    /// <summary>Failpoints and clocks of the machine's processes.</summary>
+    public MachineSwitches Switches { get; } = new(store.HostSideOf(lab.Name, machine.Name), store.Time);
+
     /// <summary>Where the machine's control group is.</summary>
     internal ControlGroups Groups { get; init; } = ControlGroups.Host;
 
@@ -51,6 +54,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         var log = Path.Combine(_hostSide, "init.log");
         await File.WriteAllTextAsync(script, InitScript(), cancellationToken);
         File.Delete(Path.Combine(_hostSide, "up"));
+        Switches.Create();
 
         // The first shell leaves at once, so that the machine outlives the command that started it.
         await HostCommand.ShellAsync(
@@ -137,6 +141,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
             await ThawAsync(cancellationToken);
         }
 
+        Switches.Reset();
         foreach (var component in Components().Where(c => c.State == "stopped"))
         {
             await SignalAsync(component.Name, ComponentSignal.Continue, cancellationToken);
@@ -271,7 +276,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
 
     // Its control group too: by that the lab finds, halts and ends what the program starts.
     private string[] Entering(IReadOnlyList<string> command) =>
-        ["-c", $"{Groups.EnterScript(Group)}\nexec nsenter --target {FirstProcess() ?? throw IsOff()} --mount --uts --ipc --net --pid --cgroup -- \"$@\"", "lab", .. command];
+        ["-c", $"{Groups.EnterScript(Group)}\n{Switches.ExportScript}\nexec nsenter --target {FirstProcess() ?? throw IsOff()} --mount --uts --ipc --net --pid --cgroup -- \"$@\"", "lab", .. command];
 
     private LabException IsOff() => new($"machine {machine.Name} is powered off: 'trireme lab poweron {machine.Name}' starts it");
 
@@ -321,6 +326,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         # The host's logind is not the machine's: kubelets would hold up the host when it goes down.
         [ ! -d /run/dbus ] || mount -t tmpfs -o mode=755 tmpfs /run/dbus
         echo 1 > /proc/sys/net/ipv4/ip_forward
+        {Switches.ExportScript}
         : > "{_hostSide}/up"
         while :; do
           # No process but the one that waits: this runs four times a second on every machine.

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Trireme.Component.Links;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.LoadBalancing;
 
@@ -116,6 +117,11 @@ internal sealed class LinkSpeaker
         }
 
         var held = _election.Held.ToArray();
+        if (held.Length > _held.Length)
+        {
+            Failpoints.Reach(Moment.BalancerAddressTaken);
+        }
+
         if (!held.AsSpan().SequenceEqual(_held))
         {
             _logger.LogInformation("On {Link} this machine holds: {Addresses}", _link.Name, held.Length == 0 ? "nothing" : string.Join(", ", held.Select(c => c.Address)));

@@ -29,11 +29,13 @@ internal sealed class ApiPodWriter(IApiClient client, IEventRecorder events, str
             Target = new ObjectReference { Kind = "Node", Name = nodeName },
         };
         var (tries, errors) = (0, 0);
+        Failpoints.Reach(Moment.BeforeBind, pod.Metadata.Namespace);
         while (!await TryBindAsync())
         {
             await Task.Delay(Backoff.Exponential(s_firstPause, s_longestPause, tries++), time, cancellationToken);
         }
 
+        Failpoints.Reach(Moment.AfterBind, pod.Metadata.Namespace);
         if (logger.IsEnabled(LogLevel.Debug))
         {
             logger.LogDebug("Pod {Namespace}/{Name} was bound to node {Node}", pod.Metadata.Namespace, pod.Metadata.Name, nodeName);

@@ -157,7 +157,7 @@ internal static class ApiServerCommand
 
     private static async Task<ExitCode> RunAsync(ParseResult result, CancellationToken cancellationToken)
     {
-        var time = TimeProvider.System;
+        var time = MachineClock.Time;
         using var loggers = ComponentFlags.CreateLoggers(result, s_verbosity, time);
         var options = Options(result);
         var plain = OpenStore(result, time, loggers);

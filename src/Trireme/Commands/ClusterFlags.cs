@@ -31,7 +31,7 @@ internal static class ClusterFlags
         this Command command, Option<string?> kubeconfig, Option<int> verbosity, Func<ParseResult, ComponentProcess, CancellationToken, Task> run) =>
         command.Runs(async (parsed, cancellationToken) =>
         {
-            var time = TimeProvider.System;
+            var time = MachineClock.Time;
             using var loggers = ComponentFlags.CreateLoggers(parsed, verbosity, time);
             using var client = ApiClient.Create(Resolve(parsed, kubeconfig), loggers, time, ProductVersion.UserAgent(command.Name));
             await run(parsed, new ComponentProcess(client, loggers, time), cancellationToken);

@@ -41,7 +41,7 @@ internal static class PhaseCommand
         {
             var directory = MachineOptions.Directory(parsed, dataDirectory);
             var config = MachineOptions.LoadConfig(directory);
-            var time = TimeProvider.System;
+            var time = MachineClock.Time;
             using var loggers = MachineOptions.Loggers(parsed, verbosity, time);
             using var context = new PhaseContext(directory, config, loggers, time)
             {

@@ -81,7 +81,7 @@ internal static class ServerCommand
             throw new UsageException($"--store {result.GetValue(s_store)} is not known here: embedded; for etcd use 'trireme init' or 'trireme apiserver'");
         }
 
-        var time = TimeProvider.System;
+        var time = MachineClock.Time;
         using var loggers = ComponentFlags.CreateLoggers(result, s_verbosity, time);
         var directory = Path.GetFullPath(result.GetValue(s_dataDirectory)!);
         var addresses = Addresses(result);

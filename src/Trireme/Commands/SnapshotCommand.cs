@@ -29,10 +29,10 @@ internal static class SnapshotCommand
         {
             var directory = MachineOptions.Directory(parsed, dataDirectory);
             var config = MachineOptions.LoadServer(directory);
-            using var loggers = MachineOptions.Loggers(parsed, verbosity, TimeProvider.System);
-            using var context = new PhaseContext(directory, config, loggers, TimeProvider.System);
+            using var loggers = MachineOptions.Loggers(parsed, verbosity, MachineClock.Time);
+            using var context = new PhaseContext(directory, config, loggers, MachineClock.Time);
             using var target = SnapshotOptions.Open(directory, parsed.GetValue(to));
-            var taken = await new SnapshotTaker(directory, config, TimeProvider.System, context.Logger, Console.WriteLine).TakeAsync(target, parsed.GetRequiredValue(reason), cancellationToken);
+            var taken = await new SnapshotTaker(directory, config, MachineClock.Time, context.Logger, Console.WriteLine).TakeAsync(target, parsed.GetRequiredValue(reason), cancellationToken);
             Console.WriteLine($"Saved {taken.Header.Objects} objects in {taken.Name} ({Size(taken.Bytes)}) in {target.Place}");
 
             // Before the proof: one that cannot be proved counts as taken, else its successors would come every few minutes and push out all good ones.
@@ -79,7 +79,7 @@ internal static class SnapshotCommand
     {
         var config = MachineConfig.TryLoad(directory);
         await using var stream = await target.OpenAsync(name, cancellationToken);
-        var result = await new RestoreDrill(directory, new EngineChoice(config?.Engines, EngineFolder.Of(config)), TimeProvider.System).RunAsync(stream, key, cancellationToken);
+        var result = await new RestoreDrill(directory, new EngineChoice(config?.Engines, EngineFolder.Of(config)), MachineClock.Time).RunAsync(stream, key, cancellationToken);
         Console.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
             $"{name} comes back whole: {result.Objects} objects, served after {result.Duration.TotalSeconds:0.0} s (RTO of the store). What was written in the last {Spoken(result.Age)} is not in it (RPO)"));
@@ -160,7 +160,7 @@ internal static class SnapshotCommand
     private static async Task PruneAsync(MachineDirectory directory, MachineConfig config, ISnapshotTarget target, bool dryRun, CancellationToken cancellationToken)
     {
         var own = (await target.ListAsync(cancellationToken)).Select(s => s.Name).Where(n => SnapshotName.IsOf(n, SnapshotOptions.ClusterOf(directory)!));
-        foreach (var name in config.SnapshotRetention.Expired(own, TimeProvider.System.GetUtcNow()))
+        foreach (var name in config.SnapshotRetention.Expired(own, MachineClock.Time.GetUtcNow()))
         {
             if (!dryRun)
             {

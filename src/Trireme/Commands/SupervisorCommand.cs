@@ -17,10 +17,10 @@ internal static class SupervisorCommand
         {
             SupervisorHost.TakePrecedence();
             string? successor;
-            using (var loggers = ComponentFlags.CreateLoggers(parsed, verbosity, TimeProvider.System))
+            using (var loggers = ComponentFlags.CreateLoggers(parsed, verbosity, MachineClock.Time))
             {
                 successor = await SupervisorHost.RunAsync(
-                    new SupervisorOptions(MachineOptions.Directory(parsed, dataDirectory)), loggers, TimeProvider.System, cancellationToken);
+                    new SupervisorOptions(MachineOptions.Directory(parsed, dataDirectory)), loggers, MachineClock.Time, cancellationToken);
             }
 
             if (successor is not null)
