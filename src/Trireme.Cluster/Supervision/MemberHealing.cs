@@ -23,7 +23,7 @@ internal sealed class MemberHealing(
     // Longer than the pause between two starts of a component that fails.
     private static readonly TimeSpan s_starts = RestartBackoff.Maximum * 1.5;
 
-    // A disk that damages one copy after the other is not sent the whole store without end.
+    // A disk that damages one copy after the other is not sent the whole store without end. A join that was interrupted is taken up all the same.
     private static readonly TimeSpan s_afterHealing = TimeSpan.FromHours(1);
     private static readonly TimeSpan s_afterFailure = TimeSpan.FromMinutes(1);
 
@@ -33,15 +33,18 @@ internal sealed class MemberHealing(
     public async Task WatchStartsAsync(Func<ComponentStatus?> member, CancellationToken cancellationToken)
     {
         var log = directory.LogOf(MachineComponents.Etcd);
+        long? healedAt = null;
         while (true)
         {
             var (before, end) = (member(), MemberDamage.EndOf(log));
             await Task.Delay(s_starts, time, cancellationToken);
-            var sign = member() is { State: ComponentStatus.BackOff } now && now.Restarts > before?.Restarts ? MemberDamage.SignIn(log, end) : null;
+            var isResting = healedAt is { } since && time.GetElapsedTime(since) < s_afterHealing;
+            var sign = !isResting && member() is { State: ComponentStatus.BackOff } now && now.Restarts > before?.Restarts ? MemberDamage.SignIn(log, end) : null;
             if (sign is not null || MemberData.IsRejoinInterrupted(directory))
             {
                 var healed = await HealAsync(sign is null ? "was interrupted when it began anew" : $"does not start, for its data are damaged ({sign})", cancellationToken);
-                await Task.Delay(healed ? s_afterHealing : s_afterFailure, time, cancellationToken);
+                healedAt = healed && sign is not null ? time.GetTimestamp() : healedAt;
+                await Task.Delay(healed ? TimeSpan.Zero : s_afterFailure, time, cancellationToken);
             }
         }
     }
