@@ -74,6 +74,17 @@ public partial class SourceRulesTests
         Assert.Empty(online);
     }
 
+    [Fact]
+    public void Every_moment_that_is_declared_is_reached_in_one_file()
+    {
+        var sources = Checkout.Sources("src").Select(File.ReadAllText).ToList();
+        var declared = sources.Single(s => s.Contains("enum Moment ", StringComparison.Ordinal)).Split('{', '}')[1]
+            .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(member => member.Split(' ')[0]).ToList();
+
+        Assert.NotEmpty(declared);
+        Assert.All(declared, moment => Assert.Single(sources, s => s.Contains($"Failpoints.Reach(Moment.{moment}", StringComparison.Ordinal)));
+    }
+
     /// <summary>A fact that stands twice is changed once.</summary>
     [Theory]
     [InlineData("\"10.96.0.0/16\"", "ClusterDefaults.cs")]

@@ -4,7 +4,7 @@ using Trireme.Api;
 namespace Trireme.Cluster.Membership;
 
 /// <summary>URLs of the store's member on a machine.</summary>
-internal static class EtcdAddresses
+public static class EtcdAddresses
 {
     /// <summary>Where the other members reach it.</summary>
     public static Uri PeerUrl(IPAddress address) => new($"https://{new IPEndPoint(address, Ports.EtcdPeer)}");

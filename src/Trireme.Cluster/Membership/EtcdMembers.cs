@@ -9,7 +9,7 @@ using Trireme.Storage.Etcd.Membership;
 namespace Trireme.Cluster.Membership;
 
 /// <summary><see cref="IEtcdMembers"/> over the etcd client, with this machine's certificates.</summary>
-internal sealed class EtcdMembers : IEtcdMembers
+public sealed class EtcdMembers : IEtcdMembers
 {
     private readonly EtcdClusterClient _client;
 

@@ -17,14 +17,22 @@ public sealed class MachineSwitches(string hostSide, TimeProvider time)
     /// <exception cref="IOException">It has none.</exception>
     public Switchboard Open() => Switchboard.Open(_path);
 
-    /// <summary>Disarms what is armed, ends a drift and sets the calendar right. The monotonic clock keeps what it has gained or lost.</summary>
-    public void Reset()
+    /// <summary>Ends a drift and sets the calendar right. The monotonic clock keeps what it has gained or lost.</summary>
+    /// <exception cref="IOException">The machine has no board.</exception>
+    public void SetClockRight()
+    {
+        using var board = Open();
+        board.Skew = board.Skew.Now(time) with { Calendar = TimeSpan.Zero, Drift = 0 };
+    }
+
+    /// <summary>Takes back whatever somebody has set and left.</summary>
+    internal void Reset()
     {
         if (Exist)
         {
             using var board = Open();
             board.Disarm();
-            board.Skew = board.Skew.Now(time) with { Calendar = TimeSpan.Zero, Drift = 0 };
+            SetClockRight();
         }
     }
 

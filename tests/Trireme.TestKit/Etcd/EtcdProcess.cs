@@ -54,6 +54,9 @@ public sealed partial class EtcdProcess
     /// <summary>Whether it runs, or could if it were not suspended.</summary>
     public bool IsRunning => _pid != 0 && State() is not (null or 'Z');
 
+    /// <summary>Number of its process while it runs.</summary>
+    public int ProcessId => _pid;
+
     private string LogFile => Path.Combine(_directory, $"{Name}.log");
 
     /// <summary>Starts it, or starts it again with the same data. Does not wait until it serves.</summary>
