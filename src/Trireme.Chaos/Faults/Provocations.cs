@@ -54,7 +54,8 @@ internal sealed class Provocations(LabHost lab, string @namespace, TimeProvider 
             },
         };
         strike.OnUndo(() => RetryAsync($"the pod of Deployment {@namespace}/{metadata.Name} does not run", async client =>
-            cancellationToken.IsCancellationRequested || await client.FindAsync<Deployment>(@namespace, metadata.Name!, CancellationToken.None) is null or { Status: { Replicas: 1, AvailableReplicas: 1 } }));
+            cancellationToken.IsCancellationRequested
+            || await client.FindAsync<Deployment>(@namespace, metadata.Name!, CancellationToken.None) is null or { Status: { Replicas: 1, AvailableReplicas: 1 } }));
         return CreateAsync(Kubeconfig, deployment, cancellationToken);
     };
 

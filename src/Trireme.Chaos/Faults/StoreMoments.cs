@@ -32,7 +32,8 @@ internal sealed class StoreMoments(LabHost lab, Ambush ambush, Provocations prov
     private const int EntriesKept = 15_000;
 
     /// <summary>The file of its log that a member writes to.</summary>
-    internal static string LogOf(string data) => Directory.EnumerateFiles(Path.Combine(data, "member", "wal"), "*.wal").Max(StringComparer.Ordinal) ?? throw new FaultMissedException($"{data} has no log");
+    internal static string LogOf(string data) =>
+        Directory.EnumerateFiles(Path.Combine(data, "member", "wal"), "*.wal").Max(StringComparer.Ordinal) ?? throw new FaultMissedException($"{data} has no log");
 
     /// <summary>A member's database.</summary>
     internal static string DatabaseOf(string data) => Path.Combine(data, "member", "snap", "db");
@@ -111,7 +112,8 @@ internal sealed class StoreMoments(LabHost lab, Ambush ambush, Provocations prov
 
         using var client = Connect(strike.Machines[0]);
         await ambush.UntilAsync(strike, strike.Machines[0], async () => (await client.StatusAsync(UrlOf(strike.Machines[0]), stop)).Leader is null, Provocations.Nothing, stop);
-        await TrapAsync(strike, strike.Machines[0], LogOf, AfterSync, (_, _, _, _) => Task.WhenAll(Others(strike).Except([leader]).Select(m => SignalAsync(m, ComponentSignal.Continue))), halts: false, stop);
+        var back = Others(strike).Except([leader]);
+        await TrapAsync(strike, strike.Machines[0], LogOf, AfterSync, (_, _, _, _) => Task.WhenAll(back.Select(m => SignalAsync(m, ComponentSignal.Continue))), halts: false, stop);
     }
 
     private async Task WhenElectedAsync(Strike strike, CancellationToken stop)

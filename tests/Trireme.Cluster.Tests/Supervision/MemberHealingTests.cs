@@ -16,7 +16,8 @@ public sealed class MemberHealingTests
         using var stop = new CancellationTokenSource();
         var (directory, time) = (new MachineDirectory(folder.Path), new FakeTimeProvider());
         var healing = new MemberHealing(
-            directory, new EndpointBook(directory, NullLogger.Instance), () => throw new NotSupportedException(), () => ["sh", "-c", "rm \"$0\"", directory.EtcdRejoining], null, time, NullLogger.Instance);
+            directory, new EndpointBook(directory, NullLogger.Instance), () => throw new NotSupportedException(),
+            () => ["sh", "-c", "rm \"$0\"", directory.EtcdRejoining], null, time, NullLogger.Instance);
         var watching = healing.WatchStartsAsync(() => null, stop.Token);
 
         for (var round = 0; round < 2; round++)
