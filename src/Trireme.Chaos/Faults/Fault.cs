@@ -12,6 +12,15 @@ public sealed record Fault(string Name, string Description, Func<Strike, Cancell
     /// <summary>Whom it hurts most; a plan may aim elsewhere.</summary>
     public Aim Aim { get; init; } = Aim.StoreLeader;
 
+    /// <summary>The only machines that it can hit, whatever a plan says; null for one that can hit any.</summary>
+    public IReadOnlyList<string>? Machines { get; init; }
+
+    /// <summary>Whether it makes no sense at another aim.</summary>
+    public bool IsBoundToAim { get; init; }
+
+    /// <summary>Whether it is ordinary work, such as an upgrade: what makes it a trial is another fault in the midst of it.</summary>
+    public bool IsWork { get; init; }
+
     /// <summary>The widest spread that makes sense; <see cref="Spread.One"/> for what would destroy data if it hit more.</summary>
     public Spread Widest { get; init; } = Spread.One;
 

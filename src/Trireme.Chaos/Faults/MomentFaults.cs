@@ -55,6 +55,7 @@ public static class MomentFaults
             })
         {
             Aim = point.Aim,
+            IsBoundToAim = point.Aim is Aim.ControllerManager or Aim.Scheduler or Aim.VirtualAddress,
             Widest = point.Widest,
             Harm = point.Harm,
             Bound = TimeSpan.FromSeconds(point.BoundSeconds),

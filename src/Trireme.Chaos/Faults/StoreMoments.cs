@@ -59,7 +59,7 @@ internal sealed class StoreMoments(LabHost lab, Ambush ambush, Provocations prov
     ];
 
     private Fault OfFollower(Fault fault) =>
-        fault with { Aim = Aim.StoreFollower, Lacks = fault.Lacks ?? (lab.Spec.Machines.Count(m => m.Server || m.Witness) < 3 ? "it takes 3 store members" : null) };
+        fault with { Aim = Aim.StoreFollower, IsBoundToAim = true, Lacks = fault.Lacks ?? (lab.Spec.Machines.Count(m => m.Server || m.Witness) < 3 ? "it takes 3 store members" : null) };
 
     private Fault Trapped(string when, string description, Func<string, string> file, SyscallMoment moment, Provocation provoke, bool halts = false) => new(
         $"etcd-{(halts ? "halted" : "killed")}-{when}",
