@@ -30,7 +30,7 @@ public static class HostRequirements
         }
     }
 
-    private static bool IsOnPath(string program) =>
+    internal static bool IsOnPath(string program) =>
         (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').Append("/usr/sbin").Append("/sbin")
             .Any(folder => folder.Length > 0 && File.Exists(Path.Combine(folder, program)));
 }

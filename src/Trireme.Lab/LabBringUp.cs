@@ -7,6 +7,7 @@ using Trireme.Cluster;
 using Trireme.Cluster.Images;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Pki;
+using Trireme.Lab.Damage;
 using Trireme.Lab.Readiness;
 
 namespace Trireme.Lab;
@@ -42,7 +43,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
 
         var images = lab.Store.ImagesOf(spec.Name);
         await KernelModules.LoadAsync(cancellationToken);
-        var archive = TriremeImages.EnsureArchiveAsync(images, Environment.ProcessPath!, cancellationToken);
+        var archive = TriremeImages.EnsureArchiveAsync(images, lab.Program, cancellationToken);
         await LayNetworkAsync(cancellationToken);
         var revived = new ConcurrentBag<string>();
         await Task.WhenAll(spec.Machines.Select(async machine =>
@@ -61,12 +62,14 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         Report("", $"{spec.Machines.Count} machines are on");
         await archive;
 
-        var first = spec.Machines[0];
+        // The first server may be the one that has lost its disk.
+        var first = spec.Machines.FirstOrDefault(m => m.Server && IsSetUp(m)) ?? spec.Machines[0];
+        await new Runbook(lab, time).RepairAsync(first, cancellationToken);
         var secrets = JoinSecrets.LoadOrCreate(Path.Combine(lab.Store.FolderOf(spec.Name), "join"));
         var begun = IsSetUp(first);
         if (!begun)
         {
-            await lab.Machine(first.Name).RunAsync([Environment.ProcessPath!, "init", .. InitArguments(first, secrets, images)], cancellationToken);
+            await lab.Machine(first.Name).RunAsync([lab.Program, "init", .. InitArguments(first, secrets, images)], cancellationToken);
             await File.WriteAllTextAsync(SetUpMark(first), "", cancellationToken);
             Report(first.Name, "control plane is initialized");
         }
@@ -76,7 +79,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         using var client = Connect();
         var nodes = new NodeReadiness(client, spec, [.. revived], time, _start, progress);
         var ready = nodes.WaitAsync(cancellationToken);
-        var others = spec.Machines.Skip(1).Where(m => !IsSetUp(m)).ToList();
+        var others = spec.Machines.Where(m => !IsSetUp(m)).ToList();
         if (begun && others.Count > 0)
         {
             // An earlier 'up' made it; the rest of a lab may be built on another day.
@@ -89,7 +92,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
 
         await Task.WhenAll(others.Select(async machine =>
         {
-            await lab.Machine(machine.Name).RunAsync([Environment.ProcessPath!, "join", .. JoinArguments(machine, first, secrets, images)], cancellationToken);
+            await lab.Machine(machine.Name).RunAsync([lab.Program, "join", .. JoinArguments(machine, first, secrets, images)], cancellationToken);
             await File.WriteAllTextAsync(SetUpMark(machine), "", cancellationToken);
             Report(machine.Name, "has joined");
         }));
@@ -136,8 +139,8 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
 
     private bool IsSetUp(LabMachine machine) => File.Exists(SetUpMark(machine));
 
-    // Written when init or join ended well; before that the command is simply given again, as it takes up where it stopped.
-    private string SetUpMark(LabMachine machine) => Path.Combine(lab.Store.HostSideOf(lab.Spec.Name, machine.Name), "set-up");
+    // Before it is there the command is simply given again, as it takes up where it stopped.
+    private string SetUpMark(LabMachine machine) => lab.Store.SetUpMarkOf(lab.Spec.Name, machine.Name);
 
     private string[] InitArguments(LabMachine machine, JoinSecrets secrets, string images) =>
     [

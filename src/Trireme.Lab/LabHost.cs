@@ -14,6 +14,9 @@ public sealed class LabHost(LabStore store, LabSpec spec, string program)
 
     public LabSpec Spec { get; } = spec;
 
+    /// <summary>Path of the trireme executable that machines run.</summary>
+    public string Program => program;
+
     public LabNetwork Network { get; } = new(spec);
 
     /// <summary>Opens a lab that is there.</summary>

@@ -36,6 +36,9 @@ public sealed class LabStore(string root, TimeProvider time)
     /// <summary>Files about a machine that the host keeps: how to start it, the process that holds it.</summary>
     public string HostSideOf(string lab, string machine) => Path.Combine(FolderOf(lab), machine);
 
+    /// <summary>Is there once <c>init</c> or <c>join</c> has ended well on a machine.</summary>
+    internal string SetUpMarkOf(string lab, string machine) => Path.Combine(HostSideOf(lab, machine), "set-up");
+
     /// <summary>The archive of images that the lab's machines import; each lab its own, as two may be of different programs.</summary>
     public string ImagesOf(string lab) => Path.Combine(FolderOf(lab), "images.tar");
 

@@ -26,6 +26,9 @@ public sealed record Fault(string Name, string Description, Func<Strike, Cancell
 
     /// <summary>What this cluster or host lacks for it; null when it can be done.</summary>
     public string? Lacks { get; init; }
+
+    /// <summary>Makes what it needs, before a run begins and anybody looks: machines may be restarted for it. Does nothing when that is there.</summary>
+    public Func<CancellationToken, Task>? PrepareAsync { get; init; }
 }
 
 /// <summary>The machine that is hit first.</summary>

@@ -139,6 +139,11 @@ internal sealed class ControlGroups(string root, bool unified)
         """,
         cancellationToken);
 
+    /// <summary>A shell line that limits the writes a second of a machine to a device (<c>MAJOR:MINOR</c>); null lifts the limit.</summary>
+    public string WriteLimitScript(string group, string device, int? writes) => unified
+        ? $"echo {device} wiops={(writes is { } most ? $"{most}" : "max")} > {root}/{group}/io.max"
+        : $"echo {device} {writes ?? 0} > {root}/blkio/{group}/blkio.throttle.write_iops_device";
+
     /// <summary>Names of the machines of a lab that have a group.</summary>
     public IEnumerable<string> MachinesOf(string lab)
     {

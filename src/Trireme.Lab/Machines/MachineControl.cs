@@ -27,6 +27,9 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
 
     private string Group => ControlGroups.NameOf(lab.Name, machine.Name);
 
+    /// <summary>The disk of its own that it may have.</summary>
+    public MachineDisk Disk => new(_hostSide, DataDirectory, Groups, Group);
+
     /// <summary>Whether the machine is switched on.</summary>
     public bool IsOn => FirstProcess() is not null;
 
@@ -43,6 +46,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         // What the last power cut could not take along, halted or not, is no part of the machine that starts now.
         await Groups.ThawAsync(Group, cancellationToken);
         await Groups.KillAsync(Group, cancellationToken);
+        await Disk.ConnectAsync(cancellationToken);
         Directory.CreateDirectory(DataDirectory);
         var network = new LabNetwork(lab);
         await network.ConnectAsync(machine, cancellationToken);
@@ -83,6 +87,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         // The silence comes first: a process that dies in a living network says goodbye to its peers, and one without power does not.
         await new LabNetwork(lab).DisconnectAsync(machine, cancellationToken);
         await Groups.ThawAsync(Group, cancellationToken);
+        await Disk.ReleaseAsync(cancellationToken);
 
         // Waits for the kernel to have ended everything: a namespace's first process is gone only after all the others.
         await HostCommand.TryShellAsync(
@@ -95,6 +100,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
     public async Task RemoveAsync(CancellationToken cancellationToken)
     {
         await CutPowerAsync(cancellationToken);
+        await Disk.ReleaseAsync(cancellationToken);
         await Groups.ThawAsync(Group, cancellationToken);
         await Groups.KillAsync(Group, cancellationToken);
         await HostCommand.TryShellAsync(
@@ -121,10 +127,16 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         return IsHalted ? [.. components.Select(c => c.State == "running" ? c with { State = "stopped" } : c)] : components;
     }
 
-    /// <summary>Switches the machine on if it is off, and lets go on what was halted of it.</summary>
+    /// <summary>Switches the machine on if it is off, mends its disk, and lets go on what was halted of it.</summary>
     /// <returns>Whether there was anything to do.</returns>
     public async Task<bool> ReviveAsync(CancellationToken cancellationToken)
     {
+        await Disk.MendAsync(cancellationToken);
+        if (Disk.HasFailed)
+        {
+            await PowerOffAsync(cancellationToken);
+        }
+
         if (!IsOn)
         {
             await PowerOnAsync(cancellationToken);
@@ -330,7 +342,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
           [ -n "$id" ] && [ -e "/proc/$id/stat" ] && read -r stat < "/proc/$id/stat"
           case "$stat" in
             *") "*" 0 $since "*) ;;
-            *) if [ -e "{_hostSide}/set-up" ]; then
+            *) if [ -e "{store.SetUpMarkOf(lab.Name, machine.Name)}" ]; then
                  setsid "{program}" supervisor --data-dir "{DataDirectory}" >> "{new MachineDirectory(DataDirectory).LogOf("supervisor")}" 2>&1 < /dev/null &
                  sleep 2 & wait $!
                fi ;;

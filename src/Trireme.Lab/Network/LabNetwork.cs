@@ -196,6 +196,21 @@ public sealed class LabNetwork(LabSpec lab)
         await HostCommand.TryRunAsync("ip", ["netns", "del", NamespaceOf(machine.Name)], null, cancellationToken);
     }
 
+    /// <summary>Gives a machine that is on an address that no other has, or its own again, as a new lease does.</summary>
+    /// <returns>The address that it has now.</returns>
+    public async Task<string> ReaddressAsync(LabMachine machine, bool away, CancellationToken cancellationToken)
+    {
+        // Between the virtual address and those of load balancers.
+        var other = _addresses.Machine(100 + NumberOf(machine));
+        var (from, to) = away ? (machine.Address, other) : (other, machine.Address);
+        var space = NamespaceOf(machine.Name);
+
+        // A power cut has given it its own again.
+        await HostCommand.TryRunAsync("ip", ["-n", space, "addr", "del", $"{from}/{_addresses.LinkLength}", "dev", "eth0"], null, cancellationToken);
+        await IpAsync($"addr replace {to}/{_addresses.LinkLength} dev eth0{(_addresses.IsIPv6 ? " nodad" : "")}\nroute replace default via {_addresses.Host}", cancellationToken, space);
+        return to;
+    }
+
     // It goes with the host's power.
     private void EnsureSwitch()
     {

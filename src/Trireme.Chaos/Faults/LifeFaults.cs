@@ -1,0 +1,135 @@
+using Trireme.Chaos.Evidence;
+using Trireme.Client;
+using Trireme.Cluster;
+using Trireme.Cluster.Upgrades;
+using Trireme.Lab;
+using Trireme.Lab.Damage;
+
+namespace Trireme.Chaos.Faults;
+
+/// <summary>What happens in the life of every cluster, and nobody should notice: upkeep of the store, new addresses, other programs.</summary>
+public sealed class LifeFaults
+{
+    private readonly LabHost _lab;
+    private readonly TimeProvider _time;
+    private readonly Runbook _runbook;
+
+    private LifeFaults(LabHost lab, TimeProvider time) => (_lab, _time, _runbook) = (lab, time, new Runbook(lab, time));
+
+    // The same program with some bytes behind its end is another one to an upgrade.
+    private string Other => Path.Combine(_lab.Store.FolderOf(_lab.Spec.Name), "trireme-other");
+
+    /// <summary>The table. Upgrade and downgrade are under way when they have been injected, and their undoing waits for their end; machines keep the program.</summary>
+    public static IEnumerable<Fault> Of(LabHost lab, TimeProvider time)
+    {
+        var faults = new LifeFaults(lab, time);
+        return
+        [
+            new("store-compacted", "the store forgets all of its history", faults.CompactAsync),
+            new("store-defragmented", "a store member writes its database anew", faults.DefragmentAsync) { Widest = Spread.All },
+            new("store-leader-moved", "the store's leader hands over to another member", faults.MoveLeaderAsync),
+            new("member-rejoined", "a member leaves the store and joins it anew", faults.RejoinAsync) { Lacks = LabLooks.LacksSpareMember(lab) },
+            new("address-changed", "a machine gets another address, and then its own again", faults.MoveAsync)
+            {
+                Widest = Spread.All,
+                Harm = Harm.Reach,
+                Lasts = true,
+                Bound = TimeSpan.FromMinutes(4),
+            },
+            new("upgrade", "all machines change to another program, one after the other", (strike, stop) => faults.ChangeProgramAsync(back: false, strike, stop))
+            {
+                Aim = Aim.AnyServer,
+                Lasts = true,
+            },
+            new("downgrade", "an upgrade is rolled back, one machine after the other", (strike, stop) => faults.ChangeProgramAsync(back: true, strike, stop))
+            {
+                Aim = Aim.AnyServer,
+                Lasts = true,
+            },
+        ];
+    }
+
+    private async Task CompactAsync(Strike strike, CancellationToken cancellationToken) =>
+        strike.Note($"up to revision {await new LabEtcd(_lab, LabLooks.Members(strike)[0], _time).CompactAsync(cancellationToken)}");
+
+    private Task DefragmentAsync(Strike strike, CancellationToken cancellationToken) => Task.WhenAll(LabLooks.Members(strike).Select(async member =>
+        strike.Note($"{member.Machine}: from {member.DatabaseBytes} to {await new LabEtcd(_lab, member, _time).DefragmentAsync(cancellationToken)} bytes")));
+
+    private async Task MoveLeaderAsync(Strike strike, CancellationToken cancellationToken)
+    {
+        var others = strike.Before.Members.Where(m => m is { Healthy: true, Leader: false, Learner: false }).OrderBy(m => m.Machine, StringComparer.Ordinal).ToList();
+        if (others.Count == 0 || strike.Before.Members.FirstOrDefault(m => m.Leader) is not { } leader)
+        {
+            throw new FaultMissedException("the store has no leader, or nobody else who could lead");
+        }
+
+        var successor = others[strike.Random.Next(others.Count)];
+        await new LabEtcd(_lab, leader, _time).HandOverAsync(successor, cancellationToken);
+        strike.Note($"from {leader.Machine} to {successor.Machine}");
+    }
+
+    private Task RejoinAsync(Strike strike, CancellationToken cancellationToken) =>
+        _runbook.InsistAsync(LabLooks.Members(strike)[0].Machine, [_lab.Program, "phase", "etcd-rejoin"], cancellationToken);
+
+    private async Task MoveAsync(Strike strike, CancellationToken cancellationToken)
+    {
+        strike.OnUndo(() => ReaddressAsync(away: false, CancellationToken.None));
+        strike.Note($"to {string.Join(", ", await ReaddressAsync(away: true, cancellationToken))}");
+
+        Task<string[]> ReaddressAsync(bool away, CancellationToken stop) => Task.WhenAll(strike.Machines.Select(async machine =>
+        {
+            var address = await _lab.Network.ReaddressAsync(_lab.Spec.Machine(machine), away, stop);
+            var directory = new MachineDirectory(_lab.Machine(machine).DataDirectory);
+            await LabLooks.AwaitAsync($"{machine} has noticed that it is at {address}", () => Task.FromResult(MachineConfig.TryLoad(directory)?.AdvertiseAddress.ToString() == address), _time, stop);
+            return address;
+        }));
+    }
+
+    private async Task ChangeProgramAsync(bool back, Strike strike, CancellationToken cancellationToken)
+    {
+        var server = strike.Machines.FirstOrDefault(m => _lab.Spec.Machine(m).Server) ?? throw new FaultMissedException("upgrades are begun on a server");
+        File.Copy(_lab.Program, Other, overwrite: true);
+        await File.AppendAllTextAsync(Other, "another", cancellationToken);
+        var (from, to) = back ? (Other, _lab.Program) : (_lab.Program, Other);
+
+        // Nothing happens where they run that one already.
+        await ApplyAsync(from, cancellationToken);
+
+        // Other faults may end the command, or the upgrade. A person runs it again then; a second rollback would turn the first one back.
+        var command = RunAsync();
+        strike.OnUndo(async () =>
+        {
+            await command;
+            await ApplyAsync(to, CancellationToken.None);
+        });
+        using var client = LabLooks.Connect(_lab, _time);
+        var wanted = ProgramHash.Of(to);
+        await LabLooks.AwaitAsync("the machines have been told to change", async () => command.IsCompleted || await IsOrderedAsync(), _time, cancellationToken);
+
+        Task ApplyAsync(string program, CancellationToken stop) => _runbook.InsistAsync(server, [program, "upgrade", "apply"], stop);
+
+        async Task RunAsync()
+        {
+            try
+            {
+                await _runbook.RunAsync(server, back ? [_lab.Program, "upgrade", "rollback"] : [Other, "upgrade", "apply"], cancellationToken);
+            }
+            catch (Exception e) when (e is LabException or OperationCanceledException)
+            {
+                strike.Note($"the command has to be run again: {e.Message}");
+            }
+        }
+
+        async Task<bool> IsOrderedAsync()
+        {
+            try
+            {
+                return (await new UpgradeOrders(client).ReadAsync(cancellationToken)).Order?.Program.Hash == wanted;
+            }
+            catch (Exception e) when (e is ApiException or ApiUnavailableException)
+            {
+                return false;
+            }
+        }
+    }
+}
