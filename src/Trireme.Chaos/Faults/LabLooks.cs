@@ -4,6 +4,7 @@ using Trireme.Client;
 using Trireme.Client.Configuration;
 using Trireme.Cluster.Reporting;
 using Trireme.Lab;
+using Trireme.Primitives;
 
 namespace Trireme.Chaos.Faults;
 
@@ -27,15 +28,28 @@ internal static class LabLooks
     public static ApiClient Connect(LabHost lab, TimeProvider time) =>
         ApiClient.Create(Kubeconfig.Load(lab.Store.KubeconfigOf(lab.Spec.Name)), NullLoggerFactory.Instance, time, ProductVersion.UserAgent("chaos"));
 
-    /// <summary>Waits for what a machine promises to do by itself.</summary>
-    /// <exception cref="LabException">It has not within minutes.</exception>
+    /// <summary>Asks until the answer is yes; a cluster or a disk that gives none says no.</summary>
+    /// <exception cref="LabException">It is not within minutes.</exception>
     public static async Task AwaitAsync(string what, Func<Task<bool>> holds, TimeProvider time, CancellationToken cancellationToken)
     {
-        for (var start = time.GetTimestamp(); !await holds(); await Task.Delay(s_interval, time, cancellationToken))
+        for (var start = time.GetTimestamp(); ; await Task.Delay(s_interval, time, cancellationToken))
         {
+            var why = "";
+            try
+            {
+                if (await holds())
+                {
+                    return;
+                }
+            }
+            catch (Exception e) when (ExpectedFailure.Is(e))
+            {
+                why = $": {e.Message}";
+            }
+
             if (time.GetElapsedTime(start) > s_patience)
             {
-                throw new LabException($"it is not true after {s_patience.TotalMinutes} minutes that {what}");
+                throw new LabException($"it is not true after {s_patience.TotalMinutes} minutes that {what}{why}");
             }
         }
     }

@@ -1,5 +1,4 @@
 using Trireme.Chaos.Evidence;
-using Trireme.Client;
 using Trireme.Cluster;
 using Trireme.Cluster.Upgrades;
 using Trireme.Lab;
@@ -80,7 +79,8 @@ public sealed class LifeFaults
         {
             var address = await _lab.Network.ReaddressAsync(_lab.Spec.Machine(machine), away, stop);
             var directory = new MachineDirectory(_lab.Machine(machine).DataDirectory);
-            await LabLooks.AwaitAsync($"{machine} has noticed that it is at {address}", () => Task.FromResult(MachineConfig.TryLoad(directory)?.AdvertiseAddress.ToString() == address), _time, stop);
+            await LabLooks.AwaitAsync(
+                $"{machine} has noticed that it is at {address}", () => Task.FromResult(MachineConfig.TryLoad(directory)?.AdvertiseAddress.ToString() == address), _time, stop);
             return address;
         }));
     }
@@ -104,7 +104,11 @@ public sealed class LifeFaults
         });
         using var client = LabLooks.Connect(_lab, _time);
         var wanted = ProgramHash.Of(to);
-        await LabLooks.AwaitAsync("the machines have been told to change", async () => command.IsCompleted || await IsOrderedAsync(), _time, cancellationToken);
+        await LabLooks.AwaitAsync(
+            "the machines have been told to change",
+            async () => command.IsCompleted || (await new UpgradeOrders(client).ReadAsync(cancellationToken)).Order?.Program.Hash == wanted,
+            _time,
+            cancellationToken);
 
         Task ApplyAsync(string program, CancellationToken stop) => _runbook.InsistAsync(server, [program, "upgrade", "apply"], stop);
 
@@ -117,18 +121,6 @@ public sealed class LifeFaults
             catch (Exception e) when (e is LabException or OperationCanceledException)
             {
                 strike.Note($"the command has to be run again: {e.Message}");
-            }
-        }
-
-        async Task<bool> IsOrderedAsync()
-        {
-            try
-            {
-                return (await new UpgradeOrders(client).ReadAsync(cancellationToken)).Order?.Program.Hash == wanted;
-            }
-            catch (Exception e) when (e is ApiException or ApiUnavailableException)
-            {
-                return false;
             }
         }
     }

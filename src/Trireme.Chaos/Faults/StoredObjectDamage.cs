@@ -1,3 +1,4 @@
+using System.Net;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -36,15 +37,12 @@ internal static class StoredObjectDamage
         // Another name each time: one that a killed run has left behind may be beyond changing.
         var name = $"{Name}-{time.GetUtcNow().ToUnixTimeMilliseconds()}";
         var manifest = Manifest.Parse($"/{root}/{version}/namespaces/default/{resource}", $$"""{"apiVersion":"{{version}}","kind":"{{kind}}","metadata":{"name":"{{name}}"},{{body}}}""");
-        strike.OnUndo(async () =>
+        strike.OnUndo(() => UntilDoneAsync($"{kind} default/{name} is deleted", async () =>
         {
             using var client = LabLooks.Connect(lab, time);
             using var answer = await client.SendAsync(HttpMethod.Delete, $"{manifest.Collection}/{name}", null, null, CancellationToken.None);
-            if (!answer.IsSuccessStatusCode && answer.StatusCode != System.Net.HttpStatusCode.NotFound)
-            {
-                throw new LabException($"{kind} default/{name} could not be deleted: {await answer.Content.ReadAsStringAsync(CancellationToken.None)}");
-            }
-        });
+            return answer.IsSuccessStatusCode || answer.StatusCode == HttpStatusCode.NotFound;
+        }));
         using (var client = LabLooks.Connect(lab, time))
         {
             await manifest.ApplyAsync(client, cancellationToken);
@@ -55,7 +53,11 @@ internal static class StoredObjectDamage
         var seed = strike.Random.Next();
         byte[]? sound = null;
         var what = "";
-        strike.OnUndo(() => store.RewriteAsync(key, present => sound ?? present, CancellationToken.None));
+        strike.OnUndo(() => UntilDoneAsync($"{key} is sound again", async () =>
+        {
+            await store.RewriteAsync(key, present => sound ?? present, CancellationToken.None);
+            return true;
+        }));
         var found = await store.RewriteAsync(
             key,
             stored =>
@@ -66,6 +68,8 @@ internal static class StoredObjectDamage
             },
             cancellationToken);
         strike.Note(found ? $"of a {kind} {what}" : throw new FaultMissedException($"the store has no key {key}"));
+
+        Task UntilDoneAsync(string state, Func<Task<bool>> attempt) => LabLooks.AwaitAsync(state, attempt, time, CancellationToken.None);
     }
 
     /// <summary>An object with one field of another value or type, or cut off; and what was done.</summary>

@@ -184,7 +184,7 @@ internal static class JoinPhases
         var serving = leaves.Single(l => l.Name == ServerCertificates.Kubelet);
         if (PemKeyPair.TryLoad(context.Pki.PathOf(serving.Name)) is null)
         {
-            (await RequestServingAsync(context, serving.Spec, cancellationToken)).Save(context.Pki.PathOf(serving.Name));
+            (await RequestServingAsync(context, serving.Spec, cancellationToken)).Save(context.Pki.PathOf(serving.Name), durable: true);
         }
     }
 

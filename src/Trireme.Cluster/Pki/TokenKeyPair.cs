@@ -43,7 +43,7 @@ internal static class TokenKeyPair
         var (publicPath, pair) = (Path.Combine(pki, PublicFile), Read(pki));
         if (made || !File.Exists(publicPath))
         {
-            PrivateFile.Write(publicPath, pair.Public);
+            PrivateFile.Write(publicPath, pair.Public, durable: true);
         }
 
         return made;

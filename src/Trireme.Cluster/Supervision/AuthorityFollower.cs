@@ -111,7 +111,7 @@ internal sealed class AuthorityFollower(
 
         if (name == PkiDirectory.EtcdCa && !File.Exists(StoreTrust))
         {
-            File.Copy(path + ".crt", StoreTrust);
+            PrivateFile.Write(StoreTrust, await File.ReadAllBytesAsync(path + ".crt", cancellationToken), durable: true);
         }
 
         if (name == PkiDirectory.ClusterCa && trust.Link is { } link)

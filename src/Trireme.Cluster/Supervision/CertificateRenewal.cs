@@ -48,6 +48,8 @@ public sealed class CertificateRenewal(MachineDirectory directory, MachineConfig
             return made;
         }
 
+        // They are not synced, so that a power cut may have left them empty.
+        ComponentKubeconfigs.Write(directory, config);
         var renewed = new List<string>();
         foreach (var leaf in leaves)
         {

@@ -32,4 +32,20 @@ public sealed class CertificateRotationTests
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => run);
     }
+
+    [Fact]
+    public async Task A_worker_writes_kubeconfigs_anew_that_a_power_cut_has_left_empty()
+    {
+        using var temporary = new TempDirectory();
+        var directory = new MachineDirectory(temporary.Path);
+        var config = new MachineConfig { Name = "worker-1", Role = MachineRole.Worker, AdvertiseAddress = IPAddress.Parse("10.0.0.1") };
+        string[] files = [directory.KubeletKubeconfig, directory.ProxyKubeconfig];
+        ComponentKubeconfigs.Write(directory, config);
+        var before = files.Select(File.ReadAllText).ToList();
+        Array.ForEach(files, file => File.WriteAllText(file, ""));
+
+        await new CertificateRenewal(directory, config, new FakeTimeProvider(), NullLogger.Instance).RunAsync(TestContext.Current.CancellationToken);
+
+        Assert.Equal(before, files.Select(File.ReadAllText));
+    }
 }
