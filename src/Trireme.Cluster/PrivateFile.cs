@@ -114,11 +114,17 @@ public static partial class PrivateFile
     public static void CreateDirectory(string path) =>
         Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
 
+    /// <summary>Waits until all is on the disk that anybody has written to the file system of a directory.</summary>
+    /// <exception cref="IOException">The disk is full or broken.</exception>
+    internal static void FlushFileSystem(string directory) => Flush(directory, SyncFileSystem);
+
     // The new name is in the directory, which has a place of its own on the disk: without this a power cut may bring the old file back, or none.
-    private static void FlushDirectory(string path)
+    private static void FlushDirectory(string path) => Flush(path, FSync);
+
+    private static void Flush(string path, Func<SafeFileHandle, int> sync)
     {
         using var handle = new SafeFileHandle(Open(path, CloseOnExec), ownsHandle: true);
-        if (handle.IsInvalid || FSync(handle) != 0)
+        if (handle.IsInvalid || sync(handle) != 0)
         {
             throw new IOException($"{path} could not be flushed to the disk: {Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError())}");
         }
@@ -131,4 +137,8 @@ public static partial class PrivateFile
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial int FSync(SafeFileHandle handle);
+
+    [LibraryImport("libc", EntryPoint = "syncfs", SetLastError = true)]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int SyncFileSystem(SafeFileHandle handle);
 }

@@ -5,7 +5,8 @@ namespace Trireme.Cluster.Images;
 
 /// <summary>Trireme's own images in a machine's containerd, by its tool <c>ctr</c>.</summary>
 /// <param name="run">Runs ctr with these arguments, after those that name the socket and the namespace; exit code and what it said.</param>
-internal sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationToken, Task<(int Code, string Output)>> run)
+/// <param name="flush">Waits until what containerd has written is on the disk.</param>
+internal sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationToken, Task<(int Code, string Output)>> run, Action? flush = null)
 {
     /// <summary>Containerd's mark of an image that no garbage collection may take: kubelets go by it.</summary>
     private const string Pinned = "io.cri-containerd.pinned=pinned";
@@ -15,9 +16,11 @@ internal sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationT
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(2);
 
     /// <param name="ctr">Path of the tool.</param>
-    /// <param name="socket">Containerd's socket.</param>
+    /// <param name="socket">Containerd's socket, in the directory of its data.</param>
     public ContainerdImages(string ctr, string socket)
-        : this((arguments, cancellationToken) => RunAsync(ctr, ["--address", socket, "--namespace", "k8s.io", .. arguments], cancellationToken))
+        : this(
+            (arguments, cancellationToken) => RunAsync(ctr, ["--address", socket, "--namespace", "k8s.io", .. arguments], cancellationToken),
+            () => PrivateFile.FlushFileSystem(Path.GetDirectoryName(socket)!))
     {
     }
 
@@ -30,6 +33,8 @@ internal sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationT
             return output.Trim();
         }
 
+        // containerd syncs its note that an image is there, and not the files: after a power cut they would be empty, and no pod would ever start.
+        flush?.Invoke();
         foreach (var reference in s_references)
         {
             // One that the archive does not have is none of ours, and an old ctr may know no labels: an image that is not pinned works all the same.

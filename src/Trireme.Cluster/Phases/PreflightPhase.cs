@@ -173,11 +173,11 @@ internal static partial class PreflightPhase
         return [.. needed.Where(n => EngineChoice.FindOnPath(n.Program) is null)];
     }
 
-    /// <summary>What an earlier try leaves that was killed before the machine had its identity.</summary>
+    /// <summary>What an earlier try leaves that was killed before the machine had its identity, and what a new disk brings.</summary>
     private static bool IsTrace(MachineDirectory directory, string entry) =>
-        Path.GetFileName(entry) == StoreTiming.DiskProbe || entry.StartsWith(directory.MachineId + ".", StringComparison.Ordinal);
+        Path.GetFileName(entry) is StoreTiming.DiskProbe or "lost+found" || entry.StartsWith(directory.MachineId + ".", StringComparison.Ordinal);
 
-    private static string? DataDirectoryProblem(MachineDirectory directory)
+    internal static string? DataDirectoryProblem(MachineDirectory directory)
     {
         if (!Directory.Exists(directory.Root) || File.Exists(directory.MachineId) || File.Exists(directory.Config))
         {

@@ -16,16 +16,17 @@ public sealed class ContainerdImagesTests
         var call = string.Join(' ', arguments);
         _calls.Add(call);
         return Task.FromResult(_isDown ? (1, "connection refused\n") : (0, call.StartsWith("images list", StringComparison.Ordinal) ? _present : ""));
-    });
+    }, () => _calls.Add("flush"));
 
     [Fact]
-    public async Task What_is_imported_is_pinned()
+    public async Task What_is_imported_is_brought_to_the_disk_and_pinned()
     {
         Assert.Null(await _images.ImportAsync("/a.tar", TestContext.Current.CancellationToken));
 
         Assert.Equal(
             [
                 "images import /a.tar",
+                "flush",
                 "images label localhost/trireme-pause:1 io.cri-containerd.pinned=pinned",
                 "images label localhost/trireme:dev io.cri-containerd.pinned=pinned",
             ],

@@ -63,6 +63,16 @@ public sealed class PreflightPhaseTests
     }
 
     [Fact]
+    public void A_new_disk_that_is_mounted_at_the_data_directory_counts_as_empty()
+    {
+        using var temporary = new TempDirectory();
+        Directory.CreateDirectory(temporary["lost+found"]);
+        Assert.Null(PreflightPhase.DataDirectoryProblem(new MachineDirectory(temporary.Path)));
+        Directory.CreateDirectory(temporary["photos"]);
+        Assert.Contains("photos is in it", PreflightPhase.DataDirectoryProblem(new MachineDirectory(temporary.Path)));
+    }
+
+    [Fact]
     public void A_kernel_without_the_bridge_filter_is_named_with_the_remedy()
     {
         using var temporary = new TempDirectory();
