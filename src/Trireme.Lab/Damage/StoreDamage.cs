@@ -15,7 +15,7 @@ public static class StoreDamage
 
     internal static string MemberOf(MachineDirectory directory) => Path.Combine(directory.Etcd, "member");
 
-    internal static string FlipBitOfLog(MachineDirectory directory, Random random)
+    private static string FlipBitOfLog(MachineDirectory directory, Random random)
     {
         var log = LogOf(directory);
         var bytes = File.ReadAllBytes(log);
@@ -26,7 +26,7 @@ public static class StoreDamage
         return $"a bit of its log is flipped, in byte {place}";
     }
 
-    internal static string CutLog(MachineDirectory directory, Random random)
+    private static string CutLog(MachineDirectory directory, Random random)
     {
         var log = LogOf(directory);
         var (at, length) = ChooseRecord(File.ReadAllBytes(log), random);
@@ -43,8 +43,12 @@ public static class StoreDamage
         return "the first pages of its database are overwritten";
     }
 
-    private static string CutDatabase(MachineDirectory directory, Random random) =>
-        $"its database is cut off at byte {Cut(DatabaseOf(directory), (long)(new FileInfo(DatabaseOf(directory)).Length * random.NextDouble() / 2))}";
+    private static string CutDatabase(MachineDirectory directory, Random random)
+    {
+        // It grows in steps, and its end holds nothing yet.
+        var used = File.ReadAllBytes(DatabaseOf(directory)).AsSpan().LastIndexOfAnyExcept((byte)0);
+        return $"its database is cut off at byte {Cut(DatabaseOf(directory), random.Next(1, used / 2))}";
+    }
 
     private static long Cut(string path, long length)
     {
