@@ -4,6 +4,7 @@ using Trireme.TestKit;
 namespace Trireme.Lab.Tests;
 
 /// <summary>Real namespaces and cables on this host; needs root, as a lab does.</summary>
+[Collection(nameof(MachineTests))]
 public sealed class MachineTests : IAsyncLifetime
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("trireme-labs-").FullName;

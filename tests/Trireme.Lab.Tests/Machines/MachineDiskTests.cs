@@ -4,6 +4,7 @@ using Trireme.TestKit;
 namespace Trireme.Lab.Tests.Machines;
 
 /// <summary>Real loop devices and machines on this host; needs root, as a lab does.</summary>
+[Collection(nameof(MachineTests))] // the last lab of a host takes routes along that all of them share
 public sealed class MachineDiskTests : IAsyncLifetime
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("trireme-labs-").FullName;
