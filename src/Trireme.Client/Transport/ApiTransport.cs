@@ -148,7 +148,7 @@ internal sealed class ApiTransport : IDisposable
             using var either = CancellationTokenSource.CreateLinkedTokenSource(requestToken, patience?.Token ?? CancellationToken.None);
             try
             {
-                using var message = Message(endpoint, request, authorization);
+                using var message = Message(endpoint, request, authorization, _userAgent);
                 var began = _time.GetTimestamp();
                 response = await invoker.SendAsync(message, either.Token);
                 Count(request.Method, endpoint, response.StatusCode, _time.GetElapsedTime(began));
@@ -235,7 +235,7 @@ internal sealed class ApiTransport : IDisposable
         }
     }
 
-    private HttpRequestMessage Message(Uri endpoint, ApiRequest request, AuthenticationHeaderValue? authorization)
+    public static HttpRequestMessage Message(Uri endpoint, ApiRequest request, AuthenticationHeaderValue? authorization, string userAgent)
     {
         var prefix = endpoint.GetLeftPart(UriPartial.Path).TrimEnd('/');
         var message = new HttpRequestMessage(request.Method, prefix + request.PathAndQuery)
@@ -243,7 +243,7 @@ internal sealed class ApiTransport : IDisposable
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionOrLower,
         };
-        message.Headers.TryAddWithoutValidation("User-Agent", _userAgent);
+        message.Headers.TryAddWithoutValidation("User-Agent", userAgent);
         message.Headers.TryAddWithoutValidation("Accept", "application/json");
         message.Headers.Authorization = authorization;
         if (request.Term is { } term)
@@ -260,7 +260,7 @@ internal sealed class ApiTransport : IDisposable
         return message;
     }
 
-    private static bool IsUnconfirmed(HttpResponseMessage response) =>
+    public static bool IsUnconfirmed(HttpResponseMessage response) =>
         response.Headers.NonValidated.TryGetValues("Warning", out var warnings) && warnings.Any(w => w.Contains(StaleRead.Text, StringComparison.Ordinal));
 
     private TimeSpan? RetryAfter(HttpResponseMessage response)
@@ -278,7 +278,7 @@ internal sealed class ApiTransport : IDisposable
     private static bool IsTransportFailure(Exception e) => e is HttpRequestException or IOException or OperationCanceledException;
 
     /// <summary>Whether no byte of the request can have left: there was no connection.</summary>
-    private static bool IsConnectFailure(Exception e) => e switch
+    public static bool IsConnectFailure(Exception e) => e switch
     {
         HttpRequestException http => http.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
             or HttpRequestError.SecureConnectionError or HttpRequestError.ProxyTunnelError or HttpRequestError.VersionNegotiationError,
