@@ -97,6 +97,7 @@ public sealed class ApiTraffic(Stage stage) : IObserver
     public async ValueTask DisposeAsync()
     {
         _doors.ForEach(door => door.Dispose());
+        _doors.Clear();
         _history?.Dispose();
         using var limit = new CancellationTokenSource(Persistence, stage.Clock.Time);
         foreach (var name in _history is null ? [] : Wire.HeldNames)
