@@ -18,6 +18,10 @@ internal readonly record struct SearchResult(Operation? Stuck, Operation? Before
 /// answered), so all of one verb and precondition are alike, and only the oldest that is left need be tried; and of two ways that end alike, the one that has
 /// spent fewer of them can do all that the other can.
 /// </para>
+/// <para>
+/// Still, ways that differ only in which of them they have spent multiply over an hour. So at first only a few are kept: an order that is found so is an order.
+/// If none is, those ways are merged into one that has spent only what all have: what fails even so has no order. Else more are kept, until the budget is spent.
+/// </para>
 /// </remarks>
 internal sealed class OrderSearch
 {
@@ -30,31 +34,39 @@ internal sealed class OrderSearch
     private List<Way> _ways = [new(default, BigInteger.Zero, ImmutableDictionary<long, Operation>.Empty, null)];
     private long _budget;
 
+    // Whether ways were dropped or merged.
+    private bool _narrowed;
+
     private OrderSearch(long budget) => _budget = budget;
 
     /// <param name="operations">Reads that are consistent, and writes that were not refused. The value of a write with an unknown outcome is in no answer or precondition.</param>
     /// <param name="budget">How many ways may be looked at.</param>
     public static SearchResult Run(IReadOnlyList<Operation> operations, long budget)
     {
-        var search = new OrderSearch(budget);
-
         // What begins at the very time at which another ends may have come first.
         var moments = operations.Select(o => (At: o.From, Ends: false, Operation: o))
             .Concat(operations.Where(o => o.IsAnswered).Select(o => (At: o.To, Ends: true, Operation: o)))
-            .OrderBy(moment => (moment.At, moment.Ends));
-        foreach (var (_, ends, operation) in moments)
+            .OrderBy(moment => (moment.At, moment.Ends))
+            .Select(moment => (moment.Ends, moment.Operation))
+            .ToList();
+        for (var width = 1; ; width *= 4)
         {
-            if (!ends)
+            var strict = new OrderSearch(budget);
+            var result = strict.Pass(moments, width, alike => alike.OrderBy(way => way.Spent.Count).Take(width));
+            if (result.Stuck is null || result.GaveUp || !strict._narrowed)
             {
-                search.Begin(operation);
+                return result;
             }
-            else if (search.End(operation) is { } failure)
-            {
-                return failure;
-            }
-        }
 
-        return default;
+            var lenient = new OrderSearch(strict._budget);
+            result = lenient.Pass(moments, width, alike => [Merged(alike)]);
+            if (result.Stuck is not null)
+            {
+                return result;
+            }
+
+            budget = lenient._budget;
+        }
     }
 
     private static bool Has(Way way, int slot) => !(way.Placed & (BigInteger.One << slot)).IsZero;
@@ -67,6 +79,41 @@ internal sealed class OrderSearch
         State = state,
         Spent = way.Spent.IsEmpty ? way.Spent : way.Spent.RemoveRange(way.Spent.Where(spent => ObjectModel.IsPast(state, spent.Value)).Select(spent => spent.Key)),
     };
+
+    private static Way Merged(List<Way> alike) =>
+        alike[0] with { Spent = alike[0].Spent.RemoveRange(alike[0].Spent.Keys.Where(id => !alike.TrueForAll(way => way.Spent.ContainsKey(id)))) };
+
+    /// <summary>Goes through the history once.</summary>
+    /// <param name="moments">Beginnings and ends, in the order of time.</param>
+    /// <param name="width">How many ways that end alike are kept as they are.</param>
+    /// <param name="narrow">What is kept of more.</param>
+    private SearchResult Pass(List<(bool Ends, Operation Operation)> moments, int width, Func<List<Way>, IEnumerable<Way>> narrow)
+    {
+        foreach (var (ends, operation) in moments)
+        {
+            if (!ends)
+            {
+                Begin(operation);
+                continue;
+            }
+
+            if (End(operation) is { } failure)
+            {
+                return failure;
+            }
+
+            if (_ways.Count > width)
+            {
+                var groups = _ways.GroupBy(way => (way.State, way.Placed)).Select(alike => alike.ToList()).ToList();
+                _narrowed |= groups.Exists(alike => alike.Count > width);
+                _ways = [.. groups.SelectMany(alike => alike.Count > width ? narrow(alike) : alike)];
+            }
+
+            Forget();
+        }
+
+        return default;
+    }
 
     private void Begin(Operation operation)
     {
@@ -120,7 +167,6 @@ internal sealed class OrderSearch
         }
 
         _open[slot] = null;
-        Forget();
         return null;
 
         void Reach(Way way)

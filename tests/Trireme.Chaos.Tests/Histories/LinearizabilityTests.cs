@@ -41,7 +41,7 @@ public class LinearizabilityTests
     public void Thousands_of_writes_without_an_answer_neither_exhaust_the_search_nor_excuse_a_stale_read()
     {
         const int Steps = 12_000;
-        var history = new RandomHistory(1, errs: 0, step => step % 2000 is > 500 and < 1500 ? 1 : 0.02).Make(Steps);
+        var history = new RandomHistory(1, errs: 0, step => step % 2000 is > 500 and < 1500 ? 1 : 0.2).Make(Steps);
         var old = history.First(o => o is { Verb: Verb.Get, Outcome: Outcome.Done });
         var stale = old with { Id = 2 * Steps, From = 2 * Steps, To = 2 * Steps };
 
