@@ -184,7 +184,7 @@ public sealed class ApiTrafficTests : IAsyncLifetime
             ["linearizable", "lists-are-snapshots", "consistent-reads", "nothing-lost", "watches-in-order", "watches-without-gap", "watches-filtered", "watches-agree-with-lists"],
             findings.Invariants.Select(invariant => invariant.Name));
         Assert.All(findings.Invariants, invariant => Assert.True(
-            invariant.Verdict == Verdict.Held, $"{invariant.Name}: {invariant.Unchecked} {invariant.Violations.FirstOrDefault()}\n{string.Join('\n', invariant.Violations.FirstOrDefault()?.Around ?? [])}"));
+            invariant.Verdict == Verdict.Held, $"{invariant.Name}: {invariant.Unchecked}{string.Concat(invariant.Violations.Select(v => $"\n{v}\n{string.Join('\n', v.Around)}"))}"));
     }
 
     private static List<string> BrokenOf(IEnumerable<Invariant> invariants) => [.. invariants.Where(i => i.Verdict == Verdict.Broken).Select(i => i.Name)];
