@@ -31,4 +31,7 @@ public enum Harm
 
     /// <summary>It hits more machines than the cluster claims to bear: answers may stop, but never be wrong.</summary>
     BeyondTolerance = 4,
+
+    /// <summary>The machines that are hit tell a wrong time.</summary>
+    Clock = 8,
 }

@@ -7,11 +7,10 @@ using Trireme.Api.Models.Policy.V1;
 using Trireme.Api.Pods;
 using Trireme.Chaos.Evidence;
 using Trireme.Client;
-using Trireme.Lab.Remote;
 
 namespace Trireme.Chaos.Faults;
 
-/// <summary>What can be done to any cluster, by what a kubeconfig and ssh allow. Of users' pods none is deleted or evicted.</summary>
+/// <summary>What can be done to any cluster, by what a kubeconfig allows. Of users' pods none is deleted or evicted.</summary>
 public sealed class ClusterFaults
 {
     private const string Cordoned = "trireme.dev/cordoned-by-chaos";
@@ -25,16 +24,15 @@ public sealed class ClusterFaults
 
     private ClusterFaults(IApiClient client, string @namespace, TimeProvider time) => (_client, _namespace, _time) = (client, @namespace, time);
 
-    /// <summary>The table; what needs an image or ssh and has none says so in <see cref="Fault.Lacks"/>.</summary>
+    /// <summary>The table; what needs an image and has none says so in <see cref="Fault.Lacks"/>.</summary>
     /// <param name="client">Fails over.</param>
     /// <param name="namespace">The run's.</param>
     /// <param name="image">Any that the nodes can get: the pod that cuts a node runs the node's own sh, ip and nft in it.</param>
-    /// <param name="ssh">To the nodes, at their addresses in <see cref="Strike.Before"/>.</param>
     /// <param name="time">Of waiting.</param>
-    public static IEnumerable<Fault> Of(IApiClient client, string @namespace, string? image, SshLogin? ssh, TimeProvider time)
+    public static IEnumerable<Fault> Of(IApiClient client, string @namespace, string? image, TimeProvider time)
     {
         var faults = new ClusterFaults(client, @namespace, time);
-        var lacksImage = image is null ? "an image that the nodes can get" : null;
+        var lacksImage = image is null ? "it takes an image that the nodes can get: --image" : null;
         return
         [
             new("pod-deleted", "a pod of the run's workload is deleted", faults.DeletePodAsync) { Aim = Aim.AnyNode, Harm = Harm.Containers, Lacks = lacksImage },
@@ -48,7 +46,6 @@ public sealed class ClusterFaults
             {
                 Aim = Aim.AnyNode, Widest = Spread.Zone, Harm = Harm.Reach, Lasts = true, Lacks = lacksImage,
             },
-            .. SshFaults.Of(ssh, time),
         ];
     }
 

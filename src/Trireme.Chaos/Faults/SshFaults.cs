@@ -38,7 +38,7 @@ internal sealed class SshFaults(SshLogin ssh, TimeProvider time)
             new("partition", "a machine and the other nodes do not reach each other", OnEach(faults.PartitionAsync)) { Widest = Spread.Zone, Harm = Harm.Reach, Lasts = true },
             new("reboot", "a machine starts anew", OnEach(faults.RebootAsync)) { Widest = Spread.Zone, Harm = Harm.Containers | Harm.Reach, Bound = TimeSpan.FromMinutes(5) },
         ];
-        return all.Select(fault => fault with { Lacks = ssh is null ? "a user for ssh" : null });
+        return all.Select(fault => fault with { Lacks = ssh is null ? "it takes a user for ssh: --ssh" : null });
     }
 
     private static Func<Strike, CancellationToken, Task> OnEach(Func<Strike, string, CancellationToken, Task> inject) =>

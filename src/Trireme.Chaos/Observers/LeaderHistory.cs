@@ -74,7 +74,7 @@ internal sealed record LeaderHistory(string Lease, IReadOnlyList<LeaseRecord> Re
 
         // Both must say so: the writers' clocks may differ, and a watch may bring at once what happened over seconds.
         var early = passed && after.Follows && after.At - before.At < before.Seconds - Skew && (after.Renewed - before.Renewed)?.TotalSeconds < before.Seconds - Skew;
-        return early && !episodes.Any(e => e.Fault.StartsWith("clock", StringComparison.Ordinal) && e.Touches(before.At, after.At))
+        return early && !episodes.Any(e => e.Harm.HasFlag(Harm.Clock) && e.Touches(before.At, after.At))
             ? $"{after.Machine} took {Lease} {after.At - before.At:0.0} s after {before.Machine} had renewed it for {before.Seconds} s"
             : null;
     }

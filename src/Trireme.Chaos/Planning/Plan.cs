@@ -8,7 +8,13 @@ namespace Trireme.Chaos.Planning;
 /// <param name="Steps">One after the other, each into a cluster that is whole.</param>
 /// <param name="Every">The least time from the beginning of one step to that of the next.</param>
 /// <param name="For">When no further step is begun; clients work until then in any case. Null ends the run with its last step.</param>
-public sealed record Plan(string Name, int Seed, IReadOnlyList<Step> Steps, TimeSpan Every = default, TimeSpan? For = null);
+public sealed record Plan(string Name, int Seed, IReadOnlyList<Step> Steps, TimeSpan Every = default, TimeSpan? For = null)
+{
+    /// <summary>Also those that are taken in the midst of others.</summary>
+    public IEnumerable<Step> AllSteps => Within(Steps);
+
+    private static IEnumerable<Step> Within(IEnumerable<Step> steps) => steps.SelectMany(step => Within(step.Meanwhile).Prepend(step));
+}
 
 /// <summary>One fault of a plan.</summary>
 /// <param name="Fault">What is done.</param>

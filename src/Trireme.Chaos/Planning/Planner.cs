@@ -1,4 +1,5 @@
 using System.IO.Enumeration;
+using Trireme.Chaos.Evidence;
 using Trireme.Chaos.Faults;
 using Trireme.Primitives;
 
@@ -6,7 +7,7 @@ namespace Trireme.Chaos.Planning;
 
 /// <summary>Makes a plan of a word, a seed and a length.</summary>
 /// <param name="faults">Those that there are for the cluster.</param>
-/// <param name="basic">Names of those that a first look tries.</param>
+/// <param name="basic">Names of those that a first look tries, where they can be done.</param>
 public sealed class Planner(IReadOnlyList<Fault> faults, IReadOnlyList<string> basic)
 {
     /// <summary>The plans that have a name.</summary>
@@ -39,8 +40,9 @@ public sealed class Planner(IReadOnlyList<Fault> faults, IReadOnlyList<string> b
         length ??= what == Soak ? TimeSpan.FromHours(1) : null;
         var chosen = what switch
         {
-            Basic => [.. basic.Select(Named)],
-            All or Random or Soak => Possible(faults, what),
+            Basic => basic.SelectMany(name => faults.Where(f => f.Name == name && f.Lacks is null)).ToList() is [_, ..] usual ? usual : Possible(faults, what),
+            Soak => Possible([.. faults.Where(f => !f.Harm.HasFlag(Harm.BeyondTolerance))], what),
+            All or Random => Possible(faults, what),
             _ => what.Split(',', StringSplitOptions.TrimEntries).SelectMany(Matching).ToList(),
         };
         var (steps, count) = what switch

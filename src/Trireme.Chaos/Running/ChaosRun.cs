@@ -4,6 +4,7 @@ using Trireme.Chaos.Evidence;
 using Trireme.Chaos.Planning;
 using Trireme.Chaos.Reporting;
 using Trireme.Cluster;
+using Trireme.Cluster.Reporting;
 using Trireme.Primitives;
 
 namespace Trireme.Chaos.Running;
@@ -35,15 +36,22 @@ public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserve
         var clock = new RunClock(time);
         await subject.Client.ListAsync<Node>(null, new() { Limit = 1 }, stop); // status takes a refusal for a cluster without nodes
         var start = await subject.StatusAsync(stop);
-        if (Named(plan.Steps).Except(Victims.MachinesOf(start)).FirstOrDefault() is { } unknown)
+        if (plan.AllSteps.SelectMany(s => s.Machines).Except(Victims.MachinesOf(start)).FirstOrDefault() is { } unknown)
         {
             throw new PhaseException($"The plan names the machine {unknown}, and the cluster has {string.Join(", ", Victims.MachinesOf(start))}");
         }
 
-        (var since, start, var lacking) = await new Wholeness(subject, start, clock).AwaitAsync([], s_patience, stop);
-        if (since is null)
+        var wholeness = new Wholeness(subject, start, clock);
+        start = await WholeAsync(s_patience);
+        if (plan.AllSteps.Select(s => s.Fault.PrepareAsync).OfType<Func<CancellationToken, Task>>().Distinct().ToList() is [_, ..] preparations)
         {
-            throw new PhaseException($"The cluster is not whole, and one more fault might stop it: {lacking}");
+            say("Machines get what the faults need, and may be restarted for it");
+            foreach (var prepare in preparations)
+            {
+                await prepare(stop);
+            }
+
+            start = await WholeAsync(s_patience * 8, [.. Victims.MachinesOf(start)]);
         }
 
         Directory.CreateDirectory(folder);
@@ -74,6 +82,12 @@ public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserve
             await TidyAsync(() => subject.Client.DeleteAsync<Namespace>(null, @namespace, null, CancellationToken.None));
         }
 
+        async Task<ClusterStatus> WholeAsync(TimeSpan within, params string[] machines)
+        {
+            var (since, status, lacking) = await wholeness.AwaitAsync(machines, within, stop);
+            return since is null ? throw new PhaseException($"The cluster is not whole, and one more fault might stop it: {lacking}") : status;
+        }
+
         async Task TidyAsync(Func<Task> tidy)
         {
             try
@@ -86,8 +100,6 @@ public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserve
             }
         }
     }
-
-    private static IEnumerable<string> Named(IEnumerable<Step> steps) => steps.SelectMany(step => step.Machines.Concat(Named(step.Meanwhile)));
 
     private async Task<(double From, double To)> ObservedAsync(IReadOnlyList<IObserver> observers, Func<Task> strike, RunClock clock)
     {

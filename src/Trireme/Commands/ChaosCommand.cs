@@ -1,80 +1,166 @@
 using System.CommandLine;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
-using Spectre.Console;
 using Trireme.Api;
-using Trireme.Chaos;
+using Trireme.Api.Documents;
+using Trireme.Chaos.Clients;
+using Trireme.Chaos.Evidence;
+using Trireme.Chaos.Faults;
+using Trireme.Chaos.Histories;
+using Trireme.Chaos.Observers;
+using Trireme.Chaos.Planning;
+using Trireme.Chaos.Reporting;
+using Trireme.Chaos.Running;
 using Trireme.Client;
+using Trireme.Client.Configuration;
 using Trireme.Cluster;
-using Trireme.Cluster.Reporting;
+using Trireme.Lab;
+using Trireme.Lab.Remote;
 using Trireme.Output;
 
 namespace Trireme.Commands;
 
-/// <summary><c>trireme chaos</c>: breaks a cluster, and measures what clients see of it.</summary>
+/// <summary><c>trireme chaos</c>: breaks a cluster, and checks what its clients see.</summary>
 internal static class ChaosCommand
 {
-    public static Command Create() => new("chaos", "Break a lab or this server, one fault after the other, and measure what clients see") { Plan(), Run() };
+    private static readonly TargetFlags s_target = new();
+
+    private static readonly Argument<string?> s_plan = new("PLAN")
+    {
+        Description = "basic, all, random, soak, a file, or faults by name with commas and stars; basic unless a seed or a length asks for random", Arity = ArgumentArity.ZeroOrOne,
+    };
+
+    private static readonly Option<int?> s_seed = new("--seed") { Description = "The same seed gives the same plan", HelpName = "N" };
+    private static readonly Option<string?> s_length = new("--for") { Description = "Go on for so long, as in 10m", HelpName = "DURATION" };
+    private static readonly Option<string?> s_ssh = new("--ssh") { Description = "Not for labs: who is root on the nodes, or may sudo", HelpName = "USER" };
+    private static readonly Option<string?> s_image = new("--image") { Description = "Of the workload on a cluster that is not Trireme: it answers GET / with 200", HelpName = "IMAGE" };
+    private static readonly Option<ushort> s_port = new("--port") { Description = "On which that image listens", DefaultValueFactory = _ => 80, HelpName = "PORT" };
+
+    public static Command Create() => new("chaos", "Break a cluster while clients use it, and check what they see: docs/chaos.md") { Faults(), Plan(), Run(), Verify() };
+
+    private static Command Faults()
+    {
+        var output = ScriptOutput.Flag();
+        return s_target.AddTo(new Command("faults", "List what can be done to a cluster") { s_ssh, s_image, s_port, output }).Runs(async (parsed, cancellationToken) =>
+        {
+            using var arena = await Arena.OpenAsync(parsed, cancellationToken);
+            var entries = arena.Faults.Select(f => new ApiObject { { "name", f.Name }, { "description", f.Description }, { "widest", PlanFile.Word(f.Widest) }, { "lacks", f.Lacks } });
+            Write(parsed.GetRequiredValue(output), () => ChaosText.Write(arena.Faults), () => new ApiArray(entries).ToString());
+            return ExitCode.Done;
+        });
+    }
 
     private static Command Plan()
     {
-        var flags = new TargetFlags();
-        return flags.AddTo(new Command("plan", "Name the faults; nothing is done")).Runs((parsed, _) =>
+        var output = ScriptOutput.Flag();
+        var command = new Command("plan", "Show what a run would do; nothing is done") { s_plan, s_seed, s_length, s_ssh, s_image, s_port, output };
+        return s_target.AddTo(command).Runs(async (parsed, cancellationToken) =>
         {
-            Console.WriteLine(string.Join('\n', FaultsOf(flags.Locate(parsed)).Select(f => f.Name)));
-            return Task.FromResult(ExitCode.Done);
+            using var arena = await Arena.OpenAsync(parsed, cancellationToken);
+            var plan = PlanOf(parsed, arena);
+            Write(parsed.GetRequiredValue(output), () => ChaosText.Write(plan), () => PlanFile.Write(plan).ToString());
+            return ExitCode.Done;
         });
     }
 
     private static Command Run()
     {
-        var flags = new TargetFlags();
-        var output = LabOptions.Output();
-        var consent = new Option<string?>("--i-know-what-i-break") { Description = "The name of this server; not needed for a lab", HelpName = "NAME" };
-        return flags.AddTo(new Command("run", "Inject them; ends with 1 if a write was lost or the cluster did not recover") { consent, output }).Runs(async (parsed, cancellationToken) =>
+        var output = ScriptOutput.Flag("junit");
+        var consent = new Option<string?>("--i-know-what-i-break") { Description = "The name of this server, or of the kubeconfig's context; not needed for a lab", HelpName = "NAME" };
+        var folder = new Option<string?>("--report") { Description = "Folder for the page, the plan and the history; else one is made here", HelpName = "DIR" };
+        var command = new Command("run", "Do it; ends with 1 if an invariant is broken") { s_plan, s_seed, s_length, s_ssh, s_image, s_port, consent, folder, output };
+        return s_target.AddTo(command).Runs(async (parsed, cancellationToken) =>
         {
-            var target = flags.Locate(parsed);
-            var faults = FaultsOf(target);
-            if (target.Lab is null && MachineOptions.LoadConfig(target.Directory!).Name is var name && parsed.GetValue(consent) != name)
+            using var arena = await Arena.OpenAsync(parsed, cancellationToken);
+            var plan = PlanOf(parsed, arena);
+            if (arena.Target.Lab is null && parsed.GetValue(consent) != arena.Name)
             {
-                throw new UsageException($"This kills the control plane of a real machine, part by part: say --i-know-what-i-break {name}");
+                throw new UsageException($"This breaks a cluster that is no lab, at {arena.Options.Servers[0].Authority}: 'trireme chaos plan' shows how, and --i-know-what-i-break {arena.Name} allows it");
             }
 
-            // As kubectl does, the measured client knows the first address only.
-            var options = await target.SignInAsync(cancellationToken);
-            using var measured = ApiClient.Create(options with { Servers = [options.Servers[0]] }, NullLoggerFactory.Instance, TimeProvider.System, ProductVersion.UserAgent("chaos"));
-            using var client = ApiClient.Create(options, NullLoggerFactory.Instance, TimeProvider.System, ProductVersion.UserAgent("chaos"));
-            var done = 0;
-            var report = await new Drill(measured, new ClusterStatusReader(client, target.Directory, TimeProvider.System).ReadAsync, TimeProvider.System)
-                .RunAsync(faults, f => Console.Error.WriteLine($"[{++done}/{faults.Count}] {f.Fault} on {f.Machine}"), cancellationToken);
-            Write(report, parsed.GetValue(output) == "json");
-            return report.Passed ? ExitCode.Done : CommandFailure.Report("a write was lost, or the cluster has not recovered: see 'trireme status'");
+            var kept = Path.GetFullPath(parsed.GetValue(folder) ?? $"trireme-chaos-{TimeProvider.System.GetUtcNow():yyyyMMdd-HHmmss}");
+            var subject = arena.Lab is { } lab
+                ? Subjects.Of(lab, arena.Options, arena.Client, TimeProvider.System)
+                : await Subjects.OfAsync(arena.Name, arena.Target.Lab is null ? arena.Target.Directory : null, arena.Options, arena.Client, TimeProvider.System, cancellationToken);
+            var run = new ChaosRun(subject, stage => [new ApiTraffic(stage), .. ClusterObservers.Of(stage, arena.Image, arena.Lab)], TimeProvider.System, Console.Error.WriteLine);
+            var report = await run.RunAsync(plan, arena.Namespace, kept, cancellationToken);
+            Write(parsed.GetRequiredValue(output), () => ChaosText.Write(report), () => parsed.GetValue(output) == "junit" ? ReportFiles.JUnit(report) : ReportFiles.Json(report));
+            Console.Error.WriteLine($"The report is {Path.Combine(kept, ReportFiles.Page)}");
+            cancellationToken.ThrowIfCancellationRequested();
+            return report.Failure is { } failure ? CommandFailure.Report(failure) : ExitCode.Done;
         });
     }
 
-    private static IReadOnlyList<Fault> FaultsOf(Target target) => target switch
+    private static Command Verify()
     {
-        { Lab: { Spec.Simulated: false } lab } => Fault.InLab(lab),
-        { Lab: null, Directory: { } directory } => Fault.OnServer(directory, MachineOptions.LoadConfig(directory)),
-        _ => throw new PhaseException("Faults need machines: run this on a server of Trireme, or for a lab without --simulate-nodes"),
-    };
-
-    private static void Write(DrillReport report, bool asJson)
-    {
-        if (asJson)
+        var (file, output) = (new Argument<string>("FILE") { Description = $"The {HistoryFile.FileName} of a run" }, ScriptOutput.Flag());
+        return new Command("verify", "Check the history of a run again") { file, output }.Runs((parsed, _) =>
         {
-            Console.WriteLine(JsonSerializer.Serialize(report, DrillJson.Default.DrillReport));
-            return;
+            var invariants = History.Verify(parsed.GetRequiredValue(file));
+            Write(parsed.GetRequiredValue(output), () => ChaosText.Write(invariants), () => JsonSerializer.Serialize(invariants, ReportJson.Default.IReadOnlyListInvariant));
+            return Task.FromResult(invariants.Any(i => i.Verdict == Verdict.Broken) ? CommandFailure.Report("an invariant is broken") : ExitCode.Done);
+        });
+    }
+
+    private static Plan PlanOf(ParseResult parsed, Arena arena)
+    {
+        var length = parsed.GetValue(s_length) is not { } text ? null
+            : PlanFile.DurationOf(text) is { Ticks: > 0 } span ? (TimeSpan?)span : throw new UsageException($"--for {text}: give a duration such as 10m, of a week at most");
+        return new Planner(arena.Faults, FaultTable.Basic).Make(parsed.GetValue(s_plan), parsed.GetValue(s_seed), length, Random.Shared.Next(1_000_000));
+    }
+
+    private static void Write(string format, Action forPeople, Func<string> forScripts)
+    {
+        if (format == "table")
+        {
+            forPeople();
+        }
+        else
+        {
+            ScriptOutput.Write(forScripts(), format);
+        }
+    }
+
+    /// <summary>A cluster, and what can be done to it. Nothing has been asked of it yet.</summary>
+    private sealed class Arena : IDisposable
+    {
+        private Arena(Target target, ApiClientOptions options, ParseResult parsed)
+        {
+            (Target, Options, Lab) = (target, options, target.Lab is { Spec.Simulated: false } real ? real : null);
+            (MachineDirectory, MachineConfig Config)? server = target is { Lab: null, Directory: { } directory } ? (directory, MachineOptions.LoadConfig(directory)) : null;
+            var ssh = parsed.GetValue(s_ssh) is not { } user ? null : target.Lab is null ? new SshLogin(user) : throw new UsageException("--ssh is for real machines: a lab needs none");
+            Name = target.Lab?.Spec.Name ?? server?.Config.Name ?? target.Context ?? (target.KubeconfigPath is { } path ? Kubeconfig.Load(path).CurrentContext : null) ?? "in-cluster";
+            Image = parsed.GetValue(s_image) is { } image
+                ? image == WorkloadImage.Ours.Reference ? WorkloadImage.Ours : new(image, parsed.GetValue(s_port))
+                : Lab is not null || server is not null ? WorkloadImage.Ours : null;
+            Client = ApiClient.Create(options, NullLoggerFactory.Instance, TimeProvider.System, ProductVersion.UserAgent("chaos"));
+            Faults = Lab is null ? FaultTable.Of(server, ssh, Image?.Reference, Client, Namespace, TimeProvider.System) : FaultTable.Of(Lab, Client, Namespace, TimeProvider.System);
         }
 
-        var table = Tables.Create("FAULT", "ON", "NO WRITES", "NO READS", "WHOLE AFTER", "LOST");
-        foreach (var f in report.Faults)
+        public Target Target { get; }
+
+        /// <summary>Null also for one whose nodes are simulated.</summary>
+        public LabHost? Lab { get; }
+
+        /// <summary>What has to be said to break it.</summary>
+        public string Name { get; }
+
+        public ApiClientOptions Options { get; }
+
+        public ApiClient Client { get; }
+
+        public string Namespace { get; } = ChaosRun.NewNamespace();
+
+        public WorkloadImage? Image { get; }
+
+        public IReadOnlyList<Fault> Faults { get; }
+
+        public static async Task<Arena> OpenAsync(ParseResult parsed, CancellationToken cancellationToken)
         {
-            table.AddRow(
-                f.Fault, Tables.Plain(f.Machine), $"{f.WriteGapSeconds:0.0} s", $"{f.ReadGapSeconds:0.0} s", f.RecoverySeconds is { } seconds ? $"{seconds:0.0} s" : "[red]not yet[/]",
-                f.LostWrites == 0 ? "[green]none[/]" : $"[red]{f.LostWrites}[/]");
+            var target = s_target.Locate(parsed);
+            return new Arena(target, await target.SignInAsync(cancellationToken), parsed);
         }
 
-        AnsiConsole.Write(table);
+        public void Dispose() => Client.Dispose();
     }
 }

@@ -75,12 +75,12 @@ public sealed class ClusterFaultsTests : IAsyncDisposable
 
     [Fact]
     public void Without_image_and_ssh_the_table_says_what_lacks() => Assert.Equal(
-        ["system-pod-deleted", "node-cordoned"], ClusterFaults.Of(_api, "run", null, null, TimeProvider.System).Where(f => f.Lacks is null).Select(f => f.Name));
+        ["system-pod-deleted", "node-cordoned"], ClusterFaults.Of(_api, "run", null, TimeProvider.System).Where(f => f.Lacks is null).Select(f => f.Name));
 
     public ValueTask DisposeAsync() => _api.DisposeAsync();
 
     private Task InjectAsync(string name, CancellationToken? stop = null) =>
-        ClusterFaults.Of(_api, "run", "image", null, TimeProvider.System).Single(f => f.Name == name).InjectAsync(_strike, stop ?? TestContext.Current.CancellationToken);
+        ClusterFaults.Of(_api, "run", "image", TimeProvider.System).Single(f => f.Name == name).InjectAsync(_strike, stop ?? TestContext.Current.CancellationToken);
 
     private void Seed(string @namespace, string name, string node, string app = "any") => _api.Seed(new Pod
     {
