@@ -13,7 +13,7 @@ using Trireme.Ingress.Watching;
 
 namespace Trireme.Ingress;
 
-/// <summary>One replica of the proxy for Ingresses and Gateways. All replicas serve, each by its own copy of the objects, and go on with it while no API server answers.</summary>
+/// <summary>One replica of the proxy for Ingresses and Gateways. All replicas serve, each by its own copy of the objects, and go on with it while no API server answers, also after a restart.</summary>
 /// <remarks>
 /// <code>
 /// Watching ──► Planning ──► doors with their Routing ──► Serving ──► Backends ◄── EndpointSlices
@@ -23,6 +23,8 @@ namespace Trireme.Ingress;
 /// </remarks>
 public sealed class IngressHost
 {
+    private const string NotKnown = "the objects are not known yet";
+
     private static readonly TimeSpan s_tick = TimeSpan.FromMilliseconds(125);
     private static readonly TimeSpan s_again = TimeSpan.FromSeconds(2);
 
@@ -34,6 +36,7 @@ public sealed class IngressHost
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Bell _changed;
+    private readonly SavedObjects _saved;
     private readonly ClusterView _view;
     private readonly Upstreams _upstreams;
     private readonly Stock _stock;
@@ -45,7 +48,8 @@ public sealed class IngressHost
     private readonly ChoreList _ownChores;
     private readonly Leader _leader;
     private readonly HealthPort _health;
-    private volatile string? _whyNotReady = "the objects are not known yet";
+    private readonly long _started;
+    private volatile string? _whyNotReady = NotKnown;
     private long? _incompleteSince;
     private Plan _plan = new();
 
@@ -53,7 +57,8 @@ public sealed class IngressHost
     {
         (_options, _client, _time, _logger, _changed) = (options, client, time, loggers.CreateLogger("Ingress"), new Bell(time));
         var metrics = new MetricsRegistry();
-        var context = new WatchContext(client, _changed, loggers, time, ended);
+        (_saved, _started) = (new SavedObjects(options.StateFolder, options.SecretsKeyFile, options.ApiPatience, _logger, time, ended), time.GetTimestamp());
+        var context = new WatchContext(client, _changed, _saved, loggers, time, ended);
         _upstreams = new Upstreams(service => _view!.Slices.Under(service.ToString()), options.NodeAddress.AddressFamily, options.Locate, time);
         _view = new ClusterView(context, _upstreams.Refresh);
         _stock = new Stock(context, _upstreams, metrics);
@@ -98,7 +103,7 @@ public sealed class IngressHost
         await using var health = new Switch(_health.RunAsync, _logger);
         await using var tending = new Switch(TendAsync, _logger);
         await using var campaign = new Switch(_leader.RunAsync, _logger);
-        await Loops.RunTogetherAsync(cancellationToken, _events.RunAsync, token => _ownChores.RunAsync(_client, token), async token =>
+        await Loops.RunTogetherAsync(cancellationToken, _events.RunAsync, _saved.RunAsync, token => _ownChores.RunAsync(_client, token), async token =>
         {
             while (true)
             {
@@ -134,9 +139,11 @@ public sealed class IngressHost
     private async Task<bool> ReplanAsync(CancellationToken cancellationToken)
     {
         Plan plan;
+        var isRecalled = _saved.IsInUse;
         try
         {
             plan = MakePlan();
+            isRecalled |= _saved.IsInUse;
         }
         catch (Exception e) when (e is not OperationCanceledException)
         {
@@ -151,25 +158,40 @@ public sealed class IngressHost
             return false;
         }
 
+        if (isRecalled && _doors.Count == 0)
+        {
+            _logger.LogWarning("The API has not answered: until it does, what was saved is served");
+        }
+
         var areOpen = await _doors.SetAsync([.. plan.Fronts.SelectMany(f => f.Doors)], plan.IsComplete, cancellationToken);
         _plan = plan;
         _stock.Sweep();
-        _whyNotReady = areOpen || _doors.Count > 0 ? null : "no port can be opened";
-        _ownChores.Set(_slices.Chores(plan, isLeaving: false));
-        _leader.Follow(plan.IsComplete ? plan : new Plan());
-        return areOpen && plan.IsComplete;
+        _whyNotReady = _doors.Count > 0 ? null : !areOpen ? "no port can be opened" : plan.IsComplete ? null : NotKnown;
+        if (plan.IsComplete || plan.Fronts.Count > 0)
+        {
+            _saved.Follow(isWanted: plan.Fronts.Count > 0);
+        }
+
+        // What was saved may be weeks old: nothing is written by it, and traffic is asked for only if the rest does not come.
+        _ownChores.Set(!isRecalled || _time.GetElapsedTime(_started) > s_patience ? _slices.Chores(plan, isLeaving: false) : []);
+        _leader.Follow(plan.IsComplete && !isRecalled ? plan : new Plan());
+        return areOpen && plan.IsComplete && !isRecalled;
     }
 
     private Plan MakePlan()
     {
         // Asked before the objects are read: a list that arrives in between must not count as seen.
-        var plan = new Plan { IsComplete = _view.FollowDefinitions() && _view.IngressClasses.IsKnown && _view.Ingresses.IsKnown && _view.OwnServices.IsKnown };
+        var plan = new Plan
+        {
+            IsComplete = _view.FollowDefinitions() && _view.IngressClasses.IsKnown && _view.Ingresses.IsKnown && _view.OwnServices.IsKnown && _view.HostRecords.IsKnown,
+            SeenIngresses = _view.Ingresses.All,
+        };
         var (ingresses, gateways) = (IngressPlanner.Ours(_view), GatewayPlanner.Ours(_view));
         var isNeeded = ingresses.Count + gateways.Count > 0;
         plan.IsComplete &= _view.Services.Set(isNeeded).IsKnown & _view.Slices.Set(isNeeded).IsKnown & _view.Namespaces.Set(gateways.Count > 0).IsKnown;
         _view.BeginPlan();
         var references = new References(_view, _stock, plan);
-        new IngressPlanner(_view, references, _stock, plan).Add(ingresses);
+        new IngressPlanner(ingresses, _view, references, _stock, plan).Add();
         new GatewayPlanner(_view, references, _stock, plan, _time.GetUtcNow()).Add(gateways);
         plan.Chores.AddRange(FrontServices.Chores(plan, _view));
         _view.EndPlan(plan.Services);

@@ -13,8 +13,14 @@ public sealed record IngressOptions
     /// <summary>The node's address: the replica listens there.</summary>
     public required IPAddress NodeAddress { get; init; }
 
-    /// <summary>Where it notes its ports; null chooses them anew at each start.</summary>
+    /// <summary>Where it notes its ports and what it serves; null chooses the ports anew at each start.</summary>
     public string? StateFolder { get; init; }
+
+    /// <summary>Key by which what it serves is kept there, made when missing; with null it is kept in memory only, and a start waits for the API.</summary>
+    public string? SecretsKeyFile { get; init; }
+
+    /// <summary>How long a start waits for the API before it serves what was kept.</summary>
+    public TimeSpan ApiPatience { get; init; } = TimeSpan.FromSeconds(3);
 
     /// <summary>Port of <c>/readyz</c> and <c>/metrics</c> on the loopback address. It is open only while there is something to serve.</summary>
     public int HealthPort { get; init; } = Ports.IngressHealthz;

@@ -1,4 +1,4 @@
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 using Trireme.TestKit;
 
 namespace Trireme.Kubelet.Tests;

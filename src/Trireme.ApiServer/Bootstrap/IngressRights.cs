@@ -37,7 +37,7 @@ internal static class IngressRights
         Subjects = [User()],
     };
 
-    /// <summary>They elect who writes.</summary>
+    /// <summary>They elect who writes, and record which namespace has which hosts.</summary>
     public static Role Role() => new()
     {
         Metadata = new ObjectMeta { Namespace = "kube-system", Name = Name },
@@ -45,6 +45,7 @@ internal static class IngressRights
         [
             new PolicyRule { ApiGroups = ["coordination.k8s.io"], Resources = ["leases"], ResourceNames = [ClusterDefaults.IngressLease], Verbs = ["get", "patch", "update"] },
             Rule("coordination.k8s.io", ["leases"], "create"), // what is to be made has no name yet
+            Rule("", ["configmaps"], "create", "delete", "get", "list", "update", "watch"), // one for each namespace
         ],
     };
 

@@ -27,6 +27,9 @@ public sealed class PkiDirectory(string root, TimeProvider time, ILogger logger)
     /// <summary>Key by which this node keeps the Secrets and tokens of its pods; its kubelet makes it, and no other machine has it.</summary>
     public const string PodSecretsKey = "pod-secrets.key";
 
+    /// <summary>By which a server's ingress keeps what it serves on the disk. It makes it, and no other machine has it.</summary>
+    public const string IngressSecretsKey = "ingress-secrets.key";
+
     /// <summary>The directory, <c>DATA/pki</c>.</summary>
     public string Root { get; } = root;
 

@@ -30,7 +30,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     /// <summary>Stands for the proxy's <c>--node-kubeconfig</c>, for the same reason.</summary>
     public const string NodeKubeconfigVariable = "TRIREME_NODE_KUBECONFIG";
 
-    /// <summary>Stands for the kubelet's <c>--secrets-key-file</c>, for the same reason.</summary>
+    /// <summary>Stands for <c>--secrets-key-file</c> of kubelet and ingress, for the same reason.</summary>
     public const string SecretsKeyVariable = "TRIREME_SECRETS_KEY_FILE";
 
     /// <summary>Stands for the kubelet's <c>--service-account-key-file</c>, for the same reason.</summary>
@@ -125,7 +125,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 [NodeLocalDnsVariable] = config.NodeLocalDns ? config.ClusterDomain : "",
                 [OverlayVariable] = config.Overlay,
                 [NodeKubeconfigVariable] = config.IsServer ? directory.KubeletKubeconfig : "",
-                [SecretsKeyVariable] = config.KeepsPodSecrets ? Pki(PkiDirectory.PodSecretsKey) : "",
+                [SecretsKeyVariable] = config.KeepsPodSecrets ? Pki(name == Ingress ? PkiDirectory.IngressSecretsKey : PkiDirectory.PodSecretsKey) : "",
                 [TokenKeysVariable] = Pki(TokenKeyPair.PublicFile),
             },
         };

@@ -28,7 +28,7 @@ internal sealed class Front
         plan.Fronts.Add(this);
     }
 
-    public static NamespacedName OfIngresses { get; } = new("kube-system", "trireme-ingress");
+    public static NamespacedName OfIngresses { get; } = new(ClusterView.OwnNamespace, "trireme-ingress");
 
     public Gateway? Gateway { get; }
 

@@ -9,14 +9,18 @@ using IngressObject = Trireme.Api.Models.Networking.V1.Ingress;
 namespace Trireme.Ingress.Planning;
 
 /// <summary>Makes one front of all Ingresses of our classes.</summary>
-/// <remarks>They share an address, so a host belongs to the namespace of the oldest Ingress that names it: no other can take a path of it, or show another certificate for it.</remarks>
-internal sealed class IngressPlanner(ClusterView view, References references, Stock stock, Plan plan)
+/// <remarks>They share an address, so a host belongs to one namespace (<see cref="HostClaims"/>): no other can take a path of it, or show another certificate for it.</remarks>
+/// <param name="ingresses">Those of <see cref="Ours"/>.</param>
+/// <param name="view">All objects.</param>
+/// <param name="references">Follows what they refer to.</param>
+/// <param name="stock">What the plan before has left.</param>
+/// <param name="plan">That is made.</param>
+internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView view, References references, Stock stock, Plan plan)
 {
-    /// <summary>On the oldest Ingress of a host: the other namespaces that may use it, separated by commas, or a star.</summary>
-    private const string SharedWith = "trireme.dev/share-hosts-with";
-
     private const int MaxNotices = 5;
 
+    private readonly HostClaims _claims = new(ingresses, view, plan);
+    private readonly List<(string Namespace, RouteMatch Match)> _hostless = [];
     private readonly Dictionary<string, IngressObject> _owners = [];
     private readonly Dictionary<string, List<RouteMatch>> _hosts = [];
     private readonly Dictionary<IngressObject, RouteMatch> _defaults = [];
@@ -34,8 +38,10 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
         static string? ClassOf(IngressObject ingress) => ingress.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.IngressClass) ?? ingress.Spec?.IngressClassName;
     }
 
-    public void Add(List<IngressObject> ingresses)
+    public void Add()
     {
+        plan.Chores.AddRange(_claims.Chores());
+
         // One that has changed its class loses our address, unless its new controller has been quicker.
         var left = view.Ingresses.All.ExceptBy(ingresses.Select(i => i.Metadata.Uid), i => i.Metadata.Uid)
             .Where(i => stock.Ingresses.GetValueOrDefault(i.Metadata.Uid!) is { Length: > 0 } given && given == AddressesOf(i)).ToList();
@@ -58,6 +64,14 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
             {
                 Say(ingress, "NoAddress", $"Service \"{front.Name}\" is somebody else's: delete it, and one is made for the Ingresses");
             }
+        }
+
+        // A host that is named for a certificate only is its owner's all the same: no stranger's wildcard, or rule without a host, gets what that decrypts.
+        var hostless = _hostless.ToLookup(h => h.Namespace, h => h.Match);
+        foreach (var (host, owner) in _owners.Where(o => !_hosts.ContainsKey(o.Key)))
+        {
+            var (@namespace, wildcard) = (owner.Metadata.Namespace!, HostClaims.WildcardOf(host));
+            _hosts[host] = _hosts.TryGetValue(wildcard, out var matches) && _claims.Refusal(_owners[wildcard].Metadata.Namespace!, host) is null ? matches : [.. hostless[@namespace]];
         }
 
         // What no rule takes goes to the default backend of the host's owner, or to one of its namespace; and for the hosts of nobody first to one that has no rules.
@@ -110,6 +124,10 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
 
                 var action = RuleOf(ingress, path.Backend);
                 matches.Add(path.PathType == "Exact" ? new RouteMatch(action, PathKind.Exact, parsed) : RouteMatch.OfPrefix(action, parsed));
+                if (string.IsNullOrEmpty(rule.Host))
+                {
+                    _hostless.Add((ingress.Metadata.Namespace!, matches[^1]));
+                }
             }
         }
     }
@@ -123,7 +141,7 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
             var hosts = named.FindAll(host => MayUse(ingress, host));
             if (ingress.Spec!.Rules is null or [])
             {
-                // They are its default backend's, not a stranger's whose rules name no host.
+                // They are its default backend's.
                 hosts.ForEach(host => _hosts.TryAdd(host, []));
             }
 
@@ -163,18 +181,14 @@ internal sealed class IngressPlanner(ClusterView view, References references, St
             return true;
         }
 
-        // A name under an older wildcard would be served with that one's certificate.
-        var dot = host.IndexOf('.', StringComparison.Ordinal);
-        var owner = (_owners.GetValueOrDefault(host) ?? (dot < 0 ? null : _owners.GetValueOrDefault("*" + host[dot..])) ?? ingress).Metadata;
-        if (owner.Namespace == ingress.Metadata.Namespace
-            || owner.Annotations?.GetValueOrDefault(SharedWith)?.Split(',', StringSplitOptions.TrimEntries).Any(n => n == "*" || n == ingress.Metadata.Namespace) == true)
+        if (_claims.Refusal(ingress.Metadata.Namespace!, host) is { } refusal)
         {
-            _owners.TryAdd(host, ingress);
-            return true;
+            Say(ingress, refusal.Reason, refusal.Message);
+            return false;
         }
 
-        Say(ingress, "HostTaken", $"Host \"{host}\" belongs to an older Ingress of another namespace, which can share it by the annotation {SharedWith}");
-        return false;
+        _owners.TryAdd(host, _claims.OwnerOf(host) ?? ingress);
+        return true;
     }
 
     private void Say(IngressObject ingress, string reason, string message)

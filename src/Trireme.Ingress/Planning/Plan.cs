@@ -29,6 +29,9 @@ internal sealed class Plan
     /// <summary>The Services that were looked for, found or not.</summary>
     public HashSet<NamespacedName> Services { get; } = [];
 
+    /// <summary>All Ingresses, of whatever class, as they were before any was read: who finds no other in the store may act on what is absent.</summary>
+    public IReadOnlyCollection<IKubernetesObject> SeenIngresses { get; init; } = [];
+
     /// <summary>False while a watch has not brought its first list: what is missing may exist.</summary>
     public bool IsComplete { get; set; }
 }

@@ -38,7 +38,7 @@ internal static class FrontServices
         {
             if (Front.GatewayOf(service) is not null || NamespacedName.Of(service) == Front.OfIngresses)
             {
-                var seen = Front.GatewayOf(service) is { } name ? VersionsOf([view.Gateways.Get(service.Metadata.Namespace, name)]) : VersionsOf(view.Ingresses.All);
+                var seen = Front.GatewayOf(service) is { } name ? VersionsOf([view.Gateways.Get(service.Metadata.Namespace, name)]) : VersionsOf(plan.SeenIngresses);
                 yield return new Chore($"Service/{NamespacedName.Of(service)}", null, (client, token) => RemoveAsync(client.Confirmed(), service, seen, token));
             }
         }

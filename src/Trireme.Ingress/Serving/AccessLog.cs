@@ -24,7 +24,8 @@ internal sealed class AccessLog(Stream? output, MetricsRegistry metrics, TimePro
             return;
         }
 
-        Span<byte> line = stackalloc byte[2048];
+        // Room for all that a client can choose, and for the longest name of a route: nobody gets by without a line.
+        Span<byte> line = stackalloc byte[(3 * MaxText) + 768];
         var fits = Utf8.TryWrite(
             line,
             CultureInfo.InvariantCulture,

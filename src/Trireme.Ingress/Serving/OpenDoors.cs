@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
@@ -111,8 +110,7 @@ internal sealed class OpenDoors(IPAddress address, LocalPorts ports, RequestHand
             {
                 OnConnection = hello => opening.Door.CertificateFor(hello.ClientHelloInfo.ServerName ?? "") is not { } tls
                     ? throw new AuthenticationException("There is no certificate for this name")
-                    : ValueTask.FromResult(hello.SslStream is not null ? tls
-                        : new SslServerAuthenticationOptions { ServerCertificateContext = tls.ServerCertificateContext, ApplicationProtocols = [SslApplicationProtocol.Http3] }),
+                    : ValueTask.FromResult(hello.SslStream is not null ? tls : Http3.Greet(hello, tls)),
             });
         });
     }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using System.Runtime.CompilerServices;
 using System.Text.RegularExpressions;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
@@ -86,7 +87,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         }
 
         // Browsers use one connection for all names of its certificate: this tells them to make another.
-        if (exchange.Door.IsTls && http.Features.Get<ITlsHandshakeFeature>() is { } handshake && exchange.Door.Listeners.Find(handshake.HostName) != listener)
+        if (exchange.Door.IsTls && Http3.ServerNameOf(http) is { } name && exchange.Door.Listeners.Find(name) != listener)
         {
             return StatusCodes.Status421MisdirectedRequest;
         }
@@ -159,6 +160,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         return to.Status;
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<int> ForwardAsync(HttpContext http, Exchange exchange, long began)
     {
         var (rule, backend) = (exchange.Match!.Rule, exchange.Backend!);
@@ -166,10 +168,6 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         var token = deadline?.Token ?? default;
         var hasBody = http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
         var hasMirrors = rule.Filters.Mirrors.Length + backend.Filters.Mirrors.Length > 0;
-
-        // Only what says that it is small is waited for: a stream may wait for its answer.
-        var readsFirst = hasBody && rule.Retry is not null && http.Request.ContentLength <= KeptBody.MaxBytes;
-        var kept = readsFirst || (hasBody && hasMirrors) ? new KeptBody(http.Request.Body) : null;
         try
         {
             if (!backend.Upstream!.Enter())
@@ -177,6 +175,11 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
                 return StatusCodes.Status503ServiceUnavailable;
             }
 
+            hasBody = hasBody && (!Http3.MayBeEmpty(http.Request) || await Http3.AwaitBodyAsync(http, token));
+
+            // Only what says that it is small is waited for: a stream may wait for its answer.
+            var readsFirst = hasBody && rule.Retry is not null && http.Request.ContentLength <= KeptBody.MaxBytes;
+            var kept = readsFirst || (hasBody && hasMirrors) ? new KeptBody(http.Request.Body) : null;
             if (kept is not null)
             {
                 http.Request.Body = kept;

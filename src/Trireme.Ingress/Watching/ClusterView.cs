@@ -19,7 +19,11 @@ internal sealed class ClusterView
     /// <summary>The value of that label.</summary>
     public const string Manager = "ingress.trireme.dev";
 
-    private static readonly Projection s_definition = Projection.Parse("metadata{name uid resourceVersion} spec{versions[]{name served}} status{conditions}");
+    /// <summary>On the ConfigMaps that say which hosts a namespace has: its name.</summary>
+    public const string HostsOfLabel = "trireme.dev/hosts-of";
+
+    /// <summary>Where those are.</summary>
+    public const string OwnNamespace = "kube-system";
 
     private readonly WatchContext _context;
     private readonly List<Func<bool>> _optional = [];
@@ -34,12 +38,18 @@ internal sealed class ClusterView
         IngressClasses = new Followed<IngressClass>(context).Set(true);
         Ingresses = new Followed<IngressObject>(context).Set(true);
         OwnServices = new Followed<Service>(context) { Selection = new() { LabelSelector = WellKnownLabels.Ingress + "=true" } }.Set(true);
-        Namespaces = new Followed<Namespace>(context) { Projection = Projection.Parse("metadata{name uid resourceVersion labels}") };
-        Services = new Followed<Service>(context) { Matters = (former, present) => _isPlanning || _referred.Contains(NamespacedName.Of((present ?? former)!)) };
+        HostRecords = new Followed<ConfigMap>(context) { Namespace = OwnNamespace, Selection = new() { LabelSelector = HostsOfLabel } }.Set(true);
+        Namespaces = new Followed<Namespace>(context) { Part = Parts.OfNamespace };
+        Services = new Followed<Service>(context)
+        {
+            IsServed = service => _referred.Contains(NamespacedName.Of(service)),
+            Matters = (former, present) => _isPlanning || _referred.Contains(NamespacedName.Of((present ?? former)!)),
+        };
         Slices = new Followed<EndpointSlice>(context)
         {
-            Projection = Projection.Parse("metadata{name namespace uid resourceVersion labels ownerReferences} addressType ports endpoints[]{addresses conditions nodeName}"),
+            Part = Parts.OfSlice,
             Index = slice => ServiceOf(slice) is { } service ? [service.ToString()] : [],
+            IsServed = slice => ServiceOf(slice) is { } service && _referred.Contains(service),
             Matters = (former, present) =>
             {
                 foreach (var service in new[] { ServiceOf(former), ServiceOf(present) }.OfType<NamespacedName>().Distinct())
@@ -47,6 +57,7 @@ internal sealed class ClusterView
                     endpointsChanged(service);
                 }
 
+                context.Saved.Touch();
                 return IsOwn(former) || IsOwn(present);
             },
         };
@@ -63,6 +74,9 @@ internal sealed class ClusterView
 
     /// <summary>Those by which traffic arrives.</summary>
     public Followed<Service> OwnServices { get; }
+
+    /// <summary>Which namespace has which hosts of Ingresses.</summary>
+    public Followed<ConfigMap> HostRecords { get; }
 
     public Followed<Service> Services { get; }
 
@@ -104,7 +118,7 @@ internal sealed class ClusterView
         where T : class, IKubernetesObject<T>
     {
         var name = $"{T.Resource.Plural}.{T.Resource.Group}";
-        var definitions = new Followed<CustomResourceDefinition>(_context) { Selection = new() { FieldSelector = "metadata.name=" + name }, Projection = s_definition }.Set(true);
+        var definitions = new Followed<CustomResourceDefinition>(_context) { Selection = new() { FieldSelector = "metadata.name=" + name }, Part = Parts.OfDefinition }.Set(true);
         var objects = new Followed<T>(_context);
         _optional.Add(() =>
         {

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Component.Checkpoints;
 
 namespace Trireme.Kubelet.Checkpoints;
 

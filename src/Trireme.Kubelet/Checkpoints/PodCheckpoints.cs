@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Component.Checkpoints;
 
 namespace Trireme.Kubelet.Checkpoints;
 

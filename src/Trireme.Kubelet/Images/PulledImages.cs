@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Cri.V1;
 
 namespace Trireme.Kubelet.Images;

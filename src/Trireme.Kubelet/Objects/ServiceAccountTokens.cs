@@ -6,7 +6,7 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Authentication.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Objects;

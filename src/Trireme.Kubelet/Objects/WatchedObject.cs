@@ -2,7 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
 using Trireme.Client;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Objects;

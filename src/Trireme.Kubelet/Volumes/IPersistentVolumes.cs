@@ -4,7 +4,7 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 
 namespace Trireme.Kubelet.Volumes;
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Trireme.Api;
+using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
 using Trireme.Ingress;
 
@@ -14,13 +15,18 @@ internal static class IngressCommand
         var node = new Option<string>("--hostname-override") { Description = "Name of the node", DefaultValueFactory = _ => Environment.MachineName };
         var address = ComponentFlags.Address("--node-ip", "Address of the node, at which it listens");
         address.Required = true;
-        var state = new Option<string?>("--state-dir") { Description = "Folder in which it notes its ports, to have the same after a restart" };
+        var state = new Option<string?>("--state-dir") { Description = "Folder in which it notes its ports and what it serves, to have the same after a restart" };
+        var secretsKey = new Option<string?>("--secrets-key-file")
+        {
+            Description = "Key by which what it serves is kept in that folder, made when missing; without it a start waits for the API",
+            DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.SecretsKeyVariable),
+        };
         var accessLog = new Option<bool>("--access-log") { Description = "Write a line for each request to standard output" };
         var healthPort = new Option<int>("--healthz-port") { Description = "Port of health and metrics on the loopback address", DefaultValueFactory = _ => Ports.IngressHealthz };
         var verbosity = ComponentFlags.Verbosity();
         return new Command("ingress", "Serve Ingresses and Gateways on a node")
         {
-            kubeconfig, node, address, state, accessLog, healthPort, verbosity,
+            kubeconfig, node, address, state, secretsKey, accessLog, healthPort, verbosity,
         }.RunsComponent(kubeconfig, verbosity, (parsed, process, stop) =>
         {
             var options = new IngressOptions
@@ -28,6 +34,7 @@ internal static class IngressCommand
                 NodeName = parsed.GetRequiredValue(node),
                 NodeAddress = parsed.GetRequiredValue(address),
                 StateFolder = parsed.GetValue(state),
+                SecretsKeyFile = parsed.GetValue(secretsKey) is { Length: > 0 } key ? key : null,
                 AccessLog = parsed.GetValue(accessLog) ? Console.OpenStandardOutput() : null,
                 HealthPort = parsed.GetValue(healthPort),
             };

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Cri.V1;

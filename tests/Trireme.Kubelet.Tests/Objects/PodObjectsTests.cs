@@ -4,7 +4,7 @@ using Trireme.Api.Models.Authentication.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Objects;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Cri.V1;
 using Trireme.Kubelet.Tests.Workers;

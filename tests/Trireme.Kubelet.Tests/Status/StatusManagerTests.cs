@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
+using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Status;
 using Trireme.TestKit;

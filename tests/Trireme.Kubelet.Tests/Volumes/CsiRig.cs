@@ -6,7 +6,7 @@ using Trireme.Api.Models.Storage.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Objects;
 using Trireme.Kubelet.Volumes;
 using Trireme.Kubelet.Volumes.Csi;

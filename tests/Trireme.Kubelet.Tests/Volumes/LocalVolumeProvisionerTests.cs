@@ -7,7 +7,7 @@ using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Volumes;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;

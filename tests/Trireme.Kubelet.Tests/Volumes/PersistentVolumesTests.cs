@@ -1,7 +1,7 @@
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Node.V1;
 using Trireme.Client;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Volumes;
 using Trireme.TestKit;

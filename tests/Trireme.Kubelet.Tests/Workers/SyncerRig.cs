@@ -4,6 +4,7 @@ using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Events;
+using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Admission;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Checkpoints;

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Client;
 using Trireme.Client.Events;
+using Trireme.Component.Checkpoints;
 using Trireme.Component.Lifetime;
-using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Objects;
 
 namespace Trireme.Kubelet.Volumes.Csi;

@@ -2,7 +2,7 @@ using System.Text.Json;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Storage.V1;
 using Trireme.Client;
-using Trireme.Kubelet.Checkpoints;
+using Trireme.Component.Checkpoints;
 
 namespace Trireme.Kubelet.Volumes.Csi;
 

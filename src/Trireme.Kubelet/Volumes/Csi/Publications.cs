@@ -1,8 +1,8 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Volumes;
+using Trireme.Component.Checkpoints;
 using Trireme.Component.Mounts;
-using Trireme.Kubelet.Checkpoints;
 
 namespace Trireme.Kubelet.Volumes.Csi;
 

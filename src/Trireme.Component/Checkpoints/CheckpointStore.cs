@@ -1,11 +1,11 @@
-namespace Trireme.Kubelet.Checkpoints;
+namespace Trireme.Component.Checkpoints;
 
 /// <summary>
-/// Small files that let the kubelet go on without the API, also after its own restart: written whole or not at all, readable by root only.
+/// Small files that let a component go on without the API, also after its own restart: written whole or not at all, readable by root only.
 /// </summary>
 /// <param name="directory">Where they are.</param>
 /// <param name="key">Encrypts their contents; null leaves them plain.</param>
-internal sealed class CheckpointStore(string directory, CheckpointKey? key = null)
+public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
 {
     private const UnixFileMode FileMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode DirectoryMode = FileMode | UnixFileMode.UserExecute;
@@ -54,6 +54,7 @@ internal sealed class CheckpointStore(string directory, CheckpointKey? key = nul
         return key is null || content is null ? content : key.Open(name, content);
     }
 
+    /// <summary>Removes a file, or a directory with all in it; what is not there is no error.</summary>
     public void Delete(string name)
     {
         if (PathOf(name) is not { } path)

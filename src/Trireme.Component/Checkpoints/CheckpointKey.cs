@@ -1,10 +1,10 @@
 using System.Security.Cryptography;
 using System.Text;
 
-namespace Trireme.Kubelet.Checkpoints;
+namespace Trireme.Component.Checkpoints;
 
 /// <summary>Encrypts the checkpoints of Secrets and tokens (AES-256-GCM), each bound to its name. Why they are on a disk: docs/decisions/secrets-on-nodes.md.</summary>
-internal sealed class CheckpointKey(ReadOnlySpan<byte> secret)
+public sealed class CheckpointKey(ReadOnlySpan<byte> secret)
 {
     private const int KeyBytes = 32;
     private const int NonceBytes = 12;

@@ -1,0 +1,103 @@
+using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Meta.V1;
+using Trireme.Client;
+using Trireme.Ingress.Watching;
+using IngressObject = Trireme.Api.Models.Networking.V1.Ingress;
+
+namespace Trireme.Ingress.Planning;
+
+/// <summary>Which namespace a host belongs to: the first that named it, for as long as any of its Ingresses does; and with a wildcard the names under it that nobody had.</summary>
+/// <remarks>An Ingress does not say when it got a host. So what a namespace has is recorded where tenants cannot write, and age decides only between claims that are not recorded yet.</remarks>
+internal sealed class HostClaims
+{
+    /// <summary>On an Ingress of the owner: the other namespaces that may use its hosts, separated by commas, or a star.</summary>
+    private const string SharedWith = "trireme.dev/share-hosts-with";
+
+    private const string HostsKey = "hosts";
+
+    // So many fit a ConfigMap, however long they are.
+    private readonly Allowance _hosts = new(4000, "hosts of Ingresses");
+    private readonly Dictionary<string, IngressObject> _owners = [];
+    private readonly ILookup<(string Namespace, string Host), string> _shares;
+    private readonly ILookup<string, string?> _seen;
+    private readonly Dictionary<string, ConfigMap> _records;
+
+    /// <param name="ingresses">Ours, the oldest first.</param>
+    /// <param name="view">Has the records.</param>
+    /// <param name="plan">That is made.</param>
+    public HostClaims(List<IngressObject> ingresses, ClusterView view, Plan plan)
+    {
+        _seen = plan.SeenIngresses.ToLookup(i => i.Metadata.Namespace!, i => i.Metadata.ResourceVersion);
+        _records = view.HostRecords.All.Where(r => r.Metadata.Name == NameOf(NamespaceOf(r))).ToDictionary(NamespaceOf);
+        var recorded = _records.SelectMany(r => TextOf(r.Value).Split('\n').Select(host => (r.Key, host))).ToHashSet();
+        var claims = ingresses.SelectMany(HostsOf, (ingress, host) => (Ingress: ingress, Key: (ingress.Metadata.Namespace!, host))).ToList();
+        _shares = claims.Select(c => (c.Key, With: c.Ingress.Metadata.Annotations?.GetValueOrDefault(SharedWith))).Where(c => c.With is not null).ToLookup(c => c.Key, c => c.With!);
+        foreach (var (ingress, (@namespace, host)) in claims.OrderByDescending(c => recorded.Contains(c.Key)))
+        {
+            // A name under another's wildcard would be served with that one's certificate.
+            if (!_owners.ContainsKey(host) && (recorded.Contains((@namespace, host)) || (NamespaceOf(host) ?? @namespace) == @namespace) && _hosts.TryTake(@namespace, 1))
+            {
+                _owners[host] = ingress;
+            }
+        }
+    }
+
+    /// <summary>The wildcard that stands for a name.</summary>
+    public static string WildcardOf(string host) => host.IndexOf('.', StringComparison.Ordinal) is >= 0 and var dot ? "*" + host[dot..] : host;
+
+    /// <summary>The oldest Ingress of the owner that names this very host; null if it is a guest's under a wildcard, or nobody's.</summary>
+    public IngressObject? OwnerOf(string host) => _owners.GetValueOrDefault(host);
+
+    /// <summary>Why a namespace may not use a host; null if it may.</summary>
+    public Problem? Refusal(string @namespace, string host) => NamespaceOf(host) switch
+    {
+        null => new("TooMany", _hosts.Exceeded),
+        var owner when owner == @namespace
+            || _shares[(owner, host)].Concat(_shares[(owner, WildcardOf(host))]).SelectMany(s => s.Split(',', StringSplitOptions.TrimEntries)).Any(n => n == "*" || n == @namespace) => null,
+        _ => new("HostTaken", $"Host \"{host}\" belongs to another namespace, whose Ingress can share it by the annotation {SharedWith}"),
+    };
+
+    /// <summary>What is to be written so that the records say who has what.</summary>
+    public IEnumerable<Chore> Chores()
+    {
+        var owned = _owners.ToLookup(o => o.Value.Metadata.Namespace!, o => o.Key);
+        foreach (var @namespace in owned.Select(o => o.Key).Union(_records.Keys))
+        {
+            var (present, text) = (_records.GetValueOrDefault(@namespace), string.Concat(owned[@namespace].Order(StringComparer.Ordinal).Select(host => host + "\n")));
+            if (text.Length == 0 || text != TextOf(present))
+            {
+                yield return new Chore($"ConfigMap/{ClusterView.OwnNamespace}/{NameOf(@namespace)}", null, (client, token) => RecordAsync(client, @namespace, present, text, token));
+            }
+        }
+    }
+
+    private static string NameOf(string @namespace) => "trireme-ingress-hosts." + @namespace;
+
+    private static string NamespaceOf(ConfigMap record) => record.Metadata.Labels![ClusterView.HostsOfLabel];
+
+    private static string TextOf(ConfigMap? record) => record?.Data?.GetValueOrDefault(HostsKey) ?? "";
+
+    private static IEnumerable<string> HostsOf(IngressObject ingress) =>
+        (ingress.Spec?.Rules ?? []).Select(r => r.Host ?? "").Concat((ingress.Spec?.Tls ?? []).SelectMany(t => t.Hosts ?? [])).Where(host => host.Length > 0).Distinct();
+
+    private string? NamespaceOf(string host) => (OwnerOf(host) ?? OwnerOf(WildcardOf(host)))?.Metadata.Namespace;
+
+    private async Task RecordAsync(IApiClient client, string @namespace, ConfigMap? present, string text, CancellationToken cancellationToken)
+    {
+        // A host that is given up may never come back: the store itself is asked whether there is an Ingress that was not seen. A new plan follows if so.
+        if (TextOf(present).Split('\n').Except(text.Split('\n')).Any()
+            && (await client.Confirmed().ListAsync<IngressObject>(@namespace, null, cancellationToken)).Items
+                .ExceptBy(_seen[@namespace], i => i.Metadata.ResourceVersion).Any())
+        {
+            return;
+        }
+
+        var record = present?.Clone()
+            ?? new ConfigMap { Metadata = new ObjectMeta { Namespace = ClusterView.OwnNamespace, Name = NameOf(@namespace), Labels = new() { [ClusterView.HostsOfLabel] = @namespace } } };
+        record.Data = new() { [HostsKey] = text };
+        await (present is null ? client.CreateAsync(record, cancellationToken)
+            : text.Length > 0 ? client.UpdateAsync(record, cancellationToken)
+            : client.DeleteAsync<ConfigMap>(ClusterView.OwnNamespace, record.Metadata.Name!, new DeleteRequest(PreconditionResourceVersion: record.Metadata.ResourceVersion), cancellationToken));
+    }
+}
