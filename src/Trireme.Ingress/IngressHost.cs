@@ -13,7 +13,7 @@ using Trireme.Ingress.Watching;
 
 namespace Trireme.Ingress;
 
-/// <summary>One replica of the proxy for Ingresses and Gateways. All replicas serve, each by its own copy of the objects, and go on with it while no API server answers, also after a restart.</summary>
+/// <summary>One replica of the proxy for Ingresses and Gateways. All serve, each by its own copy of the objects, and go on with it while no API server answers, also after a restart.</summary>
 /// <remarks>
 /// <code>
 /// Watching ──► Planning ──► doors with their Routing ──► Serving ──► Backends ◄── EndpointSlices

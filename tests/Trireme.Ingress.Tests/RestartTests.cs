@@ -32,6 +32,8 @@ public sealed class RestartTests : IAsyncLifetime
     [Fact]
     public async Task It_serves_what_it_last_knew_and_then_what_has_changed_meanwhile()
     {
+        // Ports that no other test's replica takes meanwhile.
+        await File.WriteAllTextAsync(_folder["ports"], "kube-system/trireme-ingress/https-443 64997\ndefault/trireme-gateway-g/http-80 64998\n", Rig.Token);
         await _rig.InstallGatewayApiAsync();
         await _rig.ApplyAsync("Gateway", "default", "g", "spec: {gatewayClassName: trireme, listeners: [{name: http, port: 80, protocol: HTTP}]}");
         await _rig.ApplyAsync("HTTPRoute", "default", "r", "spec: {parentRefs: [{name: g}], rules: [{backendRefs: [{name: a, port: 80}]}]}");
