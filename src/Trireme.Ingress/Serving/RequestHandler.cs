@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using System.Runtime.CompilerServices;
 using System.Text.RegularExpressions;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
@@ -160,7 +159,6 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         return to.Status;
     }
 
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<int> ForwardAsync(HttpContext http, Exchange exchange, long began)
     {
         var (rule, backend) = (exchange.Match!.Rule, exchange.Backend!);
