@@ -20,6 +20,9 @@ public static class ClusterDefaults
     /// <summary>In <c>kube-system</c>: of the replica that writes the statuses of Ingresses and Gateways.</summary>
     public const string IngressLease = "trireme-ingress";
 
+    /// <summary>In <c>kube-system</c>, and followed by a namespace's name: of the ConfigMap that records which hosts its Ingresses have.</summary>
+    public const string IngressHostsPrefix = "trireme-ingress-hosts.";
+
     /// <summary>Where pods reach the DNS server of their own node; as with Kubernetes' NodeLocal DNSCache (KEP-1024).</summary>
     public static IPAddress NodeLocalDns { get; } = new([169, 254, 20, 10]);
 

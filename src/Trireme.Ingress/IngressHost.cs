@@ -10,6 +10,7 @@ using Trireme.Ingress.Publishing;
 using Trireme.Ingress.Routing;
 using Trireme.Ingress.Serving;
 using Trireme.Ingress.Watching;
+using Trireme.Primitives;
 
 namespace Trireme.Ingress;
 
@@ -35,7 +36,7 @@ public sealed class IngressHost
     private readonly IApiClient _client;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
-    private readonly Bell _changed;
+    private readonly Wakeup _changed;
     private readonly SavedObjects _saved;
     private readonly ClusterView _view;
     private readonly Upstreams _upstreams;
@@ -55,7 +56,7 @@ public sealed class IngressHost
 
     private IngressHost(IngressOptions options, IApiClient client, ILoggerFactory loggers, TimeProvider time, CancellationToken ended)
     {
-        (_options, _client, _time, _logger, _changed) = (options, client, time, loggers.CreateLogger("Ingress"), new Bell(time));
+        (_options, _client, _time, _logger, _changed) = (options, client, time, loggers.CreateLogger("Ingress"), new Wakeup(time));
         var metrics = new MetricsRegistry();
         (_saved, _started) = (new SavedObjects(options.StateFolder, options.SecretsKeyFile, options.ApiPatience, _logger, time, ended), time.GetTimestamp());
         var context = new WatchContext(client, _changed, _saved, loggers, time, ended);

@@ -35,6 +35,7 @@ internal static class PluginTable
             new PersistentVolumeClaimResize(lookup),
             new PodResizeValidator(lookup),
             new NodeRestriction(lookup),
+            new IngressRestriction(),
             new PodSecurityAdmission(lookup, reader),
             new CertificateAdmission(),
             new RbacEscalation(lookup, reader),

@@ -45,7 +45,7 @@ internal static class IngressRights
         [
             new PolicyRule { ApiGroups = ["coordination.k8s.io"], Resources = ["leases"], ResourceNames = [ClusterDefaults.IngressLease], Verbs = ["get", "patch", "update"] },
             Rule("coordination.k8s.io", ["leases"], "create"), // what is to be made has no name yet
-            Rule("", ["configmaps"], "create", "delete", "get", "list", "update", "watch"), // one for each namespace
+            Rule("", ["configmaps"], "create", "delete", "get", "list", "update", "watch"), // one for each namespace, and by IngressRestriction no other
         ],
     };
 

@@ -39,7 +39,7 @@ internal sealed class Wholeness(Subject subject, ClusterStatus start, RunClock c
             var status = await subject.StatusAsync(cancellationToken);
             List<string> lacking = [.. Lacking(status), .. status.Leaders.Where(l => !HasChanged(l.Component, l.Renewed)).Select(l => $"nobody renews the lease {l.Component}")];
 
-            // Kubelets speak every ten seconds: waiting for them is no part of the time that the cluster took.
+            // Kubelets speak every few seconds: waiting for them is no part of the time that the cluster took.
             since = lacking.Count > 0 ? null : since ?? clock.Now;
             foreach (var node in unheard.ToList())
             {

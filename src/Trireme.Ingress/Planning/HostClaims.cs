@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
@@ -72,7 +73,7 @@ internal sealed class HostClaims
         }
     }
 
-    private static string NameOf(string @namespace) => "trireme-ingress-hosts." + @namespace;
+    private static string NameOf(string @namespace) => ClusterDefaults.IngressHostsPrefix + @namespace;
 
     private static string NamespaceOf(ConfigMap record) => record.Metadata.Labels![ClusterView.HostsOfLabel];
 

@@ -15,7 +15,7 @@ internal sealed class ChoreList(IEventRecorder events, ILogger logger, TimeProvi
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(15);
 
-    private readonly Bell _changed = new(time);
+    private readonly Wakeup _changed = new(time);
     private readonly ConcurrentDictionary<string, (int Count, long At)> _failures = new();
     private volatile ConcurrentDictionary<string, Chore> _due = new();
 
@@ -23,7 +23,7 @@ internal sealed class ChoreList(IEventRecorder events, ILogger logger, TimeProvi
     public void Set(IEnumerable<Chore> chores)
     {
         _due = new(chores.DistinctBy(c => c.Key).Select(c => KeyValuePair.Create(c.Key, c)));
-        _changed.Ring();
+        _changed.Call();
     }
 
     public async Task RunAsync(IApiClient client, CancellationToken cancellationToken)

@@ -4,11 +4,12 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
 using Trireme.Client;
 using Trireme.Client.Informers;
+using Trireme.Primitives;
 
 namespace Trireme.Ingress.Watching;
 
 /// <summary>What all watches share.</summary>
-internal sealed record WatchContext(IApiClient Client, Bell Changed, SavedObjects Saved, ILoggerFactory Loggers, TimeProvider Time, CancellationToken Stopping);
+internal sealed record WatchContext(IApiClient Client, Wakeup Changed, SavedObjects Saved, ILoggerFactory Loggers, TimeProvider Time, CancellationToken Stopping);
 
 /// <summary>Objects of a kind that are watched only while somebody needs them. Otherwise there are none. While the first list does not come they are those that were saved.</summary>
 internal sealed class Followed<T>(WatchContext context)
@@ -85,7 +86,7 @@ internal sealed class Followed<T>(WatchContext context)
         {
             Show(watch, new Recalled(saved, Index), []);
             watch.WasRecalled = true;
-            context.Changed.Ring();
+            context.Changed.Call();
             await listed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (listed.IsCompletedSuccessfully)
             {
@@ -96,7 +97,7 @@ internal sealed class Followed<T>(WatchContext context)
         }
 
         await listed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        context.Changed.Ring();
+        context.Changed.Call();
         await running;
     }
 
@@ -120,7 +121,7 @@ internal sealed class Followed<T>(WatchContext context)
         {
             if (Matters?.Invoke(former, present) != false)
             {
-                context.Changed.Ring();
+                context.Changed.Call();
             }
         }
     }

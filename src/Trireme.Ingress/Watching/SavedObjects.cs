@@ -4,6 +4,7 @@ using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
 using Trireme.Component.Checkpoints;
+using Trireme.Primitives;
 
 namespace Trireme.Ingress.Watching;
 
@@ -17,7 +18,7 @@ internal sealed class SavedObjects
     private readonly string? _folder;
     private readonly string? _keyFile;
     private readonly Lock _keying = new();
-    private readonly Bell _changed;
+    private readonly Wakeup _changed;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private volatile bool _hasServed;
@@ -32,7 +33,7 @@ internal sealed class SavedObjects
     /// <param name="stopping">Ends the wait for the API.</param>
     public SavedObjects(string? folder, string? keyFile, TimeSpan patience, ILogger logger, TimeProvider time, CancellationToken stopping)
     {
-        (_folder, _keyFile, _changed, _logger, _time) = (folder, folder is null ? null : keyFile, new Bell(time), logger, time);
+        (_folder, _keyFile, _changed, _logger, _time) = (folder, folder is null ? null : keyFile, new Wakeup(time), logger, time);
         Due = Task.Delay(patience, time, stopping);
     }
 
@@ -96,7 +97,7 @@ internal sealed class SavedObjects
     }
 
     /// <summary>Objects have changed that need no new plan.</summary>
-    public void Touch() => _changed.Ring();
+    public void Touch() => _changed.Call();
 
     /// <summary>Saves what changes, once in a second at most, and a last time when it is cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)

@@ -38,19 +38,19 @@ public class OneLeaderTests
     }
 
     [Theory]
-    [InlineData("b_1", 2, 4.1, 4.1, "", null)]
-    [InlineData("b_1", 2, 1, 1, "", "after a had renewed it")]
-    [InlineData("b_1", 2, 4.1, -60, "", null)] // a clock that is behind
-    [InlineData("b_1", 2, 0, 4.1, "", null)] // a watch that catches up
-    [InlineData("b_1", 2, 1, 1, "clock-jump", null)]
-    [InlineData("", 1, 0, 0, "", null)]
-    [InlineData("b_1", 1, 9, 9, "", "wrote over")]
-    [InlineData("a_1", 0, 1, 1, "", "wrote over")]
-    public void A_Lease_passes_on_only_when_it_has_run_out(string holder, int term, double seen, double written, string fault, string? words)
+    [InlineData("b_1", 2, 4.1, 4.1, Harm.None, null)]
+    [InlineData("b_1", 2, 1, 1, Harm.None, "after a had renewed it")]
+    [InlineData("b_1", 2, 4.1, -60, Harm.None, null)] // a clock that is behind
+    [InlineData("b_1", 2, 0, 4.1, Harm.None, null)] // a watch that catches up
+    [InlineData("b_1", 2, 1, 1, Harm.Clock, null)]
+    [InlineData("", 1, 0, 0, Harm.None, null)]
+    [InlineData("b_1", 1, 9, 9, Harm.None, "wrote over")]
+    [InlineData("a_1", 0, 1, 1, Harm.None, "wrote over")]
+    public void A_Lease_passes_on_only_when_it_has_run_out(string holder, int term, double seen, double written, Harm harm, string? words)
     {
         var next = new LeaseRecord(seen, 20, true, holder, term, DateTimeOffset.UnixEpoch.AddSeconds(written), 4);
 
-        var (_, violations, _) = new LeaderHistory(Scheduler, [Record(10, "a_1", 1), next], []).Judge([Rehearsal.Episode(Harm.None, "b", 0, 9, fault)]);
+        var (_, violations, _) = new LeaderHistory(Scheduler, [Record(10, "a_1", 1), next], []).Judge([Rehearsal.Episode(harm, "b", 0, 9)]);
 
         Assert.Equal(words is null ? 0 : 1, violations.Count);
         Assert.All(violations, v => Assert.Contains(words!, v.Summary, StringComparison.Ordinal));

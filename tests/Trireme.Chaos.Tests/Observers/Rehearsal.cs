@@ -23,7 +23,7 @@ internal sealed class Rehearsal : IAsyncDisposable
 
     public Stage Stage { get; }
 
-    public static Episode Episode(Harm harm, string machine, double began, double? whole, string fault = "fault") => new(fault, [machine], harm, began, began, whole, 90, []);
+    public static Episode Episode(Harm harm, string machine, double began, double? whole) => new("fault", [machine], harm, began, began, whole, 90, []);
 
     public static Task ControllersAsync(IApiClient client, LeaderElectionOptions? election, CancellationToken stop)
     {

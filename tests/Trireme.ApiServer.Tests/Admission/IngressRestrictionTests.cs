@@ -1,0 +1,24 @@
+using Trireme.Api;
+using Trireme.ApiServer.Requests;
+using Trireme.ApiServer.Tests.Registry;
+
+namespace Trireme.ApiServer.Tests.Admission;
+
+public sealed class IngressRestrictionTests
+{
+    private const string Maps = "/api/v1/namespaces/default/configmaps";
+
+    [Fact]
+    public async Task The_ingress_writes_its_records_and_no_other_ConfigMap()
+    {
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        (await api.PostAsync(Maps, """{"metadata":{"name":"orders"}}""")).Demand(201);
+        api.User = new UserInfo(ClusterIdentities.Ingress);
+
+        (await api.PostAsync(Maps, """{"metadata":{"name":"trireme-ingress-hosts.shop"}}""")).Demand(201);
+        (await api.DeleteAsync(Maps + "/trireme-ingress-hosts.shop")).Demand(200);
+        (await api.PostAsync(Maps, """{"metadata":{"name":"other"}}""")).Demand(403);
+        (await api.MergeAsync(Maps + "/orders", """{"data":{"run":"mine"}}""")).Demand(403);
+        (await api.DeleteAsync(Maps + "/orders")).Demand(403);
+    }
+}
