@@ -1,11 +1,5 @@
 using System.Net;
-using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Hosting.Server;
-using Microsoft.AspNetCore.Hosting.Server.Features;
 using Microsoft.AspNetCore.Http;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.ApiServer.Aggregation;
@@ -31,7 +25,6 @@ using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Primitives;
 using Trireme.Storage;
-using Yarp.ReverseProxy.Forwarder;
 
 namespace Trireme.ApiServer;
 
@@ -80,6 +73,9 @@ public sealed class ApiServerHost
 
     /// <summary>Makes what answers below <c>/ui</c>, behind authorization. It is given a way to GET resources, version and the store's health with the server's own rights.</summary>
     public Func<Func<string, CancellationToken, Task<(int Code, byte[] Body)>>, RequestDelegate>? Page { get; init; }
+
+    /// <summary>What brings the requests; null for the network.</summary>
+    internal IListener? Listener { get; init; }
 
     /// <summary>The port, once the server listens; fails with the cause when it cannot.</summary>
     public Task<int> Listening => _listening.Task;
@@ -173,10 +169,8 @@ public sealed class ApiServerHost
         using var transport = new KubeletTransport(kubeletClient, Authorities(_options.KubeletCertificateAuthorityFile));
         await using var audit = _options.AuditLog is { } auditLog ? new AuditLog(auditLog, _metrics, Log<AuditLog>()) : null;
         await using var auditWebhook = _options.AuditWebhook is { } receiver ? new AuditWebhook(receiver, _metrics, _time, Log<AuditWebhook>()) : null;
-        using var halts = new HaltWatch(_time);
-        using var halted = new HaltedConnections(halts);
-        await using var app = Build(certificate, halted);
-        var forwarder = app.Services.GetRequiredService<IHttpForwarder>();
+        await using var listener = Listener ?? new KestrelListener(_options, certificate, _loggers, _time);
+        var forwarder = listener.Forwarder;
         var kubelets = new KubeletEndpoint(_registry, reachable, _options.KubeletPreferredAddressTypes, _options.KubeletPort);
         using var connect = new ConnectHandler(forwarder, _registry, kubelets, transport, new ProxyTarget(_registry, reachable, _random), _time);
         using var usage = new UsageCollector(new KubeletReader(kubelets, transport, _time), _time);
@@ -221,10 +215,9 @@ public sealed class ApiServerHost
             authenticators, path => _options.AnonymousAuth && configured.Current?.AdmitsStrangers(path) != false, Log<AuthenticationStage>(), tracing.InvokeAsync);
         var balance = new ConnectionBalanceStage(_options.GoawayChance, _random, authentication.InvokeAsync, draining.Token);
         var recovery = new PanicRecoveryStage(authorizer, new RequestMetrics(_metrics, () => _registry.Definitions), _time, Log<PanicRecoveryStage>(), balance.InvokeAsync, draining.Token);
-        app.Run(new RenderingStage(servesCbor ? new CborAnswerStage(_time, recovery.InvokeAsync).InvokeAsync : recovery.InvokeAsync).InvokeAsync);
+        var rendering = new RenderingStage(servesCbor ? new CborAnswerStage(_time, recovery.InvokeAsync).InvokeAsync : recovery.InvokeAsync);
 
-        await app.ListenAsync(stopping);
-        var port = PortOf(app);
+        var port = await listener.StartAsync(rendering.InvokeAsync, stopping);
         _listening.TrySetResult(port);
         Log<ApiServerHost>().LogInformation("Listening on {Addresses}", string.Join(", ", _options.BindAddresses.Select(a => new IPEndPoint(a, port))));
 
@@ -245,7 +238,7 @@ public sealed class ApiServerHost
                 await Loops.RunTogetherAsync(
                     stopped.Token, hooks.RunAsync, stop => AnnounceWhenReadyAsync(health, stop), stop => LeasesAsync(loopback, port, peers?.Directory.Digest, stop), FailReadinessOnStopAsync);
                 failed.ThrowIfCancellationRequested();
-                await DrainAsync(app, draining);
+                await DrainAsync(listener, draining);
                 await served.CancelAsync();
             });
         Log<ApiServerHost>().LogInformation("Stopped");
@@ -257,7 +250,7 @@ public sealed class ApiServerHost
         _shutdown = "process is shutting down";
     }
 
-    private async Task DrainAsync(WebApplication app, CancellationTokenSource draining)
+    private async Task DrainAsync(IListener listener, CancellationTokenSource draining)
     {
         await Task.Delay(_options.ShutdownDelay, _time, CancellationToken.None);
         await draining.CancelAsync();
@@ -265,7 +258,7 @@ public sealed class ApiServerHost
         // What is closed in the moment in which a client sends something is lost for it: who is busy leaves by himself, and only silent connections are left to be closed.
         await Task.Delay(_options.ShutdownDelay, _time, CancellationToken.None);
         using var grace = new CancellationTokenSource(_options.ShutdownGrace, _time);
-        await app.StopAsync(grace.Token);
+        await listener.StopAsync(grace.Token);
     }
 
     private static async Task<(int Code, byte[] Body)> GetAsync(Loopback loopback, ServerHealth health, string path, CancellationToken cancellationToken)
@@ -278,15 +271,6 @@ public sealed class ApiServerHost
             _ => new LoopbackAnswer(StatusCodes.Status404NotFound, []),
         };
         return (code, body);
-    }
-
-    private WebApplication Build(CertificateFiles certificate, HaltedConnections halted)
-    {
-        var builder = Component.Lifetime.Listening.CreateBuilder(_loggers);
-        builder.Services.AddHttpForwarder();
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
-        builder.WebHost.ConfigureKestrel(kestrel => ServerListener.Configure(kestrel, _options, certificate, halted, _time));
-        return builder.Build();
     }
 
     private async Task AnnounceWhenReadyAsync(ServerHealth health, CancellationToken cancellationToken)
@@ -319,9 +303,6 @@ public sealed class ApiServerHost
 
     private string PublicAddress(int port) =>
         new IPEndPoint(_options.AdvertiseAddress ?? _options.BindAddresses.FirstOrDefault(a => !a.Equals(IPAddress.Any)) ?? IPAddress.Loopback, port).ToString();
-
-    private static int PortOf(WebApplication app) =>
-        app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.Select(a => new Uri(a.Replace("[::]", "localhost", StringComparison.Ordinal)).Port).First();
 
     private ILogger<T> Log<T>() => _loggers.CreateLogger<T>();
 }

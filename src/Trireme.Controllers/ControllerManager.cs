@@ -39,7 +39,7 @@ public sealed class ControllerManager
         _logger = loggers.CreateLogger<ControllerManager>();
         _registry = registry ?? new MetricsRegistry();
         _metrics = new ControllerMetrics(_registry);
-        var random = new Random();
+        var random = options.Seed is { } seed ? new Random(seed) : new Random();
         _informers = new InformerFactory(client, loggers, time, random, ControllerProjections.All);
         var context = new ControllerContext
         {

@@ -81,6 +81,9 @@ public sealed record ControllerManagerOptions
     /// <summary>Workers per controller, by the middle of its flag: <c>deployment</c> for <c>--concurrent-deployment-syncs</c>.</summary>
     public IReadOnlyDictionary<string, int> ConcurrentSyncs { get; init; } = new Dictionary<string, int>();
 
+    /// <summary>Seed of names and pauses that are chosen by chance, for tests; null draws one.</summary>
+    public int? Seed { get; init; }
+
     /// <summary>Workers of a controller.</summary>
     public int Workers(string controller, int fallback) => ConcurrentSyncs.TryGetValue(controller, out var workers) && workers > 0 ? workers : fallback;
 }

@@ -36,7 +36,7 @@ public static class SchedulerHost
     {
         var logger = loggerFactory.CreateLogger("Trireme.Scheduler");
         var random = new Random(options.Seed ?? (int)time.GetTimestamp());
-        var informers = new InformerFactory(client, loggerFactory, time, projections: SchedulerProjections.All);
+        var informers = new InformerFactory(client, loggerFactory, time, new Random(random.Next()), SchedulerProjections.All);
 
         // 1. The parts, and what feeds them.
         var events = new EventRecorder(client, options.SchedulerName, null, logger, time);

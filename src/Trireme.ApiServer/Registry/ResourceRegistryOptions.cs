@@ -47,4 +47,7 @@ public sealed record ResourceRegistryOptions
 
     /// <summary>Seed of everything random, for tests; null draws one.</summary>
     public int? Seed { get; init; }
+
+    /// <summary>Makes the uids of objects. They do not follow <see cref="Seed"/>: two servers with one seed would give the same.</summary>
+    internal Func<Guid> NewUid { get; init; } = Guid.NewGuid;
 }

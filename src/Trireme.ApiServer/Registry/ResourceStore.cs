@@ -24,7 +24,7 @@ namespace Trireme.ApiServer.Registry;
 /// before the commit nothing has happened, after it the client may have to ask what did.
 /// </remarks>
 internal sealed partial class ResourceStore(
-    IRevisionedStore store, FencedCommits commits, AdmissionChain admission, NamespaceRoom room, StoreReserve reserve, NameGenerator names, TimeProvider time, string root)
+    IRevisionedStore store, FencedCommits commits, AdmissionChain admission, NamespaceRoom room, StoreReserve reserve, NameGenerator names, Func<Guid> newUid, TimeProvider time, string root)
 {
     private const int GenerateNameAttempts = 8;
 
@@ -343,7 +343,7 @@ internal sealed partial class ResourceStore(
         var metadata = obj.Metadata;
 
         metadata.Namespace = request.Namespace;
-        metadata.Uid = Guid.NewGuid().ToString();
+        metadata.Uid = newUid().ToString();
         metadata.CreationTimestamp = time.GetUtcNow();
         metadata.DeletionTimestamp = null;
         metadata.DeletionGracePeriodSeconds = null;

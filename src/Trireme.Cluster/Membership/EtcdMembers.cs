@@ -153,11 +153,17 @@ internal sealed class EtcdMembers : IEtcdMembers
         }
         catch (EtcdRefusedException e)
         {
-            // These go away by themselves: a learner catches up or has been given its vote by the machine's other process, another joiner finishes, a restarted member is trusted
-            // again, and a list of members that was read from one that lagged is newer at the next look.
-            var passes = e.Refusal is EtcdRefusal.LearnerNotReady or EtcdRefusal.NotALearner or EtcdRefusal.MemberNotFound or EtcdRefusal.TooManyLearners or EtcdRefusal.UnhealthyCluster
-                or EtcdRefusal.NotEnoughStartedMembers or EtcdRefusal.NotLeader;
-            throw new MembershipException(e.Message, passes, e);
+            throw Refused(e);
         }
+    }
+
+    /// <summary>What a refusal means to who asked.</summary>
+    internal static MembershipException Refused(EtcdRefusedException e)
+    {
+        // These go away by themselves: a learner catches up or has been given its vote by the machine's other process, another joiner finishes, a restarted member is trusted
+        // again, and a list of members that was read from one that lagged is newer at the next look.
+        var passes = e.Refusal is EtcdRefusal.LearnerNotReady or EtcdRefusal.NotALearner or EtcdRefusal.MemberNotFound or EtcdRefusal.TooManyLearners or EtcdRefusal.UnhealthyCluster
+            or EtcdRefusal.NotEnoughStartedMembers or EtcdRefusal.NotLeader;
+        return new MembershipException(e.Message, passes, e);
     }
 }
