@@ -27,16 +27,29 @@ foreach (var words in args.Where(word => word != "--story").DefaultIfEmpty("all"
 }
 
 var (runs, failures, simulated) = (0, 0, TimeSpan.Zero);
-foreach (var (name, planted, seed) in orders.SelectMany(o => Enumerable.Range(o.First, o.Count).SelectMany(seed => o.Names.Select(name => (name, o.Planted, seed)))))
+foreach (var (names, planted, first, count) in orders)
 {
-    var world = new World(seed, planted, story);
-    using var trace = world.Trace;
-    world.Run(scenarios[name]);
-    (runs, failures, simulated) = (runs + 1, failures + (world.Violation is null ? 0 : 1), simulated + world.Now);
-    var outcome = world.Violation is null ? $"ok, {world.Steps} steps in {world.Now.TotalSeconds:F0} s" : $"FAILED at {world.Now.TotalSeconds:F6} s: {world.Violation}";
-    Console.WriteLine($"{name}{(planted == PlantedBug.None ? "" : $"+{planted}")} {seed} {trace.Hash} {outcome}");
+    foreach (var (name, seed) in Enumerable.Range(first, count).SelectMany(seed => names.Select(name => (name, seed))))
+    {
+        // A planted bug needs to be found once.
+        if (!Holds(name, planted, seed) && planted != PlantedBug.None)
+        {
+            break;
+        }
+    }
 }
 
 var used = Environment.CpuUsage.TotalTime;
 Console.Error.WriteLine($"{runs} runs, {failures} failed; {simulated.TotalSeconds:F0} s simulated in {used.TotalSeconds:F0} s of processor time, {runs / used.TotalHours:F0} runs an hour");
 return failures == 0 ? 0 : 1;
+
+bool Holds(string name, PlantedBug planted, int seed)
+{
+    var world = new World(seed, planted, story);
+    using var trace = world.Trace;
+    world.Run(scenarios[name]);
+    (runs, failures, simulated) = (runs + 1, failures + (world.Violation is null ? 0 : 1), simulated + world.Now);
+    var outcome = world.Violation is null ? $"ok, {world.Steps} steps in {world.Now.TotalSeconds:F0} s" : $"FAILED at {world.Now.TotalSeconds:F6} s: {world.Violation.ReplaceLineEndings("\n  ")}";
+    Console.WriteLine($"{name}{(planted == PlantedBug.None ? "" : $"+{planted}")} {seed} {trace.Hash} {outcome}");
+    return world.Violation is null;
+}

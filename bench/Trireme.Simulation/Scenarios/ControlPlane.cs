@@ -1,3 +1,4 @@
+using Trireme.Api.Models.Coordination.V1;
 using Trireme.ApiServer;
 using Trireme.ApiServer.Registry;
 using Trireme.Client;
@@ -27,6 +28,13 @@ internal sealed class ControlPlane
         (_http, Store, Nemesis) = (new HttpWire(network), new Store(network), new Nemesis(director, network));
         Nemesis.Add(Store.Daemon);
         Nemesis.Add("compaction", () => _ = Store.Disk.CompactAsync(Store.Revision));
+        Store.OnChange<Lease>((_, lease, _) =>
+        {
+            if (lease?.Spec?.HolderIdentity?.Split('_') is [var daemon, _])
+            {
+                Nemesis.Leaders[lease.Metadata.Name!] = daemon;
+            }
+        });
         _servers = Nemesis.Start("api", _world.Random.Next(2, 4), process => ServeAsync(process, new StoreClient(network, process, Store)));
     }
 
@@ -44,6 +52,9 @@ internal sealed class ControlPlane
 
     /// <summary>Whether it is one of the failures that every client must expect.</summary>
     public static bool IsRefusal(Exception e) => e is ApiException or ApiUnavailableException or IOException;
+
+    /// <summary>As whom a process campaigns.</summary>
+    public static string IdentityOf(Process process) => $"{process.Name}_{process.Id}";
 
     /// <summary>The real client, which knows all servers in an order of its own.</summary>
     public ApiClient ClientOf(Process process, string user)

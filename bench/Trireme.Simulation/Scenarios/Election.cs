@@ -42,7 +42,7 @@ internal sealed class Election(World world, ControlPlane plane)
     private Task CampaignAsync(Process process)
     {
         var client = plane.ClientOf(process, Credentials.Admin);
-        var options = new LeaderElectionOptions { Namespace = Namespace, Name = Name, Identity = $"{process.Name}_{process.Id}", Version = new Version(1, world.Random.Next(2)) };
+        var options = new LeaderElectionOptions { Namespace = Namespace, Name = Name, Identity = ControlPlane.IdentityOf(process), Version = new Version(1, world.Random.Next(2)) };
         var elector = new LeaderElector(client, options, process.Logs.CreateLogger(""), process.Clock);
         return elector.RunAsync(term => LeadAsync(process, client, elector.Term!, term), process.Stopping);
     }

@@ -16,8 +16,16 @@ internal sealed class Nemesis
     public Nemesis(Process director, Network network)
     {
         (_director, _world, _network) = (director, director.World, network);
-        _faults = [CrashAsync, RestartAsync, HaltAsync, CutAsync, IsolateAsync, SetClockAsync, v => WhileAsync($"{v.Name} is slow", network.Slow, v.Name), v => WhileAsync($"{v.Name} is flaky", network.Flaky, v.Name)];
+        _faults =
+        [
+            CrashAsync, RestartAsync, HaltAsync, CutAsync, IsolateAsync, SetClockAsync,
+            victim => WhileAsync($"{victim.Name} is slow", network.Slow, victim.Name),
+            victim => WhileAsync($"{victim.Name} is flaky", network.Flaky, victim.Name),
+        ];
     }
+
+    /// <summary>Who holds which Lease. They are struck more often than others.</summary>
+    public Dictionary<string, string> Leaders { get; } = [];
 
     public void Add(Daemon victim) => _victims.Add(victim);
 
@@ -46,7 +54,7 @@ internal sealed class Nemesis
         while (_world.Now < end)
         {
             await _director.SleepAsync(0, pace);
-            struck.Add(_world.OneOf(faults)(_world.OneOf(_victims)));
+            struck.Add(_world.OneOf(faults)(Aim()));
         }
 
         await Task.WhenAll(struck);
@@ -63,6 +71,8 @@ internal sealed class Nemesis
             await _director.SleepAsync(0.5, 1);
         }
     }
+
+    private Daemon Aim() => _world.OneOf(_victims.FindAll(v => Leaders.ContainsValue(v.Name)) is { Count: > 0 } leaders && _world.Chance(0.35) ? leaders : _victims);
 
     private async Task CrashAsync(Daemon victim)
     {

@@ -52,7 +52,7 @@ internal sealed class Workloads(World world, ControlPlane plane)
         await plane.Nemesis.AwaitAsync(TimeSpan.FromMinutes(7), () => invariants.Amiss().FirstOrDefault());
     }
 
-    private static LeaderElectionOptions Candidate(string lease, Process process) => new() { Name = lease, Identity = $"{process.Name}_{process.Id}" };
+    private static LeaderElectionOptions Candidate(string lease, Process process) => new() { Name = lease, Identity = ControlPlane.IdentityOf(process) };
 
     private static string Template(string name, int version, string restartPolicy = "Always") => $$$"""
         "template": {
