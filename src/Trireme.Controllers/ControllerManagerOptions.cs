@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Client.LeaderElection;
+using Trireme.Component.Lifetime;
 
 namespace Trireme.Controllers;
 
@@ -83,6 +84,9 @@ public sealed record ControllerManagerOptions
 
     /// <summary>Seed of names and pauses that are chosen by chance, for tests; null draws one.</summary>
     public int? Seed { get; init; }
+
+    /// <summary>Makes what tells that this process stood still.</summary>
+    public Func<TimeProvider, HaltWatch> WatchHalts { get; init; } = static time => new HaltWatch(time);
 
     /// <summary>Workers of a controller.</summary>
     public int Workers(string controller, int fallback) => ConcurrentSyncs.TryGetValue(controller, out var workers) && workers > 0 ? workers : fallback;

@@ -14,6 +14,7 @@ internal sealed class World(int seed, PlantedBug planted, TextWriter? story)
     private const int StepsMax = 10_000_000;
 
     private readonly PriorityQueue<(Process Process, object Work), (TimeSpan At, long Order)> _future = new();
+    private readonly int _thread = Environment.CurrentManagedThreadId;
     private long _order;
     private int _processes;
     private Process? _running;
@@ -25,7 +26,12 @@ internal sealed class World(int seed, PlantedBug planted, TextWriter? story)
     public Trace Trace { get; } = new();
 
     /// <summary>True time since the beginning; processes have clocks of their own.</summary>
-    public TimeSpan Now { get; private set; }
+    /// <exception cref="InvalidOperationException">Some code has started a thread, which no seed governs. That ends the program.</exception>
+    public TimeSpan Now
+    {
+        get => Environment.CurrentManagedThreadId == _thread ? field : throw new InvalidOperationException($"The thread \"{Thread.CurrentThread.Name}\" is no part of the simulation");
+        private set;
+    }
 
     public int Steps { get; private set; }
 

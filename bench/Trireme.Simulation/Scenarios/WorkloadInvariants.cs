@@ -42,11 +42,13 @@ internal sealed class WorkloadInvariants
             .. Metadata(pods), .. Metadata(deployments), .. Metadata(sets), .. Metadata(jobs), .. Metadata(services), .. Metadata(slices),
             .. Metadata(All<ReplicaSet>()), .. Metadata(All<ControllerRevision>()),
         ];
-        var nodes = _store.All<Node>();
+        var (nodes, namespaces) = (_store.All<Node>(), Metadata(_store.All<Namespace>()).ToList());
         return
         [
             .. Credentials.Nodes.Where(name => !nodes.Exists(n => n.Metadata.Name == name && n.Spec is { PodCIDR: not null, Taints: null or [] })).Select(name => $"{name} has no range, or a taint"),
-            .. all.Where(o => o.DeletionTimestamp is not null).Select(o => $"{o.Name} is still being deleted"),
+            .. Metadata(_store.All<ConfigMap>()).Concat(Metadata(_store.All<ServiceAccount>()))
+                .Where(o => !namespaces.Exists(n => n.Name == o.Namespace)).Select(o => $"{o.Name} has outlived its namespace {o.Namespace}"),
+            .. all.Concat(namespaces).Where(o => o.DeletionTimestamp is not null).Select(o => $"{o.Name} is still being deleted"),
             .. all.Where(o => o.OwnerReferences?.Exists(owner => !all.Exists(other => other.Uid == owner.Uid)) == true).Select(o => $"{o.Name} has outlived its owner"),
             .. deployments.SelectMany(d => Replicas(d.Metadata.Name!, d.Spec!.Replicas, d.Spec.Template!, d.Status?.ReadyReplicas)),
             .. sets.SelectMany(s => Replicas(s.Metadata.Name!, s.Spec!.Replicas, s.Spec.Template!, s.Status?.ReadyReplicas)),

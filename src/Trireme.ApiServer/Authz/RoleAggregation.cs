@@ -1,3 +1,5 @@
+using System.Text;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Rbac.V1;
 using Trireme.Api.Selectors;
 
@@ -12,7 +14,7 @@ public static class RoleAggregation
         var all = roles.OrderBy(r => r.Metadata.Name, StringComparer.Ordinal).ToList();
         var rules = new List<PolicyRule>();
         Collect(role, all, [], rules);
-        return rules;
+        return [.. rules.DistinctBy(rule => Encoding.UTF8.GetString(ModelJson.ToUtf8(rule)), StringComparer.Ordinal)];
     }
 
     private static void Collect(ClusterRole role, List<ClusterRole> all, HashSet<string> seen, List<PolicyRule> rules)
@@ -24,14 +26,7 @@ public static class RoleAggregation
 
         if (role.AggregationRule?.ClusterRoleSelectors is not { } selectors)
         {
-            foreach (var rule in role.Rules ?? [])
-            {
-                if (!rules.Exists(r => Api.Models.ModelJson.JsonEquals(r, rule)))
-                {
-                    rules.Add(rule);
-                }
-            }
-
+            rules.AddRange(role.Rules ?? []);
             return;
         }
 

@@ -29,7 +29,6 @@ public sealed class HaltWatch : IDisposable
 
     private readonly TimeProvider _time;
     private readonly Func<TimeSpan> _processorTime;
-    private readonly Func<TimeSpan> _queueTime;
     private readonly ITimer _timer;
     private readonly Lock _lock = new(); // serializes the discovery of a halt
     private readonly object _bell = new(); // between the thread and those who ask; guards the next two
@@ -47,18 +46,21 @@ public sealed class HaltWatch : IDisposable
 
     /// <param name="time">The clock.</param>
     /// <param name="processorTime">What all threads of this process have used of all processors.</param>
-    /// <param name="queueTime">For how long the thread that calls it has stood in line for a processor.</param>
-    internal HaltWatch(TimeProvider time, Func<TimeSpan> processorTime, Func<TimeSpan> queueTime)
+    /// <param name="queueTime">For how long the thread that calls it has stood in line for a processor; null for a watch without a thread.</param>
+    internal HaltWatch(TimeProvider time, Func<TimeSpan> processorTime, Func<TimeSpan>? queueTime)
     {
         _time = time;
         _processorTime = processorTime;
-        _queueTime = queueTime;
+        _ended = queueTime is null;
         _lastBeat = time.GetTimestamp();
         _lastProcessorTime = processorTime();
 
         // The thread keeps the system's time. A clock that goes by another has beats of its own.
         _timer = time.CreateTimer(static watch => ((HaltWatch)watch!).Look(), this, s_beat, s_beat);
-        new Thread(Watch) { IsBackground = true, Name = "halt-watch" }.Start();
+        if (queueTime is not null)
+        {
+            new Thread(() => Watch(queueTime)) { IsBackground = true, Name = "halt-watch" }.Start();
+        }
     }
 
     /// <summary>Raised once after each halt, by whoever discovers it: reader or watch.</summary>
@@ -79,6 +81,9 @@ public sealed class HaltWatch : IDisposable
     }
 
     private bool IsLate => _time.GetElapsedTime(Volatile.Read(ref _lastBeat)) > s_halt;
+
+    /// <summary>A watch that asks nothing but the clock, for one that is simulated: the machine's threads and processors have no part in that time.</summary>
+    public static HaltWatch ByClockAlone(TimeProvider time) => new(time, static () => TimeSpan.Zero, null);
 
     public void Dispose()
     {
@@ -103,7 +108,7 @@ public sealed class HaltWatch : IDisposable
         }
     }
 
-    private void Watch()
+    private void Watch(Func<TimeSpan> queueTime)
     {
         // A new thread has stood in no line yet. Asked now, it would leave out the time for which it waited to start.
         var queued = TimeSpan.Zero;
@@ -122,7 +127,7 @@ public sealed class HaltWatch : IDisposable
                 }
             }
 
-            var now = _queueTime();
+            var now = queueTime();
             Beat(now - queued);
             queued = now;
             lock (_bell)

@@ -5,7 +5,6 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
-using Trireme.Component.Lifetime;
 using Trireme.Controllers.Runtime;
 using Trireme.Primitives;
 
@@ -94,7 +93,7 @@ internal sealed class NodeLifecycleController : Controller
 
     protected override async Task RunBackgroundAsync(CancellationToken cancellationToken)
     {
-        using var watch = new HaltWatch(Time);
+        using var watch = Context.Options.WatchHalts(Time);
         var halts = 0;
         await EveryAsync(
             Context.Options.NodeMonitorPeriod,
