@@ -24,7 +24,7 @@ internal sealed class Logs(World world) : ILoggerFactory, ILogger
 
         var message = formatter(state, exception);
         world.Tell(exception is null ? $"{logLevel}: {message}" : $"{logLevel}: {message}: {exception.Message}");
-        if (logLevel >= LogLevel.Error && exception is not (null or ExpectedException))
+        if (logLevel >= LogLevel.Error && exception is not null && !ExpectedFailure.Is(exception))
         {
             world.Fail($"an error was logged: {message}: {exception}");
         }
