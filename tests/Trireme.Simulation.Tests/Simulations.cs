@@ -5,7 +5,7 @@ namespace Trireme.Simulation.Tests;
 /// <summary>The runs that the tests look at. They are made by two processes only, for each takes seconds to compile the control plane.</summary>
 public sealed class Simulations : IAsyncLifetime
 {
-    /// <summary>Every seed that has ever failed, as <c>SCENARIO SEED 1</c>; docs/faults.md tells their stories.</summary>
+    /// <summary>Every seed that has found a bug, as <c>SCENARIO SEED 1</c>.</summary>
     private static readonly string[] s_onceFailed = [];
 
     /// <summary>Two seeds of each scenario, those that once failed, and the first seed again.</summary>
