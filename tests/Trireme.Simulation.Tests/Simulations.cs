@@ -5,8 +5,8 @@ namespace Trireme.Simulation.Tests;
 /// <summary>The runs that the tests look at. They are made by two processes only, for each takes seconds to compile the control plane.</summary>
 public sealed class Simulations : IAsyncLifetime
 {
-    /// <summary>Every seed that has found a bug, as <c>SCENARIO SEED 1</c>.</summary>
-    private static readonly string[] s_onceFailed = [];
+    /// <summary>Every seed that has failed, as <c>SCENARIO SEED 1</c>. Workloads 89 showed that pods of a Job go with their node, which an invariant had overlooked.</summary>
+    private static readonly string[] s_onceFailed = ["workloads 89 1"];
 
     /// <summary>Two seeds of each scenario, those that once failed, and the first seed again.</summary>
     public IReadOnlyList<Run> Plain { get; private set; } = [];

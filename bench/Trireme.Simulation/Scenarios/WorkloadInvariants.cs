@@ -15,11 +15,19 @@ internal sealed class WorkloadInvariants
     private readonly World _world;
     private readonly Store _store;
 
+    // The owner of each pod that has ever succeeded; the pod itself goes when its node does.
+    private readonly List<string?> _successes = [];
+
     public WorkloadInvariants(World world, Store store)
     {
         (_world, _store) = (world, store);
         store.OnChange<Pod>((before, after, revision) =>
         {
+            if (after?.Status?.Phase == "Succeeded" && before?.Status?.Phase != "Succeeded")
+            {
+                _successes.Add(after.Metadata.OwnerReferences?.FirstOrDefault()?.Uid);
+            }
+
             if (after is not null && after.Spec!.NodeName is var node && node != before?.Spec!.NodeName)
             {
                 world.Demand(before?.Spec!.NodeName is null, $"revision {revision} moves {after.Metadata.Name} from {before?.Spec!.NodeName} to {node}");
@@ -67,8 +75,8 @@ internal sealed class WorkloadInvariants
 
         IEnumerable<string> Completions(Job job)
         {
-            var succeeded = PodsOf(job.Metadata.Name!).Count(p => p.Status?.Phase == "Succeeded");
-            return job.Status is { CompletionTime: not null } status && status.Succeeded == succeeded && succeeded >= job.Spec!.Completions
+            var succeeded = _successes.Count(owner => owner == job.Metadata.Uid);
+            return job.Status is { CompletionTime: not null } status && status.Succeeded <= succeeded && status.Succeeded >= job.Spec!.Completions
                 ? []
                 : [$"{job.Metadata.Name} is not complete, or counts {job.Status?.Succeeded} for {succeeded} pods that succeeded"];
         }
