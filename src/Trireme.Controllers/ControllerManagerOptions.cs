@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Client.LeaderElection;
+using Trireme.Component.Lifetime;
 
 namespace Trireme.Controllers;
 
@@ -80,6 +81,12 @@ public sealed record ControllerManagerOptions
 
     /// <summary>Workers per controller, by the middle of its flag: <c>deployment</c> for <c>--concurrent-deployment-syncs</c>.</summary>
     public IReadOnlyDictionary<string, int> ConcurrentSyncs { get; init; } = new Dictionary<string, int>();
+
+    /// <summary>Seed of names and pauses that are chosen by chance, for tests; null draws one.</summary>
+    public int? Seed { get; init; }
+
+    /// <summary>Makes what tells that this process stood still.</summary>
+    public Func<TimeProvider, HaltWatch> WatchHalts { get; init; } = static time => new HaltWatch(time);
 
     /// <summary>Workers of a controller.</summary>
     public int Workers(string controller, int fallback) => ConcurrentSyncs.TryGetValue(controller, out var workers) && workers > 0 ? workers : fallback;
