@@ -1,4 +1,5 @@
 using System.Globalization;
+using Trireme.Chaos.Evidence;
 using Trireme.Lab;
 using Trireme.Primitives;
 
@@ -49,6 +50,7 @@ public static class ClockFaults
         {
             Aim = Aim.ControllerManager,
             Widest = Spread.All,
+            Harm = Harm.Clock,
             Lasts = true,
             Lacks = Ambush.Lacks(lab),
         };

@@ -38,11 +38,13 @@ public sealed class LifeFaults
             new("upgrade", "all machines change to another program, one after the other", (strike, stop) => faults.ChangeProgramAsync(back: false, strike, stop))
             {
                 Aim = Aim.AnyServer,
+                IsWork = true,
                 Lasts = true,
             },
             new("downgrade", "an upgrade is rolled back, one machine after the other", (strike, stop) => faults.ChangeProgramAsync(back: true, strike, stop))
             {
                 Aim = Aim.AnyServer,
+                IsWork = true,
                 Lasts = true,
             },
         ];

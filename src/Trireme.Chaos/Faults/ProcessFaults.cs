@@ -32,14 +32,14 @@ public static class ProcessFaults
     /// <summary>The table. Machines of a strike on which the component does not run are left alone.</summary>
     public static IEnumerable<Fault> Of(LabHost lab) => Targets.SelectMany(target => new[]
     {
-        target.Killed(On(lab, target, (_, victim, stop) => MachineProcesses.KillAsync(victim.Processes, stop))),
+        target.Killed(On(lab, target, (_, victim, stop) => MachineProcesses.KillAsync(victim.Processes, stop), isOverAtOnce: true)),
         target.Ailment("hung", "stands still, with its connections open", On(lab, target, (_, victim, stop) => MachineProcesses.HaltAsync(victim.Processes, stop))),
         target.Ailment("slow", "gets a few per cent of a processor", On(lab, target, SlowAsync)),
         target.Death("out-of-memory", "is ended by the kernel for lack of memory", On(lab, target, ExhaustMemoryAsync)),
         target.Ailment("out-of-descriptors", "can open no more files or connections", On(lab, target, ExhaustDescriptors)),
     });
 
-    private static Func<Strike, CancellationToken, Task> On(LabHost lab, Target target, Hit hit) => async (strike, stop) =>
+    private static Func<Strike, CancellationToken, Task> On(LabHost lab, Target target, Hit hit, bool isOverAtOnce = false) => async (strike, stop) =>
     {
         List<Victim> victims = [];
         foreach (var name in strike.Machines)
@@ -60,7 +60,12 @@ public static class ProcessFaults
             throw new FaultMissedException($"{target.Component} does not run on {string.Join(", ", strike.Machines)}");
         }
 
-        strike.OnUndo(() => Task.WhenAll(victims.Select(v => v.Machine.RelieveAsync(CancellationToken.None))));
+        // Relief is for the whole machine: after a kill in the midst of another fault it would end that one too.
+        if (!isOverAtOnce)
+        {
+            strike.OnUndo(() => Task.WhenAll(victims.Select(v => v.Machine.RelieveAsync(CancellationToken.None))));
+        }
+
         await Task.WhenAll(victims.Select(victim => hit(strike, victim, stop)));
     };
 
