@@ -34,26 +34,24 @@ public sealed class ServerFaultsTests : IDisposable
     [Fact]
     public async Task A_real_server_has_only_faults_that_need_no_undoing_and_its_supervisor_does_them()
     {
-        Assert.Equal(["apiserver-killed", "etcd-killed"], _faults.Values.Where(f => f is { Lasts: false, Widest: Spread.One }).Select(f => f.Name));
+        Assert.Equal(["apiserver-killed", "etcd-killed"], _faults.Values.Where(f => f is { Lasts: false, Widest: Spread.One, Machines: ["here"] }).Select(f => f.Name));
         Assert.Equal(2, _faults.Count);
 
-        await InjectAsync("etcd-killed", "here");
+        await InjectAsync("etcd-killed");
 
         Assert.Equal("""{"verb":"kill","component":"etcd"}""", _requests.Last());
     }
 
-    [Theory]
-    [InlineData("etcd-killed", "elsewhere")]
-    [InlineData("apiserver-killed", "here")]
-    public async Task What_is_on_another_machine_or_does_not_run_is_missed_and_nothing_is_killed(string fault, string machine)
+    [Fact]
+    public async Task What_does_not_run_is_missed_and_nothing_is_killed()
     {
-        await Assert.ThrowsAsync<FaultMissedException>(() => InjectAsync(fault, machine));
+        await Assert.ThrowsAsync<FaultMissedException>(() => InjectAsync("apiserver-killed"));
 
         Assert.DoesNotContain(_requests, r => r.Contains("kill", StringComparison.Ordinal));
     }
 
-    private Task InjectAsync(string fault, string machine) =>
-        _faults[fault].InjectAsync(new Strike([machine], new ClusterStatus(), new Random(1)), TestContext.Current.CancellationToken);
+    private Task InjectAsync(string fault) =>
+        _faults[fault].InjectAsync(new Strike(["here"], new ClusterStatus(), new Random(1)), TestContext.Current.CancellationToken);
 
     private async Task SuperviseAsync()
     {

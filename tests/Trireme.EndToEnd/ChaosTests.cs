@@ -1,0 +1,58 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Trireme.TestKit;
+
+namespace Trireme.EndToEnd;
+
+/// <summary><c>trireme chaos</c> as a user runs it, with a fault of each mechanism.</summary>
+[Collection<OwnLabs>]
+public class ChaosTests
+{
+    private const string Name = "e2e-chaos";
+
+    private const string Plan = """
+        faults:
+        - controller-manager-halted-before-create
+        - etcd-killed-after-voting
+        - fault: packet-delay
+          aim: store-follower
+          hold: 3s
+          meanwhile: [scheduler-killed]
+        - {fault: clock-jumped-back, hold: 3s}
+        - {fault: unsynced-writes-lost, spread: all, hold: 1s}
+        """;
+
+    [Fact]
+    public async Task Every_invariant_holds_through_faults_and_a_history_with_a_lost_write_is_refused()
+    {
+        using var folder = new TempDirectory();
+        var kept = Path.Combine(Repository.Root, "artifacts", "labs", Name, "report");
+        await using var lab = await OwnLab.UpAsync(Name);
+        await File.WriteAllTextAsync(folder["plan.yaml"], Plan, TestContext.Current.CancellationToken);
+
+        var said = await Shell.TryAsync(Repository.Program, ["chaos", "run", folder["plan.yaml"], "--name", Name, "--report", kept, "-o", "json"], timeout: TimeSpan.FromMinutes(10));
+
+        var report = JsonElement.Parse(said.Succeeded("chaos run"));
+        Assert.Equal(6, report.GetProperty("faults").EnumerateArray().Count(f => f.GetProperty("missed").ValueKind == JsonValueKind.Null));
+        Assert.Equal(16, report.GetProperty("invariants").GetArrayLength());
+        Assert.All(report.GetProperty("invariants").EnumerateArray(), i => Assert.True(i.GetProperty("verdict").GetString() == "held", i.ToString()));
+        Assert.Contains("All 16 invariants held through 6 faults", await File.ReadAllTextAsync(Path.Combine(kept, "report.html"), TestContext.Current.CancellationToken));
+
+        var history = Path.Combine(kept, "history.jsonl");
+        await LabFixture.TriremeAsync("chaos", "verify", history);
+        await File.WriteAllLinesAsync(folder["forged.jsonl"], File.ReadLines(history).Select(WithoutItemsInTheEnd), TestContext.Current.CancellationToken);
+        var refused = await Shell.TryAsync(Repository.Program, ["chaos", "verify", folder["forged.jsonl"]]);
+        Assert.True(refused.ExitCode == 1 && refused.Output.Contains("is not there in the end", StringComparison.Ordinal), refused.ToString());
+    }
+
+    private static string WithoutItemsInTheEnd(string line)
+    {
+        var entry = JsonNode.Parse(line)!;
+        if (entry["final"] is not null && entry["items"] is JsonArray items)
+        {
+            items.Clear();
+        }
+
+        return entry.ToJsonString();
+    }
+}
