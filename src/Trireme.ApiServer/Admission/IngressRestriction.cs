@@ -1,4 +1,5 @@
 using Trireme.Api;
+using Trireme.Component.Certificates;
 
 namespace Trireme.ApiServer.Admission;
 

@@ -1,6 +1,6 @@
-using Trireme.Api;
 using Trireme.ApiServer.Requests;
 using Trireme.ApiServer.Tests.Registry;
+using Trireme.Component.Certificates;
 
 namespace Trireme.ApiServer.Tests.Admission;
 
