@@ -68,7 +68,8 @@ public sealed record RunReport(RunFacts Run, IReadOnlyList<FaultOutcome> Faults,
         var untried = missed.Where(m => !episodes.Any(e => e.Began == m.Began)).Select(m => new FaultOutcome(m.Fault, "", 0, 0, 0, 0, m.Began, m.Began, false, m.Why, []));
         return new RunReport(run, [.. faults.Concat(untried).OrderBy(f => f.Began)], invariants, measured);
 
-        double GapOf(string kind, Episode episode) => measured.Find(a => a.Kind == kind)?.LongestGapWithin(episode.Began, episode.Whole ?? run.To) ?? 0;
+        // The next fault comes as soon as all is whole, and its gap begins with the last answer before it.
+        double GapOf(string kind, Episode episode) => measured.Find(a => a.Kind == kind)?.LongestGapWithin(episode.Began, Math.Max((episode.Whole ?? run.To) - 0.3, episode.Ended)) ?? 0;
     }
 }
 

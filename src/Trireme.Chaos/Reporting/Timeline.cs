@@ -26,9 +26,10 @@ internal sealed class Timeline(RunReport report)
             <div class="timeline">
             <svg width="{Names}" height="{height}" aria-hidden="true"><text x="0" y="{Axis + 14}" class="name">faults</text>{Markup.Each(report.Availability.Index(), a => Name(a.Item, top + (a.Index * Lane)))}</svg>
             <div class="scroll" tabindex="0" role="img" aria-label="Faults and answers over time; the tables below have the same figures"><svg width="{Width:0}" height="{height}">
-            {Markup.Each(Enumerable.Range(0, (int)((_seconds + _from) / tick) + 1).Select(i => i * tick).Where(t => t >= _from), t => Tick(t, height))}
+            {Markup.Each(Enumerable.Range(0, (int)((_seconds + _from) / tick) + 1).Select(i => i * tick).Where(t => t >= _from && X(t) < Width - 36), t => Tick(t, height))}
+            {Markup.Each(report.Faults, f => $"""<rect class="shadow" x="{X(f.Began):0.#}" y="{Axis}" width="{Force(f):0.#}" height="{height - Axis}"/>""")}
             {Markup.Each(report.Availability.Index(), a => Answers(a.Item, top + (a.Index * Lane)))}
-            {Markup.Each(report.Faults.Index(), f => Fault(f.Item, f.Index, Axis + (rows[f.Index] * Row), height))}
+            {Markup.Each(report.Faults.Index(), f => Fault(f.Item, f.Index, Axis + (rows[f.Index] * Row)))}
             {Markup.Each(broken, b => $"""<a href="#{b.Name}"><path class="violation" d="M{X(b.At):0.#} {Axis - 4}V{height}"><title>{b.Name} is broken</title></path></a>""")}
             </svg></div></div>
             """;
@@ -38,6 +39,8 @@ internal sealed class Timeline(RunReport report)
         $"""<text x="0" y="{y + 17}" class="name">{lane.Entrance} <tspan class="kind">{(lane.Kind == Series.Requests ? "" : lane.Kind)}</tspan></text>""";
 
     private double X(double time) => (time - _from) / _seconds * Width;
+
+    private double Force(FaultOutcome fault) => Math.Max(X(fault.Ended) - X(fault.Began), 2);
 
     private double End(FaultOutcome fault) => fault.RecoverySeconds is { } seconds ? fault.Ended + seconds : report.Run.To;
 
@@ -66,11 +69,11 @@ internal sealed class Timeline(RunReport report)
     private Markup Tick(int second, double height) =>
         $"""<path class="tick" d="M{X(second):0.#} 4V{height}"/><text class="kind" x="{X(second) + 4:0.#}" y="14">{second / 60}:{second % 60:00}</text>""";
 
-    private Markup Fault(FaultOutcome fault, int index, double y, double height)
+    private Markup Fault(FaultOutcome fault, int index, double y)
     {
-        var (left, width) = (X(fault.Began), Math.Max(X(fault.Ended) - X(fault.Began), 2));
+        var (left, width) = (X(fault.Began), Force(fault));
         return $"""
-            <rect class="shadow" x="{left:0.#}" y="{y}" width="{width:0.#}" height="{height - y}"/><a href="#fault-{index + 1}" class="{(fault.Missed is null ? "fault" : "fault missed")}">
+            <a href="#fault-{index + 1}" class="{(fault.Missed is null ? "fault" : "fault missed")}">
             <title>{fault.Fault} on {fault.Machine}</title><rect class="recovery" x="{left:0.#}" y="{y}" width="{Math.Max(X(End(fault)) - left, 2):0.#}" height="{Row - 3}" rx="3"/>
             <rect class="force" x="{left:0.#}" y="{y}" width="{width:0.#}" height="{Row - 3}" rx="3"/><text x="{LabelAt(fault) + 5:0.#}" y="{y + 14}">{fault.Fault}</text></a>
             """;
