@@ -98,10 +98,17 @@ public sealed class LabStore(string root, TimeProvider time)
 
     /// <summary>Writes the description of a new lab, with the smallest number whose addresses nothing else on this host has.</summary>
     /// <exception cref="LabException">A lab of that name is there, or no number is free.</exception>
-    public LabSpec Create(LabPlan plan)
+    public async Task<LabSpec> CreateAsync(LabPlan plan, CancellationToken cancellationToken)
+    {
+        using var guard = await LockAsync(".lock", "looking for a new lab's addresses", cancellationToken);
+        return Create(plan);
+    }
+
+    /// <inheritdoc cref="CreateAsync"/>
+    /// <remarks>For who is alone with the store.</remarks>
+    internal LabSpec Create(LabPlan plan)
     {
         Directory.CreateDirectory(Root);
-        using var guard = Lock(Path.Combine(Root, ".lock"));
         if (File.Exists(SpecFile(plan.Name)))
         {
             throw new LabException($"lab \"{plan.Name}\" is there already");
@@ -191,14 +198,16 @@ public sealed class LabStore(string root, TimeProvider time)
 
     /// <summary>Keeps other commands from building or removing the same lab at the same time.</summary>
     /// <exception cref="LabException">Another command does.</exception>
-    public async Task<IDisposable> LockLabAsync(string lab, CancellationToken cancellationToken)
+    public Task<IDisposable> LockLabAsync(string lab, CancellationToken cancellationToken) => LockAsync($".{lab}.lock", $"building or removing lab \"{lab}\"", cancellationToken);
+
+    private async Task<IDisposable> LockAsync(string file, string work, CancellationToken cancellationToken)
     {
         for (var attempt = 0; ; attempt++)
         {
             try
             {
                 Directory.CreateDirectory(Root);
-                return Lock(Path.Combine(Root, $".{lab}.lock"));
+                return new FileStream(Path.Combine(Root, file), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None, 1, FileOptions.DeleteOnClose);
             }
             catch (IOException) when (attempt < 30)
             {
@@ -207,12 +216,10 @@ public sealed class LabStore(string root, TimeProvider time)
             }
             catch (IOException)
             {
-                throw new LabException($"another trireme command is building or removing lab \"{lab}\": wait until it is done");
+                throw new LabException($"another trireme command is {work}: wait until it is done");
             }
         }
     }
-
-    private static FileStream Lock(string path) => new(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None, 1, FileOptions.DeleteOnClose);
 
     // A damaged description must not stand in the way of other labs.
     private int IndexOf(string lab)

@@ -71,7 +71,8 @@ public sealed partial class MachineSurvey(TimeProvider time, string root = "/")
         };
     }
 
-    private static async Task<MetricsText?> MetricsAsync(CancellationToken cancellationToken)
+    /// <summary>What this machine's store member says of itself; null where there is none, or it does not answer.</summary>
+    public static async Task<MetricsText?> MetricsAsync(CancellationToken cancellationToken)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(2), MaxResponseContentBufferSize = 8 << 20 };
         try

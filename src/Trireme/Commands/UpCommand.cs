@@ -70,7 +70,7 @@ internal static class UpCommand
             EnsureSameSize(asked, spec);
         }
 
-        spec ??= store.Create(plan);
+        spec ??= await store.CreateAsync(plan, cancellationToken);
         var lab = new LabHost(store, spec, Environment.ProcessPath!);
         AnsiConsole.MarkupLineInterpolated(CultureInfo.InvariantCulture, $"[bold]{(created ? "Building" : "Starting")} lab {spec.Name}[/]: {Describe(spec)}{(spec.Egress ? "" : ", no egress")}");
         if (spec.Simulated)

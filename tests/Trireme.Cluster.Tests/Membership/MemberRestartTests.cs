@@ -36,7 +36,7 @@ public sealed class MemberRestartTests
         Assert.Equal("store member server-3 does not answer", obstacle);
     }
 
-    private static EtcdMember Member(int number, bool leads = false) =>
+    internal static EtcdMember Member(int number, bool leads = false) =>
         new((ulong)number, MemberName.For($"server-{number}", $"00000000000{number}"), [new Uri($"https://10.0.0.{number}:2380")], IsLearner: false, IsHealthy: true)
         {
             Status = new EtcdMemberStatus(leads, "3.5.30", 0, 0),
