@@ -102,7 +102,7 @@ public static class MomentFaults
             {
                 Aim = Aim.VirtualAddress, Among = servers, Servers = 3, Harm = Harm.Reach, Halts = true,
             },
-            new(Moment.BalancerAddressTaken, MachineComponents.Proxy, "at-takeover", "on the machine that has just taken a load balancer's address over", provoke.Service("LoadBalancer"))
+            new(Moment.BalancerAddressTaken, MachineComponents.Proxy, "at-takeover", "on the machine that has just taken a load balancer's address over", provoke.LoadBalancer)
             {
                 Aim = Aim.AnyNode, Among = nodes, IsSecondTime = true, Servers = 3, Harm = Harm.Reach, Halts = true,
             },
@@ -124,7 +124,7 @@ public static class MomentFaults
         Point OfJoin(Moment moment, string when, string description) => new(moment, "join", when, description, provoke.Rejoin) { Aim = Aim.StoreFollower, Servers = 3, BoundSeconds = 150 };
 
         Point OfRules(Moment moment, string when, string description) =>
-            new(moment, MachineComponents.Proxy, when, description, provoke.Service("ClusterIP")) { Aim = Aim.AnyNode, Widest = Spread.All };
+            new(moment, MachineComponents.Proxy, when, description, provoke.LoadBalancer) { Aim = Aim.AnyNode, Widest = Spread.All };
     }
 
     /// <summary>A moment of our own code, who comes to it, and how it is brought about.</summary>

@@ -65,10 +65,10 @@ internal sealed class Provocations(LabHost lab, string @namespace, TimeProvider 
     /// <summary>The machine takes a snapshot.</summary>
     public Provocation Snapshot => (_, machine, _, cancellationToken) => RunAsync(machine, ["snapshot", "save", "--for", "chaos"], cancellationToken);
 
-    private string Kubeconfig => lab.Store.KubeconfigOf(lab.Spec.Name);
+    /// <summary>A Service that gets an address of the machines' network, and so a holder, and rules although it has no backends.</summary>
+    public Provocation LoadBalancer => (strike, _, _, cancellationToken) => CreateAsync(Kubeconfig, NewService(strike, "LoadBalancer"), cancellationToken);
 
-    /// <summary>A Service of this type.</summary>
-    public Provocation Service(string type) => (strike, _, _, cancellationToken) => CreateAsync(Kubeconfig, NewService(strike, type), cancellationToken);
+    private string Kubeconfig => lab.Store.KubeconfigOf(lab.Spec.Name);
 
     /// <summary>A component of the strike's machine stands still until the moment has come, so that another takes its place.</summary>
     public Provocation Halt(string component) => async (strike, _, over, cancellationToken) =>
