@@ -84,7 +84,10 @@ internal sealed class Provocations(LabHost lab, string @namespace, TimeProvider 
     {
         var machine = lab.Machine(name);
         var program = machine.Components().FirstOrDefault(c => c.Name == "supervisor")?.ProcessId is { } process ? new FileInfo($"/proc/{process}/exe").LinkTarget : null;
-        return machine.RunAsync([program ?? throw new FaultMissedException($"{name} has no supervisor"), .. command, "--data-dir", machine.DataDirectory], cancellationToken);
+
+        // A shell stands between: nsenter stops with a child that stands still, and does not go on with it.
+        return machine.RunAsync(
+            ["/bin/sh", "-c", "\"$@\"; exit $?", "sh", program ?? throw new FaultMissedException($"{name} has no supervisor"), .. command, "--data-dir", machine.DataDirectory], cancellationToken);
     }
 
     private Service NewService(Strike strike, string type) => new() { Metadata = NewMetadata<Service>(strike), Spec = new ServiceSpec { Type = type, Ports = [new ServicePort { Port = 80 }] } };
