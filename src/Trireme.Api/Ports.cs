@@ -36,6 +36,9 @@ public static class Ports
     /// <summary>Health and metrics of the ingress proxy, on loopback.</summary>
     public const int IngressHealthz = 10254;
 
+    /// <summary>Those at which the ingress proxy serves: above what Linux gives to outgoing connections, and apart from node ports.</summary>
+    public const int FirstOfIngress = 61000, CountOfIngress = 4000;
+
     /// <summary>What no Service may take on a machine's address: the cluster's own ports, those of kube-proxy's metrics, of BGP and BFD, and that of SSH, by which a machine is mended.</summary>
     public static IReadOnlySet<int> OfMachines { get; } = new HashSet<int>
     {

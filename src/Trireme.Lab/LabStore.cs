@@ -196,9 +196,9 @@ public sealed class LabStore(string root, TimeProvider time)
         }
     }
 
-    /// <summary>Keeps other commands from building or removing the same lab at the same time.</summary>
+    /// <summary>Keeps other commands from building, breaking or removing the same lab at the same time.</summary>
     /// <exception cref="LabException">Another command does.</exception>
-    public Task<IDisposable> LockLabAsync(string lab, CancellationToken cancellationToken) => LockAsync($".{lab}.lock", $"building or removing lab \"{lab}\"", cancellationToken);
+    public Task<IDisposable> LockLabAsync(string lab, CancellationToken cancellationToken) => LockAsync($".{lab}.lock", $"building, breaking or removing lab \"{lab}\"", cancellationToken);
 
     private async Task<IDisposable> LockAsync(string file, string work, CancellationToken cancellationToken)
     {

@@ -19,9 +19,12 @@ public sealed class ChaosRunTests : IAsyncDisposable
     private readonly TestApi _api = new();
     private readonly TempDirectory _folder = new();
     private readonly CancellationTokenSource _stop = new();
+    private readonly LeapingTime _time = new();
     private readonly List<string> _done = [];
     private Findings _findings = new([], []);
     private IReadOnlyList<Episode> _episodes = [];
+    private TimeSpan _every;
+    private Func<bool> _relapsed = () => false;
     private bool _healthy = true;
     private bool _renews = true;
     private long _renewals;
@@ -53,6 +56,26 @@ public sealed class ChaosRunTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_member_that_dies_between_two_faults_ends_the_run()
+    {
+        (_every, _relapsed) = (TimeSpan.FromMinutes(10), () => _time.GetElapsedTime(0) > TimeSpan.FromMinutes(5));
+
+        var report = await RunAsync(On("a", Lasting("first")), On("a", Lasting("second")));
+
+        Assert.Equal(["first", "undo first"], _done);
+        Assert.Contains("has ceased to be whole: store member c", report.Failure);
+    }
+
+    [Fact]
+    public async Task Another_runs_namespace_is_in_the_way()
+    {
+        await ChaosRun.EnsureAloneAsync(_api, _stop.Token);
+        _api.Seed(new Namespace { Metadata = new() { Name = ChaosRun.NewNamespace() } });
+
+        await Assert.ThrowsAsync<PhaseException>(() => ChaosRun.EnsureAloneAsync(_api, _stop.Token));
+    }
+
+    [Fact]
     public async Task An_interrupted_run_takes_its_fault_back_and_reports()
     {
         var interrupting = new Fault("interrupting", "", (_, _) => _stop.CancelAsync());
@@ -76,6 +99,8 @@ public sealed class ChaosRunTests : IAsyncDisposable
 
         Assert.Equal("no fault came about", (await RunAsync(On("a", missed))).Failure);
         _api.Remove<Namespace>(null, "run");
+        Assert.Contains("another folder", (await Assert.ThrowsAsync<PhaseException>(() => RunAsync(On("a", stuck)))).Message);
+        File.Delete(_folder["plan.yaml"]);
         Assert.Contains("stuck on a could not be taken back: it is busy", (await RunAsync(On("a", missed), On("a", stuck), On("a", Lasting("next")))).Failure);
         Assert.Equal(["part", "undo part"], _done);
     }
@@ -141,10 +166,10 @@ public sealed class ChaosRunTests : IAsyncDisposable
     {
         var subject = new Subject("test", [], _api, _ => Task.FromResult(new ClusterStatus
         {
-            Members = [.. "abc".Select(m => new MemberStatus($"{m}", $"{m}", "", _healthy || m != 'c', m == 'a', false, [], "", 0))],
+            Members = [.. "abc".Select(m => new MemberStatus($"{m}", $"{m}", "", (_healthy && !_relapsed()) || m != 'c', m == 'a', false, [], "", 0))],
             Leaders = [new("kube-scheduler", "a_1", DateTimeOffset.UnixEpoch.AddSeconds(_renews ? ++_renewals : _renewals), false, 0)],
         }));
-        return new ChaosRun(subject, _ => [new Onlooker(this)], new LeapingTime(), _ => { }).RunAsync(new Plan("test", 1, steps), "run", _folder.Path, _stop.Token);
+        return new ChaosRun(subject, _ => [new Onlooker(this)], _time, _ => { }).RunAsync(new Plan("test", 1, steps, _every), "run", _folder.Path, _stop.Token);
     }
 
     private sealed class Onlooker(ChaosRunTests test) : IObserver

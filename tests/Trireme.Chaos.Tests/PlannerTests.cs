@@ -15,7 +15,7 @@ public sealed class PlannerTests : IDisposable
         Named("leader-moved") with { IsBoundToAim = true }, Named("upgrade") with { Lasts = true, IsWork = true }, Named("disk-slow") with { Lacks = "no loop devices" },
     ];
 
-    private readonly Planner _planner = new(s_faults, ["store-wiped", "etcd-killed"]);
+    private readonly Planner _planner = new(s_faults, ["store-wiped", "etcd-killed"], isLab: true);
     private readonly TempDirectory _folder = new();
 
     public void Dispose() => _folder.Dispose();
@@ -46,6 +46,10 @@ public sealed class PlannerTests : IDisposable
     public void Faults_are_taken_as_they_are_named(string? what, string names) => Assert.Equal(names, string.Join(' ', _planner.Make(what, null, null, 1).Steps.Select(s => s.Fault.Name)));
 
     [Fact]
+    public void Outside_a_lab_chance_hits_one_machine_at_a_time() =>
+        Assert.All(new Planner(s_faults, [], isLab: false).Make(null, 1, TimeSpan.FromMinutes(10), 0).Steps, step => Assert.True(step is { Spread: Spread.One, Meanwhile: [] }));
+
+    [Fact]
     public void A_soak_is_an_hour_with_a_fault_a_minute_that_the_cluster_claims_to_bear()
     {
         var plan = _planner.Make("soak", 1, null, 0);
@@ -67,6 +71,7 @@ public sealed class PlannerTests : IDisposable
     [InlineData("faults: [{fault: store-wiped, spread: all}]", "has the spread one at most")]
     [InlineData("faults: [{fault: store-wiped, machines: [a, b]}]", "hits one machine at most")]
     [InlineData("faults: [{fault: etcd-killed, machines: [a], spread: all}]", "neither aim nor spread")]
+    [InlineData("faults: [{fault: etcd-hung, meanwhile: [upgrade]}]", "cannot have upgrade in its midst")]
     [InlineData("faults: [", "is no plan")]
     public void What_is_wrong_with_a_file_is_named(string text, string saying) => Assert.Contains(saying, Assert.Throws<ConfigurationException>(() => Read(text)).Message);
 

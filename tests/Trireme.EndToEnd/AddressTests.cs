@@ -33,6 +33,30 @@ public class AddressTests(LabFixture lab)
         Assert.Equal(member, await MemberAsync(machine.Address));
     }
 
+    private async Task MoveAsync(IPAddress from, IPAddress to)
+    {
+        var network = $"trireme-{LabFixture.Name}-server-3";
+        await Shell.RunAsync("ip", ["-n", network, "addr", "del", $"{from}/24", "dev", "eth0"]);
+        await Shell.RunAsync("ip", ["-n", network, "addr", "add", $"{to}/24", "dev", "eth0"]);
+        await LabFixture.EventuallyAsync($"the node is at {to}", TimeSpan.FromMinutes(3), async () =>
+        {
+            var address = await NodeAsync("{.status.addresses[?(@.type==\"InternalIP\")].address}");
+            return (address == to.ToString(), address);
+        });
+        await LabFaults.WholeAsync();
+    }
+
+    private Task<string> NodeAsync(string path) => lab.AskAsync(["get", "node", "server-3", "-o", $"jsonpath={path}"]);
+
+    // The id of the member that the others reach at an address.
+    private static async Task<string> MemberAsync(IPAddress address) =>
+        (await LabFixture.MemberAsync($"is at {address}", m => m.GetProperty("peerUrls").EnumerateArray().Any(u => new Uri(u.GetString()!).Host == address.ToString()))).GetProperty("id").GetString()!;
+}
+
+/// <summary>The same of all machines, in a lab that need not be moved back.</summary>
+[Collection<OwnLabs>]
+public class AllAddressesTests
+{
     [Fact]
     public async Task When_all_machines_get_other_addresses_at_once_they_find_each_other_and_stay_the_same_members()
     {
@@ -61,23 +85,4 @@ public class AddressTests(LabFixture lab)
 
         static List<string> Of(JsonElement status, string list, string field) => [.. status.GetProperty(list).EnumerateArray().Select(e => e.GetProperty(field).ToString())];
     }
-
-    private async Task MoveAsync(IPAddress from, IPAddress to)
-    {
-        var network = $"trireme-{LabFixture.Name}-server-3";
-        await Shell.RunAsync("ip", ["-n", network, "addr", "del", $"{from}/24", "dev", "eth0"]);
-        await Shell.RunAsync("ip", ["-n", network, "addr", "add", $"{to}/24", "dev", "eth0"]);
-        await LabFixture.EventuallyAsync($"the node is at {to}", TimeSpan.FromMinutes(3), async () =>
-        {
-            var address = await NodeAsync("{.status.addresses[?(@.type==\"InternalIP\")].address}");
-            return (address == to.ToString(), address);
-        });
-        await LabFaults.WholeAsync();
-    }
-
-    private Task<string> NodeAsync(string path) => lab.AskAsync(["get", "node", "server-3", "-o", $"jsonpath={path}"]);
-
-    // The id of the member that the others reach at an address.
-    private static async Task<string> MemberAsync(IPAddress address) =>
-        (await LabFixture.MemberAsync($"is at {address}", m => m.GetProperty("peerUrls").EnumerateArray().Any(u => new Uri(u.GetString()!).Host == address.ToString()))).GetProperty("id").GetString()!;
 }

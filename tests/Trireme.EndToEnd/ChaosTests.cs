@@ -5,7 +5,7 @@ using Trireme.TestKit;
 namespace Trireme.EndToEnd;
 
 /// <summary><c>trireme chaos</c> as a user runs it, with a fault of each mechanism.</summary>
-[Collection<OwnLabs>]
+[Collection<Alone>]
 public class ChaosTests
 {
     private const string Name = "e2e-chaos";
@@ -27,6 +27,7 @@ public class ChaosTests
     {
         using var folder = new TempDirectory();
         var kept = Path.Combine(Repository.Root, "artifacts", "labs", Name, "report");
+        await Shell.RunAsync("rm", ["-rf", kept]);
         await using var lab = await OwnLab.UpAsync(Name);
         await File.WriteAllTextAsync(folder["plan.yaml"], Plan, TestContext.Current.CancellationToken);
 

@@ -76,6 +76,10 @@ public class HaltTests(LabFixture lab)
     }
 
     // Cluster DNS has a replica on each machine; its process on the host is the container's first.
-    private static async Task<string> ContainersAsync() =>
-        (await Shell.RunAsync("pgrep", ["-f", "^/usr/local/bin/trireme dns"])).Trim();
+    private static async Task<List<string>> ContainersAsync()
+    {
+        var found = await LabFaults.ContainersAsync("dns");
+        Assert.NotEmpty(found);
+        return found;
+    }
 }

@@ -39,6 +39,13 @@ internal static class LabFaults
             .ToDictionary(c => c.GetProperty("name").GetString()!, c => c.GetProperty("pid").GetInt32());
     }
 
+    /// <summary>Processes of the shared lab's containers, by how their command line goes on after the program. Other labs run the same.</summary>
+    public static async Task<List<string>> ContainersAsync(string arguments) =>
+    [
+        .. (await Shell.TryAsync("sh", ["-c", $"for p in $(pgrep -f '^/usr/local/bin/trireme {arguments}'); do grep -qs trireme-lab/{LabFixture.Name}/ /proc/$p/cgroup && echo $p; done"]))
+            .Output.Split('\n', StringSplitOptions.RemoveEmptyEntries),
+    ];
+
     /// <summary>Runs the program as on a machine itself; it must succeed.</summary>
     public static Task<string> RunOnAsync(string machine, params string[] arguments) => RunProgramOnAsync(machine, Repository.Program, arguments);
 

@@ -12,7 +12,9 @@ public class LeakTests(LabFixture lab)
         var routes = await Shell.RunAsync("ip", ["-o", "route", "show", "default"]);
         var device = routes.Split(' ').SkipWhile(w => w != "dev").Skip(1).FirstOrDefault()
             ?? (await Shell.RunAsync("ip", ["-o", "link"])).Split('\n').Select(l => l.Split(": ")[1].Split('@')[0]).First(d => d != "lo" && !d.StartsWith("trireme", StringComparison.Ordinal));
-        var capture = new ProcessStartInfo("tcpdump", ["-i", device, "-n", "-l", "--immediate-mode", "net", "10.99.0.0/16", "or", "net", "10.96.0.0/16", "or", "net", "10.201.0.0/16"])
+        var number = lab.WebUrl.Host.Split('.')[2];
+        var pods = $"10.{200 + int.Parse(number, System.Globalization.CultureInfo.InvariantCulture)}";
+        var capture = new ProcessStartInfo("tcpdump", ["-i", device, "-n", "-l", "--immediate-mode", "net", "10.99.0.0/16", "or", "net", "10.96.0.0/16", "or", "net", $"{pods}.0.0/16"])
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,
@@ -25,7 +27,7 @@ public class LeakTests(LabFixture lab)
             }
 
             // Addresses that nobody has: a machine, a pod, a service; asked for by the host and by a machine.
-            foreach (var address in new[] { "10.99.1.77", "10.201.250.7", "10.96.99.99" })
+            foreach (var address in new[] { $"10.99.{number}.77", $"{pods}.250.7", "10.96.99.99" })
             {
                 await Shell.TryAsync("timeout", ["1", "bash", "-c", $"exec 3<>/dev/tcp/{address}/80"]);
                 await Shell.TryAsync("nsenter", [$"--net=/run/netns/trireme-{LabFixture.Name}-server-1", "timeout", "1", "bash", "-c", $"exec 3<>/dev/tcp/{address}/80"]);

@@ -176,6 +176,5 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         Assert.True(gap < LabFaults.GapBound, $"{fault}: writes stood still for {gap}");
     }
 
-    private static async Task<List<string>> WebProcessesAsync() =>
-        [.. (await Shell.TryAsync("pgrep", ["-f", "^/usr/local/bin/trireme demo --port 8080"])).Output.Split('\n', StringSplitOptions.RemoveEmptyEntries)];
+    private static Task<List<string>> WebProcessesAsync() => LabFaults.ContainersAsync("demo --port 8080");
 }

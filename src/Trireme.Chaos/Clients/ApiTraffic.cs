@@ -166,6 +166,10 @@ public sealed class ApiTraffic(Stage stage) : IObserver
             }
 
             underWay.RemoveAll(task => task.IsCompletedSuccessfully);
+            if (underWay.Exists(task => task.IsFaulted))
+            {
+                break;
+            }
         }
 
         await Task.WhenAll(underWay);

@@ -36,7 +36,7 @@ public sealed class ClusterFaults
         return
         [
             new("pod-deleted", "a pod of the run's workload is deleted", faults.DeletePodAsync) { Aim = Aim.AnyNode, Harm = Harm.Containers, Lacks = lacksImage },
-            new("system-pod-deleted", "a pod of cluster DNS or of the control plane is deleted", faults.DeleteSystemPodAsync) { Aim = Aim.AnyNode },
+            new("system-pod-deleted", "a pod of cluster DNS or of the control plane is deleted, if another is ready", faults.DeleteSystemPodAsync) { Aim = Aim.AnyNode },
             new("node-cordoned", "a node takes no new pods", faults.CordonAsync) { Aim = Aim.AnyNode, Widest = Spread.Zone, Lasts = true },
             new("node-drained", "a node is cordoned, and the run's pods are evicted from it", faults.DrainAsync)
             {
@@ -44,7 +44,7 @@ public sealed class ClusterFaults
             },
             new("node-cut", $"a privileged pod cuts its node off for {CutSeconds} s", (strike, stop) => Task.WhenAll(strike.Machines.Select(m => faults.CutAsync(strike, m, image!, stop))))
             {
-                Aim = Aim.AnyNode, Widest = Spread.Zone, Harm = Harm.Reach, Lasts = true, Lacks = lacksImage,
+                Aim = Aim.AnyNode, Widest = Spread.Zone, Harm = Harm.Reach, Lasts = true, LongestHold = TimeSpan.FromSeconds(CutSeconds), Lacks = lacksImage,
             },
         ];
     }
@@ -54,6 +54,14 @@ public sealed class ClusterFaults
     internal static IPAddress AddressOf(Strike strike, string machine) => IPAddress.TryParse(strike.Before.Nodes.FirstOrDefault(n => n.Name == machine)?.Address, out var address)
         ? address
         : throw new FaultMissedException($"node {machine} has no internal address");
+
+    /// <summary>What a pod of <c>kube-system</c> does for the whole cluster; null for one that is neither DNS nor control plane.</summary>
+    internal static string? VitalRoleOf(Pod pod) => pod.Metadata.Labels switch
+    {
+        { } labels when labels.GetValueOrDefault("k8s-app") == "kube-dns" => "cluster DNS",
+        { } labels when labels.GetValueOrDefault("tier") == "control-plane" => labels.GetValueOrDefault("component", "the control plane"),
+        _ => null,
+    };
 
     private static Pod Cutter(string @namespace, string name, Node node, IPAddress address, string image)
     {
@@ -89,19 +97,19 @@ public sealed class ClusterFaults
     private async Task DeletePodAsync(Strike strike, CancellationToken cancellationToken) =>
         await DeleteOneAsync(strike, await PodsOfAsync(_namespace, strike.Machines[0], cancellationToken), "no pod of the run", cancellationToken);
 
-    // Only what has an owner comes back.
-    private async Task DeleteSystemPodAsync(Strike strike, CancellationToken cancellationToken) => await DeleteOneAsync(
-        strike,
-        (await PodsOfAsync("kube-system", strike.Machines[0], cancellationToken)).FindAll(p => p.Metadata is { OwnerReferences.Count: > 0, Labels: { } labels }
-            && (labels.GetValueOrDefault("k8s-app") == "kube-dns" || labels.GetValueOrDefault("tier") == "control-plane")),
-        "no pod of cluster DNS or the control plane",
-        cancellationToken);
+    // Only what has an owner comes back, and the mirror of a static pod takes no container along.
+    private async Task DeleteSystemPodAsync(Strike strike, CancellationToken cancellationToken)
+    {
+        var vital = (await _client.ListAsync<Pod>("kube-system", null, cancellationToken)).Items.Where(p => p.IsActive() && VitalRoleOf(p) is not null).ToList();
+        var spare = vital.FindAll(p => p.Spec?.NodeName == strike.Machines[0] && p.Metadata.OwnerReferences?.Count > 0 && p.Metadata.Annotations?.ContainsKey(PodStates.MirrorAnnotation) != true
+            && vital.Exists(other => other != p && other.IsReady() && VitalRoleOf(other) == VitalRoleOf(p)));
+        await DeleteOneAsync(strike, spare, "no pod of cluster DNS or the control plane that can be spared", cancellationToken);
+    }
 
     private async Task DeleteOneAsync(Strike strike, List<Pod> pods, string none, CancellationToken cancellationToken)
     {
         var pod = pods.Count > 0 ? pods[strike.Random.Next(pods.Count)].Metadata : throw new FaultMissedException($"{none} is on {strike.Machines[0]}");
-        var mirror = pod.Annotations?.ContainsKey(PodStates.MirrorAnnotation) == true;
-        strike.Note($"deleted {pod.Namespace}/{pod.Name}{(mirror ? ", which only mirrors a static pod: its containers run on" : "")}");
+        strike.Note($"deleted {pod.Namespace}/{pod.Name}");
         await _client.DeleteAsync<Pod>(pod.Namespace, pod.Name!, new(PreconditionUid: pod.Uid), cancellationToken);
     }
 
@@ -109,16 +117,20 @@ public sealed class ClusterFaults
     {
         foreach (var machine in strike.Machines)
         {
-            if ((await _client.GetAsync<Node>(null, machine, cancellationToken)).Spec?.Unschedulable == true)
+            if (await _client.GetAsync<Node>(null, machine, cancellationToken) is { Spec.Unschedulable: true } node && !IsOurs(node))
             {
-                strike.Note($"{machine} was cordoned before, and stays so");
-                continue;
+                throw new FaultMissedException($"{machine} was cordoned before, and stays so");
             }
 
             // The annotation tells people who it was, should this program be killed meanwhile.
-            strike.OnUndo(() => UntilAsync($"{machine} is still cordoned", () => SetAsync(machine, false, CancellationToken.None), CancellationToken.None));
+            strike.OnUndo(() => UntilAsync(
+                $"{machine} is still cordoned",
+                async () => await _client.Confirmed().FindAsync<Node>(null, machine, CancellationToken.None) is not { } now || !IsOurs(now) || await SetAsync(machine, false, CancellationToken.None),
+                CancellationToken.None));
             await SetAsync(machine, true, cancellationToken);
         }
+
+        static bool IsOurs(Node node) => node.Metadata.Annotations?.ContainsKey(Cordoned) == true;
 
         async Task<bool> SetAsync(string machine, bool cordoned, CancellationToken token)
         {
@@ -138,7 +150,7 @@ public sealed class ClusterFaults
             await UntilAsync($"{pod.Metadata.Name} was not evicted", () => EvictAsync(pod.Metadata.Name!), cancellationToken);
         }
 
-        strike.Note($"pods evicted: {pods.Count}");
+        strike.Note(pods.Count > 0 ? $"pods evicted: {pods.Count}" : throw new FaultMissedException("no pod of the run was there to be evicted"));
 
         async Task<bool> EvictAsync(string name)
         {

@@ -30,6 +30,9 @@ public sealed record Fault(string Name, string Description, Func<Strike, Cancell
     /// <summary>Whether it stays until it is taken back; else it is over once it has happened.</summary>
     public bool Lasts { get; init; }
 
+    /// <summary>When it ends by itself, whatever a plan says; null if it does not.</summary>
+    public TimeSpan? LongestHold { get; init; }
+
     /// <summary>How long after its end the cluster may take to be whole again.</summary>
     public TimeSpan Bound { get; init; } = TimeSpan.FromSeconds(90);
 

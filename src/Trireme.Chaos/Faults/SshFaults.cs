@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.NetworkInformation;
 using Trireme.Chaos.Evidence;
 using Trireme.Cluster.Supervision;
 using Trireme.Lab;
@@ -6,11 +7,11 @@ using Trireme.Lab.Remote;
 
 namespace Trireme.Chaos.Faults;
 
-/// <summary>The part of <see cref="ClusterFaults"/> that is done by <see cref="NodeScripts"/> over ssh.</summary>
+/// <summary>What is done to any cluster's machines by <see cref="NodeScripts"/> over ssh.</summary>
 internal sealed class SshFaults(SshLogin ssh, TimeProvider time)
 {
     // After so many seconds a machine takes back what nobody else has.
-    private const string Timer = "120";
+    private const int Timer = 120;
 
     private static readonly TimeSpan s_reboot = TimeSpan.FromMinutes(10);
 
@@ -38,7 +39,7 @@ internal sealed class SshFaults(SshLogin ssh, TimeProvider time)
             new("partition", "a machine and the other nodes do not reach each other", OnEach(faults.PartitionAsync)) { Widest = Spread.Zone, Harm = Harm.Reach, Lasts = true },
             new("reboot", "a machine starts anew", OnEach(faults.RebootAsync)) { Widest = Spread.Zone, Harm = Harm.Containers | Harm.Reach, Bound = TimeSpan.FromMinutes(5) },
         ];
-        return all.Select(fault => fault with { Lacks = ssh is null ? "it takes a user for ssh: --ssh" : null });
+        return all.Select(fault => fault with { LongestHold = TimeSpan.FromSeconds(Timer), Lacks = ssh is null ? "it takes a user for ssh: --ssh" : null });
     }
 
     private static Func<Strike, CancellationToken, Task> OnEach(Func<Strike, string, CancellationToken, Task> inject) =>
@@ -50,8 +51,9 @@ internal sealed class SshFaults(SshLogin ssh, TimeProvider time)
     private async Task HangAsync(Strike strike, string machine, string component, CancellationToken cancellationToken)
     {
         var mark = $"{Guid.NewGuid():n}";
+        await ReachAsync(strike, machine, cancellationToken);
         strike.OnUndo(() => RunAsync(strike, machine, NodeScripts.Resume, [mark], CancellationToken.None));
-        await HitAsync(strike, machine, NodeScripts.Hang, [component, mark, Timer], cancellationToken);
+        await HitAsync(strike, machine, NodeScripts.Hang, [component, mark, $"{Timer}"], cancellationToken);
     }
 
     private async Task PartitionAsync(Strike strike, string machine, CancellationToken cancellationToken)
@@ -63,14 +65,20 @@ internal sealed class SshFaults(SshLogin ssh, TimeProvider time)
             throw new FaultMissedException($"there is no other node from which {machine} could be parted");
         }
 
+        await ReachAsync(strike, machine, cancellationToken);
         strike.OnUndo(() => RunAsync(strike, machine, NodeScripts.Heal, [], CancellationToken.None));
-        await RunAsync(strike, machine, NodeScripts.Partition, [Timer, .. others], cancellationToken);
+        await RunAsync(strike, machine, NodeScripts.Partition, [$"{Timer}", .. others], cancellationToken);
     }
 
     // Over when the machine is back: until its node counts as lost, a cluster without it would pass for whole.
     private async Task RebootAsync(Strike strike, string machine, CancellationToken cancellationToken)
     {
-        var (boot, start) = (await RunAsync(strike, machine, NodeScripts.Boot, [], cancellationToken), time.GetTimestamp());
+        if (NetworkInterface.GetAllNetworkInterfaces().SelectMany(i => i.GetIPProperties().UnicastAddresses).Any(a => a.Address.Equals(ClusterFaults.AddressOf(strike, machine))))
+        {
+            throw new FaultMissedException($"this program runs on {machine}, and would end with it");
+        }
+
+        var (boot, start) = (await ReachAsync(strike, machine, cancellationToken), time.GetTimestamp());
         await RunAsync(strike, machine, NodeScripts.Reboot, [], cancellationToken);
         while (time.GetElapsedTime(start) < s_reboot)
         {
@@ -90,6 +98,9 @@ internal sealed class SshFaults(SshLogin ssh, TimeProvider time)
 
         strike.Note($"{machine} has not started anew within {s_reboot.TotalMinutes} minutes");
     }
+
+    // Gives the id of its boot. Where nothing can be done, nothing has to be taken back.
+    private Task<string> ReachAsync(Strike strike, string machine, CancellationToken cancellationToken) => RunAsync(strike, machine, NodeScripts.Boot, [], cancellationToken);
 
     private async Task<string> RunAsync(Strike strike, string machine, string script, string[] arguments, CancellationToken cancellationToken)
     {

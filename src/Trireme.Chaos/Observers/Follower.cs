@@ -19,8 +19,9 @@ internal sealed class Follower<T>(IApiClient client, string? @namespace, ListOpt
 
     private readonly IApiClient _watcher = client.Impatient(TimeSpan.FromSeconds(3));
     private string? _version;
+    private bool _hasWatched;
 
-    /// <summary>Why there has not been a list yet; null once there has.</summary>
+    /// <summary>Why there has not been a list yet, or why all watches have failed; else null.</summary>
     public string? Failure { get; private set; } = "it was not asked";
 
     /// <summary>Takes the first list, if it is to be had now.</summary>
@@ -31,7 +32,8 @@ internal sealed class Follower<T>(IApiClient client, string? @namespace, ListOpt
     {
         while (!stop.IsCancellationRequested)
         {
-            await Attempt.OfAsync(() => StepAsync(stop));
+            var failure = await Attempt.OfAsync(() => StepAsync(stop));
+            Failure = _hasWatched ? null : stop.IsCancellationRequested ? Failure : failure;
             await Task.Delay(TimeSpan.FromSeconds(Failure is null ? 0.2 : 5), time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -57,8 +59,10 @@ internal sealed class Follower<T>(IApiClient client, string? @namespace, ListOpt
                     changed(type, obj);
                 }
 
-                _version = obj.Metadata.ResourceVersion;
+                (_version, _hasWatched) = (obj.Metadata.ResourceVersion, true);
             }
+
+            _hasWatched = true;
         }
         catch (ApiException e) when (e.IsExpired || e.Code == HttpStatusCode.GatewayTimeout)
         {

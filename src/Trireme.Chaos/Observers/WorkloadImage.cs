@@ -8,6 +8,9 @@ namespace Trireme.Chaos.Observers;
 /// <param name="Arguments">For its program; null for the image's own.</param>
 public sealed record WorkloadImage(string Reference, int Port, IReadOnlyList<string>? Arguments = null)
 {
+    /// <summary>Whether it gets an Ingress of the default class, for which a cloud makes a public load balancer and a bill.</summary>
+    public bool HasIngress { get; init; }
+
     /// <summary>The one that every machine of Trireme has.</summary>
-    public static WorkloadImage Ours { get; } = new(TriremeImages.TriremeReference, 8080, ["demo", "--port", "8080"]);
+    public static WorkloadImage Ours { get; } = new(TriremeImages.TriremeReference, 8080, ["demo", "--port", "8080"]) { HasIngress = true };
 }

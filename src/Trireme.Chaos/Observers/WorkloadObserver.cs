@@ -18,7 +18,7 @@ internal sealed class WorkloadObserver(Stage stage, WorkloadImage? image, LabHos
 {
     private readonly IApiClient _client = stage.Client.Impatient(TimeSpan.FromSeconds(3)).Confirmed();
     private readonly List<Look> _looks = [];
-    private readonly WorkloadProbes _probes = new(stage, new Workload(stage.Namespace, image), lab);
+    private readonly WorkloadProbes _probes = new(stage, new Workload(stage.Namespace, image), lab, image?.HasIngress == true);
     private string? _whyNotRun = image is null ? "no image was named, so pods were made and counted but none was started" : null;
     private string? _waiting;
     private int _steps;

@@ -12,7 +12,7 @@ namespace Trireme.Chaos.Observers;
 
 /// <summary>Asks the workload from where this program runs: at node ports, at the Ingress's address, and cluster DNS for its name; in a lab that from each machine.</summary>
 /// <remarks>A way that does not answer while the cluster is whole is closed to us, and is said to be unchecked.</remarks>
-internal sealed class WorkloadProbes(Stage stage, Workload workload, LabHost? lab)
+internal sealed class WorkloadProbes(Stage stage, Workload workload, LabHost? lab, bool withIngress)
 {
     private const int MostMachines = 5;
 
@@ -92,7 +92,7 @@ internal sealed class WorkloadProbes(Stage stage, Workload workload, LabHost? la
 
     private async Task<List<Prober>> IngressWaysAsync(CancellationToken cancellationToken)
     {
-        var ingress = await stage.Client.CreateAsync(workload.Ingress(), cancellationToken);
+        var ingress = withIngress ? await stage.Client.CreateAsync(workload.Ingress(), cancellationToken) : throw new LabException("no Ingress was asked for: --ingress makes one");
         if (!await HappensAsync(async () => AddressOf(ingress = await stage.Client.GetAsync<Ingress>(stage.Namespace, Workload.Web, cancellationToken)) is not null, cancellationToken))
         {
             throw new LabException($"an Ingress of the default class got no address in {Patience} s");

@@ -10,6 +10,9 @@ namespace Trireme.Chaos.Planning;
 /// <param name="For">When no further step is begun; clients work until then in any case. Null ends the run with its last step.</param>
 public sealed record Plan(string Name, int Seed, IReadOnlyList<Step> Steps, TimeSpan Every = default, TimeSpan? For = null)
 {
+    /// <summary>Whether chance has chosen the faults, so that another seed would choose others.</summary>
+    public bool IsDrawn { get; init; }
+
     /// <summary>Also those that are taken in the midst of others.</summary>
     public IEnumerable<Step> AllSteps => Within(Steps);
 
@@ -21,8 +24,8 @@ public sealed record Plan(string Name, int Seed, IReadOnlyList<Step> Steps, Time
 /// <param name="Seed">Of the choice among machines, and of the fault's own choices.</param>
 public sealed record Step(Fault Fault, int Seed)
 {
-    /// <summary>Longer than any fail-over, so that it is not the undoing that ends a gap.</summary>
-    public static TimeSpan UsualHold { get; } = TimeSpan.FromSeconds(10);
+    /// <summary>Longer than any gap may be, so that it is not the undoing that ends one.</summary>
+    public static TimeSpan UsualHold { get; } = TimeSpan.FromSeconds(15);
 
     /// <summary>Who is hit first.</summary>
     public Aim Aim { get; init; } = Fault.Aim;

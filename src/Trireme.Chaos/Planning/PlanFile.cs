@@ -84,6 +84,11 @@ public static class PlanFile
             _ when step.Spread > fault.Widest => $"has the spread {Word(fault.Widest)} at most",
             _ when fault.IsBoundToAim && step.Aim != fault.Aim => $"has the aim {Word(fault.Aim)} only",
             _ when !fault.Lasts && (entry.ContainsKey("hold") || step.Meanwhile.Count > 0) => "is over at once, and has neither hold nor meanwhile",
+            _ when step.Hold > fault.LongestHold => $"ends by itself after {Seconds(fault.LongestHold.Value)}",
+            _ when fault.Machines is { } only && step.Machines.Except(only).Any() => $"can only hit {string.Join(", ", only)} from here",
+
+            // Faults of one kind are taken back together.
+            _ when !fault.IsWork && step.Meanwhile.FirstOrDefault(other => other.Fault.Lasts) is { } lasting => $"cannot have {lasting.Fault.Name} in its midst, only what is over at once",
             _ => null,
         };
         return mistake is null ? step : throw new FormatException($"{fault.Name} {mistake}");

@@ -8,7 +8,8 @@ namespace Trireme.Chaos.Planning;
 /// <summary>Makes a plan of a word, a seed and a length.</summary>
 /// <param name="faults">Those that there are for the cluster.</param>
 /// <param name="basic">Names of those that a first look tries, where they can be done.</param>
-public sealed class Planner(IReadOnlyList<Fault> faults, IReadOnlyList<string> basic)
+/// <param name="isLab">Elsewhere chance never hits more than one machine at a time; only a file does.</param>
+public sealed class Planner(IReadOnlyList<Fault> faults, IReadOnlyList<string> basic, bool isLab)
 {
     /// <summary>The plans that have a name.</summary>
     public const string Basic = "basic", All = "all", Random = "random", Soak = "soak";
@@ -47,12 +48,12 @@ public sealed class Planner(IReadOnlyList<Fault> faults, IReadOnlyList<string> b
         };
         var (steps, count) = what switch
         {
-            Random => (Drawn(chosen, number, dice).Select(f => Varied(f, dice, chosen)), StepsOfASeed),
+            Random => (Drawn(chosen, number, dice).Select(f => isLab ? Varied(f, dice, chosen) : Plain(f, dice)), StepsOfASeed),
             Soak => (Drawn(chosen, number, dice).Select(f => Plain(f, dice)), 0),
             All => (Drawn(chosen, number, dice).Select(f => Plain(f, dice)), chosen.Count),
             _ => (Repeated(chosen).Select(f => Plain(f, dice)), chosen.Count),
         };
-        return new Plan(what, number, [.. steps.Take(length is { } span ? CountFor(span, every) : count)], every, length);
+        return new Plan(what, number, [.. steps.Take(length is { } span ? CountFor(span, every) : count)], every, length) { IsDrawn = what is Random or Soak or All };
     }
 
     private static int CountFor(TimeSpan length, TimeSpan every) => (int)Math.Ceiling(length / (every > s_shortestStep ? every : s_shortestStep));
@@ -86,7 +87,7 @@ public sealed class Planner(IReadOnlyList<Fault> faults, IReadOnlyList<string> b
             Aim = fault.Aim is Aim.StoreLeader or Aim.VirtualAddress && !fault.IsBoundToAim && dice.Next(3) == 0 ? s_servers[dice.Next(s_servers.Length)] : fault.Aim,
 
             // Some end in the midst of the fail-over that they have caused, some long after it.
-            Hold = fault.Lasts ? TimeSpan.FromSeconds(dice.Next(2, 21)) : TimeSpan.Zero,
+            Hold = fault.Lasts ? TimeSpan.FromSeconds(Math.Min(dice.Next(2, 21), fault.LongestHold?.TotalSeconds ?? double.MaxValue)) : TimeSpan.Zero,
             Meanwhile = fault.Lasts && kills.Count > 0 && dice.Next(fault.IsWork ? 1 : 5) == 0 ? [Plain(kills[dice.Next(kills.Count)], dice)] : [],
         };
     }

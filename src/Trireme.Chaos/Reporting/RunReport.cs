@@ -49,7 +49,7 @@ public sealed record RunReport(RunFacts Run, IReadOnlyList<FaultOutcome> Faults,
         [var one] => $"the invariant {one} is broken",
         [_, ..] broken => $"the invariants {string.Join(", ", broken)} are broken",
         _ when Run.BrokenOff is { } why => $"the run is not complete: {why}",
-        _ when Faults.Count > 0 && Faults.All(f => f.Missed is not null) => "no fault came about",
+        _ when Faults.All(f => f.Missed is not null) => "no fault came about",
         _ => null,
     };
 

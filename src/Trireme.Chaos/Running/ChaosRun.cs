@@ -1,8 +1,10 @@
 using Trireme.Api.Documents;
+using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Chaos.Evidence;
 using Trireme.Chaos.Planning;
 using Trireme.Chaos.Reporting;
+using Trireme.Client;
 using Trireme.Cluster;
 using Trireme.Cluster.Reporting;
 using Trireme.Primitives;
@@ -16,6 +18,9 @@ namespace Trireme.Chaos.Running;
 /// <param name="say">Takes lines of progress.</param>
 public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserver>> observersOf, TimeProvider time, Action<string> say)
 {
+    private const string PlanName = "plan.yaml";
+    private const string Prefix = "trireme-chaos-";
+
     // Of the cluster at peace, to compare with.
     private static readonly TimeSpan s_calm = TimeSpan.FromSeconds(2);
 
@@ -23,7 +28,18 @@ public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserve
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(15);
 
     /// <summary>A name for a run's namespace that no other run has.</summary>
-    public static string NewNamespace() => "trireme-chaos-" + Random.Shared.GetHexString(6, lowercase: true);
+    public static string NewNamespace() => Prefix + Random.Shared.GetHexString(6, lowercase: true);
+
+    /// <summary>Makes sure that no other run has a namespace: two could together take what each of them leaves.</summary>
+    /// <exception cref="PhaseException">One has.</exception>
+    public static async Task EnsureAloneAsync(IApiClient client, CancellationToken cancellationToken)
+    {
+        var namespaces = (await client.ListAsync<Namespace>(null, null, cancellationToken)).Items.Select(n => n.Metadata);
+        if (namespaces.FirstOrDefault(n => n.DeletionTimestamp is null && n.Name!.StartsWith(Prefix, StringComparison.Ordinal)) is { } other)
+        {
+            throw new PhaseException($"Another run seems to be at work in this cluster. If it was killed: kubectl delete namespace {other.Name} --wait=false");
+        }
+    }
 
     /// <summary>Runs a plan, and leaves its report and histories in a folder.</summary>
     /// <param name="plan">What is done.</param>
@@ -34,14 +50,21 @@ public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserve
     public async Task<RunReport> RunAsync(Plan plan, string @namespace, string folder, CancellationToken stop)
     {
         var clock = new RunClock(time);
-        await subject.Client.ListAsync<Node>(null, new() { Limit = 1 }, stop); // status takes a refusal for a cluster without nodes
-        var start = await subject.StatusAsync(stop);
+        if (File.Exists(Path.Combine(Directory.CreateDirectory(folder).FullName, PlanName)))
+        {
+            throw new PhaseException($"{folder} has a {PlanName} already, and what is there might be taken for this run's: give --report another folder");
+        }
+
+        // A refusal would later look like a cluster that does not recover.
+        await subject.Client.ListAsync<Node>(null, new() { Limit = 1 }, stop);
+        await subject.Client.ListAsync<Lease>(Wholeness.NodeLeases, new() { Limit = 1 }, stop);
+        var (start, parts) = (await subject.StatusAsync(stop), await subject.PartsAsync(stop));
         if (plan.AllSteps.SelectMany(s => s.Machines).Except(Victims.MachinesOf(start)).FirstOrDefault() is { } unknown)
         {
             throw new PhaseException($"The plan names the machine {unknown}, and the cluster has {string.Join(", ", Victims.MachinesOf(start))}");
         }
 
-        var wholeness = new Wholeness(subject, start, clock);
+        var wholeness = new Wholeness(subject, start, parts, clock);
         start = await WholeAsync(s_patience);
         if (plan.AllSteps.Select(s => s.Fault.PrepareAsync).OfType<Func<CancellationToken, Task>>().Distinct().ToList() is [_, ..] preparations)
         {
@@ -54,8 +77,7 @@ public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserve
             start = await WholeAsync(s_patience * 8, [.. Victims.MachinesOf(start)]);
         }
 
-        Directory.CreateDirectory(folder);
-        await File.WriteAllTextAsync(Path.Combine(folder, "plan.yaml"), YamlDocuments.ToYaml(PlanFile.Write(plan)), stop);
+        await File.WriteAllTextAsync(Path.Combine(folder, PlanName), YamlDocuments.ToYaml(PlanFile.Write(plan)), stop);
         await subject.Client.CreateAsync(new Namespace { Metadata = new() { Name = @namespace } }, stop);
         IReadOnlyList<IObserver> observers = [];
         try
@@ -63,8 +85,8 @@ public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserve
             observers = observersOf(new Stage(subject.Entrances, subject.Client, @namespace, clock, plan.Seed, folder));
             say($"Plan {plan.Name} with seed {plan.Seed}: clients get ready in the namespace {@namespace}");
             await Task.WhenAll(observers.Select(o => o.PrepareAsync(stop)));
-            var striker = new Striker(subject, new Wholeness(subject, start, clock), clock, say);
-            var span = await ObservedAsync(observers, () => striker.RunAsync(plan, start, stop), clock);
+            var striker = new Striker(subject, new Wholeness(subject, start, [.. parts.Union(await subject.PartsAsync(stop))], clock), clock, say);
+            var span = await ObservedAsync(observers, either => striker.RunAsync(plan, start, either), clock, stop);
             say("Checking what clients saw");
             var findings = await Task.WhenAll(observers.Select(o => o.ConcludeAsync(striker.Episodes, CancellationToken.None)));
             var report = RunReport.Of(
@@ -101,22 +123,37 @@ public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserve
         }
     }
 
-    private async Task<(double From, double To)> ObservedAsync(IReadOnlyList<IObserver> observers, Func<Task> strike, RunClock clock)
+    private async Task<(double From, double To)> ObservedAsync(IReadOnlyList<IObserver> observers, Func<CancellationToken, Task> strike, RunClock clock, CancellationToken stop)
     {
         using var end = new CancellationTokenSource();
         var from = clock.Now;
-        var running = Task.WhenAll(observers.Select(o => Task.Run(() => o.RunAsync(end.Token))));
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var running = Task.WhenAll(observers.Select(o => Task.Run(() => ObserveAsync(o), CancellationToken.None)));
         try
         {
-            await Task.Delay(s_calm, time);
-            await strike();
-            await Task.Delay(s_calm, time);
+            await Task.Delay(s_calm, time, CancellationToken.None);
+            await strike(either.Token);
+            await Task.Delay(s_calm, time, CancellationToken.None);
             return (from, clock.Now);
         }
         finally
         {
             await end.CancelAsync();
             await running;
+        }
+
+        // Nothing is broken that nobody watches.
+        async Task ObserveAsync(IObserver observer)
+        {
+            try
+            {
+                await observer.RunAsync(end.Token);
+            }
+            catch
+            {
+                await either.CancelAsync();
+                throw;
+            }
         }
     }
 }

@@ -9,11 +9,13 @@ namespace Trireme.Chaos.Running;
 /// <summary>Takes the steps of a plan, each into a cluster that is whole, and stops at the first from which it does not recover.</summary>
 internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clock, Action<string> say)
 {
+    private static readonly TimeSpan s_relapse = TimeSpan.FromSeconds(90);
+
     private readonly List<Episode> _episodes = [];
     private readonly List<MissedFault> _missed = [];
     private readonly List<Violation> _violations = [];
 
-    // What was not taken back leaves the cluster broken through no fault of its own.
+    // Why no further fault may come, although the cluster has recovered from each.
     private string? _stuck;
 
     /// <summary>What has happened, in the order of its beginning.</summary>
@@ -22,11 +24,13 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
     /// <summary>What did not come about.</summary>
     public IReadOnlyList<MissedFault> Missed => _missed;
 
-    /// <summary>Why the run ended before its time, if it was not for the cluster's failure.</summary>
+    /// <summary>Why the run ended before its time, if it was not for a recovery that failed.</summary>
     public string? BrokenOff { get; private set; }
 
     /// <summary>Whether the cluster came back each time.</summary>
-    public Invariant Recovery => new("recovers-in-time", "After each fault the cluster is whole again within the bound that is stated for it.", _episodes.Count(e => e.Whole is not null), _violations);
+    public Invariant Recovery => new(
+        "recovers-in-time", "After each fault the cluster is whole again within the bound that is stated for it.",
+        _episodes.Count(e => e.Whole is not null && !_missed.Exists(m => m.Began == e.Began)), _violations);
 
     /// <summary>Returns when the plan is through, or is told to stop; what is in force then has been taken back.</summary>
     public async Task RunAsync(Plan plan, ClusterStatus status, CancellationToken stop)
@@ -37,13 +41,19 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
         {
             foreach (var (index, step) in plan.Steps.Index().TakeWhile(_ => _violations.Count == 0 && _stuck is null && Math.Max(due, clock.Now) < end))
             {
+                var began = Math.Max(due, clock.Now);
                 if (due > clock.Now)
                 {
                     await UntilAsync(due, stop);
-                    status = await subject.StatusAsync(stop) is var fresh && !wholeness.Lacking(fresh).Any() ? fresh : status;
+                    (var since, status, var lacking) = await wholeness.AwaitAsync([], s_relapse, stop);
+                    if (since is null)
+                    {
+                        _stuck = $"between two faults the cluster has ceased to be whole: {lacking}";
+                        break;
+                    }
                 }
 
-                due = clock.Now + plan.Every.TotalSeconds;
+                due = began + plan.Every.TotalSeconds;
                 status = await TakeAsync(step, status, plan.For is null ? $"[{index + 1}/{plan.Steps.Count}]" : $"[{TimeSpan.FromSeconds(Math.Max(end - clock.Now, 0)):hh\\:mm\\:ss} left]", stop);
             }
 
@@ -118,6 +128,11 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
         }
         finally
         {
+            if (stop.IsCancellationRequested)
+            {
+                say($"  {step.Fault.Name} is taken back, which may take minutes; another signal leaves it in force");
+            }
+
             await UndoAsync(step.Fault, strike);
             if (machines.Count > 0)
             {

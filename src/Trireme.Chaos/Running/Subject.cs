@@ -14,6 +14,6 @@ public sealed record Subject(string Name, IReadOnlyList<Entrance> Entrances, IAp
     /// <summary>Finds the machine that answers at the virtual address; null when that cannot be known.</summary>
     public Func<CancellationToken, Task<string?>> HolderAsync { get; init; } = _ => Task.FromResult<string?>(null);
 
-    /// <summary>Names the processes that run, each with its machine, where that can be seen from outside.</summary>
-    public Func<IEnumerable<string>> Processes { get; init; } = () => [];
+    /// <summary>Names what is well and of which the status says nothing, such as <c>proxy on server-1</c>; what cannot be asked is left out.</summary>
+    public Func<CancellationToken, Task<IReadOnlyList<string>>> PartsAsync { get; init; } = _ => Task.FromResult<IReadOnlyList<string>>([]);
 }

@@ -1,19 +1,24 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Chaos.Evidence;
+using Trireme.Chaos.Faults;
+using Trireme.Chaos.Observers;
 using Trireme.Client;
 using Trireme.Client.Configuration;
 using Trireme.Cluster;
 using Trireme.Cluster.Reporting;
 using Trireme.Lab;
-using Trireme.Primitives;
 
 namespace Trireme.Chaos.Running;
 
 /// <summary>Finds the ways into a cluster, and how its health is seen.</summary>
 public static class Subjects
 {
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3);
+
     /// <summary>A lab, from its host.</summary>
     public static Subject Of(LabHost lab, ApiClientOptions options, IApiClient client, TimeProvider time)
     {
@@ -22,7 +27,8 @@ public static class Subjects
         return new Subject($"lab {lab.Spec.Name}", [new("virtual address", options with { Servers = [options.Servers[0]] }, null), .. straight], client, StatusAsync)
         {
             HolderAsync = HolderAsync,
-            Processes = () => lab.Spec.Machines.SelectMany(m => lab.Machine(m.Name).Components().Where(c => c.State == "running").Select(c => $"{c.Name} on {m.Name}")),
+            PartsAsync = _ => Task.FromResult<IReadOnlyList<string>>(
+                [.. lab.Spec.Machines.SelectMany(m => lab.Machine(m.Name).Components().Where(c => c.State == "running").Select(c => $"{c.Name} on {m.Name}"))]),
         };
 
         // Any server's files may be what a fault has just taken.
@@ -58,23 +64,40 @@ public static class Subjects
 
         // Credentials go to an address that the cluster names only where a certificate proves whose it is.
         var addresses = options.InsecureSkipTlsVerify || given.Scheme != Uri.UriSchemeHttps ? [] : status.ApiServers.Select(s => IPEndPoint.Parse(s.Address)).Where(a => a.ToString() != given.Authority);
-        var straight = await Task.WhenAll(addresses.Select(async address =>
+        var named = addresses.Select(address => (Machine: MachineAt(address.Address.ToString()) ?? address.ToString(), Url: new UriBuilder(Uri.UriSchemeHttps, $"{address.Address}", address.Port).Uri));
+        Entrance[] entrances =
+        [
+            new(given.Authority, options with { Servers = [given] }, MachineAt(given.IdnHost)),
+            .. await ReadyAsync(named.Select(n => new Entrance(n.Machine, options with { Servers = [n.Url] }, n.Machine)), time, cancellationToken),
+        ];
+        return new Subject(name, entrances, client, reader.ReadAsync)
         {
-            var machine = MachineAt(address.Address.ToString());
-            var alone = options with { Servers = [new UriBuilder(Uri.UriSchemeHttps, address.Address.ToString(), address.Port).Uri] };
-            using var probe = ApiClient.Create(alone with { RequestTimeout = TimeSpan.FromSeconds(3) }, NullLoggerFactory.Instance, time, ProductVersion.UserAgent("chaos"));
-            try
-            {
-                using var answer = await probe.SendAsync(HttpMethod.Get, "/api", null, null, cancellationToken);
-                return answer.IsSuccessStatusCode ? new Entrance(machine ?? address.ToString(), alone, machine ?? address.ToString()) : null;
-            }
-            catch (Exception e) when (ExpectedFailure.Is(e))
-            {
-                return null;
-            }
-        }));
-        return new Subject(name, [new(given.Authority, options with { Servers = [given] }, MachineAt(given.IdnHost)), .. straight.OfType<Entrance>()], client, reader.ReadAsync);
+            // Nobody else tells of a store member or API server that waits for its restart.
+            PartsAsync = async stop => [.. (await ReadyAsync(entrances, time, stop)).Select(e => $"the API server at {e.Name}"), .. await VitalPodsAsync(client, stop)],
+        };
 
         string? MachineAt(string address) => status.Nodes.FirstOrDefault(n => n.Address == address)?.Name;
+    }
+
+    private static async Task<IEnumerable<Entrance>> ReadyAsync(IEnumerable<Entrance> entrances, TimeProvider time, CancellationToken cancellationToken) =>
+        (await Task.WhenAll(entrances.Select(async entrance =>
+        {
+            using var probe = ApiClient.Create(entrance.Options with { RequestTimeout = s_patience }, NullLoggerFactory.Instance, time, ProductVersion.UserAgent("chaos"));
+            var ready = false;
+            await Attempt.OfAsync(async () =>
+            {
+                using var answer = await probe.SendAsync(HttpMethod.Get, "/readyz", null, null, cancellationToken);
+                ready = answer.IsSuccessStatusCode;
+            });
+            return ready ? entrance : null;
+        }))).OfType<Entrance>();
+
+    // By number, for a replica of DNS comes back under another name.
+    private static async Task<IEnumerable<string>> VitalPodsAsync(IApiClient client, CancellationToken cancellationToken)
+    {
+        List<Pod> pods = [];
+        await Attempt.OfAsync(async () => pods.AddRange((await client.Impatient(s_patience).ListAsync<Pod>("kube-system", null, cancellationToken)).Items));
+        return pods.Where(p => p.IsActive() && p.IsReady()).Select(ClusterFaults.VitalRoleOf).OfType<string>().CountBy(role => role)
+            .SelectMany(role => Enumerable.Range(1, role.Value).Select(number => $"ready pod {number} of {role.Key}"));
     }
 }

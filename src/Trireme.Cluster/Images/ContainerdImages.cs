@@ -33,15 +33,22 @@ internal sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationT
             return output.Trim();
         }
 
-        // containerd syncs its note that an image is there, and not the files: after a power cut they would be empty, and no pod would ever start.
-        flush?.Invoke();
         foreach (var reference in s_references)
         {
             // One that the archive does not have is none of ours, and an old ctr may know no labels: an image that is not pinned works all the same.
             _ = await run(["images", "label", reference, Pinned], cancellationToken);
         }
 
-        return null;
+        // containerd syncs its note that an image is there, and not the files: after a power cut they would be empty, and no pod would ever start.
+        try
+        {
+            flush?.Invoke();
+            return null;
+        }
+        catch (IOException e)
+        {
+            return e.Message;
+        }
     }
 
     /// <summary>Imports the archive when one of its images is missing, as after somebody has tidied up. Null when all are there, else what ctr said.</summary>

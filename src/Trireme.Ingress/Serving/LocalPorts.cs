@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 
 namespace Trireme.Ingress.Serving;
 
@@ -9,9 +10,7 @@ namespace Trireme.Ingress.Serving;
 /// <remarks>Noted in a file, not read from the EndpointSlices: who may change those in his namespace could claim another's port, and get his requests.</remarks>
 internal sealed class LocalPorts
 {
-    // Above those that Linux gives to outgoing connections, and apart from node ports.
-    private const int First = 61000;
-    private const int Count = 4000;
+    private const int First = Ports.FirstOfIngress, Count = Ports.CountOfIngress;
 
     private readonly string? _file;
     private readonly ILogger _logger;

@@ -278,12 +278,13 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
 
     /// <summary>Brings the images of an archive into the machine's containerd.</summary>
     /// <exception cref="LabException">The machine is off or not set up, or the archive holds no images.</exception>
-    public Task LoadImagesAsync(FileInfo archive, CancellationToken cancellationToken)
+    public async Task LoadImagesAsync(FileInfo archive, CancellationToken cancellationToken)
     {
         var directory = new MachineDirectory(DataDirectory);
         var config = MachineConfig.TryLoad(directory) ?? throw new LabException($"machine {machine.Name} is not set up: 'trireme up' does that");
         var ctr = new EngineChoice(config.Engines, EngineFolder.Of(config)).Find("ctr") ?? "ctr";
-        return RunAsync([ctr, "--address", directory.ContainerdSocket, "--namespace", "k8s.io", "images", "import", archive.FullName], cancellationToken);
+        await RunAsync([ctr, "--address", directory.ContainerdSocket, "--namespace", "k8s.io", "images", "import", archive.FullName], cancellationToken);
+        await RunAsync(["sync", "--file-system", DataDirectory], cancellationToken); // containerd does not
     }
 
     // Its control group too: by that the lab finds, halts and ends what the program starts.

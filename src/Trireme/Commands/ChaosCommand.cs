@@ -1,4 +1,6 @@
 using System.CommandLine;
+using System.Net;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
@@ -35,13 +37,14 @@ internal static class ChaosCommand
     private static readonly Option<string?> s_ssh = new("--ssh") { Description = "Not for labs: who is root on the nodes, or may sudo", HelpName = "USER" };
     private static readonly Option<string?> s_image = new("--image") { Description = "Of the workload on a cluster that is not Trireme: it answers GET / with 200", HelpName = "IMAGE" };
     private static readonly Option<ushort> s_port = new("--port") { Description = "On which that image listens", DefaultValueFactory = _ => 80, HelpName = "PORT" };
+    private static readonly Option<bool> s_ingress = new("--ingress") { Description = "Give it an Ingress of the default class; in a cloud that is public, and costs money" };
 
     public static Command Create() => new("chaos", "Break a cluster while clients use it, and check what they see: docs/chaos.md") { Faults(), Plan(), Run(), Verify() };
 
     private static Command Faults()
     {
         var output = ScriptOutput.Flag();
-        return s_target.AddTo(new Command("faults", "List what can be done to a cluster") { s_ssh, s_image, s_port, output }).Runs(async (parsed, cancellationToken) =>
+        return s_target.AddTo(new Command("faults", "List what can be done to a cluster") { s_ssh, s_image, s_port, s_ingress, output }).Runs(async (parsed, cancellationToken) =>
         {
             using var arena = await Arena.OpenAsync(parsed, cancellationToken);
             var entries = arena.Faults.Select(f => new ApiObject { { "name", f.Name }, { "description", f.Description }, { "widest", PlanFile.Word(f.Widest) }, { "lacks", f.Lacks } });
@@ -53,7 +56,7 @@ internal static class ChaosCommand
     private static Command Plan()
     {
         var output = ScriptOutput.Flag();
-        var command = new Command("plan", "Show what a run would do; nothing is done") { s_plan, s_seed, s_length, s_ssh, s_image, s_port, output };
+        var command = new Command("plan", "Show what a run would do; nothing is done") { s_plan, s_seed, s_length, s_ssh, s_image, s_port, s_ingress, output };
         return s_target.AddTo(command).Runs(async (parsed, cancellationToken) =>
         {
             using var arena = await Arena.OpenAsync(parsed, cancellationToken);
@@ -68,22 +71,29 @@ internal static class ChaosCommand
         var output = ScriptOutput.Flag("junit");
         var consent = new Option<string?>("--i-know-what-i-break") { Description = "The name of this server, or of the kubeconfig's context; not needed for a lab", HelpName = "NAME" };
         var folder = new Option<string?>("--report") { Description = "Folder for the page, the plan and the history; else one is made here", HelpName = "DIR" };
-        var command = new Command("run", "Do it; ends with 1 if an invariant is broken") { s_plan, s_seed, s_length, s_ssh, s_image, s_port, consent, folder, output };
+        var command = new Command("run", "Do it; ends with 1 if an invariant is broken") { s_plan, s_seed, s_length, s_ssh, s_image, s_port, s_ingress, consent, folder, output };
         return s_target.AddTo(command).Runs(async (parsed, cancellationToken) =>
         {
             using var arena = await Arena.OpenAsync(parsed, cancellationToken);
             var plan = PlanOf(parsed, arena);
-            if (arena.Target.Lab is null && parsed.GetValue(consent) != arena.Name)
-            {
-                throw new UsageException($"This breaks a cluster that is no lab, at {arena.Options.Servers[0].Authority}: 'trireme chaos plan' shows how, and --i-know-what-i-break {arena.Name} allows it");
-            }
+            var kept = parsed.GetValue(folder) is "" ? throw new UsageException("--report needs the name of a folder")
+                : Path.GetFullPath(parsed.GetValue(folder) ?? $"trireme-chaos-{TimeProvider.System.GetUtcNow():yyyyMMdd-HHmmss}");
+            using var guard = await ClaimAsync(arena, plan.IsDrawn && parsed.GetValue(s_seed) is null, parsed.GetValue(consent), cancellationToken);
 
-            var kept = Path.GetFullPath(parsed.GetValue(folder) ?? $"trireme-chaos-{TimeProvider.System.GetUtcNow():yyyyMMdd-HHmmss}");
+            // A connection that breaks must not leave a fault in force.
+            using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
+            {
+                signal.Cancel = true;
+                Console.SetOut(TextWriter.Null);
+                Console.SetError(TextWriter.Null);
+                _ = stop.CancelAsync();
+            });
             var subject = arena.Lab is { } lab
                 ? Subjects.Of(lab, arena.Options, arena.Client, TimeProvider.System)
                 : await Subjects.OfAsync(arena.Name, arena.Target.Lab is null ? arena.Target.Directory : null, arena.Options, arena.Client, TimeProvider.System, cancellationToken);
-            var run = new ChaosRun(subject, stage => [new ApiTraffic(stage), .. ClusterObservers.Of(stage, arena.Image, arena.Lab)], TimeProvider.System, Console.Error.WriteLine);
-            var report = await run.RunAsync(plan, arena.Namespace, kept, cancellationToken);
+            var run = new ChaosRun(subject, stage => [new ApiTraffic(stage), .. ClusterObservers.Of(stage, arena.Image, arena.Lab)], TimeProvider.System, line => Console.Error.WriteLine(line));
+            var report = await run.RunAsync(plan, arena.Namespace, kept, stop.Token);
             Write(parsed.GetRequiredValue(output), () => ChaosText.Write(report), () => parsed.GetValue(output) == "junit" ? ReportFiles.JUnit(report) : ReportFiles.Json(report));
             Console.Error.WriteLine($"The report is {Path.Combine(kept, ReportFiles.Page)}");
             cancellationToken.ThrowIfCancellationRequested();
@@ -102,11 +112,28 @@ internal static class ChaosCommand
         });
     }
 
+    // A lab is locked, and any other cluster has to be named.
+    private static async Task<IDisposable?> ClaimAsync(Arena arena, bool isUnforeseen, string? consent, CancellationToken cancellationToken)
+    {
+        if (arena.Target.Lab is { } lab)
+        {
+            return await lab.Store.LockLabAsync(lab.Spec.Name, cancellationToken);
+        }
+
+        if (consent != arena.Name)
+        {
+            throw new UsageException($"This breaks a cluster that is no lab, at {arena.Options.Servers[0].Authority}: 'trireme chaos plan' shows how, and --i-know-what-i-break {arena.Name} allows it");
+        }
+
+        await (isUnforeseen ? throw new UsageException("Outside a lab this plan needs --seed, so that it is the one that 'trireme chaos plan' has shown") : ChaosRun.EnsureAloneAsync(arena.Client, cancellationToken));
+        return null;
+    }
+
     private static Plan PlanOf(ParseResult parsed, Arena arena)
     {
         var length = parsed.GetValue(s_length) is not { } text ? null
             : PlanFile.DurationOf(text) is { Ticks: > 0 } span ? (TimeSpan?)span : throw new UsageException($"--for {text}: give a duration such as 10m, of a week at most");
-        return new Planner(arena.Faults, FaultTable.Basic).Make(parsed.GetValue(s_plan), parsed.GetValue(s_seed), length, Random.Shared.Next(1_000_000));
+        return new Planner(arena.Faults, FaultTable.Basic, arena.Lab is not null).Make(parsed.GetValue(s_plan), parsed.GetValue(s_seed), length, Random.Shared.Next(1_000_000));
     }
 
     private static void Write(string format, Action forPeople, Func<string> forScripts)
@@ -131,7 +158,7 @@ internal static class ChaosCommand
             var ssh = parsed.GetValue(s_ssh) is not { } user ? null : target.Lab is null ? new SshLogin(user) : throw new UsageException("--ssh is for real machines: a lab needs none");
             Name = target.Lab?.Spec.Name ?? server?.Config.Name ?? target.Context ?? (target.KubeconfigPath is { } path ? Kubeconfig.Load(path).CurrentContext : null) ?? "in-cluster";
             Image = parsed.GetValue(s_image) is { } image
-                ? image == WorkloadImage.Ours.Reference ? WorkloadImage.Ours : new(image, parsed.GetValue(s_port))
+                ? image == WorkloadImage.Ours.Reference ? WorkloadImage.Ours : new(image, parsed.GetValue(s_port)) { HasIngress = parsed.GetValue(s_ingress) }
                 : Lab is not null || server is not null ? WorkloadImage.Ours : null;
             Client = ApiClient.Create(options, NullLoggerFactory.Instance, TimeProvider.System, ProductVersion.UserAgent("chaos"));
             Faults = Lab is null ? FaultTable.Of(server, ssh, Image?.Reference, Client, Namespace, TimeProvider.System) : FaultTable.Of(Lab, Client, Namespace, TimeProvider.System);
@@ -158,7 +185,16 @@ internal static class ChaosCommand
         public static async Task<Arena> OpenAsync(ParseResult parsed, CancellationToken cancellationToken)
         {
             var target = s_target.Locate(parsed);
-            return new Arena(target, await target.SignInAsync(cancellationToken), parsed);
+            if (target is { Lab: null, Directory: { } directory } && target.KubeconfigPath != directory.AdminKubeconfig)
+            {
+                throw new UsageException("--data-dir and --kubeconfig may mean two clusters: give one of them");
+            }
+
+            // Tools write other clusters into whatever file $KUBECONFIG names.
+            var options = await target.SignInAsync(cancellationToken);
+            return new Arena(target.Lab is { } lab && !options.Servers.All(server => IsOf(lab.Spec, server)) ? new(target.KubeconfigPath, null) : target, options, parsed);
+
+            static bool IsOf(LabSpec lab, Uri server) => lab.Simulated ? server.IsLoopback : IPAddress.TryParse(server.IdnHost, out var address) && IPNetwork.Parse(lab.Addresses.MachineRange).Contains(address);
         }
 
         public void Dispose() => Client.Dispose();

@@ -19,6 +19,7 @@ public sealed class ClusterFaultsTests : IAsyncDisposable
         Seed("run", "elsewhere", "b");
         Seed("default", "somebodys", "a");
         Seed("kube-system", "dns", "a", "kube-dns");
+        Seed("kube-system", "second-dns", "b", "kube-dns");
         Seed("kube-system", "other", "a");
     }
 
@@ -33,12 +34,15 @@ public sealed class ClusterFaultsTests : IAsyncDisposable
         Assert.Equal([pod], _api.PeekAll<Pod>().Where(p => !p.IsActive()).Select(p => p.Metadata.Name));
     }
 
-    [Fact]
-    public async Task A_machine_without_a_pod_is_missed()
+    [Theory]
+    [InlineData("pod-deleted", "run", "here")]
+    [InlineData("node-drained", "run", "here")]
+    [InlineData("system-pod-deleted", "kube-system", "second-dns")]
+    public async Task A_machine_without_a_pod_that_may_go_is_missed(string fault, string @namespace, string absent)
     {
-        _api.Remove<Pod>("run", "here");
+        _api.Remove<Pod>(@namespace, absent);
 
-        await Assert.ThrowsAsync<FaultMissedException>(() => InjectAsync("pod-deleted"));
+        await Assert.ThrowsAsync<FaultMissedException>(() => InjectAsync(fault));
     }
 
     [Theory]
@@ -48,7 +52,7 @@ public sealed class ClusterFaultsTests : IAsyncDisposable
     {
         _api.Seed(new Node { Metadata = new() { Name = "a" }, Spec = new() { Unschedulable = cordoned } });
 
-        await InjectAsync("node-cordoned");
+        Assert.Equal(cordoned, await Record.ExceptionAsync(() => InjectAsync("node-cordoned")) is FaultMissedException);
         Assert.True(_api.Peek<Node>(null, "a")!.Spec!.Unschedulable);
         await _strike.UndoAsync();
 
@@ -89,6 +93,6 @@ public sealed class ClusterFaultsTests : IAsyncDisposable
             Namespace = @namespace, Name = name, Labels = new() { ["k8s-app"] = app }, OwnerReferences = [new() { ApiVersion = "apps/v1", Kind = "ReplicaSet", Name = "set", Uid = "1" }],
         },
         Spec = new() { NodeName = node, Containers = [new() { Name = "c", Image = "i" }] },
-        Status = new() { Phase = "Running" },
+        Status = new() { Phase = "Running", Conditions = [new() { Type = "Ready", Status = "True" }] },
     });
 }

@@ -98,7 +98,7 @@ public sealed class SourceRangesTests : IDisposable
     public void No_slice_closes_a_port_of_the_cluster_or_one_that_only_a_pod_has()
     {
         var (machine, pod) = (IPAddress.Parse("10.9.0.1"), IPAddress.Parse("10.201.1.2"));
-        ServiceBackend[] backends = [new(machine, Ports.ApiServer), new(machine, Door), new(pod, 8080)];
+        ServiceBackend[] backends = [new(machine, Ports.ApiServer), new(machine, 443), new(machine, Door), new(pod, 8080)];
         var rule = new ServicePortRule { Name = "a/b/80", Protocol = ServiceProtocol.Tcp, Port = 80, ClusterAddress = IPAddress.Any, Backends = backends, ExternalBackends = backends };
 
         Assert.Equal([Door], BackDoors.Of([rule with { GuardsEveryWay = true }], new HashSet<IPAddress> { machine })!.Ports);
