@@ -13,7 +13,7 @@ public sealed class ServerFaultsTests : IDisposable
     private readonly TempDirectory _folder = new();
     private readonly Socket _listener = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
     private readonly ConcurrentQueue<string> _requests = [];
-    private readonly Dictionary<string, Faults.Fault> _faults;
+    private readonly Dictionary<string, Fault> _faults;
 
     public ServerFaultsTests()
     {

@@ -19,6 +19,18 @@ public sealed class LabStoreTests : IDisposable
     }
 
     [Fact]
+    public async Task A_lab_waits_while_another_gets_its_number()
+    {
+        var other = new FileStream(Path.Combine(_folder, ".lock"), FileMode.Create, FileAccess.Write, FileShare.None);
+
+        var creating = Store().CreateAsync(Plan("one"), TestContext.Current.CancellationToken);
+        Assert.Empty(Store().Names());
+        other.Close();
+
+        Assert.Equal(1, (await creating).Index);
+    }
+
+    [Fact]
     public void A_lab_reads_back_as_it_was_created()
     {
         var store = Store();

@@ -80,11 +80,10 @@ internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoint
     {
         lock (_lock)
         {
-            if (_entries.TryGetValue(pod.Uid(), out var entry))
-            {
-                entry.Pod = pod;
-                ObserveLocked(pod.Uid(), entry, pod);
-            }
+            // Also before its first status: that may be worked out of a checkpoint, which knows nothing of what others have written since.
+            var entry = EntryLocked(pod);
+            entry.Pod = pod;
+            ObserveLocked(pod.Uid(), entry, pod);
         }
     }
 

@@ -91,6 +91,11 @@ public static class ServiceMap
             external,
             [.. balancers.Intersect(external)],
             SourceRangesOf(service) is { } ranges ? Cut(Disjoint(ranges, family), "source ranges") : null);
+        if (SourceRangesOf(service)?.Exists(text => !AddressRules.TryParseAround(text.Trim(), out _)) == true)
+        {
+            cuts.Add(new Refusal(service, "InvalidSourceRange", $"An entry of {SourceRangesAnnotation} is no range such as 10.0.0.0/8, and lets nobody in"));
+        }
+
         var rules = ports.ConvertAll(port => Rule(service, spec, port, common, endpoints));
         if (endpoints.AreCut)
         {

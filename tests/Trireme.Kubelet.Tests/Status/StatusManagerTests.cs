@@ -103,6 +103,21 @@ public sealed class StatusManagerTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_pod_that_was_marked_while_its_kubelet_was_away_is_ready_again_whatever_its_checkpoint_says()
+    {
+        var checkpoint = Pods.Make("a");
+        checkpoint.Status = Status(PodPhase.Running, "True");
+        checkpoint = _api.Seed(checkpoint);
+        var marked = Shown;
+        marked.Status!.Conditions![0].Status = "False";
+
+        _statuses.Observe(_api.Seed(marked));
+        _statuses.Set(checkpoint, checkpoint.Status!);
+
+        await Eventually.HoldsAsync(() => Shown.Status!.Conditions![0].Status == "True", "the pod is ready again");
+    }
+
+    [Fact]
     public async Task A_deleted_pod_goes_only_after_its_last_status_and_only_itself()
     {
         var pod = Pods.Make("a");
