@@ -9,7 +9,8 @@ internal sealed class IngressRestriction : IAdmissionPlugin
     public string Name => "IngressRestriction";
 
     public ValueTask ValidateAsync(AdmissionRequest request, CancellationToken cancellationToken) =>
-        request is { Resource: { Group: "", Plural: "configmaps" }, User.Name: ClusterIdentities.Ingress } && request.Name?.StartsWith(ClusterDefaults.IngressHostsPrefix, StringComparison.Ordinal) != true
+        request is { Resource: { Group: "", Plural: "configmaps" }, User.Name: ClusterIdentities.Ingress }
+        && request.Name?.StartsWith(ClusterDefaults.IngressHostsPrefix, StringComparison.Ordinal) != true
             ? throw request.Forbidden($"the ingress may only write ConfigMaps whose names begin with \"{ClusterDefaults.IngressHostsPrefix}\"")
             : ValueTask.CompletedTask;
 }

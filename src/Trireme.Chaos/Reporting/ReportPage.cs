@@ -10,7 +10,8 @@ internal static class ReportPage
         var (run, faults) = (report.Run, report.Faults.Count(f => f.Missed is null));
         var (held, open) = (report.Invariants.Count(i => i.Verdict == Verdict.Held), report.Invariants.Count(i => i.Verdict == Verdict.Unchecked));
         var verdict = report.Failure is { } failure ? $"{char.ToUpperInvariant(failure[0])}{failure[1..]}."
-            : $"{(open > 0 ? $"{held} of {report.Invariants.Count}" : $"All {held}")} invariants held through {faults} {(faults == 1 ? "fault" : "faults")}{(open > 0 ? $"; {open} could not be checked" : "")}.";
+            : $"{(open > 0 ? $"{held} of {report.Invariants.Count}" : $"All {held}")} invariants held through {faults} {(faults == 1 ? "fault" : "faults")}"
+                + $"{(open > 0 ? $"; {open} could not be checked" : "")}.";
         var style = Markup.None;
         using (var reader = new StreamReader(typeof(ReportPage).Assembly.GetManifestResourceStream("page.css")!))
         {
@@ -40,7 +41,8 @@ internal static class ReportPage
             <th class="n">time in no gap</th><th class="n">median</th><th class="n">90 %</th><th class="n">99 %</th><th class="n">99.9 %</th></tr></thead>
             <tbody>{Markup.Each(report.Availability, Row)}</tbody></table></div>
             <p class="quiet">A minute is available if a request was answered in it, as providers count. A client that knows one server only is expected to miss it while it is away.</p></section>
-            <footer class="quiet">Beside this page: <code>plan.yaml</code>, which <code>trireme chaos run</code> does again, and <code>history.jsonl</code>, which <code>trireme chaos verify</code> checks again.</footer>
+            <footer class="quiet">Beside this page: <code>plan.yaml</code>, which <code>trireme chaos run</code> does again,
+            and <code>history.jsonl</code>, which <code>trireme chaos verify</code> checks again.</footer>
             </main></body></html>
             """).ToString();
     }
@@ -73,8 +75,9 @@ internal static class ReportPage
 
     private static Markup Contradiction(Violation violation)
     {
+        var lines = Markup.Each(violation.Around, l => Line(l, l == violation.First || l == violation.Second));
         var around = violation.Around.Count == 0 ? Markup.None : Markup.Of(
-            $"""<details><summary>What else was seen then</summary><table class="history">{Markup.Each(violation.Around, l => Line(l, l == violation.First || l == violation.Second))}</table></details>""");
+            $"""<details><summary>What else was seen then</summary><table class="history">{lines}</table></details>""");
         return $"""<div class="card"><h3>{violation.Summary}</h3><table class="history">{Line(violation.First, true)}{Line(violation.Second, true)}</table>{around}</div>""";
     }
 
@@ -85,7 +88,8 @@ internal static class ReportPage
     {
         string?[] notes = [fault.Missed is { } why ? $"did not come about: {why}" : null, fault.BeyondTolerance ? "more machines than the cluster can bear" : null, .. fault.Notes];
         return $"""
-            <tr id="fault-{number}"><td>{Clock(fault.Began)}</td><th>{fault.Fault}</th><td>{fault.Machine}</td><td class="n">{fault.WriteGapSeconds:0.0} s</td><td class="n">{fault.ReadGapSeconds:0.0} s</td>
+            <tr id="fault-{number}"><td>{Clock(fault.Began)}</td><th>{fault.Fault}</th><td>{fault.Machine}</td>
+            <td class="n">{fault.WriteGapSeconds:0.0} s</td><td class="n">{fault.ReadGapSeconds:0.0} s</td>
             <td class="n">{(fault.RecoverySeconds is { } seconds ? Markup.Of($"{seconds:0.0} s") : Markup.Of($"<span class=\"broken said\">not yet</span>"))}</td>
             <td class="n quiet">{fault.BoundSeconds:0} s</td><td class="quiet notes">{string.Join("; ", notes.OfType<string>())}</td></tr>
             """;
@@ -96,7 +100,8 @@ internal static class ReportPage
         var gaps = lane.Gaps.Select(g => g.Seconds).OrderDescending().Take(3).DefaultIfEmpty(lane.LongestGapSeconds);
         var took = lane.Milliseconds is { } p ? Markup.Each([p.P50, p.P90, p.P99, p.P999], ms => $"""<td class="n">{ms:0.#} ms</td>""") : Markup.Of($"""<td colspan="{4}"></td>""");
         return $"""
-            <tr><th>{lane.Entrance}</th><td>{lane.Kind}</td><td class="n">{lane.Requests:N0}</td><td class="n">{lane.Failed:N0}</td><td class="n">{string.Join(", ", gaps.Select(g => $"{g:0.0}"))} s</td>
+            <tr><th>{lane.Entrance}</th><td>{lane.Kind}</td><td class="n">{lane.Requests:N0}</td><td class="n">{lane.Failed:N0}</td>
+            <td class="n">{string.Join(", ", gaps.Select(g => $"{g:0.0}"))} s</td>
             <td class="n">{lane.MinutesAvailable} of {lane.Minutes}</td><td class="n">{lane.TimeAvailable * 100:0.00} %</td>{took}</tr>
             """;
     }

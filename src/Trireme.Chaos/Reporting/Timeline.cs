@@ -24,7 +24,8 @@ internal sealed class Timeline(RunReport report)
         var broken = report.Invariants.SelectMany(i => i.Violations.Select(v => (i.Name, At: Math.Min(v.Second.To, report.Run.To))));
         return $"""
             <div class="timeline">
-            <svg width="{Names}" height="{height}" aria-hidden="true"><text x="0" y="{Axis + 14}" class="name">faults</text>{Markup.Each(report.Availability.Index(), a => Name(a.Item, top + (a.Index * Lane)))}</svg>
+            <svg width="{Names}" height="{height}" aria-hidden="true"><text x="0" y="{Axis + 14}" class="name">faults</text>
+            {Markup.Each(report.Availability.Index(), a => Name(a.Item, top + (a.Index * Lane)))}</svg>
             <div class="scroll" tabindex="0" role="img" aria-label="Faults and answers over time; the tables below have the same figures"><svg width="{Width:0}" height="{height}">
             {Markup.Each(Enumerable.Range(0, (int)((_seconds + _from) / tick) + 1).Select(i => i * tick).Where(t => t >= _from && X(t) < Width - 36), t => Tick(t, height))}
             {Markup.Each(report.Faults, f => $"""<rect class="shadow" x="{X(f.Began):0.#}" y="{Axis}" width="{Force(f):0.#}" height="{height - Axis}"/>""")}

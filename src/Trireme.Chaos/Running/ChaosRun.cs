@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Trireme.Api.Documents;
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
@@ -28,7 +29,7 @@ public sealed class ChaosRun(Subject subject, Func<Stage, IReadOnlyList<IObserve
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(15);
 
     /// <summary>A name for a run's namespace that no other run has.</summary>
-    public static string NewNamespace() => Prefix + Random.Shared.GetHexString(6, lowercase: true);
+    public static string NewNamespace() => Prefix + RandomNumberGenerator.GetHexString(6, lowercase: true);
 
     /// <summary>Makes sure that no other run has a namespace: two could together take what each of them leaves.</summary>
     /// <exception cref="PhaseException">One has.</exception>

@@ -63,8 +63,9 @@ public static class Subjects
         var given = options.Servers[0];
 
         // Credentials go to an address that the cluster names only where a certificate proves whose it is.
-        var addresses = options.InsecureSkipTlsVerify || given.Scheme != Uri.UriSchemeHttps ? [] : status.ApiServers.Select(s => IPEndPoint.Parse(s.Address)).Where(a => a.ToString() != given.Authority);
-        var named = addresses.Select(address => (Machine: MachineAt(address.Address.ToString()) ?? address.ToString(), Url: new UriBuilder(Uri.UriSchemeHttps, $"{address.Address}", address.Port).Uri));
+        var addresses = options.InsecureSkipTlsVerify || given.Scheme != Uri.UriSchemeHttps ? []
+            : status.ApiServers.Select(s => IPEndPoint.Parse(s.Address)).Where(a => a.ToString() != given.Authority);
+        var named = addresses.Select(a => (Machine: MachineAt($"{a.Address}") ?? $"{a}", Url: new UriBuilder(Uri.UriSchemeHttps, $"{a.Address}", a.Port).Uri));
         Entrance[] entrances =
         [
             new(given.Authority, options with { Servers = [given] }, MachineAt(given.IdnHost)),

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Ingress.Planning;
-using Trireme.Ingress.Watching;
 using Trireme.Primitives;
 
 namespace Trireme.Ingress.Publishing;

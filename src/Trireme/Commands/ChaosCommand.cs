@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Net;
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
@@ -122,10 +123,16 @@ internal static class ChaosCommand
 
         if (consent != arena.Name)
         {
-            throw new UsageException($"This breaks a cluster that is no lab, at {arena.Options.Servers[0].Authority}: 'trireme chaos plan' shows how, and --i-know-what-i-break {arena.Name} allows it");
+            throw new UsageException(
+                $"This breaks a cluster that is no lab, at {arena.Options.Servers[0].Authority}: 'trireme chaos plan' shows how, and --i-know-what-i-break {arena.Name} allows it");
         }
 
-        await (isUnforeseen ? throw new UsageException("Outside a lab this plan needs --seed, so that it is the one that 'trireme chaos plan' has shown") : ChaosRun.EnsureAloneAsync(arena.Client, cancellationToken));
+        if (isUnforeseen)
+        {
+            throw new UsageException("Outside a lab this plan needs --seed, so that it is the one that 'trireme chaos plan' has shown");
+        }
+
+        await ChaosRun.EnsureAloneAsync(arena.Client, cancellationToken);
         return null;
     }
 
@@ -133,7 +140,7 @@ internal static class ChaosCommand
     {
         var length = parsed.GetValue(s_length) is not { } text ? null
             : PlanFile.DurationOf(text) is { Ticks: > 0 } span ? (TimeSpan?)span : throw new UsageException($"--for {text}: give a duration such as 10m, of a week at most");
-        return new Planner(arena.Faults, FaultTable.Basic, arena.Lab is not null).Make(parsed.GetValue(s_plan), parsed.GetValue(s_seed), length, Random.Shared.Next(1_000_000));
+        return new Planner(arena.Faults, FaultTable.Basic, arena.Lab is not null).Make(parsed.GetValue(s_plan), parsed.GetValue(s_seed), length, RandomNumberGenerator.GetInt32(1_000_000));
     }
 
     private static void Write(string format, Action forPeople, Func<string> forScripts)
@@ -194,7 +201,8 @@ internal static class ChaosCommand
             var options = await target.SignInAsync(cancellationToken);
             return new Arena(target.Lab is { } lab && !options.Servers.All(server => IsOf(lab.Spec, server)) ? new(target.KubeconfigPath, null) : target, options, parsed);
 
-            static bool IsOf(LabSpec lab, Uri server) => lab.Simulated ? server.IsLoopback : IPAddress.TryParse(server.IdnHost, out var address) && IPNetwork.Parse(lab.Addresses.MachineRange).Contains(address);
+            static bool IsOf(LabSpec lab, Uri server) =>
+                lab.Simulated ? server.IsLoopback : IPAddress.TryParse(server.IdnHost, out var address) && IPNetwork.Parse(lab.Addresses.MachineRange).Contains(address);
         }
 
         public void Dispose() => Client.Dispose();
