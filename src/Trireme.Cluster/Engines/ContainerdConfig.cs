@@ -87,7 +87,7 @@ public static class ContainerdConfig
 
         [plugins."io.containerd.cri.v1.images"]
           snapshotter = "overlayfs"
-          # Else a power cut soon after a pull leaves an image that counts as there, with empty files.
+          # Else a power cut soon after a pull may leave an image that counts as there, with empty files.
           image_pull_with_sync_fs = true
           use_local_image_pull = true
 

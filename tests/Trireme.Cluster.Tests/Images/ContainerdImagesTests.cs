@@ -26,9 +26,9 @@ public sealed class ContainerdImagesTests
         Assert.Equal(
             [
                 "images import /a.tar",
-                "flush",
                 "images label localhost/trireme-pause:1 io.cri-containerd.pinned=pinned",
                 "images label localhost/trireme:dev io.cri-containerd.pinned=pinned",
+                "flush",
             ],
             _calls);
     }
