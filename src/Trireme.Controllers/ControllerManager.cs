@@ -120,7 +120,7 @@ public sealed class ControllerManager
     private EventRecorder Recorder(string component)
     {
         // With its machine, so that what is done can be held against who leads.
-        var recorder = new EventRecorder(_client, component, _options.Election.Identity.Split('_')[0], _loggers.CreateLogger<EventRecorder>(), _time);
+        var recorder = new EventRecorder(_client, component, LeaderElectionOptions.HostOf(_options.Election.Identity), _loggers.CreateLogger<EventRecorder>(), _time);
         _recorders.Add(recorder);
         return recorder;
     }

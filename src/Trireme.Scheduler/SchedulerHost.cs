@@ -39,7 +39,7 @@ public static class SchedulerHost
         var informers = new InformerFactory(client, loggerFactory, time, new Random(random.Next()), SchedulerProjections.All);
 
         // 1. The parts, and what feeds them.
-        var events = new EventRecorder(client, options.SchedulerName, options.Election.Identity.Split('_')[0], logger, time);
+        var events = new EventRecorder(client, options.SchedulerName, LeaderElectionOptions.HostOf(options.Election.Identity), logger, time);
         var elector = options.LeaderElect ? new LeaderElector(client, options.Election, logger, time) : null;
         var writer = new ApiPodWriter(client.InTerm(() => elector?.Term), events, options.SchedulerName, time, logger);
         var lister = new InformerClusterLister(informers);

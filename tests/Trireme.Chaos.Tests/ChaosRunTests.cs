@@ -23,6 +23,7 @@ public sealed class ChaosRunTests : IAsyncDisposable
     private readonly List<string> _done = [];
     private Findings _findings = new([], []);
     private IReadOnlyList<Episode> _episodes = [];
+    private IEnumerable<string> _ailments = [];
     private TimeSpan _every;
     private Func<bool> _relapsed = () => false;
     private bool _healthy = true;
@@ -105,6 +106,44 @@ public sealed class ChaosRunTests : IAsyncDisposable
         Assert.Equal(["part", "undo part"], _done);
     }
 
+    [Theory]
+    [InlineData("fails", "broken on a has failed: the upgrade has stopped")]
+    [InlineData("hangs", "broken on a has failed: it was not done after 2 minutes")]
+    [InlineData("stays", "broken on a could not be taken back: it was not done after 2 minutes")]
+    public async Task A_fault_that_goes_wrong_ends_the_run_although_another_came_about(string how, string failure)
+    {
+        var never = new TaskCompletionSource();
+        var broken = new Fault("broken", "", (strike, _) =>
+        {
+            strike.OnUndo(() => how == "stays" ? never.Task : Task.CompletedTask);
+            return how == "fails" ? Task.FromException(new IOException("the upgrade has stopped")) : how == "hangs" ? never.Task : Task.CompletedTask;
+        })
+        { Patience = TimeSpan.FromMinutes(2) };
+
+        var report = await RunAsync(On("a", Lasting("first")), On("a", broken), On("a", Lasting("next")));
+
+        Assert.Contains(failure, report.Failure);
+        Assert.Equal(["first", "undo first"], _done);
+    }
+
+    [Fact]
+    public async Task Nothing_is_done_to_a_control_plane_of_pods_that_lacks_a_member_already()
+    {
+        _ailments = [.. Subjects.ControlPlaneAilments([Etcd("a", "True"), Etcd("b", "False")], ["a", "b", "c"])];
+
+        var refusal = await Assert.ThrowsAsync<PhaseException>(() => RunAsync(On("a", Lasting("one"))));
+
+        Assert.EndsWith("pod etcd-b is not ready; c has no pod of etcd, as other servers have", refusal.Message);
+        Assert.Empty(Subjects.ControlPlaneAilments([], ["a", "b", "c"]));
+
+        static Pod Etcd(string node, string ready) => new()
+        {
+            Metadata = new() { Name = "etcd-" + node, Labels = new() { ["tier"] = "control-plane", ["component"] = "etcd" } },
+            Spec = new() { NodeName = node },
+            Status = new() { Conditions = [new() { Type = "Ready", Status = ready }] },
+        };
+    }
+
     [Fact]
     public async Task Nothing_is_done_to_a_cluster_that_is_not_whole_or_has_not_the_machine()
     {
@@ -168,7 +207,8 @@ public sealed class ChaosRunTests : IAsyncDisposable
         {
             Members = [.. "abc".Select(m => new MemberStatus($"{m}", $"{m}", "", (_healthy && !_relapsed()) || m != 'c', m == 'a', false, [], "", 0))],
             Leaders = [new("kube-scheduler", "a_1", DateTimeOffset.UnixEpoch.AddSeconds(_renews ? ++_renewals : _renewals), false, 0)],
-        }));
+        }))
+        { AilmentsAsync = _ => Task.FromResult(_ailments) };
         return new ChaosRun(subject, _ => [new Onlooker(this)], _time, _ => { }).RunAsync(new Plan("test", 1, steps, _every), "run", _folder.Path, _stop.Token);
     }
 
@@ -197,6 +237,12 @@ public sealed class ChaosRunTests : IAsyncDisposable
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
         {
+            // The usual patience with a fault is a limit, and nothing that is waited for.
+            if (dueTime >= TimeSpan.FromMinutes(15))
+            {
+                return base.CreateTimer(callback, state, dueTime, period);
+            }
+
             Interlocked.Add(ref _ticks, dueTime.Ticks);
             return base.CreateTimer(callback, state, TimeSpan.Zero, period);
         }

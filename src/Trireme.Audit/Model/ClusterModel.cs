@@ -12,6 +12,7 @@ using Trireme.Api.Selectors;
 using Trireme.Api.Volumes;
 using Trireme.Audit.Machines;
 using Trireme.Audit.Reading;
+using Trireme.Client.LeaderElection;
 
 namespace Trireme.Audit.Model;
 
@@ -68,7 +69,7 @@ internal sealed class ClusterModel(Inventory inventory)
 
     public ILookup<string?, (Workload Workload, Pod Pod)> ServingOn => field ??= Workloads.SelectMany(w => w.Serving, (w, p) => (w, p)).ToLookup(s => s.p.Spec?.NodeName);
 
-    private IReadOnlySet<string?> LeaseHolders => field ??= All<Lease>().Select(l => l.Spec?.HolderIdentity?.Split('_')[0]).ToHashSet();
+    private IReadOnlySet<string?> LeaseHolders => field ??= All<Lease>().Select(l => l.Spec?.HolderIdentity is { } holder ? LeaderElectionOptions.HostOf(holder) : null).ToHashSet();
 
     private ILookup<Workload, Service> Services => field ??= All<Service>().SelectMany(Behind, (s, w) => (s, w)).ToLookup(p => p.w, p => p.s);
 

@@ -6,6 +6,7 @@ using Trireme.Audit.Findings;
 using Trireme.Audit.Model;
 using Trireme.Audit.Reading;
 using Trireme.Audit.Rules;
+using Trireme.Client.LeaderElection;
 
 namespace Trireme.Audit.Page;
 
@@ -114,7 +115,7 @@ public sealed record Picture(
             name, node is null ? "store only" : node.IsServer ? "server" : "worker", node?.Addresses.FirstOrDefault() ?? "", cluster.ServingOn[name].Count(), [.. duties.OfType<string>()],
             Judge(cluster, loss));
 
-        bool Leads(string lease) => cluster.Find<Lease>(ClusterModel.System, lease)?.Spec?.HolderIdentity?.Split('_')[0] == name;
+        bool Leads(string lease) => cluster.Find<Lease>(ClusterModel.System, lease)?.Spec?.HolderIdentity is { } holder && LeaderElectionOptions.HostOf(holder) == name;
     }
 
     private static PicturedWorkload WorkloadOf(ClusterModel cluster, Workload workload) => new(

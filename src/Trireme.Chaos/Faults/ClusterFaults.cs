@@ -13,6 +13,9 @@ namespace Trireme.Chaos.Faults;
 /// <summary>What can be done to any cluster, by what a kubeconfig allows. Of users' pods none is deleted or evicted.</summary>
 public sealed class ClusterFaults
 {
+    /// <summary>One of the answers of <see cref="VitalRoleOf"/>.</summary>
+    internal const string Dns = "cluster DNS";
+
     private const string Cordoned = "trireme.dev/cordoned-by-chaos";
 
     // A pod has so many seconds to be reported as running before its node is cut off, and then the cut lasts so many.
@@ -58,7 +61,7 @@ public sealed class ClusterFaults
     /// <summary>What a pod of <c>kube-system</c> does for the whole cluster; null for one that is neither DNS nor control plane.</summary>
     internal static string? VitalRoleOf(Pod pod) => pod.Metadata.Labels switch
     {
-        { } labels when labels.GetValueOrDefault("k8s-app") == "kube-dns" => "cluster DNS",
+        { } labels when labels.GetValueOrDefault("k8s-app") == "kube-dns" => Dns,
         { } labels when labels.GetValueOrDefault("tier") == "control-plane" => labels.GetValueOrDefault("component", "the control plane"),
         _ => null,
     };
@@ -110,7 +113,14 @@ public sealed class ClusterFaults
     {
         var pod = pods.Count > 0 ? pods[strike.Random.Next(pods.Count)].Metadata : throw new FaultMissedException($"{none} is on {strike.Machines[0]}");
         strike.Note($"deleted {pod.Namespace}/{pod.Name}");
-        await _client.DeleteAsync<Pod>(pod.Namespace, pod.Name!, new(PreconditionUid: pod.Uid), cancellationToken);
+        try
+        {
+            await _client.DeleteAsync<Pod>(pod.Namespace, pod.Name!, new(PreconditionUid: pod.Uid), cancellationToken);
+        }
+        catch (ApiException e) when (e.Code is HttpStatusCode.NotFound or HttpStatusCode.Conflict)
+        {
+            throw new FaultMissedException($"{pod.Name} had gone by itself");
+        }
     }
 
     private async Task CordonAsync(Strike strike, CancellationToken cancellationToken)
@@ -220,27 +230,11 @@ public sealed class ClusterFaults
     private async Task<List<Pod>> PodsOfAsync(string @namespace, string machine, CancellationToken cancellationToken) =>
         [.. (await _client.ListAsync<Pod>(@namespace, null, cancellationToken)).Items.Where(p => p.Spec?.NodeName == machine && p.IsActive())];
 
-    // Tries for two minutes, also through failures of the API.
     private async Task UntilAsync(string otherwise, Func<Task<bool>> done, CancellationToken cancellationToken)
     {
-        var (start, why) = (_time.GetTimestamp(), "");
-        while (_time.GetElapsedTime(start) < TimeSpan.FromMinutes(2))
+        if (await Attempt.UntilAsync(done, TimeSpan.FromMinutes(2), _time, cancellationToken) is (false, var why))
         {
-            try
-            {
-                if (await done())
-                {
-                    return;
-                }
-            }
-            catch (Exception e) when (e is ApiException or ApiUnavailableException)
-            {
-                why = ": " + e.Message;
-            }
-
-            await Task.Delay(TimeSpan.FromMilliseconds(250), _time, cancellationToken);
+            throw new FaultMissedException($"{otherwise} after two minutes{why}");
         }
-
-        throw new FaultMissedException($"{otherwise} after two minutes{why}");
     }
 }

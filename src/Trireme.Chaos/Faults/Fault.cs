@@ -36,6 +36,9 @@ public sealed record Fault(string Name, string Description, Func<Strike, Cancell
     /// <summary>How long after its end the cluster may take to be whole again.</summary>
     public TimeSpan Bound { get; init; } = TimeSpan.FromSeconds(90);
 
+    /// <summary>How long doing it may take, and how long taking it back: then the run gives up.</summary>
+    public TimeSpan Patience { get; init; } = TimeSpan.FromMinutes(15);
+
     /// <summary>What this cluster or host lacks for it; null when it can be done.</summary>
     public string? Lacks { get; init; }
 
@@ -140,5 +143,5 @@ public sealed class Strike(IReadOnlyList<string> machines, ClusterStatus before,
     }
 }
 
-/// <summary>A fault did not come about: the moment that it waited for did not come, or there was nothing to hit. The report says so, and the run goes on.</summary>
+/// <summary>A fault did not come about: the moment that it waited for did not come, or there was nothing to hit. The report says so, and the run goes on, as it does after no other failure.</summary>
 public sealed class FaultMissedException(string message) : Primitives.ExpectedException(message);

@@ -1,17 +1,16 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
+using Trireme.Chaos.Evidence;
 using Trireme.Client;
 using Trireme.Client.Configuration;
 using Trireme.Cluster.Reporting;
 using Trireme.Lab;
-using Trireme.Primitives;
 
 namespace Trireme.Chaos.Faults;
 
 /// <summary>What faults of data and of a cluster's life ask about their lab.</summary>
 internal static class LabLooks
 {
-    private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(3);
 
     /// <summary>For <see cref="Fault.Lacks"/> of what takes a member's data away.</summary>
@@ -32,25 +31,9 @@ internal static class LabLooks
     /// <exception cref="LabException">It is not within minutes.</exception>
     public static async Task AwaitAsync(string what, Func<Task<bool>> holds, TimeProvider time, CancellationToken cancellationToken)
     {
-        for (var start = time.GetTimestamp(); ; await Task.Delay(s_interval, time, cancellationToken))
+        if (await Attempt.UntilAsync(holds, s_patience, time, cancellationToken) is (false, var why))
         {
-            var why = "";
-            try
-            {
-                if (await holds())
-                {
-                    return;
-                }
-            }
-            catch (Exception e) when (ExpectedFailure.Is(e))
-            {
-                why = $": {e.Message}";
-            }
-
-            if (time.GetElapsedTime(start) > s_patience)
-            {
-                throw new LabException($"it is not true after {s_patience.TotalMinutes} minutes that {what}{why}");
-            }
+            throw new LabException($"it is not true after {s_patience.TotalMinutes} minutes that {what}{why}");
         }
     }
 }

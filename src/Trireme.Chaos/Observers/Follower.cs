@@ -1,5 +1,6 @@
 using System.Net;
 using Trireme.Api.Models;
+using Trireme.Chaos.Evidence;
 using Trireme.Client;
 
 namespace Trireme.Chaos.Observers;

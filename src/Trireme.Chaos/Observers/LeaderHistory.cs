@@ -1,4 +1,5 @@
 using Trireme.Chaos.Evidence;
+using Trireme.Client.LeaderElection;
 
 namespace Trireme.Chaos.Observers;
 
@@ -13,7 +14,7 @@ namespace Trireme.Chaos.Observers;
 internal sealed record LeaseRecord(double At, long Version, bool Follows, string Holder, int Transitions, DateTimeOffset? Renewed, int Seconds)
 {
     /// <summary>Identities are <c>HOST_UUID</c>.</summary>
-    public string Machine => Holder.Split('_')[0];
+    public string Machine => LeaderElectionOptions.HostOf(Holder);
 }
 
 /// <summary>A write that only a leader may make.</summary>

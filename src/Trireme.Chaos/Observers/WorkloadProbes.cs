@@ -124,21 +124,8 @@ internal sealed class WorkloadProbes(Stage stage, Workload workload, LabHost? la
 
     private Prober Http(Answers way, Func<EndPoint> server) => new(way, token => Prober.GetAsync(server(), workload.Host, token), stage.Clock);
 
-    private async Task<bool> HappensAsync(Func<Task<bool>> condition, CancellationToken cancellationToken)
-    {
-        var end = stage.Clock.Now + Patience;
-        while (!await condition())
-        {
-            if (stage.Clock.Now > end)
-            {
-                return false;
-            }
-
-            await Task.Delay(TimeSpan.FromMilliseconds(250), stage.Clock.Time, cancellationToken);
-        }
-
-        return true;
-    }
+    private async Task<bool> HappensAsync(Func<Task<bool>> condition, CancellationToken cancellationToken) =>
+        (await Attempt.UntilAsync(condition, TimeSpan.FromSeconds(Patience), stage.Clock.Time, cancellationToken)).Held;
 
     private sealed record Subject(string Name, string Invariant, string Who)
     {

@@ -1,4 +1,5 @@
 using Trireme.Chaos.Faults;
+using Trireme.Client.LeaderElection;
 using Trireme.Cluster.Reporting;
 
 namespace Trireme.Chaos.Planning;
@@ -51,7 +52,7 @@ internal static class Victims
             _ => true,
         };
 
-        bool Leads(string component, string machine) => status.Leaders.Any(l => l.Component == component && l.Holder.Split('_')[0] == machine);
+        bool Leads(string component, string machine) => status.Leaders.Any(l => l.Component == component && LeaderElectionOptions.HostOf(l.Holder) == machine);
     }
 
     /// <summary>Whether those that are not hit are no majority.</summary>

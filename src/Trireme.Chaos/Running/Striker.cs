@@ -1,6 +1,7 @@
 using Trireme.Chaos.Evidence;
 using Trireme.Chaos.Faults;
 using Trireme.Chaos.Planning;
+using Trireme.Cluster;
 using Trireme.Cluster.Reporting;
 using Trireme.Primitives;
 
@@ -18,6 +19,9 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
     // Why no further fault may come, although the cluster has recovered from each.
     private string? _stuck;
 
+    // An injection that went wrong, such as an upgrade that stopped. The cluster is still asked whether it recovers.
+    private string? _failed;
+
     /// <summary>What has happened, in the order of its beginning.</summary>
     public IReadOnlyList<Episode> Episodes => _episodes;
 
@@ -32,6 +36,8 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
         "recovers-in-time", "After each fault the cluster is whole again within the bound that is stated for it.",
         _episodes.Count(e => e.Whole is not null && !_missed.Exists(m => m.Began == e.Began)), _violations);
 
+    private bool MayGoOn => _violations.Count == 0 && _stuck is null && _failed is null;
+
     /// <summary>Returns when the plan is through, or is told to stop; what is in force then has been taken back.</summary>
     public async Task RunAsync(Plan plan, ClusterStatus status, CancellationToken stop)
     {
@@ -39,7 +45,7 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
         var due = clock.Now;
         try
         {
-            foreach (var (index, step) in plan.Steps.Index().TakeWhile(_ => _violations.Count == 0 && _stuck is null && Math.Max(due, clock.Now) < end))
+            foreach (var (index, step) in plan.Steps.Index().TakeWhile(_ => MayGoOn && Math.Max(due, clock.Now) < end))
             {
                 var began = Math.Max(due, clock.Now);
                 if (due > clock.Now)
@@ -57,14 +63,14 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
                 status = await TakeAsync(step, status, plan.For is null ? $"[{index + 1}/{plan.Steps.Count}]" : $"[{TimeSpan.FromSeconds(Math.Max(end - clock.Now, 0)):hh\\:mm\\:ss} left]", stop);
             }
 
-            await UntilAsync(plan.For is null || _violations.Count > 0 || _stuck is not null ? 0 : end, stop);
+            await UntilAsync(plan.For is not null && MayGoOn ? end : 0, stop);
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
             BrokenOff = "it was interrupted";
         }
 
-        BrokenOff = _stuck ?? BrokenOff;
+        BrokenOff = _stuck ?? BrokenOff ?? _failed;
     }
 
     private Task UntilAsync(double time, CancellationToken stop) => Task.Delay(TimeSpan.FromSeconds(Math.Max(time - clock.Now, 0)), clock.Time, stop);
@@ -110,7 +116,8 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
         say($"{progress} {step.Fault.Name} on {string.Join(", ", machines)}");
         try
         {
-            await (machines.Count > 0 ? step.Fault.InjectAsync(strike, stop) : throw new FaultMissedException("the cluster has no node that is ready"));
+            await (machines.Count > 0 ? WithinAsync(step.Fault.Patience, token => step.Fault.InjectAsync(strike, token), stop)
+                : throw new FaultMissedException("the cluster has no node that is ready"));
             var until = clock.Now + step.Hold.TotalSeconds;
             foreach (var other in step.Meanwhile)
             {
@@ -125,6 +132,7 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
             // What it did until then may have done harm, so it is an episode all the same.
             _missed.Add(new(step.Fault.Name, began, e.Message));
             say($"  it did not come about: {e.Message}");
+            _failed ??= e is FaultMissedException ? null : $"{step.Fault.Name} on {string.Join(", ", machines)} has failed: {e.Message}";
         }
         finally
         {
@@ -142,11 +150,27 @@ internal sealed class Striker(Subject subject, Wholeness wholeness, RunClock clo
         }
     }
 
+    // An interruption waits for it too: it may be about to say how it is taken back.
+    private async Task WithinAsync(TimeSpan patience, Func<CancellationToken, Task> work, CancellationToken stop)
+    {
+        // Not disposed: what a fault leaves running, as an upgrade, must still hear of an interruption.
+        var givenUp = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        var working = work(givenUp.Token);
+        await working.WaitAsync(patience, clock.Time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!working.IsCompleted)
+        {
+            await givenUp.CancelAsync();
+            throw new PhaseException($"it was not done after {patience.TotalMinutes:0} minutes");
+        }
+
+        await working;
+    }
+
     private async Task UndoAsync(Fault fault, Strike strike)
     {
         try
         {
-            await strike.UndoAsync();
+            await WithinAsync(fault.Patience, _ => strike.UndoAsync(), CancellationToken.None);
         }
         catch (Exception e) when (ExpectedFailure.Is(e))
         {

@@ -16,4 +16,7 @@ public sealed record Subject(string Name, IReadOnlyList<Entrance> Entrances, IAp
 
     /// <summary>Names what is well and of which the status says nothing, such as <c>proxy on server-1</c>; what cannot be asked is left out.</summary>
     public Func<CancellationToken, Task<IReadOnlyList<string>>> PartsAsync { get; init; } = _ => Task.FromResult<IReadOnlyList<string>>([]);
+
+    /// <summary>Says what is wrong however long it has been so, and of which the status says nothing.</summary>
+    public Func<CancellationToken, Task<IEnumerable<string>>> AilmentsAsync { get; init; } = _ => Task.FromResult<IEnumerable<string>>([]);
 }

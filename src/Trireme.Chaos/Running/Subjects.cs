@@ -5,7 +5,6 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Chaos.Evidence;
 using Trireme.Chaos.Faults;
-using Trireme.Chaos.Observers;
 using Trireme.Client;
 using Trireme.Client.Configuration;
 using Trireme.Cluster;
@@ -75,6 +74,7 @@ public static class Subjects
         {
             // Nobody else tells of a store member or API server that waits for its restart.
             PartsAsync = async stop => [.. (await ReadyAsync(entrances, time, stop)).Select(e => $"the API server at {e.Name}"), .. await VitalPodsAsync(client, stop)],
+            AilmentsAsync = async stop => ControlPlaneAilments(await SystemPodsAsync(client, stop), status.Nodes.Where(n => n.Server).Select(n => n.Name)),
         };
 
         string? MachineAt(string address) => status.Nodes.FirstOrDefault(n => n.Address == address)?.Name;
@@ -93,12 +93,27 @@ public static class Subjects
             return ready ? entrance : null;
         }))).OfType<Entrance>();
 
-    // By number, for a replica of DNS comes back under another name.
-    private static async Task<IEnumerable<string>> VitalPodsAsync(IApiClient client, CancellationToken cancellationToken)
+    /// <summary>What is amiss with a control plane that runs as pods, as kubeadm's does: its members of etcd can be seen in no other way.</summary>
+    internal static IEnumerable<string> ControlPlaneAilments(IEnumerable<Pod> pods, IEnumerable<string> servers)
+    {
+        var own = pods.Where(p => ClusterFaults.VitalRoleOf(p) is not (null or ClusterFaults.Dns)).ToList();
+        var withEtcd = own.Where(p => ClusterFaults.VitalRoleOf(p) == "etcd").Select(p => p.Spec?.NodeName).ToList();
+        return
+        [
+            .. own.Where(p => !p.IsReady()).Select(p => $"pod {p.Metadata.Name} is not ready"),
+            .. servers.Where(server => withEtcd.Count > 0 && !withEtcd.Contains(server)).Select(server => $"{server} has no pod of etcd, as other servers have"),
+        ];
+    }
+
+    private static async Task<IEnumerable<Pod>> SystemPodsAsync(IApiClient client, CancellationToken cancellationToken)
     {
         List<Pod> pods = [];
         await Attempt.OfAsync(async () => pods.AddRange((await client.Impatient(s_patience).ListAsync<Pod>("kube-system", null, cancellationToken)).Items));
-        return pods.Where(p => p.IsActive() && p.IsReady()).Select(ClusterFaults.VitalRoleOf).OfType<string>().CountBy(role => role)
-            .SelectMany(role => Enumerable.Range(1, role.Value).Select(number => $"ready pod {number} of {role.Key}"));
+        return pods.Where(p => p.IsActive());
     }
+
+    // By number, for a replica of DNS comes back under another name.
+    private static async Task<IEnumerable<string>> VitalPodsAsync(IApiClient client, CancellationToken cancellationToken) =>
+        (await SystemPodsAsync(client, cancellationToken)).Where(p => p.IsReady()).Select(ClusterFaults.VitalRoleOf).OfType<string>().CountBy(role => role)
+            .SelectMany(role => Enumerable.Range(1, role.Value).Select(number => $"ready pod {number} of {role.Key}"));
 }

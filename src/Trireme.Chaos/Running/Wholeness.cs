@@ -30,6 +30,7 @@ internal sealed class Wholeness(Subject subject, ClusterStatus start, IReadOnlyL
             List<string> lacking =
             [
                 .. Lacking(status, machines, await subject.PartsAsync(cancellationToken)),
+                .. await subject.AilmentsAsync(cancellationToken),
                 .. status.Leaders.Where(l => !HasChanged(l.Component, l.Renewed)).Select(l => $"nobody renews the lease {l.Component}"),
             ];
 

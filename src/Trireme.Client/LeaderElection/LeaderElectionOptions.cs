@@ -28,4 +28,7 @@ public sealed record LeaderElectionOptions
 
     /// <summary>Identity of a new process: <paramref name="hostName"/> and something that no other process has.</summary>
     public static string NewIdentity(string hostName) => $"{hostName}_{Guid.NewGuid()}";
+
+    /// <summary>The host of such an identity, which Kubernetes' own components write alike; all of any other.</summary>
+    public static string HostOf(string identity) => identity.Split('_')[0];
 }

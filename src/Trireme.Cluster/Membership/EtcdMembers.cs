@@ -161,9 +161,9 @@ public sealed class EtcdMembers : IEtcdMembers
     internal static MembershipException Refused(EtcdRefusedException e)
     {
         // These go away by themselves: a learner catches up or has been given its vote by the machine's other process, another joiner finishes, a restarted member is trusted
-        // again, and a list of members that was read from one that lagged is newer at the next look.
+        // again, and a list of members that was read from one that lagged is newer at the next look: it has a learner whose adding seemed to have failed, too.
         var passes = e.Refusal is EtcdRefusal.LearnerNotReady or EtcdRefusal.NotALearner or EtcdRefusal.MemberNotFound or EtcdRefusal.TooManyLearners or EtcdRefusal.UnhealthyCluster
-            or EtcdRefusal.NotEnoughStartedMembers or EtcdRefusal.NotLeader;
+            or EtcdRefusal.NotEnoughStartedMembers or EtcdRefusal.NotLeader or EtcdRefusal.PeerUrlExists;
         return new MembershipException(e.Message, passes, e);
     }
 }

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Spectre.Console;
 using Trireme.Api;
 using Trireme.Client;
+using Trireme.Client.LeaderElection;
 using Trireme.Cluster.Reporting;
 using Trireme.Output;
 
@@ -76,7 +77,7 @@ internal static class StatusCommand
         foreach (var l in status.Leaders)
         {
             // Behind the machine's name stands only what tells one run of the process from the next.
-            var holder = Markup.Escape(l.Holder.Split('_')[0]);
+            var holder = Markup.Escape(LeaderElectionOptions.HostOf(l.Holder));
             leaders.AddRow(l.Component, l.Expired ? $"[red]{holder} (expired)[/]" : holder, MachineOptions.Format(l.Renewed), $"{l.Transitions}");
         }
 
