@@ -21,7 +21,9 @@ internal static class DemoCommand
             builder.Logging.ClearProviders();
             builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenAnyIP(parsed.GetValue(port)));
             await using var app = builder.Build();
-            app.Run(context => context.Response.WriteAsync($"Hello from {Environment.MachineName}\n", cancellationToken));
+
+            // Not the command's token: a request that is under way when the pod is told to stop would get 500.
+            app.Run(context => context.Response.WriteAsync($"Hello from {Environment.MachineName}\n", context.RequestAborted));
             await app.ListenAsync(cancellationToken);
             Console.WriteLine($"{Environment.MachineName} is listening on port {parsed.GetValue(port)}");
             await app.WaitForShutdownAsync(cancellationToken);

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 
@@ -29,7 +30,7 @@ public sealed partial class NetworkNamespace : IDisposable
     public T Within<T>(Func<T> code)
     {
         T? result = default;
-        Exception? failure = null;
+        ExceptionDispatchInfo? failure = null;
         var thread = new Thread(() =>
         {
             try
@@ -44,12 +45,15 @@ public sealed partial class NetworkNamespace : IDisposable
             }
             catch (Exception e)
             {
-                failure = e;
+                failure = ExceptionDispatchInfo.Capture(e);
             }
         });
         thread.Start();
         thread.Join();
-        return failure is null ? result! : throw new InvalidOperationException(failure.Message, failure);
+
+        // As it was thrown: to callers a cancellation is no failure.
+        failure?.Throw();
+        return result!;
     }
 
     /// <summary>Runs code inside to its end, with all that it goes on with after waiting; programs that it starts run inside too.</summary>
