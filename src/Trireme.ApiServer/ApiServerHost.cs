@@ -77,6 +77,9 @@ public sealed class ApiServerHost
     /// <summary>What brings the requests; null for the network.</summary>
     internal IListener? Listener { get; init; }
 
+    /// <summary>Puts a stage between authorization and what serves a request; null for none.</summary>
+    internal Func<RequestHandler, RequestHandler>? Interpose { get; init; }
+
     /// <summary>The port, once the server listens; fails with the cause when it cannot.</summary>
     public Task<int> Listening => _listening.Task;
 
@@ -203,7 +206,7 @@ public sealed class ApiServerHost
         // The pipeline, from its end.
         RequestHandler local = new ProtobufBodyStage(dispatch.InvokeAsync).InvokeAsync;
         var aggregation = new AggregationStage(extensions, frontProxy, forwarder, peers?.Before(local, forwarder, _metrics) ?? local);
-        var (authorized, servesCbor) = (AuditedBodies.Before(aggregation.InvokeAsync), _options.FeatureGates.HasFlag(FeatureGates.Cbor));
+        var (authorized, servesCbor) = (AuditedBodies.Before(Interpose?.Invoke(aggregation.InvokeAsync) ?? aggregation.InvokeAsync), _options.FeatureGates.HasFlag(FeatureGates.Cbor));
         var authorization = new AuthorizationStage(authorizer, () => rbac.HasSynced && graph.HasSynced, servesCbor ? new CborBodyStage(authorized).InvokeAsync : authorized);
         var flowControl = new FlowControlStage(flows, _metrics, _time, authorization.InvokeAsync);
         var impersonation = new ImpersonationStage(authorizer, flowControl.HoldAsync, flowControl.InvokeAsync);

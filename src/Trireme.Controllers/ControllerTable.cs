@@ -78,6 +78,9 @@ public static class ControllerTable
         "horizontal-pod-autoscaler",
     ];
 
+    /// <summary>Whether a word of <c>--controllers</c> means any.</summary>
+    public static bool IsKnown(string word) => s_all.Any(a => IsEnabled([word.StartsWith('-') ? word[1..] : word], a.Name));
+
     /// <summary>Makes the controllers that the options choose.</summary>
     internal static List<IController> Create(ControllerContext context) =>
         [.. s_all.Where(a => IsEnabled(context.Options.Controllers, a.Name)).Select(a => a.Create(context)).OfType<IController>()];

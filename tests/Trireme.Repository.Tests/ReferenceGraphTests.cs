@@ -25,6 +25,7 @@ public class ReferenceGraphTests
         ["Ingress"] = ["Client", "Component", "Api", "Primitives"],
         ["Audit"] = ["Client", "Component", "Api", "Primitives"],
         ["Chaos"] = ["Lab", "Cluster", "Client", "Api", "Primitives"],
+        ["Testing"] = ["ApiServer", "Controllers", "Scheduler", "Kubelet"],
         ["Cluster"] = ["Audit", "Client", "Component", "Api", "Primitives", "Storage.Etcd"],
         ["Lab"] = ["Cluster", "Client", "Api", "Primitives"],
     };

@@ -119,10 +119,10 @@ public partial class SourceRulesTests
 
     /// <summary>Who takes the system's clock himself cannot be tested with another. The model of the store, which no program runs, has it as a default.</summary>
     [Fact]
-    public void Only_the_executable_chooses_the_clock()
+    public void Only_who_wires_the_components_chooses_the_clock()
     {
         var choosers = Checkout.Sources("src")
-            .Where(f => !Checkout.Relative(f).StartsWith("src/Trireme/", StringComparison.Ordinal) && File.ReadAllText(f).Contains("TimeProvider.System", StringComparison.Ordinal))
+            .Where(f => Checkout.Relative(f).Split('/')[1] is not ("Trireme" or "Trireme.Testing") && File.ReadAllText(f).Contains("TimeProvider.System", StringComparison.Ordinal))
             .Select(f => Path.GetFileName(f));
 
         Assert.Empty(choosers.Except(["InMemoryStore.cs"]));

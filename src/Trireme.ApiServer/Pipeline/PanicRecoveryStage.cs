@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
@@ -40,7 +41,7 @@ internal sealed class PanicRecoveryStage(
 
     private async Task AnswerAsync(HttpContext http, RequestInfo info, Exception e)
     {
-        if (e is OperationCanceledException or IOException && http.RequestAborted.IsCancellationRequested)
+        if (e is ConnectionAbortedException || (e is OperationCanceledException or IOException && http.RequestAborted.IsCancellationRequested))
         {
             return;
         }

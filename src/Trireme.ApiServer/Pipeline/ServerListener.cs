@@ -20,6 +20,26 @@ internal static class ServerListener
 
     public static void Configure(KestrelServerOptions kestrel, ApiServerOptions options, CertificateFiles certificate, HaltedConnections halted, TimeProvider time)
     {
+        SetLimits(kestrel);
+        var tls = new TlsContexts(certificate);
+        foreach (var address in options.BindAddresses)
+        {
+            kestrel.Listen(address, options.SecurePort, listen =>
+            {
+                listen.Protocols = HttpProtocols.Http1AndHttp2;
+                halted.Follow(listen);
+                new LingeringClose(time).Around(listen, () => listen.UseHttps(new TlsHandshakeCallbackOptions
+                {
+                    HandshakeTimeout = TimeSpan.FromSeconds(10),
+                    OnConnection = _ => ValueTask.FromResult(tls.Current),
+                }));
+            });
+        }
+    }
+
+    /// <summary>All but addresses and TLS.</summary>
+    public static void SetLimits(KestrelServerOptions kestrel)
+    {
         kestrel.AddServerHeader = false;
         kestrel.AllowSynchronousIO = false;
         kestrel.ResponseHeaderEncodingSelector = static _ => Encoding.UTF8; // warnings name fields as the client wrote them
@@ -40,21 +60,6 @@ internal static class ServerListener
         kestrel.Limits.Http2.KeepAlivePingTimeout = TimeSpan.FromSeconds(15);
         kestrel.Limits.Http2.InitialConnectionWindowSize = 4 << 20;
         kestrel.Limits.Http2.InitialStreamWindowSize = 1 << 20;
-
-        var tls = new TlsContexts(certificate);
-        foreach (var address in options.BindAddresses)
-        {
-            kestrel.Listen(address, options.SecurePort, listen =>
-            {
-                listen.Protocols = HttpProtocols.Http1AndHttp2;
-                halted.Follow(listen);
-                new LingeringClose(time).Around(listen, () => listen.UseHttps(new TlsHandshakeCallbackOptions
-                {
-                    HandshakeTimeout = TimeSpan.FromSeconds(10),
-                    OnConnection = _ => ValueTask.FromResult(tls.Current),
-                }));
-            });
-        }
     }
 
     /// <summary>The options of new handshakes, made once per certificate.</summary>

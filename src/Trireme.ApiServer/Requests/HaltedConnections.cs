@@ -44,7 +44,7 @@ internal sealed class HaltedConnections : IDisposable
         if (http.Features.Get<Made>()?.PrecedesHalt == true)
         {
             http.Abort();
-            throw new OperationCanceledException("The server was halted while the request waited");
+            throw new ConnectionAbortedException("The server was halted while the request waited");
         }
     }
 

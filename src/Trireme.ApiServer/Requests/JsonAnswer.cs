@@ -49,7 +49,7 @@ public static class JsonAnswer
         using var buffer = new MemoryStream();
         var chunk = new byte[16 * 1024];
         int read;
-        while ((read = await http.Request.Body.ReadAsync(chunk, http.RequestAborted)) > 0)
+        while ((read = await ReadAsync(http, chunk)) > 0)
         {
             if (buffer.Length + read > MaxBodyBytes)
             {
@@ -60,5 +60,18 @@ public static class JsonAnswer
         }
 
         return buffer.ToArray();
+    }
+
+    // Kestrel says that a client has left only a moment after the read has failed: until then this would count as a fault of the server.
+    private static async ValueTask<int> ReadAsync(HttpContext http, byte[] chunk)
+    {
+        try
+        {
+            return await http.Request.Body.ReadAsync(chunk, http.RequestAborted);
+        }
+        catch (IOException e) when (e is not BadHttpRequestException)
+        {
+            throw new ApiStatusException(ApiStatus.BadRequest($"the body could not be read: {e.Message}"));
+        }
     }
 }

@@ -23,7 +23,7 @@ public sealed class RequestContext
     public required IAuthorizer Authorizer { get; init; }
 
     /// <summary>Cancelled when the server starts to shut down: watches and other long requests end cleanly then, so that clients move on.</summary>
-    public required CancellationToken Draining { get; init; }
+    public required CancellationToken Draining { get; set; }
 
     /// <summary>Identifies the request in the audit log and in answers (<c>Audit-Id</c>).</summary>
     public required string AuditId { get; init; }

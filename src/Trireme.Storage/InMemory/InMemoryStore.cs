@@ -179,6 +179,22 @@ public sealed class InMemoryStore(TimeProvider? time = null) : IRevisionedStore
         }
     }
 
+    /// <summary>Another store with what this one has now, at the same revisions and without their history. Values are shared, not copied.</summary>
+    public InMemoryStore Fork()
+    {
+        lock (_lock)
+        {
+            var fork = new InMemoryStore(_time) { _revision = _revision, _compacted = _revision };
+            foreach (var key in _keys.Where(key => _versions[key][^1].Value is not null))
+            {
+                fork._keys.Add(key);
+                fork._versions[key] = [_versions[key][^1]];
+            }
+
+            return fork;
+        }
+    }
+
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await _disposed.CancelAsync();
 

@@ -1,0 +1,27 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace Trireme.Testing;
+
+/// <summary>What a <see cref="TestCluster"/> is made of.</summary>
+public sealed record TestClusterOptions
+{
+    /// <summary>Files of YAML or JSON, and folders of such, that are applied before the cluster is handed out; CustomResourceDefinitions above all.</summary>
+    public IReadOnlyList<string> Manifests { get; init; } = [];
+
+    /// <summary>Which controllers run, as in <c>--controllers</c>: <c>*</c>, names such as <c>garbage-collector</c>, and <c>-name</c> to leave one out. All by default.</summary>
+    /// <remarks>With none it is an API server alone, as envtest is. Pods need a ServiceAccount all the same: <c>serviceaccount</c> makes the default ones.</remarks>
+    public IReadOnlyList<string> Controllers { get; init; } = ["*"];
+
+    /// <summary>How many nodes pretend to run pods, <c>node-1</c> and on. With any there is a scheduler; with none pods stay pending, and their status is the test's to write.</summary>
+    public int Nodes { get; init; }
+
+    /// <summary>How many API servers share the store, each with caches of its own. They take requests in turn, as behind a load balancer.</summary>
+    public int Servers { get; init; } = 1;
+
+    /// <summary>Beta kinds to serve, as in <c>--runtime-config</c>: <c>certificates.k8s.io/v1beta1=true</c>.</summary>
+    public IReadOnlyList<string> RuntimeConfig { get; init; } = [];
+
+    /// <summary>Where API servers and controllers log; nowhere by default.</summary>
+    public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
+}
