@@ -86,7 +86,7 @@ public static class ControllerTable
         [.. s_all.Where(a => IsEnabled(context.Options.Controllers, a.Name)).Select(a => a.Create(context)).OfType<IController>()];
 
     /// <summary>As <c>--controllers</c>: a name or its denial decides; otherwise <c>*</c> does. Names go with or without <c>-controller</c>.</summary>
-    internal static bool IsEnabled(IReadOnlyList<string> chosen, string name)
+    public static bool IsEnabled(IReadOnlyList<string> chosen, string name)
     {
         const string suffix = "-controller";
         var shortName = name.EndsWith(suffix, StringComparison.Ordinal) ? name[..^suffix.Length] : name;

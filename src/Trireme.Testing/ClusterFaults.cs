@@ -15,7 +15,6 @@ public sealed class ClusterFaults
 
     private readonly Lock _lock = new();
     private readonly HashSet<OpenWatch> _watches = [];
-    private readonly List<Fault> _all = [];
     private readonly Func<CancellationToken, Task<Server>> _freeze;
     private readonly Func<Manifests> _api;
     private readonly TimeProvider _clock;
@@ -59,18 +58,25 @@ public sealed class ClusterFaults
     public Fault LoseAnswer(RequestFilter requests, int times = 1) => Add(r => requests.Matches(r) && !r.Info.IsReadOnly, times, async (_, http, _, goOn) =>
     {
         http.Response.Body = Stream.Null;
-        await goOn();
-        http.Abort();
+        try
+        {
+            await goOn();
+        }
+        finally
+        {
+            http.Abort();
+        }
     });
 
     /// <summary>Keeps requests waiting before they are served. After a minute the server times them out.</summary>
     /// <param name="requests">Which.</param>
     /// <param name="by">Of the cluster's clock. <see cref="Timeout.InfiniteTimeSpan"/> holds them until the fault ends, so that a test can do something in between.</param>
     /// <param name="times">How many of them; all by default.</param>
-    /// <exception cref="ArgumentOutOfRangeException">The time is negative.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">The time is negative, or more than a month.</exception>
     public Fault Delay(RequestFilter requests, TimeSpan by, int times = Always)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(by, Timeout.InfiniteTimeSpan);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(by, TimeSpan.FromDays(31));
         return Add(requests.Matches, times, async (fault, http, _, goOn) =>
         {
             await fault.Ended.WaitAsync(by, _clock, http.RequestAborted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -80,7 +86,10 @@ public sealed class ClusterFaults
     }
 
     /// <summary>Answers gets and lists with what there is now, and holds back what watches have to tell, until the fault ends. Writes go on.</summary>
-    /// <remarks>That is what a client sees whose cache lags. A real API server does it to watches, and to reads with <c>resourceVersion=0</c>.</remarks>
+    /// <remarks>
+    /// That is what a client sees whose cache lags. A real API server does it to watches, and to reads with <c>resourceVersion=0</c>.
+    /// A watch that is held for a minute is broken off. Reads of the past meet no fault that was added later.
+    /// </remarks>
     /// <param name="requests">Which.</param>
     /// <param name="cancellationToken">Ends the wait for the copy of the present.</param>
     public async Task<Fault> StaleReadsAsync(RequestFilter requests, CancellationToken cancellationToken = default)
@@ -107,7 +116,7 @@ public sealed class ClusterFaults
     /// <returns>How many they were.</returns>
     public int ExpireWatches(RequestFilter requests) => EndWatches(requests, asExpired: true);
 
-    /// <summary>Takes a Lease from its holder, and keeps it until the fault ends: then it is free.</summary>
+    /// <summary>Takes a Lease from its holder, and keeps it until the fault ends: then it is free. Its hits are the attempts to write it meanwhile, which get 409.</summary>
     /// <param name="namespace">Of the Lease.</param>
     /// <param name="name">Of the Lease.</param>
     /// <param name="cancellationToken">Ends the taking.</param>
@@ -118,10 +127,18 @@ public sealed class ClusterFaults
         var (what, path) = ($"Lease \"{name}\"", $"/apis/coordination.k8s.io/v1/namespaces/{Uri.EscapeDataString(@namespace)}/leases/{Uri.EscapeDataString(name)}");
         var transitions = (await _api().AskAsync(what, HttpMethod.Get, path, null, Merge, cancellationToken)).Spec?.GetInt64("leaseTransitions") ?? 0;
 
-        // For a year, so that nobody has to renew it whatever the clock does.
-        await SetAsync("trireme-testing", (long)TimeSpan.FromDays(365).TotalSeconds, cancellationToken);
-        var fault = Keep(new Fault(1));
-        fault.TryHit();
+        // Some clients go by their own idea of how long a Lease lasts, so it is not enough to name a long time.
+        var fault = Conflict(new() { Resource = "leases", Namespace = @namespace, Name = name }, Always);
+        try
+        {
+            await SetAsync("trireme-testing", (long)TimeSpan.FromDays(365).TotalSeconds, cancellationToken);
+        }
+        catch
+        {
+            await fault.DisposeAsync();
+            throw;
+        }
+
         fault.Undone = FreeAsync();
         return fault;
 
@@ -143,16 +160,7 @@ public sealed class ClusterFaults
     internal RequestHandler Before(RequestHandler next) => (http, request) => request.User.Name == Credentials.OwnUser ? next(http, request) : HitAsync(_rules, 0, http, request, next);
 
     /// <summary>Ends all that are in force. What cannot be taken back goes with the cluster.</summary>
-    internal async Task EndAsync()
-    {
-        Fault[] all;
-        lock (_lock)
-        {
-            all = [.. _all];
-        }
-
-        await Task.WhenAll(all.Select(fault => fault.DisposeAsync().AsTask())).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-    }
+    internal async Task EndAsync() => await Task.WhenAll(_rules.Select(rule => rule.Fault.DisposeAsync().AsTask())).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private Task HitAsync(Rule[] rules, int from, HttpContext http, RequestContext request, RequestHandler next)
     {
@@ -198,17 +206,8 @@ public sealed class ClusterFaults
     {
         lock (_lock)
         {
-            var fault = Keep(new Fault(times));
+            var fault = new Fault(times);
             _rules = [.. _rules.Where(rule => !rule.Fault.Ended.IsCompleted), new(fault, matches, effect, holds)];
-            return fault;
-        }
-    }
-
-    private Fault Keep(Fault fault)
-    {
-        lock (_lock)
-        {
-            _all.Add(fault);
             return fault;
         }
     }

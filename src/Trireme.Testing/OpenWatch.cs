@@ -47,9 +47,11 @@ internal sealed class OpenWatch(HttpContext http, RequestContext request, Func<T
     public override async ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
         // Kestrel sends nothing that is not flushed.
-        while (_hasNews && held() is { } until)
+        while (_hasNews && !_end.IsCancellationRequested && held() is { } until)
         {
-            await until.WaitAsync(cancellationToken);
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _end.Token);
+            await until.WaitAsync(either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
         }
 
         _hasNews = false;

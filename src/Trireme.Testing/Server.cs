@@ -21,8 +21,10 @@ internal sealed class Server : IAsyncDisposable
 
     private Server(ApiServerOptions files, TestClusterOptions options, IRevisionedStore store, TimeProvider time, Func<RequestHandler, RequestHandler> interpose)
     {
-        Registry = new ResourceRegistry(new ResourceRegistryOptions { OptionalResources = BuiltInResources.SwitchedOn(options.RuntimeConfig) }, store, time, options.LoggerFactory);
-        var host = new ApiServerHost(files with { ShutdownGrace = TimeSpan.FromMilliseconds(250) }, store, Registry, new MetricsRegistry(), options.LoggerFactory, time)
+        // This store is never away: a process that is busy, or stands in the debugger, must not be given old answers for it.
+        var resources = new ResourceRegistryOptions { OptionalResources = BuiltInResources.SwitchedOn(options.RuntimeConfig), StorePatience = TimeSpan.FromDays(1) };
+        Registry = new ResourceRegistry(resources, store, time, options.LoggerFactory);
+        var host = new ApiServerHost(files, store, Registry, new MetricsRegistry(), options.LoggerFactory, time)
         {
             Listener = _desk,
             Interpose = next => interpose(Authorized = next),
@@ -57,7 +59,7 @@ internal sealed class Server : IAsyncDisposable
     /// <summary>Null when it takes no more requests.</summary>
     public Task? TryServe(HttpContext http) => _desk.TryServe(http);
 
-    /// <summary>Ends watches in good order, and gives other requests a moment.</summary>
+    /// <summary>Ends watches in good order, and gives other requests some seconds.</summary>
     public async ValueTask DisposeAsync()
     {
         _desk.Close();

@@ -1,7 +1,10 @@
 namespace Trireme.Testing;
 
 /// <summary>The clock of a <see cref="TestCluster"/>: it goes as the real one does, and leaps when it is told to. Thread-safe.</summary>
-/// <remarks>Give it to the code under test too. Unlike a clock that stands still, it keeps no retry and no poll waiting for the test.</remarks>
+/// <remarks>
+/// Give it to the code under test too. Unlike a clock that stands still, it keeps no retry and no poll waiting for the test.
+/// A leap shortens the waits that have begun, and no later ones.
+/// </remarks>
 public sealed class TestClock : TimeProvider
 {
     private readonly Lock _lock = new();

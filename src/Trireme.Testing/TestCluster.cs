@@ -193,12 +193,14 @@ public sealed class TestCluster : IAsyncDisposable
         await Task.WhenAll(Enumerable.Range(0, _servers.Length).Select(index => StartServerAsync(index, cancellationToken)).Append(OpenAsync()));
         var nodes = Enumerable.Range(1, _options.Nodes).Select(number => $"node-{number}").ToList();
         _components = Loops.RunTogetherAsync(_stop.Token, Components(nodes));
-        if (objects.Count > 0)
-        {
-            await Manifests.ApplyAsync(objects, cancellationToken);
-        }
 
-        await Patience.UntilAsync("all nodes are there", () => _components.IsFaulted || nodes.TrueForAll(IsThere), cancellationToken);
+        // No pod is admitted without the ServiceAccount.
+        var hasAccounts = ControllerTable.IsEnabled(_options.Controllers, "serviceaccount-controller");
+        await Patience.UntilAsync(
+            "the nodes and the default ServiceAccount are there",
+            () => _components.IsFaulted || (nodes.TrueForAll(IsThere) && (!hasAccounts || _servers.All(s => s!.Registry.Get("", "serviceaccounts", "default", "default") is not null))),
+            cancellationToken);
+        await (_components.IsFaulted ? _components : objects.Count > 0 ? Manifests.ApplyAsync(objects, cancellationToken) : Task.CompletedTask);
 
         async Task OpenAsync() => Address = await (_door = new FrontDoor(_servers)).OpenAsync(cancellationToken);
 

@@ -59,8 +59,9 @@ public sealed class ClusterFaultsTests(ClusterFaultsTests.Prepared prepared) : I
     [Fact]
     public async Task A_write_whose_answer_is_lost_has_happened()
     {
-        _cluster.Faults.LoseAnswer("configmaps");
+        _cluster.Faults.LoseAnswer("configmaps", times: 2);
 
+        await Assert.ThrowsAsync<HttpRequestException>(() => Client.CreateAsync("a"));
         await Assert.ThrowsAsync<HttpRequestException>(() => Client.CreateAsync("b"));
 
         Assert.Equal(["a", "b"], await Client.NamesAsync());
@@ -132,6 +133,8 @@ public sealed class ClusterFaultsTests(ClusterFaultsTests.Prepared prepared) : I
         await using (await _cluster.Faults.TakeLeaseAsync("default", "lead", Stop))
         {
             await Eventually.HoldsAsync(() => !Volatile.Read(ref leads) && elector.GetLeader() == "trireme-testing", "it knows of another leader");
+            var lease = await Client.CoordinationV1.ReadNamespacedLeaseAsync("lead", "default", cancellationToken: Stop);
+            await RefusedAsync(HttpStatusCode.Conflict, () => Client.CoordinationV1.ReplaceNamespacedLeaseAsync(lease, "lead", "default", cancellationToken: Stop));
         }
 
         await Eventually.HoldsAsync(() => Volatile.Read(ref leads), "it leads again");

@@ -179,6 +179,25 @@ public sealed class TestClusterTests
     }
 
     [Fact]
+    public async Task Pods_of_a_fork_get_addresses_that_those_it_has_inherited_have_not()
+    {
+        await using var prepared = await TestCluster.StartAsync(new() { Nodes = 1 }, Stop);
+        await RunAsync(prepared, 2);
+        await using var fork = await prepared.ForkAsync(Stop);
+
+        Assert.Distinct(await RunAsync(fork, 3));
+
+        static async Task<List<string>> RunAsync(TestCluster cluster, int replicas)
+        {
+            await cluster.ApplyAsync(Deployment.Replace("replicas: 2", $"replicas: {replicas}", StringComparison.Ordinal), Stop);
+            List<string> addresses = [];
+            await UntilAsync($"{replicas} pods have addresses", async () =>
+                (addresses = [.. (await cluster.Client.CoreV1.ListNamespacedPodAsync("default", cancellationToken: Stop)).Items.Select(p => p.Status.PodIP).OfType<string>()]).Count == replicas);
+            return addresses;
+        }
+    }
+
+    [Fact]
     public async Task Only_the_controllers_that_are_named_run()
     {
         await using var cluster = await TestCluster.StartAsync(new() { Controllers = ["deployment"] }, Stop);
@@ -204,7 +223,12 @@ public sealed class TestClusterTests
         cluster.Clock.Advance(TimeSpan.FromHours(5));
 
         IList<V1Job> jobs = [];
-        await UntilAsync("there is a Job", async () => (jobs = (await cluster.Client.BatchV1.ListNamespacedJobAsync("default", cancellationToken: Stop)).Items).Count == 1);
+        await UntilAsync("there is a Job", async () =>
+        {
+            // For a wait that was about to begin in the moment of the leap.
+            cluster.Clock.Advance(TimeSpan.FromMinutes(1));
+            return (jobs = (await cluster.Client.BatchV1.ListNamespacedJobAsync("default", cancellationToken: Stop)).Items).Count > 0;
+        });
         Assert.True(jobs[0].Metadata.CreationTimestamp >= due.UtcDateTime.AddSeconds(-1));
     }
 

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Trireme.Api.Documents;
 
 namespace Trireme.Api.Validation;
@@ -137,7 +138,7 @@ internal static class ResourceValidation
         Ordered(max.At(limit), limit, "default", max, "max");
         var widest = (double?)max.Amount / (double?)min.Amount;
         ratio.InvalidIf(ratio.Amount < 1, $"ratio {ratio.Text} is less than 1");
-        ratio.InvalidIf((double?)ratio.Amount > widest, $"ratio {ratio.Text} is greater than max/min = {widest:F6}");
+        ratio.InvalidIf((double?)ratio.Amount > widest, string.Create(CultureInfo.InvariantCulture, $"ratio {ratio.Text} is greater than max/min = {widest:F6}"));
         request.InvalidIf(
             !MayOvercommit(name) && limit.IsSet && request.IsSet && limit.Amount != request.Amount, $"default value {limit.Text} must equal to defaultRequest value {request.Text} in {name}");
 

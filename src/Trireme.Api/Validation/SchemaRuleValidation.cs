@@ -1,3 +1,4 @@
+using System.Globalization;
 using Trireme.Api.Documents;
 using Trireme.Api.Expressions;
 using Trireme.Api.Schema;
@@ -126,7 +127,7 @@ internal sealed class SchemaRuleValidation(List<FieldError> errors)
 
     private static FieldError TooDear(FieldPath path, string what, double factor) => FieldError.Forbidden(
         path,
-        $"{what} exceeds budget by factor of {(factor > 100 ? "more than 100" : factor < 1.5 ? $"{factor:F6}" : $"{factor:F1}")}x"
+        $"{what} exceeds budget by factor of {(factor > 100 ? "more than 100" : factor.ToString(factor < 1.5 ? "F6" : "F1", CultureInfo.InvariantCulture))}x"
         + " (try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared)");
 
     private static ApiObject Shown(ValidationRule rule) => new()

@@ -13,14 +13,17 @@ namespace Trireme.ApiServer.Cacher;
 /// </remarks>
 public sealed class ConsistentReads(IRevisionedStore store, StoreReflector reflector, TimeProvider time)
 {
-    /// <summary>How long a reader waits before it gets the cached state with a warning.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    /// <summary>The <see cref="Patience"/> with a store that can lose its quorum.</summary>
+    public static readonly TimeSpan DefaultPatience = TimeSpan.FromSeconds(2);
 
     /// <summary>How long a reader waits while the store is known to be away: enough for an answer of one that is back, and no burden on every read of an outage.</summary>
     public static readonly TimeSpan OutagePatience = TimeSpan.FromMilliseconds(200);
 
     private CoalescedRead<Revision?>? _probes;
     private volatile bool _isAway; // the newest probe failed
+
+    /// <summary>How long a reader waits before it gets the cached state with a warning.</summary>
+    public TimeSpan Patience { get; init; } = DefaultPatience;
 
     /// <summary>Waits until the cache shows every write that was acknowledged before the call.</summary>
     /// <returns>False when that could not be confirmed in time; the caller then answers what there is and says so.</returns>

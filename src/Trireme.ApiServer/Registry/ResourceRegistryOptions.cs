@@ -39,6 +39,9 @@ public sealed record ResourceRegistryOptions
     /// <summary>How much of the store ordinary writes may use; null for all of it.</summary>
     public StoreSpace? StoreSpace { get; init; }
 
+    /// <summary>How long a read waits for the store's word that the cache is current.</summary>
+    public TimeSpan StorePatience { get; init; } = Cacher.ConsistentReads.DefaultPatience;
+
     /// <summary>How often the store's history is compacted; one server does it for all. Zero leaves it to others.</summary>
     public TimeSpan CompactionInterval { get; init; } = TimeSpan.FromMinutes(5);
 

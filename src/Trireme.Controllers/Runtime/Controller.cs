@@ -103,7 +103,8 @@ internal abstract class Controller : IController
             Queue.Forget(key);
             if (result.RequeueAfter is { } delay)
             {
-                Queue.AddAfter(key, delay);
+                // It was reckoned from a time before the work. That matters when the process has stood still meanwhile, or the clock has leapt.
+                Queue.AddAfter(key, Time.GetElapsedTime(started) is { TotalSeconds: > 2 } lost ? delay - lost : delay);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

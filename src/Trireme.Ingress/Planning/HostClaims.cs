@@ -30,7 +30,7 @@ internal sealed class HostClaims
     public HostClaims(List<IngressObject> ingresses, ClusterView view, Plan plan)
     {
         _seen = plan.SeenIngresses.ToLookup(i => i.Metadata.Namespace!, i => i.Metadata.ResourceVersion);
-        _records = view.HostRecords.All.Where(r => r.Metadata.Name == NameOf(NamespaceOf(r))).ToDictionary(NamespaceOf);
+        _records = view.HostRecords.All.Where(IsRecord).ToDictionary(NamespaceOf);
         var recorded = _records.SelectMany(r => TextOf(r.Value).Split('\n').Select(host => (r.Key, host))).ToHashSet();
         var claims = ingresses.SelectMany(HostsOf, (ingress, host) => (Ingress: ingress, Key: (ingress.Metadata.Namespace!, host))).ToList();
         _shares = claims.Select(c => (c.Key, With: c.Ingress.Metadata.Annotations?.GetValueOrDefault(SharedWith))).Where(c => c.With is not null).ToLookup(c => c.Key, c => c.With!);
@@ -75,6 +75,8 @@ internal sealed class HostClaims
 
     private static string NameOf(string @namespace) => ClusterDefaults.IngressHostsPrefix + @namespace;
 
+    private static bool IsRecord(ConfigMap map) => map.Metadata.Name == NameOf(NamespaceOf(map));
+
     private static string NamespaceOf(ConfigMap record) => record.Metadata.Labels![ClusterView.HostsOfLabel];
 
     private static string TextOf(ConfigMap? record) => record?.Data?.GetValueOrDefault(HostsKey) ?? "";
@@ -90,6 +92,15 @@ internal sealed class HostClaims
         if (TextOf(present).Split('\n').Except(text.Split('\n')).Any()
             && (await client.Confirmed().ListAsync<IngressObject>(@namespace, null, cancellationToken)).Items
                 .ExceptBy(_seen[@namespace], i => i.Metadata.ResourceVersion).Any())
+        {
+            return;
+        }
+
+        // Nor is one that is recorded ever taken away: the record of its owner may be on its way here.
+        var wanted = text.Split('\n').Except(TextOf(present).Split('\n')).SelectMany(host => new[] { host, WildcardOf(host) }).ToHashSet();
+        if (wanted.Count > 0
+            && (await client.Confirmed().ListAsync<ConfigMap>(ClusterView.OwnNamespace, new() { LabelSelector = ClusterView.HostsOfLabel }, cancellationToken)).Items
+                .Exists(r => IsRecord(r) && wanted.Overlaps(TextOf(r).Split('\n').Except(TextOf(_records.GetValueOrDefault(NamespaceOf(r))).Split('\n')))))
         {
             return;
         }

@@ -103,10 +103,13 @@ internal sealed class SavedObjects
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var hasFailed = false;
-        while (!cancellationToken.IsCancellationRequested)
+        for (var isLast = false; !isLast;)
         {
             await Task.Delay(s_pause, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await _changed.WaitAsync(hasFailed ? s_pause * 10 : Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            // Asked before: what changes while it saves is saved once more.
+            isLast = cancellationToken.IsCancellationRequested;
             try
             {
                 Save();

@@ -26,7 +26,7 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
 {
     private readonly ILogger _logger = loggers.CreateLogger<HollowKubelet>();
     private readonly HashSet<string> _names = [.. options.Nodes.Select(n => n.Name)];
-    private int _addresses;
+    private Func<int> _nextNumber = null!;
 
     /// <summary>Simulates the nodes until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -34,6 +34,10 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
         var informers = new InformerFactory(client, loggers, time);
         using var queue = new WorkQueue<NamespacedName>(time);
         var pods = informers.For<Pod>();
+
+        // Pods of a process before this one keep their addresses.
+        var (inherited, given) = (new Lazy<int>(() => pods.Indexer.List().Select(NumberOf).Append(0).Max()), 0);
+        _nextNumber = () => inherited.Value + Interlocked.Increment(ref given);
         pods.AddEventHandler(new ResourceEventHandler<Pod>(Enqueue, (_, pod) => Enqueue(pod), null));
         void Enqueue(Pod pod)
         {
@@ -49,7 +53,11 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
                 RegisterAllAsync(cancellationToken),
                 informers.RunAsync(cancellationToken),
                 HeartbeatsAsync(cancellationToken),
-                Task.WhenAll(Enumerable.Range(0, options.Workers).Select(_ => queue.WorkAsync((key, stop) => ProcessAsync(queue, pods.Indexer, key, stop), cancellationToken))));
+                Task.WhenAll(Enumerable.Range(0, options.Workers).Select(async _ =>
+                {
+                    await informers.WaitForSyncAsync(cancellationToken);
+                    await queue.WorkAsync((key, stop) => ProcessAsync(queue, pods.Indexer, key, stop), cancellationToken);
+                })));
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
@@ -129,9 +137,12 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
     /// <summary>Addresses out of 100.64.0.0/10, which no real pod network of ours uses.</summary>
     private string NextAddress()
     {
-        var number = (uint)Interlocked.Increment(ref _addresses);
+        var number = (uint)_nextNumber();
         return new IPAddress([100, (byte)(64 + ((number >> 16) & 0x3F)), (byte)(number >> 8), (byte)number]).ToString();
     }
+
+    private static int NumberOf(Pod pod) =>
+        IPAddress.TryParse(pod.Status?.PodIP, out var address) && address.GetAddressBytes() is [100, >= 64 and < 128 and var high, var middle, var low] ? ((high - 64) << 16) | (middle << 8) | low : 0;
 
     private string AddressOf(string node)
     {

@@ -5,7 +5,8 @@ namespace Trireme.Proxy.LoadBalancing;
 /// <summary>Which addresses this machine holds on one link, by what it hears there. Pure: the time is given, as that since the beginning. Not thread-safe.</summary>
 /// <remarks>
 /// Holders beat. Who can serve an address and has not heard of it for a second takes it, a little later for each machine that ranks before him; nobody takes one from a holder
-/// that lives. Of two holders that hear each other he keeps it who had company, then the later one. The API is not asked: the machine that dies may lead the store too.
+/// that lives, unless he goes on saying that he hears nobody: then clients do not reach him either.
+/// Of two holders that hear each other he keeps it who had company, then the later one. The API is not asked: the machine that dies may lead the store too.
 /// See docs/decisions/load-balancer.md.
 /// </remarks>
 /// <param name="self">This machine's <see cref="Beat.Sender"/>.</param>
@@ -32,6 +33,7 @@ public sealed class AddressElection(ulong self)
     private TimeSpan _nextBeat;
     private TimeSpan _company;
     private TimeSpan _alone;
+    private TimeSpan _quiet; // when this machine last had no reason to beat, or no time
 
     /// <summary>The addresses that are held, with their terms.</summary>
     public IEnumerable<Claim> Held => _addresses.Where(a => a.Value.Holds).Select(a => new Claim(a.Key, a.Value.Term, Stance.Holds));
@@ -93,8 +95,12 @@ public sealed class AddressElection(ulong self)
             }
             else if (claim.Stance == Stance.Holds)
             {
+                state.Heeded = beat.WasAlone && state.Holder == beat.Sender && !state.Holds ? state.Heeded : now;
                 state.Leave(Stance.Yields);
-                (state.Term, state.Holder, state.Heard) = (claim.Term, beat.Sender, now);
+
+                // He says so for a while after he has heard us. If he goes on with it, he is deaf, and as good as silent.
+                var isDeaf = now - state.Heeded > s_memory + Silence && now - _quiet > s_memory + Silence;
+                (state.Term, state.Holder, state.Heard) = (claim.Term, beat.Sender, isDeaf ? state.Heard : now);
             }
             else if (claim.Stance == Stance.Releases && state.Holder == beat.Sender)
             {
@@ -137,6 +143,7 @@ public sealed class AddressElection(ulong self)
             matters |= state.Holds || state.Farewells > 0 || state.Rank < Offer.LastRank;
         }
 
+        _quiet = matters && !stalled ? _quiet : now;
         if (!matters || now < _nextBeat)
         {
             return null;
@@ -173,6 +180,9 @@ public sealed class AddressElection(ulong self)
         public ulong Holder { get; set; }
 
         public TimeSpan Heard { get; set; }
+
+        /// <summary>When that one was new, or last said that he hears others.</summary>
+        public TimeSpan Heeded { get; set; }
 
         /// <summary>Since when the link is being told, and how often it has been.</summary>
         public TimeSpan Changed { get; set; }

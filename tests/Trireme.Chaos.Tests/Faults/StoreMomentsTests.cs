@@ -80,7 +80,7 @@ public sealed class StoreMomentsTests : IAsyncLifetime
         Task<long> sending;
         await using (var trap = await SyscallTrap.SetAsync(Member.ProcessId, Database, StoreMoments.AfterRead))
         {
-            Assert.True(await Member.IsHealthyAsync());
+            await Eventually.HoldsAsync(async () => await Member.IsHealthyAsync(), "it answers under the trap");
             Assert.False(trap.Sprung.IsCompleted);
             sending = client.SnapshotAsync(folder["snapshot"], Member.ClientUrl, cancellationToken: Stop);
             Assert.True(await trap.Sprung.WaitAsync(Eventually.Limit, Stop));

@@ -58,6 +58,35 @@ public class AddressElectionTests
         Assert.Equal(keeper, link.Announced);
     }
 
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void A_holder_that_is_heard_and_hears_nothing_loses_the_address_for_good(int machines)
+    {
+        var link = new SimulatedLink(machines);
+        link.Run(10);
+        link.Deaf = 0;
+        link.Run(7);
+        Assert.Equal([0, 1], link.Holders);
+        Assert.Equal(1, link.Announced);
+
+        link.Run(10);
+        link.Deaf = null;
+        link.Run(10, () => Assert.Contains(1, link.Holders));
+        Assert.Equal([1], link.Holders);
+    }
+
+    [Fact]
+    public void A_holder_that_has_had_nobody_to_hear_keeps_the_address_when_another_can_serve()
+    {
+        var link = new SimulatedLink(2);
+        link.Rank(1, null);
+        link.Run(30);
+        link.Rank(1, 0);
+
+        link.Run(30, () => Assert.Equal([0], link.Holders));
+    }
+
     [Fact]
     public void Machines_that_are_halted_together_go_on_as_they_were()
     {
@@ -124,6 +153,8 @@ public class AddressElectionTests
         /// <summary>Machines hear those of their own side.</summary>
         public int[] Sides { get; }
 
+        public int? Deaf { get; set; }
+
         /// <summary>Who told the link last.</summary>
         public int Announced { get; private set; } = -1;
 
@@ -148,7 +179,7 @@ public class AddressElectionTests
                 var sent = Running.Select(machine => (From: machine, Beat: Step(machine))).Where(s => s.Beat is not null).ToList();
                 foreach (var (from, beat) in sent)
                 {
-                    _machines.Where((_, to) => to != from && Sides[to] == Sides[from]).ToList().ForEach(to => to.Arrived.Enqueue(beat!));
+                    _machines.Where((_, to) => to != from && to != Deaf && Sides[to] == Sides[from]).ToList().ForEach(to => to.Arrived.Enqueue(beat!));
                 }
 
                 always?.Invoke();
