@@ -142,6 +142,8 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
             loops.Add(_loops.KeepAsync("store member watch", members.RunAsync, leave));
             var slowness = new SlowLeaderWatch(() => EtcdMembers.Connect(_directory, _config.AdvertiseAddress, _time), () => MachineRecord.Of(_directory, _config), _time, _logger);
             loops.Add(_loops.KeepAsync("store leader's disk", token => slowness.RunAsync(() => members.Members, token), leave));
+            var port = new PeerPortWatch(RestartStoreAsync, _time, _logger);
+            loops.Add(_loops.KeepAsync("store member's port", token => port.RunAsync(_directory, () => _config.AdvertiseAddress, token), leave));
             loops.Add(_loops.KeepAsync("store member healing", HealMemberAsync, leave));
         }
 

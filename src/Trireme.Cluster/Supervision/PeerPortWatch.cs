@@ -1,0 +1,91 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging;
+using Trireme.Audit.Machines;
+using Trireme.Cluster.Balancing;
+using Trireme.Cluster.Membership;
+using Trireme.Cluster.Pki;
+using Trireme.Component.Lifetime;
+using Trireme.Primitives;
+
+namespace Trireme.Cluster.Supervision;
+
+/// <summary>Restarts this machine's store member when it runs, and takes no new connections of its peers.</summary>
+/// <remarks>
+/// An etcd that has once been out of descriptors stays so. It looks well for as long as the old connections last, and fails its peers when they are needed most: after their restart.
+/// </remarks>
+/// <param name="restart">Restarts the member.</param>
+/// <param name="time">Clock.</param>
+/// <param name="logger">Log.</param>
+internal sealed class PeerPortWatch(Func<CancellationToken, Task> restart, TimeProvider time, ILogger logger)
+{
+    private const int DeafLooks = 3;
+
+    private static readonly TimeSpan s_period = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(8);
+
+    private int _deaf;
+
+    /// <summary>Whether the kernel takes a connection to a port, and then nobody says anything on it. A refusal of any kind is an answer.</summary>
+    /// <param name="handler">With the certificates; it is used up.</param>
+    /// <param name="url">Of the port.</param>
+    /// <param name="patience">For all of it.</param>
+    /// <param name="cancellationToken">Ends it.</param>
+    public static async Task<bool> IsSilentAsync(SocketsHttpHandler handler, Uri url, TimeSpan patience, CancellationToken cancellationToken)
+    {
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        handler.ConnectTimeout = Timeout.InfiniteTimeSpan;
+        handler.ConnectCallback = async (context, stop) =>
+        {
+            await socket.ConnectAsync(context.DnsEndPoint, stop);
+            return new NetworkStream(socket);
+        };
+        using var http = new HttpClient(handler) { Timeout = patience };
+        try
+        {
+            using var answer = await http.GetAsync(new Uri(url, "version"), cancellationToken);
+            return false;
+        }
+        catch (HttpRequestException)
+        {
+            return false;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return socket.Connected;
+        }
+    }
+
+    /// <summary>Looks until cancelled.</summary>
+    public Task RunAsync(MachineDirectory directory, Func<IPAddress> address, CancellationToken cancellationToken) => Loops.EveryAsync(
+        s_period, time, async stop => await LookAsync(await IsDeafAsync(directory, address(), stop), stop), cancellationToken);
+
+    /// <summary>Takes in one look.</summary>
+    public async Task LookAsync(bool isDeaf, CancellationToken cancellationToken)
+    {
+        _deaf = isDeaf ? _deaf + 1 : 0;
+        if (_deaf == DeafLooks)
+        {
+            _deaf = 0;
+            logger.LogWarning("This machine's store member takes no new connections of its peers, as after a lack of file descriptors: it is restarted");
+            await restart(cancellationToken);
+        }
+    }
+
+    // One that starts, hangs or has no processor is silent at its other ports too, and a restart would not help it.
+    private static async Task<bool> IsDeafAsync(MachineDirectory directory, IPAddress address, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var handler = ServerCredentials.CreateHandler(
+                await File.ReadAllTextAsync(Path.Combine(directory.Pki, "etcd", "ca.crt"), cancellationToken),
+                PemKeyPair.TryLoad(Path.Combine(directory.Pki, ServerCertificates.EtcdHealthcheckClient)));
+            return await IsSilentAsync(handler, EtcdAddresses.PeerUrl(address), s_patience, cancellationToken) && await MachineSurvey.MetricsAsync(cancellationToken) is not null;
+        }
+        catch (Exception e) when (ExpectedFailure.Is(e))
+        {
+            // Certificates that cannot be read are another loop's to mend.
+            return false;
+        }
+    }
+}

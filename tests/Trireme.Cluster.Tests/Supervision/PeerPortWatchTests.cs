@@ -1,0 +1,44 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Cluster.Supervision;
+using Trireme.TestKit;
+
+namespace Trireme.Cluster.Tests.Supervision;
+
+public sealed class PeerPortWatchTests
+{
+    private static CancellationToken Stop => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_port_is_silent_when_nobody_accepts_and_not_when_somebody_refuses()
+    {
+        using TcpListener deaf = new(IPAddress.Loopback, 0), rude = new(IPAddress.Loopback, 0);
+        deaf.Start();
+        rude.Start();
+
+        var refused = AskAsync(rude, Eventually.Limit);
+        (await rude.AcceptSocketAsync(Stop)).Dispose();
+
+        Assert.False(await refused);
+        await Eventually.HoldsAsync(async () => await AskAsync(deaf, TimeSpan.FromMilliseconds(300)), "it is found silent");
+
+        static Task<bool> AskAsync(TcpListener port, TimeSpan patience) => PeerPortWatch.IsSilentAsync(new() { UseProxy = false }, new Uri($"https://{port.LocalEndpoint}"), patience, Stop);
+    }
+
+    [Fact]
+    public async Task A_member_is_restarted_after_three_silences_in_a_row()
+    {
+        var restarts = 0;
+        var watch = new PeerPortWatch(_ => Task.FromResult(++restarts), TimeProvider.System, NullLogger.Instance);
+
+        List<int> after = [];
+        foreach (var isDeaf in new[] { true, true, false, true, true, true, true })
+        {
+            await watch.LookAsync(isDeaf, Stop);
+            after.Add(restarts);
+        }
+
+        Assert.Equal([0, 0, 0, 0, 0, 1, 1], after);
+    }
+}
