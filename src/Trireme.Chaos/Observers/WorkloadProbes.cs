@@ -72,7 +72,7 @@ internal sealed class WorkloadProbes(Stage stage, Workload workload, LabHost? la
         var addresses = new Dictionary<string, IPAddress>(_addresses);
         foreach (var node in (await stage.Client.ListAsync<Node>(null, null, cancellationToken)).Items.Where(n => n.IsReady()))
         {
-            if (IPAddress.TryParse(node.Status?.Addresses?.Find(a => a.Type == "InternalIP")?.Address, out var address))
+            if (node.InternalAddress() is { } address)
             {
                 addresses[node.Metadata.Name!] = address;
             }

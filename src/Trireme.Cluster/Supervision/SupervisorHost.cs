@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Images;
@@ -144,6 +145,8 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
             loops.Add(_loops.KeepAsync("store leader's disk", token => slowness.RunAsync(() => members.Members, token), leave));
             var port = new PeerPortWatch(RestartStoreAsync, _time, _logger);
             loops.Add(_loops.KeepAsync("store member's port", token => port.RunAsync(_directory, () => _config.AdvertiseAddress, token), leave));
+            var streams = new PeerStreamWatch(Ports.EtcdPeer, PeerStreamWatch.Silence, _logger);
+            loops.Add(_loops.KeepAsync("store member's streams", token => streams.RunAsync(_time, token), leave));
             loops.Add(_loops.KeepAsync("store member healing", HealMemberAsync, leave));
         }
 

@@ -5,8 +5,9 @@ namespace Trireme.Proxy.LoadBalancing;
 /// <summary>Which addresses this machine holds on one link, by what it hears there. Pure: the time is given, as that since the beginning. Not thread-safe.</summary>
 /// <remarks>
 /// Holders beat. Who can serve an address and has not heard of it for a second takes it, a little later for each machine that ranks before him; nobody takes one from a holder
-/// that lives, unless he goes on saying that he hears nobody: then clients do not reach him either.
-/// Of two holders that hear each other he keeps it who had company, then the later one. The API is not asked: the machine that dies may lead the store too.
+/// that lives, unless he goes on saying that he hears nobody, or that IP does not reach him: then clients do not either.
+/// Of two holders that hear each other he keeps it whom IP reaches, then who had company, then the later one.
+/// The API is not asked: the machine that dies may lead the store too.
 /// See docs/decisions/load-balancer.md.
 /// </remarks>
 /// <param name="self">This machine's <see cref="Beat.Sender"/>.</param>
@@ -33,7 +34,11 @@ public sealed class AddressElection(ulong self)
     private TimeSpan _nextBeat;
     private TimeSpan _company;
     private TimeSpan _alone;
+    private TimeSpan _isolated;
     private TimeSpan _quiet; // when this machine last had no reason to beat, or no time
+
+    /// <summary>This machine's <see cref="Beat.IsIsolated"/>.</summary>
+    public bool IsIsolated { get; set; }
 
     /// <summary>The addresses that are held, with their terms.</summary>
     public IEnumerable<Claim> Held => _addresses.Where(a => a.Value.Holds).Select(a => new Claim(a.Key, a.Value.Term, Stance.Holds));
@@ -88,7 +93,7 @@ public sealed class AddressElection(ulong self)
                 continue;
             }
 
-            if (state.Holds && (claim.Stance != Stance.Holds || (!wasAlone, state.Term, self).CompareTo((!beat.WasAlone, claim.Term, beat.Sender)) > 0))
+            if (state.Holds && (claim.Stance != Stance.Holds || (!IsIsolated, !wasAlone, state.Term, self).CompareTo((!beat.IsIsolated, !beat.WasAlone, claim.Term, beat.Sender)) > 0))
             {
                 // The other may have drawn clients to himself.
                 (state.Changed, state.Announced) = (now, 0);
@@ -100,6 +105,9 @@ public sealed class AddressElection(ulong self)
 
                 // He says so for a while after he has heard us. If he goes on with it, he is deaf, and as good as silent.
                 var isDeaf = now - state.Heeded > s_memory + Silence && now - _quiet > s_memory + Silence;
+
+                // After trouble that all had, the holder may be the last to learn that it is over.
+                isDeaf |= beat.IsIsolated && !IsIsolated && now - _isolated > s_memory;
                 (state.Term, state.Holder, state.Heard) = (claim.Term, beat.Sender, isDeaf ? state.Heard : now);
             }
             else if (claim.Stance == Stance.Releases && state.Holder == beat.Sender)
@@ -118,7 +126,7 @@ public sealed class AddressElection(ulong self)
         // Who has not listened has not heard silence: all machines may have been halted together.
         var stalled = now - _lastStep > Silence / 2;
         var (wasAlone, matters) = (WasAlone(now), false);
-        _lastStep = now;
+        (_lastStep, _isolated) = (now, IsIsolated ? now : _isolated);
         foreach (var (address, state) in _addresses)
         {
             state.Heard = stalled || state.Holds ? now : state.Heard;
@@ -157,7 +165,7 @@ public sealed class AddressElection(ulong self)
             claims.Add(new Claim(address, state.Term, state.Farewell));
         }
 
-        return new Beat(self, wasAlone, claims);
+        return new Beat(self, wasAlone, claims) { IsIsolated = IsIsolated };
     }
 
     private static TimeSpan AnnouncementAfter(int made) => made < s_announcements.Length ? s_announcements[made] : s_reminder * (made + 1 - s_announcements.Length);

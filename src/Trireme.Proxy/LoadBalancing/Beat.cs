@@ -37,6 +37,10 @@ public sealed record Beat(ulong Sender, bool WasAlone, IReadOnlyList<Claim> Clai
     public const ushort EtherType = 0x88B5;
 
     private const int Head = 6, Entry = 21, EntriesPerFrame = 56;
+    private const byte Alone = 1, Isolated = 2;
+
+    /// <summary>Whether IP no longer leads from it to other machines and back, as behind a wrong firewall: see <see cref="IsolationWatch"/>.</summary>
+    public bool IsIsolated { get; init; }
 
     private static ReadOnlySpan<byte> Mark => "TRLB"u8;
 
@@ -59,7 +63,7 @@ public sealed record Beat(ulong Sender, bool WasAlone, IReadOnlyList<Claim> Clai
             claims[i] = new Claim(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address, BinaryPrimitives.ReadUInt32BigEndian(entry[16..]), (Stance)entry[20]);
         }
 
-        return new Beat(Number(frame[6..12]), (body[4] & 1) == 1, claims);
+        return new Beat(Number(frame[6..12]), (body[4] & Alone) != 0, claims) { IsIsolated = (body[4] & Isolated) != 0 };
     }
 
     /// <summary>It as frames, each of which is a beat and fits every link.</summary>
@@ -70,7 +74,7 @@ public sealed record Beat(ulong Sender, bool WasAlone, IReadOnlyList<Claim> Clai
         var frame = NeighbourFrames.Empty(NeighbourFrames.Broadcast, sender[2..], EtherType, Head + (claims.Length * Entry));
         var body = frame.AsSpan(NeighbourFrames.Header);
         Mark.CopyTo(body);
-        (body[4], body[5]) = (WasAlone ? (byte)1 : (byte)0, (byte)claims.Length);
+        (body[4], body[5]) = ((byte)((WasAlone ? Alone : 0) | (IsIsolated ? Isolated : 0)), (byte)claims.Length);
         for (var i = 0; i < claims.Length; i++)
         {
             var entry = body.Slice(Head + (i * Entry), Entry);

@@ -30,7 +30,7 @@ internal sealed class LinkSpeaker
 
     /// <summary>Begins.</summary>
     /// <exception cref="SocketException">The interface is gone, or this process may not send frames.</exception>
-    public LinkSpeaker(Link link, IReadOnlyCollection<Offer> offers, IReadOnlyList<Claim> resumed, TimeProvider time, ILogger logger)
+    public LinkSpeaker(Link link, IReadOnlyCollection<Offer> offers, IReadOnlyList<Claim> resumed, Func<bool> isIsolated, TimeProvider time, ILogger logger)
     {
         (_link, _hardware, _offers, _time, _logger) = (link, link.Hardware.GetAddressBytes(), offers, time, logger);
         _election = new AddressElection(Beat.Number(_hardware));
@@ -47,7 +47,7 @@ internal sealed class LinkSpeaker
             throw;
         }
 
-        _running = Task.Factory.StartNew(() => Run(resumed), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        _running = Task.Factory.StartNew(() => Run(resumed, isIsolated), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
 
     /// <summary>What this machine holds.</summary>
@@ -66,7 +66,7 @@ internal sealed class LinkSpeaker
         return _running.WaitAsync(CancellationToken.None);
     }
 
-    private void Run(IReadOnlyList<Claim> resumed)
+    private void Run(IReadOnlyList<Claim> resumed, Func<bool> isIsolated)
     {
         var (start, buffer, readable, followed) = (_time.GetTimestamp(), new byte[1514], new List<Socket>(), _offers);
         Action<IPAddress> announce = address => Send(NeighbourFrames.Announcement(_hardware, address));
@@ -84,6 +84,8 @@ internal sealed class LinkSpeaker
                 {
                     Adopt(followed = offers, now);
                 }
+
+                _election.IsIsolated = isIsolated();
 
                 // Beats first: who wakes from a halt must not answer for what another has taken meanwhile.
                 for (var i = 0; i < Batch && Receive(Beat.EtherType, buffer) is { IsEmpty: false } frame; i++)

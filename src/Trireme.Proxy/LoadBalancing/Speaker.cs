@@ -9,6 +9,7 @@ using Trireme.Api.Models.Discovery.V1;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Component.Lifetime;
+using Trireme.Proxy.Resets;
 
 namespace Trireme.Proxy.LoadBalancing;
 
@@ -33,6 +34,7 @@ public sealed class Speaker(
     private readonly ISharedInformer<Service> _services = informers.For<Service>();
     private readonly ISharedInformer<EndpointSlice> _slices = informers.For<EndpointSlice>();
     private readonly ISharedInformer<Node> _nodes = informers.For<Node>();
+    private readonly IsolationWatch _isolation = new(new HostConnections(time).KnockAsync, logger);
     private readonly SavedOffers _saved = new(options.StateFolder, time);
     private readonly Dictionary<Link, LinkSpeaker> _speakers = [];
     private readonly HashSet<IPAddress> _apart = [];
@@ -41,6 +43,7 @@ public sealed class Speaker(
     private IReadOnlyList<Offer> _offers = [];
     private IReadOnlyList<Offer>? _applied;
     private IReadOnlyList<Claim> _resumed = [];
+    private volatile IReadOnlyList<IPAddress> _peers = [];
     private long _checked;
     private int _ingressMisses;
     private int _changed;
@@ -56,7 +59,10 @@ public sealed class Speaker(
         try
         {
             await RoundAsync(cancellationToken);
-            await Loops.EveryAsync(s_period, time, RoundAsync, cancellationToken);
+            await Loops.RunTogetherAsync(
+                cancellationToken,
+                stop => Loops.EveryAsync(s_period, time, RoundAsync, stop),
+                stop => Loops.EveryAsync(IsolationWatch.Period, time, token => _isolation.LookAsync(_peers, token), stop));
         }
         finally
         {
@@ -94,6 +100,7 @@ public sealed class Speaker(
         {
             var offers = Offer.Of(_services.Indexer.List(), _slices.Indexer.List(), _nodes.Indexer.List(), options.NodeName);
             (_offers, _owners) = ([.. offers.Select(o => o.Offer)], offers.ToDictionary(o => o.Offer.Address, o => o.Service));
+            _peers = _offers.Any(o => o.Rank is not null) ? IsolationWatch.PeersOf(options.NodeName, _nodes.Indexer.List()) : [];
         }
 
         // Also without any the kernel is told once: the process before this one may have died before it had noted an address.
@@ -153,7 +160,8 @@ public sealed class Speaker(
 
             foreach (var group in byLink.Where(g => g.Key is not null))
             {
-                (_speakers.GetValueOrDefault(group.Key) ?? (_speakers[group.Key] = new LinkSpeaker(group.Key, [.. group], _resumed, time, logger))).Follow([.. group]);
+                _speakers[group.Key] = _speakers.GetValueOrDefault(group.Key) ?? new LinkSpeaker(group.Key, [.. group], _resumed, () => _isolation.IsIsolated, time, logger);
+                _speakers[group.Key].Follow([.. group]);
             }
 
             _apart.IntersectWith(offers.Select(o => o.Address));

@@ -157,7 +157,7 @@ internal sealed class ConnectionResetter(
     /// <summary>Of a silent node the machine is asked: a network policy may keep us from a pod that is well.</summary>
     private IPEndPoint DoorOf(string service, IPEndPoint backend, Suspect suspect) => suspect.Standing == Standing.OnSilentNode
         && slices.Of(service).SelectMany(s => s.Endpoints ?? []).FirstOrDefault(e => e.Addresses?.Contains($"{backend.Address}") == true)?.NodeName is { } name
-        && AddressRules.TryParse(nodes.Indexer.Get(null, name)?.Status?.Addresses?.Find(a => a.Type == "InternalIP")?.Address, out var machine)
+        && nodes.Indexer.Get(null, name)?.InternalAddress() is { } machine
             ? new IPEndPoint(machine, Ports.Kubelet)
             : backend;
 

@@ -77,6 +77,32 @@ public class AddressElectionTests
     }
 
     [Fact]
+    public void A_holder_that_IP_does_not_reach_loses_the_address_for_good()
+    {
+        var link = new SimulatedLink(3);
+        link.Run(10);
+        link.Isolate(0, true);
+        link.Run(2);
+        link.Run(10, () => Assert.Equal([1], link.Holders));
+        Assert.Equal(1, link.Announced);
+
+        link.Isolate(0, false);
+        link.Run(10, () => Assert.Equal([1], link.Holders));
+    }
+
+    [Fact]
+    public void Machines_that_are_all_isolated_move_nothing_also_when_the_holder_is_the_last_to_recover()
+    {
+        var link = new SimulatedLink(2);
+        link.Run(10);
+        foreach (var (machine, isIsolated, seconds) in new[] { (0, true, 0.5), (1, true, 20), (1, false, 2.5), (0, false, 10) })
+        {
+            link.Isolate(machine, isIsolated);
+            link.Run(seconds, () => Assert.Equal([0], link.Holders));
+        }
+    }
+
+    [Fact]
     public void A_holder_that_has_had_nobody_to_hear_keeps_the_address_when_another_can_serve()
     {
         var link = new SimulatedLink(2);
@@ -103,7 +129,7 @@ public class AddressElectionTests
 
     [Fact]
     public void Whatever_has_happened_a_link_that_is_whole_has_one_holder_and_he_had_the_last_word() =>
-        Gen.Select(Gen.Int[0, 6], Gen.Int[0, 4], Gen.Double[0, 2.5]).List[1, 30].Sample(events =>
+        Gen.Select(Gen.Int[0, 8], Gen.Int[0, 4], Gen.Double[0, 2.5]).List[1, 30].Sample(events =>
         {
             var link = new SimulatedLink(5);
             foreach (var (what, machine, seconds) in events)
@@ -112,6 +138,7 @@ public class AddressElectionTests
                 [
                     () => link.Halted.Add(machine), () => link.Halted.Remove(machine), () => link.Restart(machine), () => link.Rank(machine, null),
                     () => link.Rank(machine, machine / 2), () => link.Sides[machine] = 1, () => link.Sides[machine] = 0,
+                    () => link.Isolate(machine, true), () => link.Isolate(machine, false),
                 ];
                 faults[what]();
                 link.Run(seconds);
@@ -120,6 +147,7 @@ public class AddressElectionTests
             link.Halted.Clear();
             Array.Clear(link.Sides);
             link.Rank(4, 4);
+            Enumerable.Range(0, 5).ToList().ForEach(machine => link.Isolate(machine, false));
             link.Run(4);
             var holder = Assert.Single(link.Holders);
             link.Run(10, () => Assert.Equal([holder], link.Holders));
@@ -130,10 +158,10 @@ public class AddressElectionTests
     public void A_beat_reads_back_however_many_addresses_it_has_and_what_is_cut_short_is_none()
     {
         List<Claim> claims = [.. Enumerable.Range(0, 130).Select(i => new Claim(IPAddress.Parse(i % 2 == 0 ? $"192.0.2.{i}" : $"2001:db8::{i}"), (uint)i, (Stance)(i % 3)))];
-        var frames = new Beat(0x02_00_00_00_00_07, WasAlone: true, claims).ToFrames().ToList();
+        var frames = new Beat(0x02_00_00_00_00_07, WasAlone: true, claims) { IsIsolated = true }.ToFrames().ToList();
 
         Assert.Equal(claims, frames.SelectMany(frame => Beat.Read(frame)!.Claims));
-        Assert.All(frames, frame => Assert.Equal((0x02_00_00_00_00_07UL, true), (Beat.Read(frame)!.Sender, Beat.Read(frame)!.WasAlone)));
+        Assert.All(frames, frame => Assert.Equal((0x02_00_00_00_00_07UL, true, true), (Beat.Read(frame)!.Sender, Beat.Read(frame)!.WasAlone, Beat.Read(frame)!.IsIsolated)));
         Assert.All(Enumerable.Range(0, frames[0].Length), length => Assert.Null(Beat.Read(frames[0].AsSpan(0, length))));
     }
 
@@ -170,6 +198,8 @@ public class AddressElectionTests
         }
 
         public void Rank(int machine, int? rank) => _machines[machine].Election.Follow([new Offer(s_address, rank)], _now - _machines[machine].Start);
+
+        public void Isolate(int machine, bool isIsolated) => _machines[machine].Election.IsIsolated = isIsolated;
 
         public void Run(double seconds, Action? always = null)
         {

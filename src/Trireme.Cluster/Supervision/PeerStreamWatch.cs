@@ -1,0 +1,67 @@
+using System.Globalization;
+using System.Net;
+using Microsoft.Extensions.Logging;
+using Trireme.Component.Lifetime;
+
+namespace Trireme.Cluster.Supervision;
+
+/// <summary>Ends the connections on which this machine's store member waits for peers that have fallen silent, so that it makes new ones.</summary>
+/// <remarks>
+/// A member gets its peers' messages over streams that it opens and only reads. etcd means to give one up after five seconds of silence, and 3.5 does not. After a partition it
+/// then waits until the other side sends again, which TCP puts off for about as long as the partition took. Meanwhile all looks well, and one more loss costs the quorum.
+/// </remarks>
+/// <param name="port">On which peers listen.</param>
+/// <param name="silence">After which a stream is dead.</param>
+/// <param name="logger">Log.</param>
+internal sealed class PeerStreamWatch(int port, TimeSpan silence, ILogger logger)
+{
+    /// <summary>Three of the heartbeats that etcd sends on each stream.</summary>
+    public static readonly TimeSpan Silence = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan s_period = TimeSpan.FromSeconds(2);
+
+    private IReadOnlyList<(IPEndPoint Own, IPEndPoint Peer)> _ended = [];
+
+    /// <summary>The streams in a listing of <c>ss -HtinO state established</c> that have been silent for too long.</summary>
+    /// <remarks>A connection that sends about as much as it gets is none: it rests between requests, or carries a snapshot whose receiver may take his time.</remarks>
+    public IReadOnlyList<(IPEndPoint Own, IPEndPoint Peer)> DeadIn(string listing)
+    {
+        var dead = new List<(IPEndPoint, IPEndPoint)>();
+        foreach (var words in listing.Split('\n').Select(line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)))
+        {
+            if (words is [_, _, var from, var to, ..] && IPEndPoint.TryParse(from, out var own) && IPEndPoint.TryParse(to, out var peer)
+                && Number(words, "lastrcv:") >= silence.TotalMilliseconds && Number(words, "data_segs_in:") > Number(words, "data_segs_out:") + 2)
+            {
+                dead.Add((own, peer));
+            }
+        }
+
+        return dead;
+
+        // What is zero is left out.
+        static long Number(string[] words, string name) =>
+            Array.Find(words, w => w.StartsWith(name, StringComparison.Ordinal)) is { } word && long.TryParse(word.AsSpan(name.Length), CultureInfo.InvariantCulture, out var number) ? number : 0;
+    }
+
+    /// <summary>Looks until cancelled.</summary>
+    public Task RunAsync(TimeProvider time, CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, LookAsync, cancellationToken);
+
+    /// <summary>Looks once.</summary>
+    public async Task LookAsync(CancellationToken cancellationToken)
+    {
+        var dead = DeadIn((await NetworkTool.ReadAsync("ss", ["-HtinO", "state", "established", "dport", "=", $":{port}"], null, cancellationToken)).Output);
+        if (dead.Count > 0)
+        {
+            var filter = string.Join(" or\n", dead.Select(c => $"( src {c.Own} and dst {c.Peer} )"));
+            var complaint = await NetworkTool.RunAsync("ss", ["-KHtn", "-F", "-", "state", "established"], filter + '\n', cancellationToken);
+
+            // A kernel that cannot end sockets leaves the same ones to each look.
+            if (dead.Except(_ended).Any())
+            {
+                logger.LogWarning("This machine's store member hears nothing from {Peers}: {Outcome}", string.Join(", ", dead.Select(c => c.Peer).Distinct()), complaint ?? "it is made to connect anew");
+            }
+        }
+
+        _ended = dead;
+    }
+}
