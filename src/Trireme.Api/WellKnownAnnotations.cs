@@ -27,4 +27,7 @@ public static class WellKnownAnnotations
 
     /// <summary>Of a claim or volume: its class, from before there was a field for it.</summary>
     public const string StorageClass = "volume.beta.kubernetes.io/storage-class";
+
+    /// <summary>With the value <c>true</c>, of a <see cref="WellKnownLabels.Simulated"/> node: it is silent, as if it had lost power.</summary>
+    public const string PoweredOff = "trireme.dev/powered-off";
 }

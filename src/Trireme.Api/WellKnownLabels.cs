@@ -33,4 +33,7 @@ public static class WellKnownLabels
 
     /// <summary>With the value <c>true</c>, of a Service that leads to Trireme's ingress proxy.</summary>
     public const string Ingress = "trireme.dev/ingress";
+
+    /// <summary>With the value <c>true</c>, of a node that only says that its pods run.</summary>
+    public const string Simulated = "trireme.dev/simulated";
 }

@@ -40,6 +40,11 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         {
             await lab.Simulation.StartAsync(time, cancellationToken);
             using var simulated = Connect();
+            if (spec.Crowd is { } crowd)
+            {
+                await CrowdReadiness.WaitAsync(simulated, spec.Machines.Count + crowd.Nodes, step => progress(new("nodes", step, time.GetElapsedTime(_start))), time, cancellationToken);
+            }
+
             return await new NodeReadiness(simulated, spec, [], time, _start, progress).WaitAsync(cancellationToken);
         }
 

@@ -13,7 +13,19 @@ namespace Trireme.Lab;
 /// <param name="Family">The IP families of the cluster.</param>
 public sealed partial record LabPlan(string Name, int Servers, int Workers, int Zones, bool Egress, bool Simulated, bool Witness = false, LabFamily Family = LabFamily.IPv4)
 {
+    /// <summary>Zones are named by letters.</summary>
+    public const int MaxZones = 26;
+
+    /// <summary>As many as find a range for their pods.</summary>
+    public const int MaxSimulatedNodes = 16_384;
+
     private const int MaxMachines = 90;
+
+    /// <summary>How many simulated nodes there are in all, the machines among them; null for the machines alone.</summary>
+    public int? SimulatedNodes { get; init; }
+
+    /// <summary>The zone of the machine with a number, counted from 0.</summary>
+    public static string ZoneOf(int number, int zones) => $"zone-{(char)('a' + (number % zones))}";
 
     /// <summary>Deals machines over zones and gives them addresses.</summary>
     /// <param name="index">The lab's number.</param>
@@ -28,15 +40,15 @@ public sealed partial record LabPlan(string Name, int Servers, int Workers, int 
             var server = i < Servers;
             var ordinal = server ? i + 1 : i - Servers + 1;
             var address = Simulated ? $"127.99.{index}.{i + 1}" : addresses.Machine(i + 1);
-            machines.Add(new LabMachine($"{(server ? "server" : "worker")}-{ordinal}", server, $"zone-{(char)('a' + ((ordinal - 1) % Zones))}", address));
+            machines.Add(new LabMachine($"{(server ? "server" : "worker")}-{ordinal}", server, ZoneOf(ordinal - 1, Zones), address));
         }
 
         if (Witness)
         {
-            machines.Add(new LabMachine("witness-1", Server: false, $"zone-{(char)('a' + (Servers % Zones))}", addresses.Machine(machines.Count + 1), Witness: true));
+            machines.Add(new LabMachine("witness-1", Server: false, ZoneOf(Servers, Zones), addresses.Machine(machines.Count + 1), Witness: true));
         }
 
-        return new LabSpec(Name, index, Egress, Simulated, machines, Family);
+        return new LabSpec(Name, index, Egress, Simulated, machines, Family, SimulatedNodes > machines.Count ? new Crowd(SimulatedNodes.Value - machines.Count, Zones) : null);
     }
 
     /// <summary>Whether a lab may be called so. Folders and namespaces bear the name, so that nothing else may become a path.</summary>
@@ -73,9 +85,14 @@ public sealed partial record LabPlan(string Name, int Servers, int Workers, int 
             throw new LabException("--ip-family does not go with --simulate-nodes: simulated pods have no network");
         }
 
-        if (Zones is < 1 or > 26)
+        if (SimulatedNodes < Servers + Workers || SimulatedNodes > MaxSimulatedNodes)
         {
-            throw new LabException($"--zones {Zones} is invalid: use 1 to 26");
+            throw new LabException($"--simulate-nodes {SimulatedNodes} is invalid: use {Servers + Workers} to {MaxSimulatedNodes}, for servers and workers are among them");
+        }
+
+        if (Zones is < 1 or > MaxZones)
+        {
+            throw new LabException($"--zones {Zones} is invalid: use 1 to {MaxZones}");
         }
     }
 

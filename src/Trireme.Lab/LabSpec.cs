@@ -12,7 +12,8 @@ namespace Trireme.Lab;
 /// <param name="Simulated">Whether nodes are simulated: no containers, no namespaces, no root.</param>
 /// <param name="Machines">The machines, servers first.</param>
 /// <param name="Family">The IP families of its cluster.</param>
-public sealed record LabSpec(string Name, int Index, bool Egress, bool Simulated, IReadOnlyList<LabMachine> Machines, LabFamily Family = LabFamily.IPv4)
+/// <param name="Crowd">Simulated nodes beside the machines; null for none.</param>
+public sealed record LabSpec(string Name, int Index, bool Egress, bool Simulated, IReadOnlyList<LabMachine> Machines, LabFamily Family = LabFamily.IPv4, Crowd? Crowd = null)
 {
     /// <summary>The address ranges of this lab, of its first family.</summary>
     [JsonIgnore]
@@ -36,6 +37,9 @@ public sealed record LabSpec(string Name, int Index, bool Egress, bool Simulated
         Machines.FirstOrDefault(m => m.Name == name)
         ?? throw new LabException($"lab \"{Name}\" has no machine \"{name}\" (it has {string.Join(", ", Machines.Select(m => m.Name))})");
 }
+
+/// <summary>Simulated nodes that are too many to be listed: <c>hollow-0</c> and on, dealt over so many zones.</summary>
+public sealed record Crowd(int Nodes, int Zones);
 
 /// <summary>The IP families of a lab's cluster.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<LabFamily>))]

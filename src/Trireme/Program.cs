@@ -31,6 +31,7 @@ var root = new RootCommand("A highly available Kubernetes: one program that turn
     AdviseCommand.Create(),
     UiCommand.Create(),
     ChaosCommand.Create(),
+    LoadCommand.Create(),
     EnginesCommand.Create(),
     DemoCommand.Create(),
     ServerCommand.Create(),

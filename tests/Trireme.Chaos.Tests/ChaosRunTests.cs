@@ -8,6 +8,7 @@ using Trireme.Chaos.Reporting;
 using Trireme.Chaos.Running;
 using Trireme.Cluster;
 using Trireme.Cluster.Reporting;
+using Trireme.Primitives.Reports;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
 

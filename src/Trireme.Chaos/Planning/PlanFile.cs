@@ -3,20 +3,16 @@ using System.Text.Json;
 using Trireme.Api.Documents;
 using Trireme.Chaos.Faults;
 using Trireme.Primitives;
+using static Trireme.Api.Documents.FileFields;
 
 namespace Trireme.Chaos.Planning;
 
 /// <summary>A plan as YAML or JSON; docs/chaos.md has the fields. What is written reads back the same.</summary>
 public static class PlanFile
 {
-    private static readonly TimeSpan s_longest = TimeSpan.FromDays(7);
-
     /// <summary>How an aim or a spread is spelt.</summary>
     public static string Word<T>(T value)
         where T : struct, Enum => JsonNamingPolicy.KebabCaseLower.ConvertName(value.ToString());
-
-    /// <summary>A duration of a plan, as Go writes them; null for anything else, and for more than a week.</summary>
-    public static TimeSpan? DurationOf(string? text) => text is not null && GoDuration.TryParse(text, out var span) && span >= TimeSpan.Zero && span <= s_longest ? span : null;
 
     /// <summary>The document of a plan.</summary>
     public static ApiObject Write(Plan plan)
@@ -94,24 +90,8 @@ public static class PlanFile
         return mistake is null ? step : throw new FormatException($"{fault.Name} {mistake}");
     })];
 
-    private static ApiObject Fields(ApiNode? node, string what, params string[] known) => node switch
-    {
-        ApiObject fields when fields.Names.ToArray().Except(known).FirstOrDefault() is { } other => throw new FormatException($"unknown field \"{other}\": {what} has {string.Join(", ", known)}"),
-        ApiObject fields => fields,
-        _ => throw new FormatException($"{what} has the fields {string.Join(", ", known)}"),
-    };
-
-    private static ApiArray List(ApiObject parent, string field) => parent[field] is not { } value ? [] : value.AsArray() ?? throw Invalid(field, value, "must be a list");
-
-    private static int? Number(ApiObject parent, string field) => parent[field] is not { } value ? null : value.AsInt32() ?? throw Invalid(field, value, "must be a whole number");
-
-    private static TimeSpan? Duration(ApiObject parent, string field) =>
-        parent[field] is not { } value ? null : DurationOf(value.AsString()) ?? throw Invalid(field, value, "must be a duration such as 90s, of a week at most");
-
     private static T? Choice<T>(ApiObject parent, string field)
         where T : struct, Enum => parent[field] is not { } value ? null
         : Enum.GetValues<T>().Where(v => Word(v) == value.AsString()).Cast<T?>().FirstOrDefault()
             ?? throw new FormatException($"{field}: Unsupported value: {value}: supported values: {string.Join(", ", Enum.GetValues<T>().Select(Word))}");
-
-    private static FormatException Invalid(string field, ApiNode value, string why) => new($"{field}: Invalid value: {value}: {why}");
 }

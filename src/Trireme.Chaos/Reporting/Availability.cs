@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using Trireme.Chaos.Evidence;
+using Trireme.Primitives.Reports;
 
 namespace Trireme.Chaos.Reporting;
 
@@ -9,9 +10,6 @@ public readonly record struct Gap(double From, double To)
     /// <summary>Its length.</summary>
     public double Seconds => Math.Round(To - From, 3);
 }
-
-/// <summary>How long answered requests took, in milliseconds.</summary>
-public sealed record Percentiles(double P50, double P90, double P99, double P999, double Max);
 
 /// <summary>What clients of one kind got through one entrance.</summary>
 /// <param name="Entrance">As in its <see cref="Series"/>.</param>
@@ -43,18 +41,16 @@ public sealed record Availability(string Entrance, string Kind, int Requests, in
         var answers = samples.Where(s => s.Answered).Select(s => Math.Min(s.To, to)).Order().ToList();
         var silences = answers.Prepend(from).Zip(answers.Append(to), (a, b) => new Gap(Math.Round(a, 3), Math.Round(b, 3))).ToList();
         var gaps = silences.FindAll(g => g.Seconds > Noticed);
-        var took = samples.Where(s => s.Answered).Select(s => Math.Round((s.To - s.From) * 1000, 1)).Order().ToList();
+        var took = Percentiles.Of(samples.Where(s => s.Answered).Select(s => (s.To - s.From) * 1000));
         var minutes = Math.Max((int)((to - from) / 60), 1);
         return new Availability(
-            series.Entrance, series.Kind, samples.Count, samples.Count - answers.Count, gaps, took.Count == 0 ? null : new(Rank(0.5), Rank(0.9), Rank(0.99), Rank(0.999), took[^1]),
+            series.Entrance, series.Kind, samples.Count, samples.Count - answers.Count, gaps, took,
             minutes, answers.Select(a => Math.Min((int)((a - from) / 60), minutes - 1)).Distinct().Count(), Math.Round(Math.Max(1 - (gaps.Sum(g => g.Seconds) / (to - from)), 0), 6))
         {
             Samples = samples,
             Silences = silences,
             LongestGapSeconds = silences.Max(g => g.Seconds),
         };
-
-        double Rank(double share) => took[(int)Math.Ceiling(share * took.Count) - 1];
     }
 
     /// <summary>The longest time without an answer that touches a span, in seconds.</summary>

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Trireme.Chaos.Evidence;
+using Trireme.Primitives.Reports;
 
 namespace Trireme.Chaos.Reporting;
 

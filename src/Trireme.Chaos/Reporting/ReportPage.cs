@@ -1,4 +1,5 @@
 using Trireme.Chaos.Evidence;
+using Trireme.Primitives.Reports;
 
 namespace Trireme.Chaos.Reporting;
 

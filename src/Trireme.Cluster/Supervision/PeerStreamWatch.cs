@@ -22,21 +22,22 @@ internal sealed class PeerStreamWatch(int port, TimeSpan silence, ILogger logger
 
     private IReadOnlyList<(IPEndPoint Own, IPEndPoint Peer)> _ended = [];
 
-    /// <summary>The streams in a listing of <c>ss -HtinO state established</c> that have been silent for too long.</summary>
-    /// <remarks>A connection that sends about as much as it gets is none: it rests between requests, or carries a snapshot whose receiver may take his time.</remarks>
+    /// <summary>The connections in a listing of <c>ss -HtinO state established</c> that are dead: silent streams, and all to a peer from whom nothing comes.</summary>
+    /// <remarks>
+    /// One that has sent about as much as it has got may rest between requests, or carry a snapshot whose receiver takes his time. But a young stream looks the same.
+    /// </remarks>
     public IReadOnlyList<(IPEndPoint Own, IPEndPoint Peer)> DeadIn(string listing)
     {
-        var dead = new List<(IPEndPoint, IPEndPoint)>();
+        var all = new List<(IPEndPoint Own, IPEndPoint Peer, bool IsSilent, bool IsStream)>();
         foreach (var words in listing.Split('\n').Select(line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)))
         {
-            if (words is [_, _, var from, var to, ..] && IPEndPoint.TryParse(from, out var own) && IPEndPoint.TryParse(to, out var peer)
-                && Number(words, "lastrcv:") >= silence.TotalMilliseconds && Number(words, "data_segs_in:") > Number(words, "data_segs_out:") + 2)
+            if (words is [_, _, var from, var to, ..] && IPEndPoint.TryParse(from, out var own) && IPEndPoint.TryParse(to, out var peer))
             {
-                dead.Add((own, peer));
+                all.Add((own, peer, Number(words, "lastrcv:") >= silence.TotalMilliseconds, Number(words, "data_segs_in:") > Number(words, "data_segs_out:") + 2));
             }
         }
 
-        return dead;
+        return [.. all.Where(c => c.IsSilent && (c.IsStream || all.TrueForAll(other => other.IsSilent || !other.Peer.Equals(c.Peer)))).Select(c => (c.Own, c.Peer))];
 
         // What is zero is left out.
         static long Number(string[] words, string name) =>

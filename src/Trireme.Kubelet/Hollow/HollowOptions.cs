@@ -19,6 +19,6 @@ public sealed record HollowOptions
 
     public TimeSpan LeaseDuration { get; init; } = TimeSpan.FromSeconds(40);
 
-    /// <summary>How many pods are worked on at once.</summary>
+    /// <summary>How many pods are worked on at once, and how many nodes.</summary>
     public int Workers { get; init; } = 16;
 }

@@ -41,7 +41,7 @@ public sealed class NodeReadiness(
                 var renewed = revived.Count > 0
                     ? (await client.ListAsync<Lease>("kube-node-lease", null, cancellationToken)).Items.Where(l => l.Spec?.RenewTime > began).Select(l => l.Metadata.Name!).ToHashSet()
                     : [];
-                foreach (var node in nodes.Items.Where(n => IsReady(n) && (!revived.Contains(n.Metadata.Name!) || renewed.Contains(n.Metadata.Name!))))
+                foreach (var node in nodes.Items.Where(n => IsReady(n) && lab.Nodes.Any(m => m.Name == n.Metadata.Name) && (!revived.Contains(n.Metadata.Name!) || renewed.Contains(n.Metadata.Name!))))
                 {
                     _podRanges[node.Metadata.Name!] = node.Spec!.PodCIDRs ?? [node.Spec.PodCIDR!];
                     if (readyAfter.TryAdd(node.Metadata.Name!, time.GetElapsedTime(start)))

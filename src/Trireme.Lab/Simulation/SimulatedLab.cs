@@ -12,13 +12,19 @@ public sealed class SimulatedLab(LabStore store, LabSpec lab, string program)
     private string Address => lab.Machines[0].Address;
 
     private BackgroundProgram Server => new(
-        store.FolderOf(lab.Name), "server", program, ["server", "--data-dir", Data, "--bind-address", Address, "--secure-port", $"{Ports.ApiServer}"]);
+        store.FolderOf(lab.Name), "server", program, ["server", "--data-dir", Data, "--bind-address", Address, "--secure-port", $"{Ports.ApiServer}", .. ForCrowd]);
+
+    // Room for the ranges of all. They renew their Leases as seldom as Kubernetes' nodes do, and get the time that those had.
+    private string[] ForCrowd => lab.Crowd is null ? [] : ["--cluster-cidr", "100.64.0.0/10", "--node-monitor-grace-period", "40s"];
 
     private BackgroundProgram Nodes => new(
         store.FolderOf(lab.Name),
         "nodes",
         program,
-        ["hollow-kubelet", "--kubeconfig", Path.Combine(Data, "admin.conf"), .. lab.Machines.SelectMany(m => new[] { "--node", $"{m.Name}={m.Zone}" })]);
+        [
+            "hollow-kubelet", "--kubeconfig", Path.Combine(Data, "admin.conf"), .. lab.Machines.SelectMany(m => new[] { "--node", $"{m.Name}={m.Zone}" }),
+            .. lab.Crowd is var (nodes, zones) ? ["--nodes", $"{nodes}", "--zones", $"{zones}"] : Array.Empty<string>(),
+        ]);
 
     /// <summary>Whether the program runs that stands for a machine: the one server is the control plane of all, the other the node agents of all.</summary>
     public bool IsOn(LabMachine machine) => (machine.Server ? Server : Nodes).Process is not null;
@@ -28,7 +34,7 @@ public sealed class SimulatedLab(LabStore store, LabSpec lab, string program)
     public async Task StartAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         var admin = Path.Combine(Data, "admin.conf");
-        if (Server.Process is null)
+        if (Server.Process is null && File.Exists(admin))
         {
             // That of an earlier run would say that the server listens when it has ended again.
             File.Delete(admin);

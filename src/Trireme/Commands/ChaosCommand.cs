@@ -139,7 +139,7 @@ internal static class ChaosCommand
     private static Plan PlanOf(ParseResult parsed, Arena arena)
     {
         var length = parsed.GetValue(s_length) is not { } text ? null
-            : PlanFile.DurationOf(text) is { Ticks: > 0 } span ? (TimeSpan?)span : throw new UsageException($"--for {text}: give a duration such as 10m, of a week at most");
+            : FileFields.DurationOf(text) is { Ticks: > 0 } span ? (TimeSpan?)span : throw new UsageException($"--for {text}: give a duration such as 10m, of a week at most");
         return new Planner(arena.Faults, FaultTable.Basic, arena.Lab is not null).Make(parsed.GetValue(s_plan), parsed.GetValue(s_seed), length, RandomNumberGenerator.GetInt32(1_000_000));
     }
 

@@ -84,8 +84,7 @@ internal static class ControllerManagerCommand
     private static readonly Option<TimeSpan> s_signingDuration = ComponentFlags.Duration(
         "--cluster-signing-duration", s_defaults.ClusterSigningDuration, "Longest life of a signed certificate");
 
-    private static readonly Option<TimeSpan> s_nodeGrace = ComponentFlags.Duration(
-        "--node-monitor-grace-period", s_defaults.NodeMonitorGracePeriod, "How long a node may be silent before it counts as lost");
+    private static readonly Option<TimeSpan> s_nodeGrace = NodeGraceFlag();
 
     private static readonly Option<TimeSpan> s_nodePeriod = ComponentFlags.Duration(
         "--node-monitor-period", s_defaults.NodeMonitorPeriod, "How often the nodes' signs of life are looked at");
@@ -136,6 +135,9 @@ internal static class ControllerManagerCommand
     ];
 
     private static readonly Option<int> s_verbosity = ComponentFlags.Verbosity();
+
+    public static Option<TimeSpan> NodeGraceFlag() =>
+        ComponentFlags.Duration("--node-monitor-grace-period", s_defaults.NodeMonitorGracePeriod, "How long a node may be silent before it counts as lost");
 
     public static Command Create()
     {

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Trireme.Component.Flags;
 using Trireme.Kubelet.Hollow;
+using Trireme.Lab;
 using Trireme.Output;
 
 namespace Trireme.Commands;
@@ -25,11 +26,16 @@ internal static class HollowKubeletCommand
         }.RunsComponent(kubeconfig, verbosity, (parsed, process, stop) =>
         {
             var all = parsed.GetRequiredValue(named).Select(n => n.Split('=', 2)).Select(p => (p[0], p is [_, { Length: > 0 } zone] ? zone : null))
-                .Concat(Enumerable.Range(0, parsed.GetValue(nodes)).Select(i => ($"hollow-{i}", parsed.GetValue(zones) is > 0 and var z ? $"zone-{(i % z) + 1}" : null)))
+                .Concat(Enumerable.Range(0, Math.Max(0, parsed.GetValue(nodes))).Select(i => ($"hollow-{i}", parsed.GetValue(zones) is > 0 and var z ? LabPlan.ZoneOf(i, z) : null)))
                 .ToList();
             if (all.Count == 0)
             {
                 throw new UsageException("no nodes to simulate: give --nodes N or --node NAME");
+            }
+
+            if (parsed.GetValue(zones) > LabPlan.MaxZones)
+            {
+                throw new UsageException($"--zones {parsed.GetValue(zones)} is invalid: use {LabPlan.MaxZones} at most");
             }
 
             var options = new HollowOptions

@@ -56,6 +56,8 @@ internal static class ServerCommand
 
     private static readonly Option<string[]> s_featureGates = ApiServerProcess.FeatureGatesFlag();
 
+    private static readonly Option<TimeSpan> s_nodeGrace = ControllerManagerCommand.NodeGraceFlag();
+
     private static readonly Option<bool> s_apiOnly = new("--api-only") { Description = "Run the API server alone, without controllers and scheduler" };
 
     private static readonly Option<int> s_verbosity = ComponentFlags.Verbosity();
@@ -66,7 +68,8 @@ internal static class ServerCommand
             "server",
             "Runs a whole control plane in one process over an embedded store. Exit codes: 0 stopped, 1 failed, 2 wrong usage, 3 address not available, 4 data directory not usable")
         {
-            s_dataDirectory, s_store, s_bindAddresses, s_securePort, s_serviceRange, s_clusterRange, s_encryptionConfig, s_rotateEncryptionKey, s_runtimeConfig, s_featureGates, s_apiOnly, s_verbosity,
+            s_dataDirectory, s_store, s_bindAddresses, s_securePort, s_serviceRange, s_clusterRange, s_encryptionConfig, s_rotateEncryptionKey, s_runtimeConfig, s_featureGates,
+            s_nodeGrace, s_apiOnly, s_verbosity,
         };
         return command.Runs(RunAsync);
     }
@@ -157,6 +160,7 @@ internal static class ServerCommand
             HealthPort = null,
             ClusterCidr = result.GetValue(s_clusterRange)!,
             ServiceClusterIpRange = result.GetValue(s_serviceRange)!,
+            NodeMonitorGracePeriod = result.GetValue(s_nodeGrace),
             RootCaFile = pki.PathOf("ca.crt"),
             ClusterSigningCertFile = pki.PathOf("ca.crt"),
             ClusterSigningKeyFile = pki.PathOf("ca.key"),
@@ -216,7 +220,7 @@ internal static class ServerCommand
 
     private static Uri ServerUri(IReadOnlyList<IPAddress> addresses, int port)
     {
-        var address = addresses.Any(a => IPAddress.IsLoopback(a) || a.Equals(IPAddress.Any)) ? IPAddress.Loopback : addresses[0];
+        var address = addresses.Contains(IPAddress.Any) ? IPAddress.Loopback : addresses.FirstOrDefault(IPAddress.IsLoopback) ?? addresses[0];
         return new Uri(string.Create(CultureInfo.InvariantCulture, $"https://{new IPEndPoint(address, port)}"));
     }
 

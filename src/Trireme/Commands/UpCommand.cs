@@ -24,7 +24,10 @@ internal static class UpCommand
         var noEgress = new Option<bool>("--no-egress") { Description = "Machines reach nothing outside the lab" };
         var family = new Option<LabFamily?>("--ip-family") { Description = "IP families of machines, pods and Services [default: ipv4]", HelpName = "ipv4|dual|ipv6" };
         family.AcceptOnlyFromAmong("ipv4", "dual", "ipv6");
-        var simulate = new Option<bool>("--simulate-nodes") { Description = "Pods turn Running without containers; needs neither root nor containerd" };
+        var simulate = new Option<int?>("--simulate-nodes")
+        {
+            Description = "Pods turn Running without containers, on N nodes if that is given; needs neither root nor containerd", HelpName = "N", Arity = ArgumentArity.ZeroOrOne,
+        };
         var demo = new Option<bool>("--demo") { Description = "Deploy a small workload and show how to reach it" };
         var noInstall = new Option<bool>("--no-install") { Description = "Install nothing; say what is missing" };
         return new Command("up", "Start a highly available cluster of lab machines on this host, or bring it back to full strength")
@@ -33,7 +36,8 @@ internal static class UpCommand
         }.Runs(async (parsed, cancellationToken) =>
         {
             var asked = new LabSize(
-                parsed.GetValue(servers), parsed.GetValue(workers), parsed.GetValue(zones), parsed.GetValue(noEgress), parsed.GetValue(simulate), parsed.GetValue(witness), parsed.GetValue(family));
+                parsed.GetValue(servers), parsed.GetValue(workers), parsed.GetValue(zones), parsed.GetValue(noEgress), parsed.GetResult(simulate) is not null, parsed.GetValue(witness),
+                parsed.GetValue(family), parsed.GetValue(simulate));
             return await UpAsync(parsed.GetRequiredValue(name), asked, parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
         });
     }
@@ -41,7 +45,11 @@ internal static class UpCommand
     private static async Task<ExitCode> UpAsync(string name, LabSize asked, bool demo, bool mayInstall, CancellationToken cancellationToken)
     {
         var time = TimeProvider.System;
-        var plan = new LabPlan(name, asked.Servers ?? 3, asked.Workers ?? 0, asked.Zones ?? 3, Egress: !asked.NoEgress, asked.Simulated, asked.Witness, asked.Family ?? LabFamily.IPv4);
+        var servers = asked.Servers ?? Math.Clamp(asked.Nodes ?? 3, 1, 3);
+        var plan = new LabPlan(name, servers, asked.Workers ?? 0, asked.Zones ?? 3, Egress: !asked.NoEgress, asked.Simulated, asked.Witness, asked.Family ?? LabFamily.IPv4)
+        {
+            SimulatedNodes = asked.Nodes,
+        };
         try
         {
             plan.Lay(1);
@@ -112,9 +120,9 @@ internal static class UpCommand
         var servers = spec.Machines.Count(m => m.Server);
         var workers = spec.Nodes.Count() - servers;
         var zones = spec.Nodes.Select(m => m.Zone).Distinct().Count();
-        if ((asked.Servers ?? servers) != servers || (asked.Workers ?? workers) != workers || (asked.Zones is { } wanted && Math.Min(wanted, Math.Max(servers, workers)) != zones)
+        if ((asked.Servers ?? servers) != servers || (asked.Workers ?? workers) != workers || (asked.Zones is { } wanted && wanted != spec.Crowd?.Zones && Math.Min(wanted, Math.Max(servers, workers)) != zones)
             || (asked.Witness && spec.Nodes.Count() == spec.Machines.Count) || (asked.NoEgress && spec.Egress) || (asked.Simulated && !spec.Simulated)
-            || (asked.Family ?? spec.Family) != spec.Family)
+            || (asked.Family ?? spec.Family) != spec.Family || (asked.Nodes is { } nodes && nodes != servers + workers + (spec.Crowd?.Nodes ?? 0)))
         {
             throw new LabException($"lab \"{spec.Name}\" is there with {Describe(spec)}{(spec.Egress ? "" : ", no egress")}{(spec.Simulated ? ", simulated" : "")}: run 'trireme up --name {spec.Name}' for it as it is, 'trireme down --name {spec.Name}' first, or choose another --name");
         }
@@ -124,8 +132,9 @@ internal static class UpCommand
     {
         var servers = spec.Machines.Count(m => m.Server);
         var witness = spec.Machines.Any(m => m.Witness) ? ", a witness" : "";
+        var crowd = spec.Crowd is null ? "" : $", {spec.Crowd.Nodes} nodes more";
         var family = spec.Family switch { LabFamily.Dual => ", IPv4 and IPv6", LabFamily.IPv6 => ", IPv6", _ => "" };
-        return $"{servers} servers, {spec.Nodes.Count() - servers} workers{witness}, {spec.Machines.Select(m => m.Zone).Distinct().Count()} zones{family}";
+        return $"{servers} servers, {spec.Nodes.Count() - servers} workers{witness}{crowd}, {spec.Machines.Select(m => m.Zone).Distinct().Count()} zones{family}";
     }
 
     private static void ShowProgress(LabProgress progress)
@@ -155,5 +164,5 @@ internal static class UpCommand
     }
 
     /// <summary>What the command line says about the lab; null where it says nothing.</summary>
-    private sealed record LabSize(int? Servers, int? Workers, int? Zones, bool NoEgress, bool Simulated, bool Witness, LabFamily? Family);
+    private sealed record LabSize(int? Servers, int? Workers, int? Zones, bool NoEgress, bool Simulated, bool Witness, LabFamily? Family, int? Nodes);
 }

@@ -11,7 +11,7 @@ public sealed class PeerStreamWatchTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void Only_a_connection_that_listens_and_has_heard_nothing_for_long_is_dead()
+    public void Silent_streams_are_dead_and_so_is_everything_to_a_peer_that_is_silent()
     {
         const string Listing = """
             0 0 192.0.2.1:1001 192.0.2.2:2380 cubic segs_in:3040 data_segs_out:4 data_segs_in:3037 lastsnd:149652 lastrcv:5200 lastack:5200
@@ -19,7 +19,7 @@ public sealed class PeerStreamWatchTests
             0 0 192.0.2.1:1003 192.0.2.2:2380 cubic segs_in:3040 data_segs_out:4 data_segs_in:3037 lastsnd:149652
             0 0 192.0.2.1:1004 192.0.2.2:2380 cubic segs_in:25 data_segs_out:23 data_segs_in:22 lastsnd:29000 lastrcv:29000
             0 0 192.0.2.1:1005 192.0.2.2:2380 cubic segs_in:9000 data_segs_out:70000 data_segs_in:3 lastsnd:8000 lastrcv:60000
-            0 0 [2001:db8::1]:1006 [2001:db8::2]:2380	cubic data_segs_out:3 data_segs_in:9 lastrcv:5000
+            0 0 [2001:db8::1]:1006 [2001:db8::2]:2380	cubic data_segs_out:3 data_segs_in:4 lastrcv:5000
 
             """;
 
@@ -29,19 +29,16 @@ public sealed class PeerStreamWatchTests
     [Theory]
     [InlineData("127.0.0.1")]
     [InlineData("::1")]
-    public async Task The_reader_of_a_silent_stream_gets_an_error_and_a_sender_who_waits_does_not(string address)
+    public async Task The_reader_of_a_silent_stream_gets_an_error(string address)
     {
         using var peer = new TcpListener(IPAddress.Parse(address), 0);
         peer.Start();
-        using var reader = await ConnectAsync();
+        using var reader = await ConnectAsync(peer);
         using var stream = await peer.AcceptSocketAsync(Stop);
-        using var sender = await ConnectAsync();
-        using var receiver = await peer.AcceptSocketAsync(Stop);
-        for (var i = 0; i < 8; i++)
-        {
-            await PassAsync(sender, receiver);
-            await PassAsync(stream, reader);
-        }
+        using var elsewhere = new TcpListener(IPAddress.Parse(address), 0);
+        elsewhere.Start();
+        using var bystander = await ConnectAsync(elsewhere);
+        using var friend = await elsewhere.AcceptSocketAsync(Stop);
 
         var watch = new PeerStreamWatch(((IPEndPoint)peer.LocalEndpoint).Port, TimeSpan.FromMilliseconds(50), NullLogger.Instance);
         var reading = reader.ReceiveAsync(new byte[1], Stop).AsTask();
@@ -54,15 +51,13 @@ public sealed class PeerStreamWatchTests
             "the stream has ended");
 
         await Assert.ThrowsAsync<SocketException>(() => reading);
-        await PassAsync(receiver, sender);
+        Assert.Equal(await friend.SendAsync(new byte[1], Stop), await bystander.ReceiveAsync(new byte[1], Stop));
 
-        async Task<Socket> ConnectAsync()
+        static async Task<Socket> ConnectAsync(TcpListener listener)
         {
-            var socket = new Socket(peer.LocalEndpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-            await socket.ConnectAsync(peer.LocalEndpoint, Stop);
+            var socket = new Socket(listener.LocalEndpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            await socket.ConnectAsync(listener.LocalEndpoint, Stop);
             return socket;
         }
-
-        static async Task PassAsync(Socket from, Socket to) => Assert.Equal(await from.SendAsync(new byte[1], Stop), await to.ReceiveAsync(new byte[1], Stop));
     }
 }

@@ -3,11 +3,11 @@ using System.Net;
 using System.Runtime.CompilerServices;
 using System.Text;
 
-namespace Trireme.Chaos.Reporting;
+namespace Trireme.Primitives.Reports;
 
 /// <summary>HTML or XML, written as an interpolated string: whatever is put into it is text, unless it is markup itself. Reports quote what strangers' clusters said.</summary>
 [InterpolatedStringHandler]
-internal readonly struct Markup(int literalLength, int formattedCount)
+public readonly struct Markup(int literalLength, int formattedCount)
 {
     private readonly StringBuilder _text = new(literalLength + (formattedCount * 8));
 
@@ -29,10 +29,13 @@ internal readonly struct Markup(int literalLength, int formattedCount)
         return all;
     }
 
+    /// <summary>For the compiler: markup as it is written.</summary>
     public void AppendLiteral(string literal) => _text.Append(literal);
 
+    /// <summary>For the compiler: markup within markup.</summary>
     public void AppendFormatted(Markup markup) => _text.Append(markup._text);
 
+    /// <summary>For the compiler: anything else is escaped.</summary>
     public void AppendFormatted<T>(T value, string? format = null)
     {
         var text = value is IFormattable number ? number.ToString(format, CultureInfo.InvariantCulture) : value?.ToString() ?? "";
@@ -41,5 +44,6 @@ internal readonly struct Markup(int literalLength, int formattedCount)
         _text.Append(WebUtility.HtmlEncode(string.Concat(text.Select(c => (char.IsControl(c) && c != '\n') || c >= '\uFFFE' ? ' ' : c))));
     }
 
+    /// <inheritdoc/>
     public override string ToString() => _text.ToString();
 }

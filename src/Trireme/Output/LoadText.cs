@@ -1,0 +1,51 @@
+using Spectre.Console;
+using Trireme.Load;
+
+namespace Trireme.Output;
+
+/// <summary>Reports of <c>trireme load</c> in a terminal.</summary>
+internal static class LoadText
+{
+    public static void Write(LoadReport report)
+    {
+        var steps = Tables.Create("STEP", "TOOK", "PODS READY", "STARTED", "PROCESSORS", "MEMORY");
+        var times = Tables.Create(["99 OF 100 WITHIN", .. report.Latencies.Select(l => l.Objective.ToUpperInvariant())]);
+        foreach (var step in report.Steps)
+        {
+            steps.AddRow(
+                step.Step, $"{step.Seconds:0.0} s", $"{step.Pods}", step.Started > 0 ? $"{step.PodsPerSecond:0.#}/s" : "-", step.Processors is { } busy ? $"{busy:0.00}" : "-",
+                step.MemoryBytes is { } bytes ? $"{bytes >> 20} MiB" : "-");
+            times.AddRow([step.Step, .. step.Latencies.Select(l => Cell(l, "yellow"))]);
+        }
+
+        times.AddRow(["[bold]the whole run[/]", .. report.Latencies.Select(l => Cell(l, "red"))]);
+        times.AddRow(["objective", .. report.Latencies.Select(l => $"{Time(l.BoundMilliseconds)}: {(l.Count == 0 ? "not seen" : l.Held ? "[green]held[/]" : "[red]missed[/]")}")]);
+        AnsiConsole.Write(steps);
+        AnsiConsole.Write(times);
+    }
+
+    public static void Write(IReadOnlyList<Growth> growths)
+    {
+        if (growths.Count == 0)
+        {
+            Console.WriteLine("Between the two largest clusters nothing grows worse than linearly.");
+            return;
+        }
+
+        var table = Tables.Create("WORSE THAN LINEAR", "DURING", "AS NODES TO THE POWER OF");
+        foreach (var growth in growths)
+        {
+            table.AddRow(growth.Measure, Tables.Plain(growth.Step), $"{growth.Exponent:0.0}");
+        }
+
+        AnsiConsole.Write(table);
+    }
+
+    private static string Cell(Latency latency, string warning)
+    {
+        var text = (latency.Milliseconds is { } took ? Time(took.P99) : "-") + (latency.Failed > 0 ? $", {latency.Failed} failed" : "");
+        return latency.Held ? text : $"[{warning}]{text}[/]";
+    }
+
+    private static string Time(double milliseconds) => milliseconds < 1000 ? $"{milliseconds:0} ms" : $"{milliseconds / 1000:0.#} s";
+}
