@@ -32,6 +32,9 @@ public interface ISharedInformer<T>
 public interface IIndexer<T>
     where T : class, IKubernetesObject<T>
 {
+    /// <summary>How many objects there are.</summary>
+    int Count => List().Count;
+
     /// <summary>The object, or null; <paramref name="namespace"/> is null or empty for cluster-scoped kinds.</summary>
     T? Get(string? @namespace, string name);
 

@@ -18,6 +18,8 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
     private readonly Lock _lock = new();
     private T[]? _all;
 
+    public int Count { get; private set; }
+
     public T? Get(string? @namespace, string name) => _objects.GetValueOrDefault(new NamespacedName(@namespace ?? "", name));
 
     public IReadOnlyCollection<T> List()
@@ -78,6 +80,7 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
             }
 
             _objects[key] = obj;
+            Count += old is null ? 1 : 0;
             _all = null;
             _byNamespace.Add(key.Namespace, obj);
             foreach (var index in _indices.Values)
@@ -99,6 +102,7 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
             }
 
             _all = null;
+            Count--;
             RemoveFromIndices(key, old);
             return true;
         }

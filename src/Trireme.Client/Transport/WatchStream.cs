@@ -90,6 +90,12 @@ internal sealed class WatchStream<T>(Stream stream, ListOptions options) : IDisp
                     : reader.ValueTextEquals("BOOKMARK"u8) ? WatchEventType.Bookmark
                     : null;
             }
+            else if (isObject && type is not null)
+            {
+                // As servers write it. Who reads the object finds its end: to look for that here would be to read it twice.
+                body = line[(int)reader.TokenStartIndex..];
+                break;
+            }
             else
             {
                 var start = (int)reader.TokenStartIndex;

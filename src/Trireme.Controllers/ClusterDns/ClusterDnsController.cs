@@ -29,19 +29,21 @@ internal sealed class ClusterDnsController : Controller
         _deployments = context.Informers.For<Deployment>();
 
         // A node's heart-beats change nothing.
-        _nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => Queue.Add(s_deployment), static (_, _) => { }, _ => Queue.Add(s_deployment)));
-        _deployments.AddEventHandler(new ResourceEventHandler<Deployment>(_ => Queue.Add(s_deployment), static (_, _) => { }, static _ => { }));
+        _nodes.AddEventHandler(new ResourceEventHandler<Node>(Look, OnDelete: Look));
+        _deployments.AddEventHandler(new ResourceEventHandler<Deployment>(Look));
+
+        void Look(IKubernetesObject news) => EnqueueSweep(s_deployment, _nodes.Indexer);
     }
 
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
     {
-        var nodes = _nodes.Indexer.List();
-        var wanted = Replicas(nodes.Count, nodes.Sum(n => n.Status?.Capacity?.TryGetValue("cpu", out var processors) == true ? processors.LongValue : 0));
         if (_deployments.Indexer.Get(key.Namespace, key.Name) is not { Spec: { Replicas: { } replicas } spec } deployment)
         {
             return ReconcileResult.Done;
         }
 
+        var nodes = _nodes.Indexer.List();
+        var wanted = Replicas(nodes.Count, nodes.Sum(n => n.Status?.Capacity?.TryGetValue("cpu", out var processors) == true ? processors.LongValue : 0));
         var changed = deployment.Clone();
         changed.Spec!.Replicas = Math.Max(replicas, wanted);
         if (changed.Spec.Strategy?.RollingUpdate is { MaxSurge: { IsString: false, IntValue: 0 }, MaxUnavailable.IsString: false } rolling)

@@ -45,7 +45,8 @@ internal sealed class DnsSpreadController : Controller
         var zones = pods.ToLookup(p => ZoneOf(nodes[p.Spec!.NodeName!])!);
         var fullest = zones.MaxBy(zone => zone.Count())!;
         var moved = fullest.First();
-        var target = nodes.Values.Where(n => Takes(n, moved) && !pods.Exists(p => p.Spec!.NodeName == n.Metadata.Name)).Select(n => ZoneOf(n)!).MinBy(zone => zones[zone].Count());
+        var occupied = pods.Select(p => p.Spec!.NodeName).ToHashSet();
+        var target = nodes.Values.Where(n => Takes(n, moved) && !occupied.Contains(n.Metadata.Name)).Select(n => ZoneOf(n)!).MinBy(zone => zones[zone].Count());
         var way = $"{fullest.Key} ({fullest.Count()}) to {target}";
         if (target is not null && zones[target].Count() + 2 <= fullest.Count() && !(_tried.TryGetValue(way, out var at) && Time.GetElapsedTime(at) < s_again))
         {

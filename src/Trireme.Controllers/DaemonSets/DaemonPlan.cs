@@ -23,7 +23,7 @@ internal sealed class DaemonPlan
     public DaemonPlan(DaemonSet set, string hash, IReadOnlyCollection<Node> nodes, IReadOnlyCollection<Pod> pods, Func<string, TimeSpan> untilRetry, DateTimeOffset now)
     {
         (_set, _hash, _untilRetry, _now) = (set, hash, untilRetry, now);
-        _nodes = nodes.Where(n => n.Metadata.DeletionTimestamp is null).ToDictionary(n => n.Metadata.Name!, n => NodeFit.Decide(set.Spec!.Template!.Spec!, n), StringComparer.Ordinal);
+        _nodes = nodes.Where(n => n.Metadata.DeletionTimestamp is null).ToDictionary(n => n.Metadata.Name!, NodeFit.Of(set.Spec!.Template!.Spec!), StringComparer.Ordinal);
         _pods = pods.Where(p => NodeFit.TargetOf(p) is not null).ToLookup(p => NodeFit.TargetOf(p)!, StringComparer.Ordinal);
         LookAgain = pods.Select(p => p.UntilAvailable(MinReady, _now)).Where(t => t > TimeSpan.Zero).Min();
     }

@@ -42,8 +42,8 @@ internal sealed class DaemonSetController : Controller
         _pods = context.Informers.For<Pod>();
         _nodes = context.Informers.For<Node>();
         _history = new RevisionHistory(context.Client, context.Informers.For<ControllerRevision>(), RevisionHistory.PodLabel, DaemonSet.Resource.Kind, Queue.Add);
-        _sets.AddEventHandler(new ResourceEventHandler<DaemonSet>(Enqueue, (_, now) => Enqueue(now), gone => _expectations.Forget(NamespacedName.Of(gone))));
-        _ = new OwnedPods<DaemonSet>(_sets, _pods, _expectations, set => LabelRequirements.Of(set.Spec?.Selector), Enqueue);
+        _sets.AddEventHandler(new ResourceEventHandler<DaemonSet>(Enqueue, (_, now) => EnqueueSweep(now), gone => _expectations.Forget(NamespacedName.Of(gone))));
+        _ = new OwnedPods<DaemonSet>(_sets, _pods, _expectations, set => LabelRequirements.Of(set.Spec?.Selector), EnqueueSweep);
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => EnqueueAll(), OnNodeUpdated, _ => EnqueueAll()));
     }
 
@@ -137,10 +137,8 @@ internal sealed class DaemonSetController : Controller
 
     private void OnNodeUpdated(Node old, Node now)
     {
-        static string Shape(Node node) =>
-            string.Join(',', (node.Metadata.Labels ?? []).Select(l => $"{l.Key}={l.Value}").Order(StringComparer.Ordinal))
-            + "|" + string.Join(',', (node.Spec?.Taints ?? []).Select(t => $"{t.Key}={t.Value}:{t.Effect}"));
-        if (Shape(old) != Shape(now))
+        static IEnumerable<(string?, string?, string?)> Taints(Node node) => (node.Spec?.Taints ?? []).Select(t => (t.Key, t.Value, t.Effect));
+        if (!LabelSets.AreSame(old.Metadata.Labels, now.Metadata.Labels) || !Taints(old).SequenceEqual(Taints(now)))
         {
             EnqueueAll();
         }
@@ -150,7 +148,9 @@ internal sealed class DaemonSetController : Controller
     {
         foreach (var set in _sets.Indexer.List())
         {
-            Enqueue(set);
+            EnqueueSweep(set);
         }
     }
+
+    private void EnqueueSweep(DaemonSet set) => EnqueueSweep(NamespacedName.Of(set), _nodes.Indexer);
 }

@@ -17,17 +17,20 @@ internal static class NodeFit
         (WellKnownTaints.Unschedulable, "NoSchedule"),
     ];
 
-    /// <summary>Whether a pod must be created on the node, and whether one that is there may stay.</summary>
-    public static (bool Run, bool Continue) Decide(PodSpec spec, Node node)
+    /// <summary>What says of a node whether a pod must be created on it, and whether one that is there may stay.</summary>
+    public static Func<Node, (bool Run, bool Continue)> Of(PodSpec spec)
     {
-        if ((!string.IsNullOrEmpty(spec.NodeName) && spec.NodeName != node.Metadata.Name) || !new NodeSelection(spec).Matches(node.Metadata.Name!, node.Metadata.Labels))
+        var (selection, tolerations) = (new NodeSelection(spec), new Tolerations(WithDaemonTolerations(spec)));
+        return node =>
         {
-            return (false, false);
-        }
+            if ((!string.IsNullOrEmpty(spec.NodeName) && spec.NodeName != node.Metadata.Name) || !selection.Matches(node.Metadata.Name!, node.Metadata.Labels))
+            {
+                return (false, false);
+            }
 
-        var tolerations = new Tolerations(WithDaemonTolerations(spec));
-        Taint[] taints = [.. node.Spec?.Taints ?? []];
-        return (tolerations.FirstUntolerated(taints) is null, tolerations.FirstUntolerated([.. taints.Where(t => t.Effect == TaintEffect.NoExecute)]) is null);
+            Taint[] taints = [.. node.Spec?.Taints ?? []];
+            return (tolerations.FirstUntolerated(taints) is null, tolerations.FirstUntolerated(Array.FindAll(taints, t => t.Effect == TaintEffect.NoExecute)) is null);
+        };
     }
 
     public static List<Toleration> WithDaemonTolerations(PodSpec spec)

@@ -24,6 +24,8 @@ internal sealed class DisruptionController : Controller
 
     private readonly ISharedInformer<PodDisruptionBudget> _budgets;
     private readonly ISharedInformer<Pod> _pods;
+    private readonly Func<string, LabelRequirements, IEnumerable<Pod>> _selected;
+    private readonly Func<IKubernetesObject, IEnumerable<PodDisruptionBudget>> _budgetsOf;
     private readonly IEventRecorder _events;
     private readonly OwnerScales _owners;
     private readonly StaleDisruptions _stale;
@@ -37,6 +39,8 @@ internal sealed class DisruptionController : Controller
         _events = context.EventRecorder("controllermanager");
         _budgets = context.Informers.For<PodDisruptionBudget>();
         _pods = context.Informers.For<Pod>();
+        _selected = Indices.Selected(_pods.Indexer);
+        _budgetsOf = Indices.Selecting(_budgets.Indexer, static budget => LabelRequirements.Of(budget.Spec?.Selector));
         _owners = new OwnerScales(context, EnqueueNamespace);
         _stale = new StaleDisruptions(context.Client, _pods.Indexer, Logger, context.TimeProvider);
         _budgets.AddEventHandler(new ResourceEventHandler<PodDisruptionBudget>(Enqueue, (_, now) => Enqueue(now), Enqueue));
@@ -94,7 +98,7 @@ internal sealed class DisruptionController : Controller
     {
         var spec = budget.Spec ?? new PodDisruptionBudgetSpec();
         var selector = LabelRequirements.Of(spec.Selector);
-        List<Pod> pods = [.. _pods.Indexer.List(budget.Metadata.Namespace ?? "").Where(p => selector.Matches(p.Metadata.Labels))];
+        List<Pod> pods = [.. _selected(budget.Metadata.Namespace ?? "", selector)];
         if (pods.Count == 0)
         {
             _events.Event(budget, "Normal", "NoPods", "No matching pods found");
@@ -144,11 +148,10 @@ internal sealed class DisruptionController : Controller
             }
         }
 
-        var others = _budgets.Indexer.List(budget.Metadata.Namespace ?? "").Where(b => b.Metadata.Name != budget.Metadata.Name).ToList();
-        foreach (var pod in others.Count == 0 ? [] : pods)
+        foreach (var pod in pods)
         {
             // One of them tells.
-            var also = others.Where(b => DisruptionBudgets.Selects(b, pod.Metadata.Labels)).Select(b => b.Metadata.Name!).Min(StringComparer.Ordinal);
+            var also = _budgetsOf(pod).Select(b => b.Metadata.Name!).Where(name => name != budget.Metadata.Name).Min(StringComparer.Ordinal);
             if (also is not null && string.CompareOrdinal(budget.Metadata.Name, also) < 0 && _contested.TryAdd(pod.Metadata.Uid ?? "", true))
             {
                 _events.Event(
@@ -169,12 +172,9 @@ internal sealed class DisruptionController : Controller
 
     private void EnqueueBudgets(Pod pod)
     {
-        foreach (var budget in _budgets.Indexer.List(pod.Metadata.Namespace ?? ""))
+        foreach (var budget in _budgetsOf(pod))
         {
-            if (DisruptionBudgets.Selects(budget, pod.Metadata.Labels))
-            {
-                Enqueue(budget);
-            }
+            Enqueue(budget);
         }
     }
 

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
+using Trireme.Controllers.Runtime;
 
 namespace Trireme.Controllers.Disruption;
 
@@ -14,11 +15,13 @@ internal sealed class StaleDisruptions(IApiClient client, IIndexer<Pod> pods, IL
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(2);
 
-    /// <summary>One look at all pods.</summary>
+    private readonly Func<IReadOnlyCollection<Pod>> _targets = Indices.Subset(pods, "disruption-target", static pod => pod.Condition(PodConditionType.DisruptionTarget)?.Status == "True");
+
+    /// <summary>One look at the pods that have the condition.</summary>
     public async Task ClearAsync(CancellationToken cancellationToken)
     {
         var now = time.GetUtcNow();
-        foreach (var pod in pods.List().Where(p => IsStale(p, now)))
+        foreach (var pod in _targets().Where(p => IsStale(p, now)))
         {
             var condition = new PodCondition
             {

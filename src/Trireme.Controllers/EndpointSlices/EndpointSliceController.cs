@@ -5,6 +5,7 @@ using Trireme.Api.Models.Discovery.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
+using Trireme.Controllers.NodeLifecycle;
 using Trireme.Controllers.Runtime;
 
 namespace Trireme.Controllers.EndpointSlices;
@@ -19,6 +20,8 @@ internal sealed class EndpointSliceController : Controller
     private readonly ISharedInformer<Pod> _pods;
     private readonly ISharedInformer<Node> _nodes;
     private readonly ISharedInformer<EndpointSlice> _slices;
+    private readonly ServicePods _servicePods;
+    private readonly Func<IReadOnlyCollection<Service>> _sharedOut;
     private readonly SliceWriter _writer;
     private readonly IEventRecorder _events;
     private readonly ConcurrentDictionary<NamespacedName, bool> _hasHints = new();
@@ -32,9 +35,12 @@ internal sealed class EndpointSliceController : Controller
         _pods = context.Informers.For<Pod>();
         _nodes = context.Informers.For<Node>();
         _slices = context.Informers.For<EndpointSlice>();
+        _servicePods = new ServicePods(_services.Indexer, _pods.Indexer);
+        _sharedOut = Indices.Subset(_services.Indexer, "shared-out", TopologyHints.IsAuto);
+        NodeLifecycleController.AddNodeIndex(_pods);
         _slices.Indexer.AddIndex(ByService, static slice => ServiceOf(slice) is { } key ? [key.ToString()] : []);
         _services.AddEventHandler(new ResourceEventHandler<Service>(Enqueue, (_, now) => Enqueue(now), Enqueue));
-        _pods.AddEventHandler(ServicePods.Handler(_services.Indexer, Queue));
+        _pods.AddEventHandler(_servicePods.Handler(Queue));
         _slices.AddEventHandler(new ResourceEventHandler<EndpointSlice>(EnqueueService, (_, now) => EnqueueService(now), EnqueueService));
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(node => OnNode(null, node), OnNode, node => OnNode(node, null)));
     }
@@ -63,7 +69,7 @@ internal sealed class EndpointSliceController : Controller
             return ReconcileResult.After(TimeSpan.FromSeconds(1));
         }
 
-        var plan = SlicePlan.Of(service, [.. ServicePods.Select(service, _pods.Indexer)], existing, ZoneOf, () => _nodes.Indexer.List());
+        var plan = SlicePlan.Of(service, [.. _servicePods.Of(service)], existing, ZoneOf, () => _nodes.Indexer.List());
         await _writer.ApplyAsync(key, plan.Create, plan.Update, plan.Delete, cancellationToken);
         TellOfHints(key, service, plan.WhyNoHints);
         return ReconcileResult.Done;
@@ -104,11 +110,16 @@ internal sealed class EndpointSliceController : Controller
     {
         static string? Zone(Node? node) => node?.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.Zone);
         var hasMoved = now is not null && Zone(old) != Zone(now);
+        foreach (var pod in hasMoved ? _pods.Indexer.ByIndex(NodeLifecycleController.ByNode, now!.Metadata.Name!) : [])
+        {
+            _servicePods.Enqueue(pod, Queue);
+        }
+
         if (hasMoved || TopologyHints.WeightOf(old) != TopologyHints.WeightOf(now))
         {
-            foreach (var service in _services.Indexer.List().Where(s => hasMoved || TopologyHints.IsAuto(s)))
+            foreach (var service in _sharedOut())
             {
-                Enqueue(service);
+                EnqueueSweep(NamespacedName.Of(service), _nodes.Indexer);
             }
         }
     }

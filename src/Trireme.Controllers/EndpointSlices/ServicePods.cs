@@ -1,54 +1,50 @@
 using System.Net;
 using System.Net.Sockets;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Selectors;
 using Trireme.Client;
 using Trireme.Client.Informers;
+using Trireme.Controllers.Runtime;
 using Trireme.Primitives;
 
 namespace Trireme.Controllers.EndpointSlices;
 
 /// <summary>Which pods stand behind a Service, and under which numbers its ports are found on each.</summary>
-internal static class ServicePods
+internal sealed class ServicePods(IIndexer<Service> services, IIndexer<Pod> pods)
 {
+    private readonly Func<string, LabelRequirements, IEnumerable<Pod>> _selected = Indices.Selected(pods);
+    private readonly Func<IKubernetesObject, IEnumerable<Service>> _selecting = Indices.Selecting(services, SelectorOf);
+
     /// <summary>The pods that the Service selects and that have an address; ended ones never count.</summary>
-    public static IEnumerable<Pod> Select(Service service, IIndexer<Pod> pods)
+    public IEnumerable<Pod> Of(Service service) =>
+        _selected(service.Metadata.Namespace ?? "", SelectorOf(service)).Where(pod => !pod.IsTerminal() && !string.IsNullOrEmpty(pod.Status?.PodIP));
+
+    /// <summary>Asks for work on the Services that select a pod.</summary>
+    public void Enqueue(Pod pod, WorkQueue<NamespacedName> queue)
     {
-        var selector = service.Spec!.Selector!;
-        foreach (var pod in pods.List(service.Metadata.Namespace ?? ""))
+        foreach (var service in _selecting(pod))
         {
-            if (!pod.IsTerminal() && !string.IsNullOrEmpty(pod.Status?.PodIP) && Selects(selector, pod.Metadata.Labels))
-            {
-                yield return pod;
-            }
+            queue.Add(NamespacedName.Of(service));
         }
     }
 
     /// <summary>Asks for work on the Services that select a pod, now or by the labels it had, when it comes, goes, or changes in a way that matters.</summary>
-    public static ResourceEventHandler<Pod> Handler(IIndexer<Service> services, WorkQueue<NamespacedName> queue)
-    {
-        return new(
-            Enqueue,
-            (old, now) =>
-            {
-                if (Matters(old, now))
-                {
-                    Enqueue(old);
-                    Enqueue(now);
-                }
-            },
-            Enqueue);
-
-        void Enqueue(Pod pod)
+    public ResourceEventHandler<Pod> Handler(WorkQueue<NamespacedName> queue) => new(
+        pod => Enqueue(pod, queue),
+        (old, now) =>
         {
-            foreach (var service in services.List(pod.Metadata.Namespace ?? ""))
+            if (!old.HasLabelsOf(now))
             {
-                if (service.Spec?.Selector is { Count: > 0 } selector && Selects(selector, pod.Metadata.Labels))
-                {
-                    queue.Add(NamespacedName.Of(service));
-                }
+                Enqueue(old, queue);
             }
-        }
-    }
+
+            if (Matters(old, now))
+            {
+                Enqueue(now, queue);
+            }
+        },
+        pod => Enqueue(pod, queue));
 
     /// <summary>Whether a change of a pod can change endpoints at all: kubelets update pods far more often than that.</summary>
     public static bool Matters(Pod old, Pod now) =>
@@ -93,16 +89,5 @@ internal static class ServicePods
 
     public static bool IsHeadless(Service service) => service.Spec?.ClusterIP == "None";
 
-    private static bool Selects(Dictionary<string, string> selector, Dictionary<string, string>? labels)
-    {
-        foreach (var (key, value) in selector)
-        {
-            if (labels is null || !labels.TryGetValue(key, out var actual) || actual != value)
-            {
-                return false;
-            }
-        }
-
-        return true;
-    }
+    private static LabelRequirements SelectorOf(Service service) => LabelRequirements.OfSet(service.Spec?.Selector);
 }

@@ -21,17 +21,17 @@ internal sealed class EndpointsController : Controller
     private const string ManagedBy = "endpoints.kubernetes.io/managed-by";
 
     private readonly ISharedInformer<Service> _services;
-    private readonly ISharedInformer<Pod> _pods;
+    private readonly ServicePods _pods;
     private readonly ISharedInformer<EndpointsObject> _endpoints;
 
     public EndpointsController(ControllerContext context)
         : base("endpoints-controller", context, context.Options.Workers("endpoint", 5))
     {
         _services = context.Informers.For<Service>();
-        _pods = context.Informers.For<Pod>();
+        _pods = new ServicePods(_services.Indexer, context.Informers.For<Pod>().Indexer);
         _endpoints = context.Informers.For<EndpointsObject>();
         _services.AddEventHandler(new ResourceEventHandler<Service>(Enqueue, (_, now) => Enqueue(now), Enqueue));
-        _pods.AddEventHandler(ServicePods.Handler(_services.Indexer, Queue));
+        context.Informers.For<Pod>().AddEventHandler(_pods.Handler(Queue));
         _endpoints.AddEventHandler(new ResourceEventHandler<EndpointsObject>(OnDelete: Enqueue));
     }
 
@@ -86,7 +86,7 @@ internal sealed class EndpointsController : Controller
 
         var count = 0;
         var groups = new SortedDictionary<string, EndpointSubset>(StringComparer.Ordinal);
-        foreach (var pod in ServicePods.Select(service, _pods.Indexer).OrderBy(p => p.Metadata.Name, StringComparer.Ordinal))
+        foreach (var pod in _pods.Of(service).OrderBy(p => p.Metadata.Name, StringComparer.Ordinal))
         {
             // Unlike a slice, Endpoints knows no terminating address.
             var tolerant = service.Spec!.PublishNotReadyAddresses;

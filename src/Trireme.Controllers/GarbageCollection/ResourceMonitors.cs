@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
+using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
@@ -78,11 +79,13 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
 
             foreach (var (key, info) in wanted.Where(w => !_monitors.ContainsKey(w.Key)))
             {
-                // Pods are the most, and the other controllers hold them already.
-                var own = key == ("", "pods") ? null : informers.ForMetadata(info);
-                _monitors.Add(key, own is null
-                    ? Start(informers.For<Pod>(), stop => Task.Delay(Timeout.InfiniteTimeSpan, time, stop), meta => onChange(info, meta), onDelete, cancellationToken)
-                    : Start(own.Informer, own.RunAsync, meta => onChange(info, meta), onDelete, cancellationToken));
+                // Pods are the most and Leases change most often, and the other controllers hold both already.
+                _monitors.Add(key, key switch
+                {
+                    ("", "pods") => Join(informers.For<Pod>(), info),
+                    ("coordination.k8s.io", "leases") => Join(informers.For<Lease>(), info),
+                    _ => Own(informers.ForMetadata(info), info),
+                });
             }
         }
 
@@ -96,6 +99,12 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
                 onDelete(gone.Metadata);
             }
         }
+
+        Monitor Join<T>(ISharedInformer<T> shared, ResourceInfo info)
+            where T : class, IKubernetesObject<T> =>
+            Start(shared, stop => Task.Delay(Timeout.InfiniteTimeSpan, time, stop), meta => onChange(info, meta), onDelete, cancellationToken);
+
+        Monitor Own(MetadataInformer own, ResourceInfo info) => Start(own.Informer, own.RunAsync, meta => onChange(info, meta), onDelete, cancellationToken);
     }
 
     /// <summary>Waits for the monitors to end, after their token was cancelled.</summary>

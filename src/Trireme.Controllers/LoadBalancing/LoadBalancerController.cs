@@ -144,5 +144,5 @@ internal sealed class LoadBalancerController : Controller
         _events.Event(service, type, reason, message);
     }
 
-    private ResourceEventHandler<T> When<T>(Func<T, bool> matters) => ResourceEventHandler.When(matters, () => Queue.Add(s_all));
+    private ResourceEventHandler<T> When<T>(Func<T, bool> matters) => ResourceEventHandler.When(matters, () => EnqueueSweep(s_all, _nodes.Indexer));
 }

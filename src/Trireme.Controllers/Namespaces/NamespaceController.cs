@@ -103,8 +103,10 @@ internal sealed class NamespaceController : Controller
     private async Task EmptyAsync(string name, DiscoveredResource resource, NamespaceContent state, CancellationToken cancellationToken)
     {
         var items = await ListAsync(name, resource.Info, cancellationToken);
-        if (items.Count == 0)
+        if (items.TrueForAll(i => i.Metadata is { DeletionTimestamp: not null, Finalizers: null or [] }))
         {
+            // None, or pods that wait for their nodes: to delete them again changes nothing.
+            state.AddRemaining(resource.Info, items);
             return;
         }
 

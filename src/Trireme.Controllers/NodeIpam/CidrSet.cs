@@ -43,10 +43,9 @@ internal sealed class CidrSet
         IPNetwork.TryParse(cidr, out var network) && network.Family() == _cluster.Family() && _cluster.Contains(network.BaseAddress)
         && (network.BaseAddress.Number() - _cluster.BaseAddress.Number()) >> PartBits is var index && index < (UInt128)Count ? (int)index : null;
 
-    /// <summary>The first part in which none of these begins; null when there is none.</summary>
-    public string? FirstBeside(IEnumerable<string> given)
-    {
-        var used = given.Select(IndexOf).OfType<int>().ToHashSet();
-        return Enumerable.Range(0, Count).FirstOrDefault(i => !used.Contains(i), -1) is >= 0 and var free ? this[free] : null;
-    }
+    /// <summary>The parts in which any of these begins.</summary>
+    public HashSet<int> PartsOf(IEnumerable<string> cidrs) => [.. cidrs.Select(IndexOf).OfType<int>()];
+
+    /// <summary>The other parts, lowest first.</summary>
+    public IEnumerable<string> Beside(HashSet<int> used) => Enumerable.Range(0, Count).Where(i => !used.Contains(i)).Select(i => this[i]);
 }

@@ -9,14 +9,18 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.NodeIpam;
 
 /// <summary>Gives each node its part of the cluster's pod range of each family, for good: <c>spec.podCIDR</c> never changes once set.</summary>
+/// <remarks>One look at all nodes serves all that wait. Every other key is the uid of a node that is gone.</remarks>
 internal sealed class NodeIpamController : Controller
 {
+    private static readonly NamespacedName s_waiting = new("", "waiting");
+
     private readonly ISharedInformer<Node> _nodes;
     private readonly IEventRecorder _events;
     private readonly CidrSet[] _cidrs;
 
-    // What was assigned and is perhaps not in the cache yet. One worker, so no lock.
-    private readonly Dictionary<string, List<string>> _assigned = new(StringComparer.Ordinal);
+    // By uid, what was assigned and is not in the cache yet: the write may have failed, or only its answer. One worker, so no lock.
+    private readonly Dictionary<string, Assignment> _assigned = new(StringComparer.Ordinal);
+    private HashSet<Node> _refused = [];
     private bool _isSeeded;
 
     public NodeIpamController(ControllerContext context)
@@ -25,64 +29,104 @@ internal sealed class NodeIpamController : Controller
         _cidrs = CidrSet.Of(context.Options);
         _events = context.EventRecorder("cidrAllocator");
         _nodes = context.Informers.For<Node>();
-        _nodes.AddEventHandler(new ResourceEventHandler<Node>(
-            EnqueueWithout,
-            (_, now) => EnqueueWithout(now),
-            gone =>
-            {
-                Enqueue(gone);
-
-                // A part is free again: nodes that found none may get it.
-                foreach (var node in _nodes.Indexer.List())
-                {
-                    EnqueueWithout(node);
-                }
-            }));
+        _nodes.AddEventHandler(new ResourceEventHandler<Node>(OnNode, (_, now) => OnNode(now), gone => Queue.Add(new NamespacedName("", gone.Metadata.Uid!))));
     }
 
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
     {
-        if (_nodes.Indexer.Get(null, key.Name) is not { } node)
+        if (key != s_waiting)
         {
+            // A part is free again: nodes that found none may get it.
             _assigned.Remove(key.Name);
+            EnqueueSweep(s_waiting, _nodes.Indexer);
             return ReconcileResult.Done;
         }
 
-        if (!string.IsNullOrEmpty(node.Spec?.PodCIDR) || node.Metadata.DeletionTimestamp is not null)
+        if (!_nodes.Indexer.List().Any(Waits))
         {
             return ReconcileResult.Done;
         }
 
         // What another manager gave away a moment before we took over may not be in the cache, and a range given twice stays so for good.
         await SeedAsync(cancellationToken);
-        var used = _nodes.Indexer.List().SelectMany(RangesOf).Concat(_assigned.Where(a => a.Key != key.Name).SelectMany(a => a.Value)).ToList();
-        List<string> cidrs = [.. _cidrs.Select(set => set.FirstBeside(used)).OfType<string>()];
-        if (cidrs.Count < _cidrs.Length)
+        ApiException? refusal = null;
+        await Batches.ForEachAsync(Assign(_nodes.Indexer.List()), async node =>
         {
-            _events.Event(node, "Normal", "CIDRNotAvailable", $"Node {key.Name} status is now: CIDRNotAvailable");
-            return ReconcileResult.Done;
-        }
-
-        // The uid is in the body so that it is this very node; its version, so that no other manager has assigned meanwhile.
-        var body = GuardedPatch.Of(node.Metadata, thisVersionOnly: true, beside: writer =>
-        {
-            writer.WriteStartObject("spec"u8);
-            writer.WriteString("podCIDR"u8, cidrs[0]);
-            writer.WriteStartArray("podCIDRs"u8);
-            cidrs.ForEach(writer.WriteStringValue);
-            writer.WriteEndArray();
-            writer.WriteEndObject();
+            try
+            {
+                await WriteAsync(node, _assigned[node.Metadata.Uid!], cancellationToken);
+            }
+            catch (ApiException e)
+            {
+                // One node that cannot be written stops no other.
+                refusal = e;
+            }
         });
-        _assigned[key.Name] = cidrs;
-        await Client.PatchAsync<Node>(null, key.Name, Patch.Merge(body), null, cancellationToken);
-        Logger.LogInformation("Node {Node} gets pod range {Cidr}", key.Name, string.Join(',', cidrs));
-        return ReconcileResult.Done;
+        return refusal is null ? ReconcileResult.Done : throw refusal;
     }
 
     protected override void OnTermStarted()
     {
         _assigned.Clear();
         _isSeeded = false;
+    }
+
+    /// <summary>Finds ranges for the nodes that wait, the oldest first.</summary>
+    /// <returns>Those to which they must be written.</returns>
+    private List<Node> Assign(IReadOnlyCollection<Node> nodes)
+    {
+        foreach (var node in nodes.Where(n => RangesOf(n).Count > 0))
+        {
+            _assigned.Remove(node.Metadata.Uid!);
+        }
+
+        var seen = Array.ConvertAll(_cidrs, set => set.PartsOf(nodes.SelectMany(RangesOf)));
+        var waiting = nodes.Where(Waits).OrderBy(n => n.Metadata.CreationTimestamp).ThenBy(n => n.Metadata.Name, StringComparer.Ordinal).ToList();
+        var free = _cidrs.Zip(seen, (set, parts) => new Queue<string>(set.Beside([.. parts, .. set.PartsOf(_assigned.Values.SelectMany(a => a.Cidrs))]).Take(waiting.Count))).ToList();
+        var (unwritten, refused) = (new List<Node>(), new HashSet<Node>());
+        foreach (var node in waiting)
+        {
+            var earlier = _assigned.GetValueOrDefault(node.Metadata.Uid!);
+            if (earlier is { IsWritten: true })
+            {
+                continue;
+            }
+
+            // What was tried before is tried again, unless a node has come with it since.
+            if (earlier is not null && !_cidrs.Zip(seen).Any(family => family.Second.Overlaps(family.First.PartsOf(earlier.Cidrs))))
+            {
+                unwritten.Add(node);
+            }
+            else if (free.TrueForAll(parts => parts.Count > 0))
+            {
+                _assigned[node.Metadata.Uid!] = new Assignment(free.ConvertAll(parts => parts.Dequeue()));
+                unwritten.Add(node);
+            }
+            else if (refused.Add(node) && !_refused.Contains(node))
+            {
+                _events.Event(node, "Normal", "CIDRNotAvailable", $"Node {node.Metadata.Name} status is now: CIDRNotAvailable");
+            }
+        }
+
+        _refused = refused;
+        return unwritten;
+    }
+
+    private async Task WriteAsync(Node node, Assignment assignment, CancellationToken cancellationToken)
+    {
+        // The uid is in the body so that it is this very node; its version, so that no other manager has assigned meanwhile.
+        var body = GuardedPatch.Of(node.Metadata, thisVersionOnly: true, beside: writer =>
+        {
+            writer.WriteStartObject("spec"u8);
+            writer.WriteString("podCIDR"u8, assignment.Cidrs[0]);
+            writer.WriteStartArray("podCIDRs"u8);
+            assignment.Cidrs.ForEach(writer.WriteStringValue);
+            writer.WriteEndArray();
+            writer.WriteEndObject();
+        });
+        await Client.PatchAsync<Node>(null, node.Metadata.Name!, Patch.Merge(body), null, cancellationToken);
+        assignment.IsWritten = true;
+        Logger.LogInformation("Node {Node} gets pod range {Cidr}", node.Metadata.Name, string.Join(',', assignment.Cidrs));
     }
 
     /// <summary>Once a term: the ranges of all nodes as the API knows them now.</summary>
@@ -97,7 +141,7 @@ internal sealed class NodeIpamController : Controller
         {
             if (RangesOf(node) is { Count: > 0 } cidrs)
             {
-                _assigned[node.Metadata.Name!] = cidrs;
+                _assigned[node.Metadata.Uid!] = new Assignment(cidrs) { IsWritten = true };
             }
         }
 
@@ -106,11 +150,18 @@ internal sealed class NodeIpamController : Controller
 
     private static List<string> RangesOf(Node node) => node.Spec?.PodCIDRs is { Count: > 0 } all ? all : node.Spec?.PodCIDR is { Length: > 0 } one ? [one] : [];
 
-    private void EnqueueWithout(Node node)
+    private static bool Waits(Node node) => string.IsNullOrEmpty(node.Spec?.PodCIDR) && node.Metadata.DeletionTimestamp is null;
+
+    private void OnNode(Node node)
     {
-        if (string.IsNullOrEmpty(node.Spec?.PodCIDR))
+        if (Waits(node))
         {
-            Enqueue(node);
+            EnqueueSweep(s_waiting, _nodes.Indexer);
         }
+    }
+
+    private sealed record Assignment(List<string> Cidrs)
+    {
+        public bool IsWritten { get; set; }
     }
 }

@@ -31,7 +31,7 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
     /// <param name="zone">Where it stands; nodes without a zone share one.</param>
     /// <param name="sign">Anything that changes when the node shows that it lives.</param>
     /// <param name="isReady">False when the node itself says that it is not.</param>
-    public void Observe(string node, string zone, string sign, bool isReady)
+    public void Observe(string node, string zone, SignOfLife sign, bool isReady)
     {
         _nodes[node] = _nodes.TryGetValue(node, out var seen) && seen.Sign == sign
             ? seen with { Zone = zone, IsReady = isReady }
@@ -39,9 +39,9 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
     }
 
     /// <summary>Forgets nodes that are gone.</summary>
-    public void Retain(IReadOnlySet<string> nodes)
+    public void Retain(Func<string, bool> exists)
     {
-        foreach (var gone in _nodes.Keys.Where(n => !nodes.Contains(n)).ToList())
+        foreach (var gone in _nodes.Keys.Where(n => !exists(n)).ToList())
         {
             _nodes.Remove(gone);
         }
@@ -59,8 +59,8 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
     public NodeVerdicts Judge()
     {
         // 1. The zones and the whole.
-        var zones = _nodes.Values.GroupBy(n => n.Zone, StringComparer.Ordinal)
-            .ToDictionary(z => z.Key, z => StateOf(z.Count(IsImpaired), z.Count()), StringComparer.Ordinal);
+        var zones = _nodes.Values.AggregateBy(n => n.Zone, (Impaired: 0, All: 0), (zone, n) => (zone.Impaired + (IsImpaired(n) ? 1 : 0), zone.All + 1), StringComparer.Ordinal)
+            .ToDictionary(z => z.Key, z => StateOf(z.Value.Impaired, z.Value.All), StringComparer.Ordinal);
         var mass = zones.Count > 0 && zones.Values.All(z => z == ZoneState.Lost);
 
         // 2. Where it gets better, those who have not reported yet get time to.
@@ -105,8 +105,14 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
         Lost,
     }
 
-    private readonly record struct Seen(string Sign, long At, string Zone, bool IsReady, bool GivenGrace);
+    private readonly record struct Seen(SignOfLife Sign, long At, string Zone, bool IsReady, bool GivenGrace);
 }
+
+/// <summary>What a node has last said. Its times are only compared with those that it said before.</summary>
+/// <param name="Uid">Of the node.</param>
+/// <param name="Renewed">Of its Lease.</param>
+/// <param name="Heartbeat">Of its condition Ready.</param>
+internal readonly record struct SignOfLife(string? Uid, DateTimeOffset? Renewed = null, DateTimeOffset? Heartbeat = null);
 
 /// <summary>What can be said about all nodes at a moment.</summary>
 /// <param name="IsMassFailure">No node is well.</param>

@@ -46,7 +46,7 @@ internal sealed class NodeLifecycleController : Controller
         _events = context.EventRecorder("node-controller");
         _nodes = context.Informers.For<Node>();
         _pods = context.Informers.For<Pod>();
-        _leases = context.Informers.Filtered<Lease>(LeaseNamespace, new ListOptions());
+        _leases = context.Informers.For<Lease>();
         AddNodeIndex(_pods);
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(Enqueue, OnNodeUpdated));
     }
@@ -119,10 +119,10 @@ internal sealed class NodeLifecycleController : Controller
     {
         // 1.
         var nodes = _nodes.Indexer.List();
-        _health.Retain(nodes.Select(n => n.Metadata.Name!).ToHashSet(StringComparer.Ordinal));
+        _health.Retain(name => _nodes.Indexer.Get(null, name) is not null);
         foreach (var node in nodes)
         {
-            _health.Observe(node.Metadata.Name!, NodeDisruption.ZoneOf(node), SignOfLife(node), node.Readiness() is not "False");
+            _health.Observe(node.Metadata.Name!, NodeDisruption.ZoneOf(node), SignOf(node), node.Readiness() is not "False");
         }
 
         var verdicts = _health.Judge();
@@ -134,12 +134,13 @@ internal sealed class NodeLifecycleController : Controller
         }
 
         // 2.
+        var lost = new List<Node>();
         foreach (var node in nodes)
         {
             var isSilent = verdicts.Silent.Contains(node.Metadata.Name!);
             if (isSilent && NeedsUnknown(node))
             {
-                await SetUnknownAsync(node, cancellationToken);
+                lost.Add(node);
             }
             else if (isSilent || node.Readiness() is "False")
             {
@@ -147,13 +148,15 @@ internal sealed class NodeLifecycleController : Controller
                 Enqueue(node);
             }
         }
+
+        await Batches.ForEachAsync(lost, node => SetUnknownAsync(node, cancellationToken));
     }
 
-    private string SignOfLife(Node node)
+    private SignOfLife SignOf(Node node)
     {
         var lease = _leases.Indexer.Get(LeaseNamespace, node.Metadata.Name!);
         var heartbeat = node.Status?.Conditions?.Find(c => c.Type == "Ready" && c.Reason != "NodeStatusUnknown")?.LastHeartbeatTime;
-        return $"{lease?.Spec?.RenewTime:O}|{heartbeat:O}|{node.Metadata.Uid}";
+        return new SignOfLife(node.Metadata.Uid, lease?.Spec?.RenewTime, heartbeat);
     }
 
     private static bool NeedsUnknown(Node node) =>

@@ -22,9 +22,9 @@ internal sealed class TaintEvictionController : Controller
     private readonly IEventRecorder _events;
     private readonly NodeDisruption _disruption;
 
-    // First sight of each NoExecute taint; written by informer handlers, read by workers.
+    // First sight of each NoExecute taint, by node and key; written by informer handlers, read by workers.
     private readonly Lock _lock = new();
-    private readonly Dictionary<(string Node, string Key), long> _seen = [];
+    private readonly Dictionary<string, Dictionary<string, long>> _seen = [];
 
     public TaintEvictionController(ControllerContext context, NodeDisruption disruption)
         : base("taint-eviction-controller", context, 4)
@@ -152,12 +152,13 @@ internal sealed class TaintEvictionController : Controller
     {
         lock (_lock)
         {
-            if (!_seen.TryGetValue((node, key), out var at))
+            if (!_seen.TryGetValue(node, out var taints))
             {
-                _seen[(node, key)] = at = Time.GetTimestamp();
+                _seen[node] = taints = [];
             }
 
-            return at;
+            taints.TryAdd(key, Time.GetTimestamp());
+            return taints[key];
         }
     }
 
@@ -165,9 +166,9 @@ internal sealed class TaintEvictionController : Controller
     {
         lock (_lock)
         {
-            foreach (var gone in _seen.Keys.Where(s => s.Node == node && !except.Contains(s.Key)).ToList())
+            if (_seen.Remove(node, out var taints) && except.Count > 0)
             {
-                _seen.Remove(gone);
+                _seen[node] = taints.Where(t => except.Contains(t.Key)).ToDictionary();
             }
         }
     }

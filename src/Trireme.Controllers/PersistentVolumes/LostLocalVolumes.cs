@@ -13,6 +13,8 @@ namespace Trireme.Controllers.PersistentVolumes;
 /// <remarks>Nothing is deleted: the node may come back, and with it the only copy of the data.</remarks>
 internal sealed class LostLocalVolumes
 {
+    private const string ByNode = "local-node";
+
     // Events last an hour; whoever looks later shall find one too.
     private static readonly TimeSpan s_again = TimeSpan.FromMinutes(30);
 
@@ -25,9 +27,10 @@ internal sealed class LostLocalVolumes
         (_client, _events) = (context.Client, events);
         var nodes = context.Informers.For<Node>();
         _nodes = nodes.Indexer;
+        volumes.Indexer.AddIndex(ByNode, static volume => LocalVolumes.NodeOf(volume) is { } node ? [node] : []);
         nodes.AddEventHandler(new ResourceEventHandler<Node>(OnDelete: node =>
         {
-            foreach (var volume in volumes.Indexer.List().Where(v => LocalVolumes.NodeOf(v) == node.Metadata.Name))
+            foreach (var volume in volumes.Indexer.ByIndex(ByNode, node.Metadata.Name!))
             {
                 enqueue(volume);
             }

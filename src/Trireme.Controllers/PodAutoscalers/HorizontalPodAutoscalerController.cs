@@ -29,7 +29,7 @@ internal sealed class HorizontalPodAutoscalerController : Controller
     private static readonly TimeSpan s_soon = TimeSpan.FromSeconds(15);
 
     private readonly ISharedInformer<V2.HorizontalPodAutoscaler> _autoscalers;
-    private readonly ISharedInformer<Pod> _pods;
+    private readonly Func<string, LabelRequirements, IEnumerable<Pod>> _pods;
     private readonly IEventRecorder _events;
     private readonly ScaleTargets _targets;
     private readonly MetricsReader _metrics;
@@ -41,7 +41,7 @@ internal sealed class HorizontalPodAutoscalerController : Controller
     {
         _events = context.EventRecorder("horizontal-pod-autoscaler");
         _autoscalers = context.Informers.For<V2.HorizontalPodAutoscaler>();
-        _pods = context.Informers.For<Pod>();
+        _pods = Indices.Selected(context.Informers.For<Pod>().Indexer);
         var discovery = new DiscoveryClient(context.Client);
         _targets = new ScaleTargets(context.Client, discovery);
         _metrics = new MetricsReader(context.Client, discovery);
@@ -237,7 +237,7 @@ internal sealed class HorizontalPodAutoscalerController : Controller
         }
 
         _selectors[key] = selector;
-        List<Pod> pods = [.. _pods.Indexer.List(key.Namespace).Where(p => selector.Matches(p.Metadata.Labels))];
+        List<Pod> pods = [.. _pods(key.Namespace, selector)];
         var others = _selectors.Where(s => s.Key != key && s.Key.Namespace == key.Namespace && pods.Exists(p => s.Value.Matches(p.Metadata.Labels))).Select(s => s.Key).ToList();
         if (others.Count > 0)
         {

@@ -36,16 +36,10 @@ internal sealed class PodGcController : Controller
     internal async Task CollectAsync(CancellationToken cancellationToken)
     {
         var pods = _pods.Indexer.List();
-        foreach (var pod in TooManyEnded(pods))
-        {
-            await TryAsync(pod, () => DeleteAsync(pod, "too many pods have ended", cancellationToken));
-        }
-
+        await Batches.ForEachAsync(TooManyEnded(pods), pod => TryAsync(pod, () => DeleteAsync(pod, "too many pods have ended", cancellationToken)));
         var gone = await GoneNodesAsync(pods, cancellationToken);
-        foreach (var pod in pods.Where(p => p.Metadata.DeletionTimestamp is not null || gone.Contains(p.Spec?.NodeName ?? "")))
-        {
-            await TryAsync(pod, () => CollectAsync(pod, gone, cancellationToken));
-        }
+        await Batches.ForEachAsync(
+            pods.Where(p => p.Metadata.DeletionTimestamp is not null || gone.Contains(p.Spec?.NodeName ?? "")), pod => TryAsync(pod, () => CollectAsync(pod, gone, cancellationToken)));
     }
 
     private async Task CollectAsync(Pod pod, HashSet<string> gone, CancellationToken cancellationToken)

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
+using Trireme.Client.Informers;
 using Trireme.Primitives;
 
 namespace Trireme.Controllers.Runtime;
@@ -14,6 +16,8 @@ namespace Trireme.Controllers.Runtime;
 /// </remarks>
 internal abstract class Controller : IController
 {
+    private static readonly TimeSpan s_pausePerThousandNodes = TimeSpan.FromMilliseconds(25);
+
     private readonly int _workers;
 
     /// <param name="name">Upstream's name of the controller.</param>
@@ -91,6 +95,9 @@ internal abstract class Controller : IController
 
     /// <summary>Asks for work on an object.</summary>
     protected void Enqueue(IKubernetesObject obj) => Queue.Add(NamespacedName.Of(obj));
+
+    /// <summary>Asks for work that goes through all nodes. With thousands of them it waits for more reasons to gather, or it would never rest.</summary>
+    protected void EnqueueSweep(NamespacedName key, IIndexer<Node> nodes) => Queue.AddAfter(key, nodes.Count / 1000 * s_pausePerThousandNodes);
 
     private async Task ProcessAsync(NamespacedName key, CancellationToken cancellationToken)
     {

@@ -1,4 +1,5 @@
 using Trireme.Api.Models;
+using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 
 namespace Trireme.Controllers.Runtime;
@@ -32,6 +33,7 @@ internal static class ControllerProjections
               initContainerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
             }
             """).Then<Pod>(DropOfPod),
+        [typeof(Lease)] = Projection.Parse($"metadata{{{Metadata} annotations}} spec"),
     };
 
     private static void DropOfPod(Pod pod)

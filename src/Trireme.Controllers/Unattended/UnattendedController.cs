@@ -29,15 +29,16 @@ internal sealed class UnattendedController : IController
     {
         _context = context;
         _events = context.EventRecorder(Name);
-        Say<Pod>("NotAllocated", p => p.Spec?.ResourceClaims is null or [] ? null : "Trireme does not allocate resource claims yet: the pod gets none of the devices that it claims");
-        Say<Service>("NoLoadBalancer", s => s.Spec?.Type != "LoadBalancer" || s.Status?.LoadBalancer?.Ingress?.Count > 0 || s.Assignment() is not null || IsNew(s) ? null
+        Say<Pod>("NotAllocated", null, p => p.Spec?.ResourceClaims is null or [] ? null
+            : "Trireme does not allocate resource claims yet: the pod gets none of the devices that it claims");
+        Say<Service>("NoLoadBalancer", s_patience, s => s.Spec?.Type != "LoadBalancer" || s.Status?.LoadBalancer?.Ingress?.Count > 0 || s.Assignment() is not null ? null
             : s.Spec.LoadBalancerClass is not (null or LoadBalancers.Class) ? $"No load balancer \"{s.Spec.LoadBalancerClass}\" has given this Service an address: see that it runs"
             : $"No load balancer has given this Service an address. Trireme's own does when the ConfigMap kube-system/{LoadBalancers.Settings} names {LoadBalancers.AddressesKey}");
-        Say<Ingress>("NoIngressController", i => i.Status?.LoadBalancer?.Ingress?.Count > 0 || IsNew(i) ? null
+        Say<Ingress>("NoIngressController", s_patience, i => i.Status?.LoadBalancer?.Ingress?.Count > 0 ? null
             : "No ingress controller has given this Ingress an address: see that its class is served, and for the class trireme the events of Service kube-system/trireme-ingress");
-        Say<Job>("NoController", j => JobController.IsOurs(j) || j.Status?.StartTime is not null || j.Status?.Conditions?.Count > 0 || IsNew(j) ? null
+        Say<Job>("NoController", s_patience, j => JobController.IsOurs(j) || j.Status?.StartTime is not null || j.Status?.Conditions?.Count > 0 ? null
             : $"\"{j.Spec?.ManagedBy}\", by which this Job is managed, has not taken it up: see that it runs");
-        Say<Pod>("NoScheduler", p => p.Spec is not { NodeName: null or "", SchedulerName: not "default-scheduler" } || p.Status?.Conditions?.Count > 0 || IsNew(p) ? null
+        Say<Pod>("NoScheduler", s_patience, p => p.Spec is not { NodeName: null or "", SchedulerName: not "default-scheduler" } || p.Status?.Conditions?.Count > 0 ? null
             : $"No scheduler \"{p.Spec.SchedulerName}\" has looked at this pod: see that it runs, or leave out schedulerName");
     }
 
@@ -75,12 +76,12 @@ internal sealed class UnattendedController : IController
         _said = said;
     }
 
-    private bool IsNew(IKubernetesObject obj) => _context.TimeProvider.GetUtcNow() - obj.Metadata.CreationTimestamp < s_patience;
-
-    private void Say<T>(string reason, Func<T, string?> message)
+    private void Say<T>(string reason, TimeSpan? patience, Func<T, string?> message)
         where T : class, IKubernetesObject<T>
     {
-        var objects = _context.Informers.For<T>().Indexer;
-        _rules.Add(() => objects.List().Where(o => o.Metadata.DeletionTimestamp is null && message(o) is not null).Select(o => ((IKubernetesObject)o, reason, message(o)!)));
+        var unattended = Indices.Subset(_context.Informers.For<T>().Indexer, reason, o => o.Metadata.DeletionTimestamp is null && message(o) is not null);
+        _rules.Add(() => unattended().Where(o => !IsNew(o)).Select(o => ((IKubernetesObject)o, reason, message(o)!)));
+
+        bool IsNew(T obj) => _context.TimeProvider.GetUtcNow() - obj.Metadata.CreationTimestamp < patience;
     }
 }

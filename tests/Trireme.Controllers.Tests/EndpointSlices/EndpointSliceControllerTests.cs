@@ -54,6 +54,30 @@ public sealed class EndpointSliceControllerTests
     }
 
     [Fact]
+    public async Task Endpoints_follow_the_zone_of_their_node_the_labels_of_their_pod_and_the_selector()
+    {
+        await using var harness = await StartAsync();
+        harness.Api.Seed(Objects.Pod("p", "10.0.0.1"));
+        harness.Api.Seed(Objects.Service());
+        await harness.UntilAsync(() => Endpoints(harness) is [{ Zone: null }]);
+
+        foreach (var zone in (string[])["z1", "z2"])
+        {
+            var node = Objects.Node("n1");
+            node.Metadata.Labels = new() { ["topology.kubernetes.io/zone"] = zone };
+            harness.Api.Seed(node);
+            await harness.UntilAsync(() => Endpoints(harness) is [var only] && only.Zone == zone);
+        }
+
+        harness.Api.Seed(Objects.Pod("p", "10.0.0.1", labels: new() { ["app"] = "other" }));
+        await harness.UntilAsync(() => Endpoints(harness) is []);
+        await harness.ChangeAsync<Service>("web", service => service.Spec!.Selector = new() { ["app"] = "other" });
+        await harness.UntilAsync(() => Endpoints(harness) is [{ Conditions.Ready: true }]);
+        harness.Api.Seed(Objects.Pod("p", "10.0.0.1", ready: false, labels: new() { ["app"] = "other" }));
+        await harness.UntilAsync(() => Endpoints(harness) is [{ Conditions.Ready: false }]);
+    }
+
+    [Fact]
     public async Task Named_ports_that_differ_between_pods_make_slices_of_their_own()
     {
         await using var harness = await StartAsync();

@@ -1,3 +1,4 @@
+using System.Net;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Controllers.NodeIpam;
@@ -49,7 +50,7 @@ public sealed class NodeIpamTests
     [InlineData("64:ff9b:1::/112", 120, 256)]
     public void A_range_is_cut_into_parts_that_are_found_again(string cluster, int length, int count)
     {
-        var set = new CidrSet(System.Net.IPNetwork.Parse(cluster), length);
+        var set = new CidrSet(IPNetwork.Parse(cluster), length);
         Assert.Equal(count, set.Count);
         Assert.All(Enumerable.Range(0, count), i => Assert.Equal(i, set.IndexOf(set[i])));
         Assert.Null(set.IndexOf("192.168.0.0/24"));
@@ -79,6 +80,49 @@ public sealed class NodeIpamTests
 
         await harness.UntilAsync(() => Ranges(harness).Count == 3);
         Assert.Equal(3, Ranges(harness).Distinct().Count());
+    }
+
+    [Fact]
+    public async Task A_crowd_gets_the_lowest_ranges_with_one_write_each_and_a_node_that_cannot_be_written_keeps_its_own_free()
+    {
+        await using var harness = new ControllerHarness();
+        harness.Add(c => new NodeIpamController(c));
+        harness.Api.Seed(Objects.Node("a"));
+        for (var i = 0; i < 150; i++)
+        {
+            harness.Api.Seed(Objects.Node($"n{i}"));
+        }
+
+        harness.Api.Intercept = r => r is { IsWrite: true, Key.Name: "a" } ? ApiException.From(HttpStatusCode.Forbidden, []) : null;
+        await harness.StartAsync();
+        await harness.UntilAsync(() => Ranges(harness).Count == 150);
+        Assert.Equal(Enumerable.Range(1, 150).Select(i => $"10.201.{i}.0/24").ToHashSet(), [.. Ranges(harness)]);
+
+        // A node that brings this very range along takes it away.
+        var own = Objects.Node("own");
+        own.Spec!.PodCIDR = "10.201.0.0/24";
+        harness.Api.Seed(own);
+        harness.Api.Seed(Objects.Node("last"));
+        await harness.UntilAsync(() => Ranges(harness).Count == 152);
+        harness.Api.Intercept = null;
+        await harness.UntilAsync(() => Ranges(harness).Count == 153, TimeSpan.FromSeconds(1));
+        Assert.Equal(153, Ranges(harness).Distinct().Count());
+        Assert.Equal(150, harness.Api.Writes.Count(w => w.Key.Name.StartsWith('n')));
+    }
+
+    [Fact]
+    public async Task A_node_for_which_there_is_no_range_is_not_told_again_for_each_that_comes()
+    {
+        await using var harness = new ControllerHarness(new ControllerManagerOptions { ClusterCidr = "10.201.0.0/24" });
+        harness.Add(c => new NodeIpamController(c));
+        await harness.StartAsync();
+        foreach (var name in (string[])["a", "b", "c"])
+        {
+            harness.Api.Seed(Objects.Node(name));
+            await harness.UntilAsync(() => Ranges(harness).Count == 1 && (name == "a" || harness.Events.All.Any(e => e.Object == name)));
+        }
+
+        Assert.Equal(["b", "c"], harness.Events.All.Select(e => e.Object));
     }
 
     private static List<string> Ranges(ControllerHarness harness) =>

@@ -211,9 +211,9 @@ public sealed class NodeLifecycleTests
     {
         var time = new Microsoft.Extensions.Time.Testing.FakeTimeProvider();
         var health = new NodeHealth(TimeSpan.FromSeconds(20), time);
-        health.Observe("a", "", "renewed in the year 1990", isReady: true);
-        health.Observe("b", "", "renewed in the year 2090", isReady: true);
-        health.Observe("c", "", "x", isReady: true);
+        health.Observe("a", "", new("a", Renewed: new DateTimeOffset(1990, 1, 1, 0, 0, 0, TimeSpan.Zero)), isReady: true);
+        health.Observe("b", "", new("b", Renewed: new DateTimeOffset(2090, 1, 1, 0, 0, 0, TimeSpan.Zero)), isReady: true);
+        health.Observe("c", "", new("c"), isReady: true);
         time.Advance(TimeSpan.FromSeconds(9));
 
         var verdicts = health.Judge();
@@ -229,9 +229,9 @@ public sealed class NodeLifecycleTests
         var silent = false;
         for (var second = 0; second < 120 && !silent; second++)
         {
-            health.Observe("dead", "a", "x", isReady: true);
-            health.Observe("swinging", "a", $"{second / 14}", isReady: true);
-            health.Observe("well", "b", $"{second}", isReady: true);
+            health.Observe("dead", "a", new("x"), isReady: true);
+            health.Observe("swinging", "a", new($"{second / 14}"), isReady: true);
+            health.Observe("well", "b", new($"{second}"), isReady: true);
             silent = health.Judge().Silent.Contains("dead");
             time.Advance(TimeSpan.FromSeconds(1));
         }
