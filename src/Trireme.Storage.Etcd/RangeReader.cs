@@ -75,7 +75,7 @@ internal sealed class RangeReader(FailoverCaller caller, Keys keys, Action<long>
 
             if (!response.More || (request.Limit > 0 && entries.Count >= request.Limit))
             {
-                return new ListResult(entries, new Revision(revision), response.Count - response.Kvs.Count);
+                return new ListResult(entries, new Revision(revision), response.More);
             }
 
             start = keys.Encode(KeyOrder.Successor(entries[^1].Key));

@@ -8,7 +8,6 @@ internal sealed class LogReader : IDisposable
     private readonly SqliteConnection _connection;
     private readonly SqliteCommand _get;
     private readonly SqliteCommand _list;
-    private readonly SqliteCommand _count;
     private readonly SqliteCommand _changes;
     private readonly SqliteCommand _versions;
 
@@ -29,12 +28,6 @@ internal sealed class LogReader : IDisposable
             CROSS JOIN log AS l ON l.id = newest.id WHERE newest.deleted = 0 LIMIT $limit
             """,
             "$start", "$end", "$last", "$limit");
-        _count = _connection.Prepare(
-            """
-            SELECT count(*) FROM (
-              SELECT max(id), deleted FROM log WHERE key >= $start AND key < $end AND id <= $last GROUP BY key) WHERE deleted = 0
-            """,
-            "$start", "$end", "$last");
         _changes = _connection.Prepare(
             "SELECT id, key, create_rev, deleted, value FROM log WHERE id > $after AND id <= $last ORDER BY id LIMIT $limit",
             "$after", "$last", "$limit");
@@ -88,14 +81,6 @@ internal sealed class LogReader : IDisposable
         return entries;
     }
 
-    public long Count(string start, string? end, long revision)
-    {
-        _count.Set(0, start);
-        _count.SetEnd(1, end);
-        _count.Set(2, RowId.Last(revision));
-        return (long)_count.ExecuteScalar()!;
-    }
-
     /// <summary>Changes with a row id in (after, last], at most <paramref name="limit"/>; also those of other prefixes.</summary>
     public List<(long Id, StoreEvent Change)> Changes(long after, long last, int limit)
     {
@@ -136,7 +121,6 @@ internal sealed class LogReader : IDisposable
     {
         _get.Dispose();
         _list.Dispose();
-        _count.Dispose();
         _changes.Dispose();
         _versions.Dispose();
         _connection.Dispose();

@@ -73,9 +73,9 @@ public sealed class SqliteStore : IRevisionedStore
     /// <inheritdoc/>
     public async ValueTask<ListResult> ListAsync(ListRequest request, CancellationToken cancellationToken = default)
     {
-        var ((entries, remaining), revision) = await ReadAtAsync(
+        var ((entries, hasMore), revision) = await ReadAtAsync(
             request.At, request, static (reader, request, revision) => List(reader, request, revision), cancellationToken);
-        return new ListResult(entries, revision, remaining);
+        return new ListResult(entries, revision, hasMore);
     }
 
     /// <inheritdoc/>
@@ -137,7 +137,7 @@ public sealed class SqliteStore : IRevisionedStore
         _compaction.Dispose();
     }
 
-    private static (List<StoredEntry> Entries, long Remaining) List(LogReader reader, in ListRequest request, long revision)
+    private static (List<StoredEntry> Entries, bool HasMore) List(LogReader reader, in ListRequest request, long revision)
     {
         var start = request.Prefix;
         if (request.After is { } after && KeyOrder.Instance.Compare(after, start) >= 0)
@@ -147,10 +147,7 @@ public sealed class SqliteStore : IRevisionedStore
 
         var end = KeyOrder.PrefixEnd(request.Prefix);
         var entries = reader.List(start, end, revision, request.Limit);
-        var remaining = request.Limit > 0 && entries.Count == request.Limit
-            ? reader.Count(KeyOrder.Successor(entries[^1].Key), end, revision)
-            : 0;
-        return (entries, remaining);
+        return (entries, request.Limit > 0 && entries.Count == request.Limit && reader.List(KeyOrder.Successor(entries[^1].Key), end, revision, 1).Count > 0);
     }
 
     private static void ThrowIfFuture(Revision requested, long current)

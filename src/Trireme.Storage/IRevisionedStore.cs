@@ -96,8 +96,8 @@ public readonly record struct ListRequest(string Prefix, Revision? At = null, in
 /// <summary>Answer to a list.</summary>
 /// <param name="Entries">Entries in key order.</param>
 /// <param name="Revision">The revision that the list shows: <see cref="ListRequest.At"/> if given, else the newest.</param>
-/// <param name="Remaining">How many more keys match behind the last entry.</param>
-public sealed record ListResult(IReadOnlyList<StoredEntry> Entries, Revision Revision, long Remaining);
+/// <param name="HasMore">Whether keys match behind the last entry. Not how many: to count them for each page would cost more than all pages.</param>
+public sealed record ListResult(IReadOnlyList<StoredEntry> Entries, Revision Revision, bool HasMore);
 
 /// <summary>A demand on a key: its last change has this revision; <see cref="Revision.None"/> demands that it is absent.</summary>
 public readonly record struct Condition(string Key, Revision ModRevision);

@@ -18,12 +18,13 @@ namespace Trireme.ApiServer.Authz;
 /// attachment, resource slice ──► node                     spec.nodeName
 /// claim, volume ──► node                                  the annotation by which a node was chosen to make the volume; a user may so show a claim of his own
 /// </code>
+/// A pod is read when its node asks for something, not when it changes: that would be most of what a start, and each change in the cache, costs.
 /// </remarks>
 public sealed class NodeGraph : IDisposable
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Namespace, string Name), BoundPod> _pods = [];
-    private readonly Dictionary<string, Dictionary<NeededObject, int>> _counts = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, HashSet<BoundPod>> _podsOfNode = new(StringComparer.Ordinal);
     private readonly Dictionary<string, BoundVolume> _volumes = new(StringComparer.Ordinal);
     private readonly Dictionary<NeededObject, List<BoundVolume>> _volumesOfSecret = [];
     private readonly Dictionary<NeededObject, string> _nodes = [];
@@ -36,7 +37,7 @@ public sealed class NodeGraph : IDisposable
         _log = log;
         _subscriptions =
         [
-            reader.Subscribe("", "pods", new Observer(this, SetPod)),
+            reader.Subscribe("", "pods", new PodObserver(this)),
             reader.Subscribe("", "persistentvolumes", new Observer(this, SetVolume)),
             reader.Subscribe("", "persistentvolumeclaims", new Observer(this, (name, obj) => SetNode(new NeededObject("persistentvolumeclaims", name.Namespace, name.Name), SelectedNode(obj)))),
             reader.Subscribe(
@@ -51,15 +52,23 @@ public sealed class NodeGraph : IDisposable
     /// <summary>Whether the object is the node's own, or a pod of the node refers to it.</summary>
     public bool IsReferenced(string node, NeededObject reference)
     {
+        if (reference.Resource is "volumeattachments" or "resourceslices")
+        {
+            return IsMadeOn(node, reference);
+        }
+
+        HashSet<NeededObject> ways;
+        BoundPod[] pods;
         lock (_lock)
         {
-            return reference.Resource switch
-            {
-                "persistentvolumes" => _volumes.TryGetValue(reference.Name, out var volume) && Counts(node, volume.Claim),
-                "volumeattachments" or "resourceslices" => IsOfLocked(node, reference),
-                _ => Counts(node, reference) || (_volumesOfSecret.TryGetValue(reference, out var volumes) && volumes.Exists(v => Counts(node, v.Claim))),
-            };
+            ways = reference.Resource != "persistentvolumes" ? [reference, .. _volumesOfSecret.GetValueOrDefault(reference)?.Select(v => v.Claim) ?? []]
+                : _volumes.TryGetValue(reference.Name, out var volume) ? [volume.Claim]
+                : [];
+            pods = [.. _podsOfNode.GetValueOrDefault(node) ?? []];
         }
+
+        // Not under the lock, for which the cache's loop waits. Two may read one pod at once, and find the same.
+        return Array.Exists(pods, pod => ways.Overlaps(pod.References ??= ReferencesOf(pod.Object)));
     }
 
     /// <summary>Whether a node was chosen to make the volume of this claim, or has made this volume.</summary>
@@ -67,7 +76,7 @@ public sealed class NodeGraph : IDisposable
     {
         lock (_lock)
         {
-            return IsOfLocked(node, reference);
+            return _nodes.TryGetValue(reference, out var owner) && owner == node;
         }
     }
 
@@ -82,52 +91,42 @@ public sealed class NodeGraph : IDisposable
 
     public void Dispose() => _subscriptions.ForEach(s => s.Dispose());
 
-    private bool Counts(string node, NeededObject reference) => _counts.TryGetValue(node, out var references) && references.ContainsKey(reference);
+    private NeededObject[] ReferencesOf(CachedObject obj) =>
+        Read(obj) is { } pod && pod.Metadata.Annotations?.ContainsKey(PodStates.MirrorAnnotation) != true ? [.. PodReferences.Of(pod)] : [];
 
-    private void SetPod((string Namespace, string Name) name, ApiDocument? pod)
+    private ApiDocument? Read(CachedObject obj)
     {
-        var node = pod?.Spec?.GetString("nodeName");
-        var isMirror = pod?.Metadata.Annotations?.ContainsKey(PodStates.MirrorAnnotation) == true;
-        var bound = string.IsNullOrEmpty(node) ? null : new BoundPod(node, isMirror ? [] : [.. PodReferences.Of(pod!)]);
+        try
+        {
+            return ApiDocument.Parse(obj.Json.Span);
+        }
+        catch (Exception e) when (e is ApiDocumentException or JsonException)
+        {
+            _log.LogError("Object {Namespace}/{Name} cannot be read, its node gets no access through it: {Cause}", obj.Namespace, obj.Name, e.Message);
+            return null;
+        }
+    }
+
+    private void SetPod(CachedObject obj, string node)
+    {
         lock (_lock)
         {
-            if (_pods.Remove(name, out var old))
+            if (_pods.Remove((obj.Namespace, obj.Name), out var old) && _podsOfNode[old.Node] is var others && others.Remove(old) && others.Count == 0)
             {
-                Forget(old);
+                _podsOfNode.Remove(old.Node);
             }
 
-            if (bound is null)
+            if (node.Length == 0)
             {
                 return;
             }
 
-            _pods[name] = bound;
-            if (!_counts.TryGetValue(bound.Node, out var counts))
+            if (!_podsOfNode.TryGetValue(node, out var pods))
             {
-                _counts[bound.Node] = counts = [];
+                _podsOfNode[node] = pods = [];
             }
 
-            foreach (var reference in bound.References)
-            {
-                counts[reference] = counts.GetValueOrDefault(reference) + 1;
-            }
-        }
-    }
-
-    private void Forget(BoundPod pod)
-    {
-        var counts = _counts[pod.Node];
-        foreach (var reference in pod.References)
-        {
-            if (--counts[reference] == 0)
-            {
-                counts.Remove(reference);
-            }
-        }
-
-        if (counts.Count == 0)
-        {
-            _counts.Remove(pod.Node);
+            pods.Add(_pods[(obj.Namespace, obj.Name)] = new BoundPod(node, obj));
         }
     }
 
@@ -171,8 +170,6 @@ public sealed class NodeGraph : IDisposable
         }
     }
 
-    private bool IsOfLocked(string node, NeededObject reference) => _nodes.TryGetValue(reference, out var owner) && owner == node;
-
     private static string? SelectedNode(ApiDocument? obj) => obj?.Metadata.GetAnnotation(VolumeClaims.SelectedNode);
 
     private void SetNode(NeededObject reference, string? node)
@@ -191,7 +188,15 @@ public sealed class NodeGraph : IDisposable
     }
 
     /// <summary>A pod on its node, and what it needs there.</summary>
-    private sealed record BoundPod(string Node, IReadOnlyList<NeededObject> References);
+    private sealed class BoundPod(string node, CachedObject obj)
+    {
+        public string Node { get; } = node;
+
+        public CachedObject Object { get; } = obj;
+
+        /// <summary>Null until somebody has asked.</summary>
+        public NeededObject[]? References { get; set; }
+    }
 
     /// <summary>A volume of a claim, and the secrets that mounting it takes.</summary>
     private sealed class BoundVolume(NeededObject claim, IReadOnlyList<NeededObject> secrets)
@@ -204,18 +209,14 @@ public sealed class NodeGraph : IDisposable
     /// <summary>Hands an object over by its name; null for one that is gone.</summary>
     private sealed class Observer(NodeGraph graph, Action<(string Namespace, string Name), ApiDocument?> set) : IResourceObserver
     {
-        public void OnChange(ResourceChangeType type, CachedObject obj)
-        {
-            try
-            {
-                set((obj.Namespace, obj.Name), type == ResourceChangeType.Deleted ? null : ApiDocument.Parse(obj.Json.Span));
-            }
-            catch (Exception e) when (e is ApiDocumentException or JsonException)
-            {
-                set((obj.Namespace, obj.Name), null);
-                graph._log.LogError("Object {Namespace}/{Name} cannot be read, its node gets no access through it: {Cause}", obj.Namespace, obj.Name, e.Message);
-            }
-        }
+        public void OnChange(ResourceChangeType type, CachedObject obj) => set((obj.Namespace, obj.Name), type == ResourceChangeType.Deleted ? null : graph.Read(obj));
+
+        public void OnSynced() => Interlocked.Increment(ref graph._synced);
+    }
+
+    private sealed class PodObserver(NodeGraph graph) : IResourceObserver
+    {
+        public void OnChange(ResourceChangeType type, CachedObject obj) => graph.SetPod(obj, type == ResourceChangeType.Deleted ? "" : obj.Field("spec.nodeName"));
 
         public void OnSynced() => Interlocked.Increment(ref graph._synced);
     }

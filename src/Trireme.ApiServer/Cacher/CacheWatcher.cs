@@ -45,6 +45,9 @@ internal sealed class CacheWatcher : IDisposable
         });
     }
 
+    /// <inheritdoc cref="ObjectFilter.Demand"/>
+    public (int Field, string Value) Demand => _filter.Demand;
+
     /// <summary>Events before the first that <see cref="Offer"/> brings.</summary>
     public void SetBacklog(WatchCacheEvent[] events) => _backlog = events;
 

@@ -119,7 +119,7 @@ internal sealed class ConvertingFeed(WatchCache cache, Func<CancellationToken, T
         if (events is null)
         {
             var (entries, revision) = await list(stopping);
-            cache.Replace(await ConvertAsync(entries, stopping), revision);
+            cache.Replace(new CacheContents(cache).Add(await ConvertAsync(entries, stopping)), revision);
             cache.MarkFilled();
             return;
         }

@@ -10,6 +10,10 @@ namespace Trireme.ApiServer.Cacher;
 /// </summary>
 internal sealed class ObjectFilter
 {
+    private const int NameIndex = -1;
+    private const int NamespaceIndex = -2;
+    private const int NoIndex = -3;
+
     private readonly string? _namespace;
     private readonly LabelRequirements _labels;
     private readonly FieldCondition[] _fields;
@@ -26,6 +30,19 @@ internal sealed class ObjectFilter
 
     /// <summary>Whether every object of the namespace is selected.</summary>
     public bool MatchesAll => _fields.Length == 0 && _labels.MatchesEverything && Shard is null;
+
+    /// <summary>A field, and the value that every selected object has in it. Where nothing of the kind is demanded, a field that is empty in all objects.</summary>
+    public (int Field, string Value) Demand =>
+        _fields.Where(f => f.IsEqual).Select(f => (f.Index, f.Value)).FirstOrDefault(_namespace is null ? (NoIndex, "") : (NamespaceIndex, _namespace));
+
+    /// <summary>What an object has in a field, as numbered in <see cref="Demand"/>.</summary>
+    public static string ValueOf(CacheEntry entry, int field) => field switch
+    {
+        NoIndex => "",
+        NameIndex => entry.Name,
+        NamespaceIndex => entry.Namespace ?? "",
+        _ => entry.Fields[field],
+    };
 
     /// <summary>Reads the selectors of a list or watch.</summary>
     /// <exception cref="ApiStatusException">A selector is malformed or names a field that cannot be selected.</exception>
@@ -100,9 +117,6 @@ internal sealed class ObjectFilter
     /// <summary>A condition on one of the values kept beside an object.</summary>
     private readonly record struct FieldCondition(int Index, string Value, bool IsEqual)
     {
-        private const int NameIndex = -1;
-        private const int NamespaceIndex = -2;
-
         public static FieldCondition Of(CachedResource resource, FieldRequirement requirement)
         {
             var index = requirement.Field switch
@@ -114,16 +128,7 @@ internal sealed class ObjectFilter
             return new FieldCondition(index, requirement.Value, requirement.IsEqual);
         }
 
-        public bool Matches(CacheEntry entry)
-        {
-            var actual = Index switch
-            {
-                NameIndex => entry.Name,
-                NamespaceIndex => entry.Namespace ?? "",
-                _ => entry.Fields[Index],
-            };
-            return string.Equals(actual, Value, StringComparison.Ordinal) == IsEqual;
-        }
+        public bool Matches(CacheEntry entry) => string.Equals(ValueOf(entry, Index), Value, StringComparison.Ordinal) == IsEqual;
 
         private static int IndexOf(IReadOnlyList<string> paths, string path)
         {

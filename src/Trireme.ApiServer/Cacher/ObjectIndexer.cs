@@ -60,7 +60,7 @@ public sealed class ObjectIndexer
         var at = scan.MetadataStart + 1;
         var versionStart = at + VersionProperty.Length;
         var inserted = VersionProperty.Length + digitCount + (scan.MetadataIsEmpty ? 1 : 2);
-        var utf8 = new byte[value.Length + inserted];
+        var utf8 = GC.AllocateUninitializedArray<byte>(value.Length + inserted);
         value[..at].CopyTo(utf8);
         VersionProperty.CopyTo(utf8.AsSpan(at));
         digits[..digitCount].CopyTo(utf8.AsSpan(versionStart));

@@ -81,7 +81,7 @@ public sealed class ObjectSnapshot
         {
             var replaced = (CacheEntry[])items.Clone();
             replaced[i] = item;
-            return WithChunk(c, new Chunk(replaced));
+            return WithChunk(c, new Chunk(replaced, _chunks[c].Utf8Length - items[i].Utf8.Length + item.Utf8.Length));
         }
 
         var grown = new CacheEntry[items.Length + 1];
@@ -90,7 +90,7 @@ public sealed class ObjectSnapshot
         Array.Copy(items, ~i, grown, ~i + 1, items.Length - ~i);
         if (grown.Length <= ChunkCapacity)
         {
-            return WithChunk(c, new Chunk(grown));
+            return WithChunk(c, new Chunk(grown, _chunks[c].Utf8Length + item.Utf8.Length));
         }
 
         var half = grown.Length / 2;
@@ -118,7 +118,7 @@ public sealed class ObjectSnapshot
             var shrunk = new CacheEntry[items.Length - 1];
             Array.Copy(items, shrunk, i);
             Array.Copy(items, i + 1, shrunk, i, shrunk.Length - i);
-            return WithChunk(c, new Chunk(shrunk));
+            return WithChunk(c, new Chunk(shrunk, _chunks[c].Utf8Length - items[i].Utf8.Length));
         }
 
         var chunks = new Chunk[_chunks.Length - 1];
@@ -185,20 +185,18 @@ public sealed class ObjectSnapshot
     }
 
     /// <summary>Up to <see cref="ChunkCapacity"/> objects in order; never empty.</summary>
-    internal sealed class Chunk
+    /// <param name="items">The objects.</param>
+    /// <param name="utf8Length">The sum of their sizes. A change reckons it from the one before: to ask each object is to fetch it from memory.</param>
+    internal sealed class Chunk(CacheEntry[] items, long utf8Length)
     {
         public Chunk(CacheEntry[] items)
+            : this(items, items.Sum(item => (long)item.Utf8.Length))
         {
-            Items = items;
-            foreach (var item in items)
-            {
-                Utf8Length += item.Utf8.Length;
-            }
         }
 
-        public CacheEntry[] Items { get; }
+        public CacheEntry[] Items { get; } = items;
 
-        public long Utf8Length { get; }
+        public long Utf8Length { get; } = utf8Length;
 
         /// <summary>Index of the key, or the complement of where it would be.</summary>
         public int IndexOf(string key)

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Trireme.Primitives;
 using Trireme.Storage;
@@ -112,11 +113,12 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
         }
 
         var (entries, revision) = await ListNewestAsync(cache, cancellationToken);
+        var contents = new CacheContents(cache).Add(entries);
         lock (_lock)
         {
             if (_late?.Remove(cache, out var events) == true)
             {
-                cache.Replace(entries, revision);
+                cache.Replace(contents, revision);
                 cache.Apply(events, Progress);
                 cache.MarkFilled();
             }
@@ -149,18 +151,7 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
     {
         var entries = await ListAsync(cache.Resource.Prefix, revision, cancellationToken);
         entries = cache.Feed is null ? entries : await cache.Feed.ConvertAsync(entries, cancellationToken);
-        var indexer = new ObjectIndexer(cache.Resource.FieldPaths);
-        var objects = new List<CacheEntry>(entries.Count);
-        foreach (var entry in entries)
-        {
-            if (cache.Index(entry, indexer, out _) is { } indexed)
-            {
-                objects.Add(indexed);
-            }
-        }
-
-        objects.Sort(static (a, b) => string.CompareOrdinal(a.Key, b.Key));
-        return ObjectSnapshot.Create(objects);
+        return new CacheContents(cache).Add(entries).ToSnapshot();
     }
 
     /// <summary>Fills the caches and keeps them current until cancelled.</summary>
@@ -223,17 +214,16 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
             caches = [.. _byPrefix.Values.SelectMany(c => c)];
         }
 
-        var lists = new Dictionary<string, IReadOnlyList<StoredEntry>>(StringComparer.Ordinal);
+        List<CacheContents> lists;
         try
         {
-            await ListAllAsync(caches, lists, revision, cancellationToken);
+            lists = await ListAllAsync(caches, revision, cancellationToken);
         }
         catch (StoreCompactedException) when (revision < newest)
         {
             // No history to backfill from: begin at the newest state.
             revision = newest;
-            lists.Clear();
-            await ListAllAsync(caches, lists, revision, cancellationToken);
+            lists = await ListAllAsync(caches, revision, cancellationToken);
         }
 
         lock (_lock)
@@ -243,10 +233,10 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
                 cache.Feed?.Take(null, Progress);
             }
 
-            foreach (var cache in caches.Where(c => c.Feed is null))
+            foreach (var contents in lists)
             {
-                cache.Replace(lists[cache.Resource.Prefix], revision);
-                _late?.Remove(cache);
+                contents.Cache.Replace(contents, revision);
+                _late?.Remove(contents.Cache);
             }
 
             _catchUp = newest;
@@ -256,20 +246,25 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
         return revision;
     }
 
-    private async Task ListAllAsync(
-        WatchCache[] caches, Dictionary<string, IReadOnlyList<StoredEntry>> lists, Revision revision, CancellationToken cancellationToken)
+    private async Task<List<CacheContents>> ListAllAsync(WatchCache[] caches, Revision revision, CancellationToken cancellationToken)
     {
+        var lists = caches.Where(c => c.Feed is null).Select(c => new CacheContents(c)).ToList();
         await Parallel.ForEachAsync(
-            caches.Select(c => c.Resource.Prefix).Distinct(StringComparer.Ordinal),
+            lists.GroupBy(l => l.Cache.Resource.Prefix, StringComparer.Ordinal),
             new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = cancellationToken },
-            async (resourcePrefix, token) =>
+            async (versions, token) =>
             {
-                var entries = await ListAsync(resourcePrefix, revision, token);
-                lock (lists)
+                // One page is looked into while the next is fetched.
+                var reading = Task.CompletedTask;
+                await foreach (var page in PagesAsync(versions.Key, revision, token))
                 {
-                    lists[resourcePrefix] = entries;
+                    await reading;
+                    reading = Task.Run(() => versions.ToList().ForEach(contents => contents.Add(page)), token);
                 }
+
+                await reading;
             });
+        return lists;
     }
 
     private async Task<(List<StoredEntry> Entries, Revision Revision)> ListNewestAsync(WatchCache cache, CancellationToken cancellationToken)
@@ -281,17 +276,26 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
     private async Task<List<StoredEntry>> ListAsync(string resourcePrefix, Revision revision, CancellationToken cancellationToken)
     {
         var entries = new List<StoredEntry>();
-        string? after = null;
-        while (true)
+        await foreach (var page in PagesAsync(resourcePrefix, revision, cancellationToken))
         {
-            var page = await store.ListAsync(new ListRequest(resourcePrefix, revision, PageSize, after), cancellationToken);
-            entries.AddRange(page.Entries);
-            if (page.Remaining == 0 || page.Entries.Count == 0)
+            entries.AddRange(page);
+        }
+
+        return entries;
+    }
+
+    private async IAsyncEnumerable<IReadOnlyList<StoredEntry>> PagesAsync(string resourcePrefix, Revision revision, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        string? after = null;
+        while (await store.ListAsync(new ListRequest(resourcePrefix, revision, PageSize, after), cancellationToken) is { Entries: [.., var last] } page)
+        {
+            yield return page.Entries;
+            if (!page.HasMore)
             {
-                return entries;
+                yield break;
             }
 
-            after = page.Entries[^1].Key;
+            after = last.Key;
         }
     }
 

@@ -28,7 +28,8 @@ public sealed class WatchCache
 
     private readonly Lock _lock = new();
     private readonly EventRing _ring;
-    private readonly List<CacheWatcher> _watchers = [];
+    private readonly ObjectIndexer _indexer;
+    private readonly WatcherSet _watchers = new();
     private readonly List<ICacheObserver> _observers = [];
     private readonly List<(long Revision, ObjectSnapshot Snapshot, long UsedAt)> _pinned = [];
     private readonly TaskCompletionSource _filled = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -52,7 +53,7 @@ public sealed class WatchCache
         _time = time;
         _logger = logger;
         _ring = new EventRing(time);
-        Indexer = new ObjectIndexer(resource.FieldPaths);
+        _indexer = new ObjectIndexer(resource.FieldPaths);
         Pace = new WatchPace(time, Environment.ProcessorCount);
     }
 
@@ -63,8 +64,6 @@ public sealed class WatchCache
 
     /// <summary>Whether it is fed no more, for its definition has changed or gone.</summary>
     internal bool IsRetired { get; private set; }
-
-    internal ObjectIndexer Indexer { get; }
 
     internal WatchPace Pace { get; }
 
@@ -78,7 +77,7 @@ public sealed class WatchCache
         {
             lock (_lock)
             {
-                return _watchers.Count;
+                return _watchers.All().Count;
             }
         }
     }
@@ -227,36 +226,16 @@ public sealed class WatchCache
     }
 
     /// <summary>Takes over what a list of the store found. Watches end, because what happened in between is not known.</summary>
-    internal void Replace(IReadOnlyList<StoredEntry> entries, Revision revision)
+    internal void Replace(CacheContents contents, Revision revision)
     {
-        var objects = new List<CacheEntry>(entries.Count);
-        var unreadable = _unreadable.Clear();
-        foreach (var entry in entries)
-        {
-            if (Index(entry, Indexer, out var fault) is { } indexed)
-            {
-                objects.Add(indexed);
-            }
-            else
-            {
-                unreadable = unreadable.SetItem(entry.Key, fault!);
-            }
-        }
-
-        objects.Sort(static (a, b) => string.CompareOrdinal(a.Key, b.Key));
-        var snapshot = ObjectSnapshot.Create(objects);
+        var snapshot = contents.ToSnapshot();
         lock (_lock)
         {
             var old = _state;
             _state = new State(snapshot, revision);
-            _unreadable = unreadable;
+            _unreadable = contents.Unreadable;
             _ring.Reset(revision);
-            foreach (var watcher in _watchers)
-            {
-                watcher.Stop();
-            }
-
-            _watchers.Clear();
+            _watchers.All().ForEach(_watchers.End);
             NotifyDifferences(old.Snapshot, snapshot, revision);
         }
     }
@@ -291,7 +270,7 @@ public sealed class WatchCache
 
                 var previous = snapshot.Find(change.Key);
                 string? fault = null;
-                var current = change.Entry is null ? null : Index(change.Entry, Indexer, out fault);
+                var current = change.Entry is null ? null : Index(change.Entry, _indexer, out fault);
                 _unreadable = fault is null ? _unreadable.Remove(change.Key) : _unreadable.SetItem(change.Key, fault);
                 if (current is null && previous is null)
                 {
@@ -315,26 +294,13 @@ public sealed class WatchCache
         lock (_lock)
         {
             var (_, revision) = Read();
-            for (var i = _watchers.Count - 1; i >= 0; i--)
-            {
-                if (!_watchers[i].OfferBookmark(revision))
-                {
-                    EndSlow(i);
-                }
-            }
+            _watchers.All().FindAll(watcher => !watcher.OfferBookmark(revision)).ForEach(_watchers.End);
         }
     }
 
     private void Dispatch(WatchCacheEvent cacheEvent)
     {
-        for (var i = _watchers.Count - 1; i >= 0; i--)
-        {
-            if (!_watchers[i].Offer(cacheEvent))
-            {
-                EndSlow(i);
-            }
-        }
-
+        _watchers.Offer(cacheEvent);
         foreach (var observer in _observers)
         {
             Tell(observer, cacheEvent.Current ?? cacheEvent.GoneForm, deleted: cacheEvent.Current is null);
@@ -359,12 +325,6 @@ public sealed class WatchCache
         {
             _logger.LogError(e, "An observer of {Resource} failed over {Key} at revision {Revision}", Resource.Name, entry.Key, entry.Revision);
         }
-    }
-
-    private void EndSlow(int index)
-    {
-        _watchers[index].Stop();
-        _watchers.RemoveAt(index);
     }
 
     private void NotifyDifferences(ObjectSnapshot old, ObjectSnapshot current, Revision revision)
@@ -398,12 +358,7 @@ public sealed class WatchCache
         lock (_lock)
         {
             IsRetired = true;
-            foreach (var watcher in _watchers)
-            {
-                watcher.Stop();
-            }
-
-            _watchers.Clear();
+            _watchers.All().ForEach(_watchers.End);
         }
     }
 

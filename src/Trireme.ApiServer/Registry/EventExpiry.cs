@@ -1,3 +1,4 @@
+using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Documents;
 using Trireme.ApiServer.Requests;
@@ -10,7 +11,13 @@ namespace Trireme.ApiServer.Registry;
 internal sealed class EventExpiry(
     IRevisionedStore store, IResourceReader reader, ResourceRegistryOptions options, TimeProvider time, ILogger<EventExpiry> logger)
 {
+    // Deletions that are under way at once: the store writes them together.
+    private const int Together = 64;
+
     private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
+
+    // The first says of nearly all that they stay.
+    private static readonly string[][] s_times = [["metadata", "creationTimestamp"], ["lastTimestamp"], ["eventTime"], ["series", "lastObservedTime"]];
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -43,35 +50,15 @@ internal sealed class EventExpiry(
     internal async Task ExpireAsync(CancellationToken cancellationToken)
     {
         var now = time.GetUtcNow();
-        foreach (var expired in reader.List("", "events"))
+        foreach (var batch in reader.List("", "events").Where(e => !IsRecent(e, now)).Chunk(Together))
         {
-            if (LastChange(expired.Json.Span, now + options.EventTtl) < now - options.EventTtl)
-            {
-                var key = $"{options.StoreRoot}events/{expired.Namespace}/{expired.Name}";
-                await store.CommitAsync(Transaction.Delete(key, new Revision(expired.ResourceVersion)), cancellationToken);
-            }
+            await Task.WhenAll(batch.Select(expired =>
+                store.CommitAsync(Transaction.Delete($"{options.StoreRoot}events/{expired.Namespace}/{expired.Name}", new Revision(expired.ResourceVersion)), cancellationToken).AsTask()));
         }
     }
 
-    /// <summary>The newest of an event's times. They are its client's word: one beyond <paramref name="latest"/> is no clock that goes wrong, and would keep the event for ever.</summary>
-    private static DateTimeOffset LastChange(ReadOnlySpan<byte> json, DateTimeOffset latest)
-    {
-        var newest = DateTimeOffset.MinValue;
-        foreach (var text in (ReadOnlySpan<string?>)
-        [
-            ObjectScanner.GetString(json, "metadata", "creationTimestamp"),
-            ObjectScanner.GetString(json, "lastTimestamp"),
-            ObjectScanner.GetString(json, "eventTime"),
-            ObjectScanner.GetString(json, "series", "lastObservedTime"),
-        ])
-        {
-            if (DateTimeOffset.TryParse(
-                text, System.Globalization.CultureInfo.InvariantCulture, System.Globalization.DateTimeStyles.AssumeUniversal, out var parsed) && parsed > newest && parsed <= latest)
-            {
-                newest = parsed;
-            }
-        }
-
-        return newest;
-    }
+    /// <summary>Whether any of an event's times is near enough. They are its client's word: one far ahead is no clock that goes wrong, and would keep the event for ever.</summary>
+    private bool IsRecent(CachedObject cached, DateTimeOffset now) => Array.Exists(s_times, path =>
+        DateTimeOffset.TryParse(ObjectScanner.GetString(cached.Json.Span, path), CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var at)
+        && (at - now).Duration() <= options.EventTtl);
 }

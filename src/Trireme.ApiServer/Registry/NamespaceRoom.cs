@@ -16,22 +16,26 @@ namespace Trireme.ApiServer.Registry;
 internal sealed class NamespaceRoom(long maxBytes, Func<IEnumerable<WatchCache>> caches)
 {
     private const int CreditPart = 8;
+
+    // Less, for others may fill the nodes' half meanwhile. Still enough for hundreds of pods that report their status.
+    private const int CreditPartOfNodes = 1024;
     private const int CreditsMax = 10_000;
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, long> _credits = new(StringComparer.Ordinal); // bytes that may be added before the next measurement
+    private readonly Dictionary<(string Namespace, bool IsNode), long> _credits = []; // bytes that may be added before the next measurement
 
     /// <summary>Demands room for an object that is new or grows.</summary>
     /// <exception cref="ApiStatusException">403: the namespace has none left.</exception>
     public void Demand(WriteRequest request, string name, long growth)
     {
-        if (maxBytes == 0 || growth <= 0 || request.Namespace is not { } @namespace || request.IsForTheCluster || (request.User.NodeName is null && TryTakeCredit(@namespace, growth)))
+        var isNode = request.User.NodeName is not null;
+        if (maxBytes == 0 || growth <= 0 || request.Namespace is not { } @namespace || request.IsForTheCluster || TryTakeCredit((@namespace, isNode), growth))
         {
             return;
         }
 
         // Nodes may write events and mirror pods everywhere: none of them fills a namespace so that its own people find no room.
-        var bound = request.User.NodeName is null ? maxBytes : maxBytes / 2;
+        var bound = isNode ? maxBytes / 2 : maxBytes;
         var used = Measure(@namespace);
         if (used + growth > bound)
         {
@@ -39,11 +43,6 @@ internal sealed class NamespaceRoom(long maxBytes, Func<IEnumerable<WatchCache>>
                 request.Resource.Definition.GroupResource,
                 name,
                 $"exceeded quota: size of all objects in namespace {@namespace}, requested: {Text(growth)}, used: {Text(used)}, limited: {Text(bound)}"));
-        }
-
-        if (request.User.NodeName is not null)
-        {
-            return;
         }
 
         lock (_lock)
@@ -54,20 +53,20 @@ internal sealed class NamespaceRoom(long maxBytes, Func<IEnumerable<WatchCache>>
                 _credits.Clear();
             }
 
-            _credits[@namespace] = (maxBytes - used - growth) / CreditPart;
+            _credits[(@namespace, isNode)] = (bound - used - growth) / (isNode ? CreditPartOfNodes : CreditPart);
         }
     }
 
-    private bool TryTakeCredit(string @namespace, long growth)
+    private bool TryTakeCredit((string, bool) account, long growth)
     {
         lock (_lock)
         {
-            if (!_credits.TryGetValue(@namespace, out var credit) || credit < growth)
+            if (!_credits.TryGetValue(account, out var credit) || credit < growth)
             {
                 return false;
             }
 
-            _credits[@namespace] = credit - growth;
+            _credits[account] = credit - growth;
             return true;
         }
     }

@@ -39,7 +39,7 @@ public sealed partial class ResourceRegistry
 
     /// <inheritdoc/>
     public CachedObject? Get(string group, string resource, string? @namespace, string name) =>
-        Resource(group, resource).Cache.Find(@namespace, name) is { } entry ? ToObject(entry) : null;
+        Resource(group, resource).Cache is var cache && cache.Find(@namespace, name) is { } entry ? ToObject(cache, entry) : null;
 
     /// <inheritdoc/>
     public IReadOnlyList<CachedObject> List(string group, string resource, string? @namespace = null) => List(Resource(group, resource).Cache, @namespace);
@@ -73,19 +73,26 @@ public sealed partial class ResourceRegistry
         var objects = new List<CachedObject>();
         foreach (var entry in cache.Read().Snapshot.Range(cache.Resource.PrefixOf(@namespace)))
         {
-            objects.Add(ToObject(entry));
+            objects.Add(ToObject(cache, entry));
         }
 
         return objects;
     }
 
-    private static CachedObject ToObject(CacheEntry entry) => new(entry.Namespace ?? "", entry.Name, entry.Revision.Value, entry.Utf8);
+    private static CachedObject ToObject(WatchCache cache, CacheEntry entry) =>
+        new(entry.Namespace ?? "", entry.Name, entry.Revision.Value, entry.Utf8) { Selectable = (cache.Resource.FieldPaths, entry.Fields) };
 
     private RegisteredResource Resource(string group, string plural) =>
         Find(group, plural) ?? throw new ArgumentException($"No resource {plural} in group \"{group}\"", nameof(plural));
 
     private RegisteredResource? Find(string group, string plural)
     {
+        // Nearly all that admission asks for, several times a write.
+        if (_resources.TryGetValue((group, "v1", plural), out var usual) && !usual.Definition.IsCustom)
+        {
+            return usual;
+        }
+
         foreach (var (key, resource) in _resources)
         {
             if (key.Group == group && key.Plural == plural)
@@ -102,9 +109,9 @@ public sealed partial class ResourceRegistry
     {
         public void Begin() => cache.Subscribe(this);
 
-        public void OnSet(CacheEntry entry) => observer.OnChange(ResourceChangeType.Set, ToObject(entry));
+        public void OnSet(CacheEntry entry) => observer.OnChange(ResourceChangeType.Set, ToObject(cache, entry));
 
-        public void OnDeleted(CacheEntry entry) => observer.OnChange(ResourceChangeType.Deleted, ToObject(entry));
+        public void OnDeleted(CacheEntry entry) => observer.OnChange(ResourceChangeType.Deleted, ToObject(cache, entry));
 
         public void OnSynced() => observer.OnSynced();
 

@@ -1,3 +1,5 @@
+using Trireme.Api.Documents;
+
 namespace Trireme.ApiServer.Requests;
 
 /// <summary>
@@ -43,7 +45,25 @@ public interface IResourceReader
 /// <param name="Name">Name.</param>
 /// <param name="ResourceVersion">Revision of its last change.</param>
 /// <param name="Json">The object as UTF-8 JSON, as clients get it.</param>
-public sealed record CachedObject(string Namespace, string Name, long ResourceVersion, ReadOnlyMemory<byte> Json);
+public sealed record CachedObject(string Namespace, string Name, long ResourceVersion, ReadOnlyMemory<byte> Json)
+{
+    /// <summary>The selectable fields and their values, as the cache keeps them beside the bytes.</summary>
+    internal (IReadOnlyList<string>? Paths, string[] Values) Selectable { get; init; }
+
+    /// <summary>The text of a field such as <c>spec.nodeName</c>; empty when there is none. One that selectors can ask for is known without reading the object.</summary>
+    public string Field(string path)
+    {
+        for (var i = 0; i < Selectable.Paths?.Count; i++)
+        {
+            if (Selectable.Paths[i] == path)
+            {
+                return Selectable.Values[i];
+            }
+        }
+
+        return ObjectScanner.GetString(Json.Span, path.Split('.')) ?? "";
+    }
+}
 
 /// <summary>What happened to an object.</summary>
 public enum ResourceChangeType

@@ -127,7 +127,7 @@ public sealed class KeyRotation(IRevisionedStore inner, EncryptingStore store, K
                 }
             }
 
-            if (page.Remaining == 0 || page.Entries.Count == 0)
+            if (!page.HasMore || page.Entries.Count == 0)
             {
                 break;
             }

@@ -51,9 +51,9 @@ public sealed class InMemoryStore(TimeProvider? time = null) : IRevisionedStore
 
             var index = _keys.BinarySearch(start, KeyOrder.Instance);
             var entries = new List<StoredEntry>();
-            var remaining = 0L;
+            var hasMore = false;
             for (var i = index < 0 ? ~index : index;
-                i < _keys.Count && _keys[i].StartsWith(request.Prefix, StringComparison.Ordinal);
+                !hasMore && i < _keys.Count && _keys[i].StartsWith(request.Prefix, StringComparison.Ordinal);
                 i++)
             {
                 if (FindLocked(_keys[i], revision) is not { } entry)
@@ -63,7 +63,7 @@ public sealed class InMemoryStore(TimeProvider? time = null) : IRevisionedStore
 
                 if (request.Limit > 0 && entries.Count >= request.Limit)
                 {
-                    remaining++;
+                    hasMore = true;
                 }
                 else
                 {
@@ -71,7 +71,7 @@ public sealed class InMemoryStore(TimeProvider? time = null) : IRevisionedStore
                 }
             }
 
-            return ValueTask.FromResult(new ListResult(entries, new Revision(revision), remaining));
+            return ValueTask.FromResult(new ListResult(entries, new Revision(revision), hasMore));
         }
     }
 

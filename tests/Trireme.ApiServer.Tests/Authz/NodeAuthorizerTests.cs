@@ -33,6 +33,29 @@ public sealed class NodeAuthorizerTests
     }
 
     [Fact]
+    public void What_a_node_may_read_follows_each_change_of_a_pod_that_it_has_asked_about()
+    {
+        _reader.Set(PodWithSecret("p", "a", "key"));
+        Assert.True(May("a", "get", "secrets", "ns", "key"));
+        _reader.Set(PodWithSecret("p", "a", "other"));
+        Assert.Equal((false, true), (May("a", "get", "secrets", "ns", "key"), May("a", "get", "secrets", "ns", "other")));
+        _reader.Set(PodWithSecret("p", "b", "other"));
+        Assert.Equal((false, true), (May("a", "get", "secrets", "ns", "other"), May("b", "get", "secrets", "ns", "other")));
+    }
+
+    [Fact]
+    public void A_mirror_pod_stays_its_nodes_when_the_last_other_pod_has_gone()
+    {
+        var mirror = PodWithSecret("mirror", "a", "key");
+        mirror.Metadata.Annotations = new() { ["kubernetes.io/config.mirror"] = "x" };
+        _reader.Set(mirror);
+        _reader.Set(PodWithSecret("p", "a", "key"));
+        _reader.Remove<Pod>("ns", "p");
+        _reader.Set(mirror);
+        Assert.True(May("a", "get", "pods", "ns", "mirror"));
+    }
+
+    [Fact]
     public void Two_pods_that_need_one_object_keep_it_readable_until_both_are_gone()
     {
         _reader.Set(PodWithSecret("p", "a", "key"));

@@ -3,11 +3,28 @@ using System.Text.Json;
 using Trireme.ApiServer.Cacher;
 using Trireme.ApiServer.Requests;
 using Trireme.Storage;
+using Trireme.Storage.InMemory;
 
 namespace Trireme.ApiServer.Tests.Cacher;
 
 public sealed class ListTests
 {
+    [Fact]
+    public async Task A_cache_that_starts_has_all_pages_of_the_store()
+    {
+        // More revisions than the first list is made in the past.
+        var store = new InMemoryStore();
+        List<string> names = [.. Enumerable.Range(0, 3100).Select(i => $"p{i:D4}")];
+        foreach (var name in names)
+        {
+            await store.CommitAsync(Transaction.Create(CacheHarness.Key(name), CacheHarness.Pod(name)), TestContext.Current.CancellationToken);
+        }
+
+        await using var cache = new CacheHarness(store);
+        await cache.Pods.Filled;
+        Assert.Equal(names, (await cache.ListAsync()).Body.Names());
+    }
+
     [Fact]
     public async Task A_consistent_list_sees_every_acknowledged_write()
     {

@@ -83,6 +83,37 @@ public sealed class WatchTests
     }
 
     [Fact]
+    public async Task Watchers_of_a_node_a_name_and_a_namespace_each_get_their_own_changes_once()
+    {
+        await using var cache = new CacheHarness();
+        var from = $"resourceVersion={await cache.PutAsync("first")}";
+        await cache.ListAsync();
+        await using var a = cache.Watch($"{from}&fieldSelector=spec.nodeName%3Da");
+        await using var b = cache.Watch($"{from}&fieldSelector=spec.nodeName%3Db");
+        await using var notA = cache.Watch($"{from}&fieldSelector=spec.nodeName!%3Da");
+        await using var named = cache.Watch($"{from}&fieldSelector=metadata.name%3Dp");
+        await using var near = cache.Watch(from, "other");
+        Assert.Equal(5, cache.Pods.WatcherCount);
+
+        var (made, stayed, moved) = (await cache.PutAsync("p", node: "a"), await cache.PutAsync("p", node: "a"), await cache.PutAsync("p", node: "b"));
+        var (gone, last) = (await cache.DeleteAsync("p"), await cache.PutAsync("q", "other", node: "a"));
+
+        await SeesAsync(a, $"ADDED p {made}", $"MODIFIED p {stayed}", $"DELETED p {moved}", $"ADDED q {last}");
+        await SeesAsync(b, $"ADDED p {moved}", $"DELETED p {gone}");
+        await SeesAsync(notA, $"ADDED p {moved}", $"DELETED p {gone}");
+        await SeesAsync(named, $"ADDED p {made}", $"MODIFIED p {stayed}", $"MODIFIED p {moved}", $"DELETED p {gone}");
+        await SeesAsync(near, $"ADDED q {last}");
+
+        static async Task SeesAsync(WatchClient watch, params string[] events)
+        {
+            foreach (var expected in events)
+            {
+                Assert.Equal(expected, await watch.NextTextAsync());
+            }
+        }
+    }
+
+    [Fact]
     public async Task An_observer_that_fails_ends_nobodys_watch()
     {
         await using var cache = new CacheHarness();

@@ -144,7 +144,7 @@ internal static class StoreHistory
         {
             var result = await store.ListAsync(
                 new ListRequest(prefix, Point(step.At), step.Limit, step.After < 0 ? null : Key(step.After)), cancellationToken);
-            return $"{string.Join(' ', result.Entries.Select(Show))} and {result.Remaining} more";
+            return $"{string.Join(' ', result.Entries.Select(Show))}, more: {result.HasMore}";
         }
 
         private async Task<string> GetAsync(Step.Get step, CancellationToken cancellationToken) =>

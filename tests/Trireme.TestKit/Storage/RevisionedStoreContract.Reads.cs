@@ -56,7 +56,7 @@ public abstract partial class RevisionedStoreContract
         var result = await Store.ListAsync(new ListRequest("/p/"), Cancelled);
 
         Assert.Equal(["/p/", "/p/a", "/p/a/x", "/p/b", "/p/\uFFFD", "/p/\U0001F600"], result.Entries.Select(e => e.Key));
-        Assert.Equal(0, result.Remaining);
+        Assert.False(result.HasMore);
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public abstract partial class RevisionedStoreContract
         }
 
         var page = await Store.ListAsync(new ListRequest("/l/", Limit: 10), Cancelled);
-        Assert.Equal((10, 15L), (page.Entries.Count, page.Remaining));
+        Assert.Equal((10, true), (page.Entries.Count, page.HasMore));
         var revision = page.Revision;
 
         // What happens between pages does not show.
@@ -85,7 +85,7 @@ public abstract partial class RevisionedStoreContract
         await DeleteAsync("/l/15");
         await PutAsync("/l/99", "new");
         var all = page.Entries.ToList();
-        while (page.Remaining > 0)
+        while (page.HasMore)
         {
             page = await Store.ListAsync(new ListRequest("/l/", revision, 10, page.Entries[^1].Key), Cancelled);
             Assert.Equal(revision, page.Revision);
