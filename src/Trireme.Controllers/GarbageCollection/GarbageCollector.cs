@@ -31,6 +31,9 @@ internal sealed class GarbageCollector : IController
     private static readonly TimeSpan s_discoveryPeriod = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan s_syncPoll = TimeSpan.FromMilliseconds(100);
 
+    // Definitions come in bunches, and another API server learns of one a moment later. One that is later still is found in the next period.
+    private static readonly TimeSpan s_definitionsSettle = TimeSpan.FromMilliseconds(100);
+
     // One kind that cannot be listed must not keep all others from being collected; every deletion is checked live.
     private static readonly TimeSpan s_syncPatience = TimeSpan.FromSeconds(30);
 
@@ -61,6 +64,7 @@ internal sealed class GarbageCollector : IController
     {
         private readonly OwnerGraph _graph = new();
         private readonly WorkQueue<string> _queue = new(collector._context.TimeProvider);
+        private readonly Wakeup _discovery = new(collector._context.TimeProvider);
         private readonly ResourceMonitors _monitors =
             new(collector._context.Informers, new DiscoveryClient(collector._context.Client), collector._context.TimeProvider, collector._logger);
 
@@ -107,12 +111,19 @@ internal sealed class GarbageCollector : IController
                     pause = TimeSpan.FromSeconds(1);
                 }
 
-                await Task.Delay(pause, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await _discovery.WaitAsync(pause, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(s_definitionsSettle, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
 
-        private void OnChange(ResourceInfo resource, ObjectMeta meta) => Look(_graph.Put(
-            new ObjectLocation(resource, new NamespacedName(meta.Namespace ?? "", meta.Name ?? "")), meta, Locate));
+        private void OnChange(ResourceInfo resource, ObjectMeta meta)
+        {
+            Look(_graph.Put(new ObjectLocation(resource, new NamespacedName(meta.Namespace ?? "", meta.Name ?? "")), meta, Locate));
+            if (resource is { Group: "apiextensions.k8s.io", Plural: "customresourcedefinitions" })
+            {
+                _discovery.Call();
+            }
+        }
 
         private ObjectLocation Locate(OwnerReference reference, string @namespace)
         {

@@ -1,5 +1,6 @@
 using System.Net;
 using Trireme.Api.Models;
+using Trireme.Api.Models.Apiextensions.V1;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
@@ -143,6 +144,23 @@ public sealed class GarbageCollectorTests
         harness.Api.Seed(pod);
 
         await harness.StaysAsync(() => harness.Api.Peek<Pod>(Objects.Ns, "p") is not null, TimeSpan.FromSeconds(10));
+    }
+
+    [Fact]
+    public async Task A_kind_that_is_defined_is_watched_before_the_next_round_of_discovery()
+    {
+        await using var harness = await StartAsync();
+        await harness.UntilAsync(() => harness.Api.Requests.Any(r => r is { Verb: "watch", Resource: "configmaps" }), TimeSpan.FromMilliseconds(1));
+
+        var widgets = ModelJson.Read<CustomResourceDefinition>("""
+            {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "widgets.example.com"},
+             "spec": {"group": "example.com", "scope": "Namespaced", "names": {"kind": "Widget", "plural": "widgets"},
+                      "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}}
+            """u8);
+        await harness.Api.CreateAsync(widgets, harness.Token);
+
+        // The harness gives up before so small steps add up to a round.
+        await harness.UntilAsync(() => harness.Api.Requests.Any(r => r is { Verb: "watch", Resource: "widgets.example.com" }), TimeSpan.FromMilliseconds(5));
     }
 
     [Theory]
