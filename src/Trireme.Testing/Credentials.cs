@@ -44,6 +44,9 @@ internal sealed class Credentials : IDisposable
     /// <summary>Of an API server with these files.</summary>
     public ApiServerOptions Options { get; }
 
+    /// <summary>Begins to make the keys on another thread. Who needs them waits for that, and learns of a failure.</summary>
+    public static void Prepare() => _ = Task.Run(() => s_keys.Value);
+
     /// <summary>For 127.0.0.1, ::1 and localhost, with its key.</summary>
     public static X509Certificate2 ServingCertificate()
     {

@@ -28,10 +28,12 @@ internal sealed class FrontDoor : IHttpApplication<HttpContext>, IAsyncDisposabl
     private readonly WebApplication _services;
     private readonly IServer _kestrel;
     private readonly Server?[] _servers;
+    private readonly Task _serving;
     private uint _turn;
 
     /// <param name="servers">Looked at for each request; null where one does not run.</param>
-    public FrontDoor(Server?[] servers)
+    /// <param name="serving">Their first start: requests wait until it has ended, well or not.</param>
+    public FrontDoor(Server?[] servers, Task serving)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel =>
@@ -40,7 +42,7 @@ internal sealed class FrontDoor : IHttpApplication<HttpContext>, IAsyncDisposabl
             kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.MaxValue; // the client stands still with this process
             kestrel.Listen(IPAddress.Loopback, 0, listen => listen.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = _ => ValueTask.FromResult(s_tls.Value) }));
         });
-        (_servers, _services) = (servers, builder.Build());
+        (_servers, _serving, _services) = (servers, serving, builder.Build());
         _kestrel = _services.Services.GetRequiredService<IServer>();
     }
 
@@ -55,6 +57,11 @@ internal sealed class FrontDoor : IHttpApplication<HttpContext>, IAsyncDisposabl
 
     public Task ProcessRequestAsync(HttpContext context)
     {
+        if (!_serving.IsCompleted)
+        {
+            return HoldAsync(context);
+        }
+
         var turn = Interlocked.Increment(ref _turn);
         for (var i = 0u; i < _servers.Length; i++)
         {
@@ -78,5 +85,11 @@ internal sealed class FrontDoor : IHttpApplication<HttpContext>, IAsyncDisposabl
     {
         await _kestrel.StopAsync(new CancellationToken(canceled: true));
         await _services.DisposeAsync();
+    }
+
+    private async Task HoldAsync(HttpContext context)
+    {
+        await _serving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        await ProcessRequestAsync(context);
     }
 }

@@ -11,12 +11,22 @@ namespace Trireme.Testing;
 internal sealed class Manifests(IApiClient client, Func<IReadOnlyList<Server>> servers)
 {
     private const string Definitions = "CustomResourceDefinition";
+    private const string Manager = "trireme-testing";
+
+    // Admission first: its webhooks may be asked about a change of a definition, but never about one of their own configuration.
+    private static readonly (string Group, string Plural)[] s_withWebhooks =
+    [
+        ("admissionregistration.k8s.io", "mutatingwebhookconfigurations"),
+        ("admissionregistration.k8s.io", "validatingwebhookconfigurations"),
+        (CustomResourceDefinitions.Group, CustomResourceDefinitions.Plural),
+    ];
 
     /// <summary>The objects of files, and of those in folders in the order of their names. Kinds and namespaces come before what may need them.</summary>
     /// <exception cref="TestClusterException">One cannot be read.</exception>
     public static List<ApiDocument> Read(IEnumerable<string> paths) =>
     [
-        .. paths.SelectMany(FilesOf).SelectMany(file => Parse(File.ReadAllText(file), file)).Where(o => o.Kind != "Kustomization").OrderBy(o => o.Kind is not (Definitions or "Namespace")),
+        .. paths.SelectMany(FilesOf).SelectMany(file => Parse(File.ReadAllText(file), file)).Where(o => o.Kind != "Kustomization").Select(WithServicesPlaced)
+            .OrderBy(o => o.Kind is not (Definitions or "Namespace")),
     ];
 
     /// <exception cref="TestClusterException">It is no YAML of objects.</exception>
@@ -44,17 +54,44 @@ internal sealed class Manifests(IApiClient client, Func<IReadOnlyList<Server>> s
             var name = obj.Metadata.Name is { Length: > 0 } given ? given : throw new TestClusterException($"{what}: metadata.name is required");
             var space = !kind.Namespaced ? "" : $"namespaces/{Uri.EscapeDataString(obj.Metadata.Namespace is { Length: > 0 } named ? named : "default")}/";
             var path = $"/{(kind.Group.Length == 0 ? "api" : "apis")}/{kind.ApiVersion}/{space}{kind.Plural}/{Uri.EscapeDataString(name)}";
-            var stored = await AskAsync(what, HttpMethod.Patch, path + "?fieldManager=trireme-testing&force=true&fieldValidation=Strict", obj, "application/apply-patch+yaml", cancellationToken);
+            var stored = await AskAsync(what, HttpMethod.Patch, $"{path}?fieldManager={Manager}&force=true&fieldValidation=Strict", obj, "application/apply-patch+yaml", cancellationToken);
             if (obj.Kind == Definitions && !CustomResourceDefinitions.IsEstablished(stored))
             {
                 throw new TestClusterException($"{what} is not established: {stored.Status?.GetArray("conditions")}");
             }
 
-            // Definitions, roles and webhooks are in force at a server when its cache has them.
-            foreach (var server in servers())
+            await UntilInForceAsync(kind.Group, kind.Plural, cancellationToken);
+        }
+    }
+
+    /// <summary>Gives each webhook that names a Service a URL at another server instead, and our authority.</summary>
+    /// <exception cref="TestClusterException">A change is refused; those before it stay.</exception>
+    public async Task RedirectWebhooksAsync(Uri server, CancellationToken cancellationToken)
+    {
+        foreach (var (group, plural) in s_withWebhooks)
+        {
+            var path = $"/apis/{group}/v1/{plural}";
+            foreach (var obj in (await AskAsync(plural, HttpMethod.Get, path, null, "", cancellationToken)).Root.GetArray("items")?.Objects ?? [])
             {
-                await server.Registry.WaitUntilCurrentAsync(kind.Group, kind.Plural, cancellationToken);
+                var (name, configs) = (obj.Find("metadata", "name")!.AsString()!, ConfigsWithService(obj));
+                foreach (var config in configs)
+                {
+                    config["url"] = new UriBuilder(server) { Path = server.AbsolutePath.TrimEnd('/') + config.GetObject("service")!.GetString("path") }.Uri.AbsoluteUri;
+                    config["caBundle"] = Convert.ToBase64String(TestCluster.CaBundle);
+                    config.Set("service", ApiScalar.Null);
+                }
+
+                if (configs.Count > 0)
+                {
+                    // A patch, which cannot meet a conflict with whoever writes the status.
+                    var patch = obj.ContainsKey("webhooks") ? new ApiObject { ["webhooks"] = obj["webhooks"] }
+                        : new ApiObject { ["spec"] = new ApiObject { ["conversion"] = obj.Find("spec", "conversion") } };
+                    var target = $"{path}/{Uri.EscapeDataString(name)}?fieldManager={Manager}";
+                    await AskAsync($"{plural} \"{name}\"", HttpMethod.Patch, target, new ApiDocument(patch), "application/merge-patch+json", cancellationToken);
+                }
             }
+
+            await UntilInForceAsync(group, plural, cancellationToken);
         }
     }
 
@@ -71,6 +108,33 @@ internal sealed class Manifests(IApiClient client, Func<IReadOnlyList<Server>> s
         catch (Exception e) when (e is ApiException or ApiUnavailableException)
         {
             throw new TestClusterException($"{what}: {e.Message}", e);
+        }
+    }
+
+    /// <summary>The <c>clientConfig</c>s of a definition or a webhook configuration that name a Service.</summary>
+    private static List<ApiObject> ConfigsWithService(ApiObject obj) =>
+    [
+        .. (obj.GetArray("webhooks")?.Objects ?? []).Append(obj.Find("spec", "conversion", "webhook")).Select(hook => hook?["clientConfig"])
+            .OfType<ApiObject>().Where(config => config.GetObject("service") is not null),
+    ];
+
+    // KubeOps leaves the namespace of a webhook's Service to kustomize, like that of the Service itself.
+    private static ApiDocument WithServicesPlaced(ApiDocument obj)
+    {
+        if (obj.Kind is Definitions or "MutatingWebhookConfiguration" or "ValidatingWebhookConfiguration")
+        {
+            ConfigsWithService(obj.Root).ForEach(config => config.GetObject("service")!["namespace"] ??= "default");
+        }
+
+        return obj;
+    }
+
+    // Definitions, roles and webhooks are in force at a server when its cache has them.
+    private async Task UntilInForceAsync(string group, string plural, CancellationToken cancellationToken)
+    {
+        foreach (var server in servers())
+        {
+            await server.Registry.WaitUntilCurrentAsync(group, plural, cancellationToken);
         }
     }
 

@@ -30,7 +30,7 @@ public sealed class TestCluster : IAsyncDisposable
     private readonly SemaphoreSlim _changing = new(1); // one start or stop of a server at a time
     private readonly Server?[] _servers;
     private readonly Lazy<ApiClient> _own;
-    private readonly Lazy<Kubernetes> _client;
+    private readonly Lazy<IDisposable> _client; // not by its own type, which is huge: to load it would slow the first start
     private readonly Lazy<string> _kubeconfig;
     private readonly Lock _disposing = new();
     private volatile Task? _disposal;
@@ -55,7 +55,7 @@ public sealed class TestCluster : IAsyncDisposable
     public Uri Address { get; private set; } = null!;
 
     /// <summary>The administrator's client. It is the cluster's to dispose.</summary>
-    public IKubernetes Client => _client.Value;
+    public IKubernetes Client => (IKubernetes)_client.Value;
 
     /// <summary>A new configuration of the administrator, for a client of one's own.</summary>
     public KubernetesClientConfiguration Configuration => ConfigurationWith(_credentials.AdminToken, "default");
@@ -79,6 +79,7 @@ public sealed class TestCluster : IAsyncDisposable
     public static Task<TestCluster> StartAsync(TestClusterOptions? options = null, CancellationToken cancellationToken = default)
     {
         options ??= new();
+        Credentials.Prepare();
         ThrowIfWrong(options);
         return LaunchAsync(options, new InMemoryStore(), TimeSpan.Zero, cancellationToken);
     }
@@ -106,6 +107,16 @@ public sealed class TestCluster : IAsyncDisposable
     /// <exception cref="TestClusterException">One is refused: those before it stay.</exception>
     public Task ApplyObjectsAsync(IEnumerable<IKubernetesObject> objects, CancellationToken cancellationToken = default) => Task.Run(
         () => Manifests.ApplyAsync(objects.Select(obj => ApiDocument.Parse(KubernetesJson.Serialize(obj.Kind is null ? obj.Initialize() : obj))), cancellationToken), cancellationToken);
+
+    /// <summary>Sends the calls of webhooks that name a Service to a server of the test, so that manifests can stay as they are in production.</summary>
+    /// <remarks>It changes the CustomResourceDefinitions and webhook configurations that are there now, and returns when that is in force. Webhooks with a <c>url</c> stay as they are.</remarks>
+    /// <param name="server">Where the test serves them with <see cref="CreateServingCertificate"/>, as in <c>https://127.0.0.1:5001</c>. Each keeps its path.</param>
+    /// <param name="cancellationToken">Ends the work.</param>
+    /// <exception cref="ArgumentException">The address is not one of HTTPS on this machine's loopback.</exception>
+    /// <exception cref="TestClusterException">A change is refused: those before it stay.</exception>
+    public Task RedirectWebhooksAsync(Uri server, CancellationToken cancellationToken = default) => server is { IsAbsoluteUri: true, Scheme: "https", IsLoopback: true }
+        ? Task.Run(() => Manifests.RedirectWebhooksAsync(server, cancellationToken), cancellationToken)
+        : throw new ArgumentException($"\"{server}\" is no address of https on 127.0.0.1, ::1 or localhost", nameof(server));
 
     /// <summary>A configuration with the token of a ServiceAccount, so that the code under test has the rights that it has in production and no more.</summary>
     /// <param name="namespace">Of the ServiceAccount.</param>
@@ -189,10 +200,12 @@ public sealed class TestCluster : IAsyncDisposable
 
     private async Task BeginAsync(CancellationToken cancellationToken)
     {
-        var objects = Manifests.Read(_options.Manifests);
-        await Task.WhenAll(Enumerable.Range(0, _servers.Length).Select(index => StartServerAsync(index, cancellationToken)).Append(OpenAsync()));
+        // Side by side, since each part of a first start waits for its code to be compiled. What the components ask is held at the door until the servers are ready.
         var nodes = Enumerable.Range(1, _options.Nodes).Select(number => $"node-{number}").ToList();
-        _components = Loops.RunTogetherAsync(_stop.Token, Components(nodes));
+        var serving = Task.WhenAll(Enumerable.Range(0, _servers.Length).Select(index => StartServerAsync(index, cancellationToken)));
+        var reading = Task.Run(() => Manifests.Read(_options.Manifests), cancellationToken);
+        await Task.WhenAll(reading, serving, OpenAsync());
+        var objects = await reading;
 
         // No pod is admitted without the ServiceAccount.
         var hasAccounts = ControllerTable.IsEnabled(_options.Controllers, "serviceaccount-controller");
@@ -202,7 +215,11 @@ public sealed class TestCluster : IAsyncDisposable
             cancellationToken);
         await (_components.IsFaulted ? _components : objects.Count > 0 ? Manifests.ApplyAsync(objects, cancellationToken) : Task.CompletedTask);
 
-        async Task OpenAsync() => Address = await (_door = new FrontDoor(_servers)).OpenAsync(cancellationToken);
+        async Task OpenAsync()
+        {
+            Address = await (_door = new FrontDoor(_servers, serving)).OpenAsync(cancellationToken);
+            _components = Loops.RunTogetherAsync(_stop.Token, Components(nodes));
+        }
 
         bool IsThere(string node) => _servers.All(s => s!.Registry.Get("", "nodes", null, node) is { } known && ApiDocument.Parse(known.Json.Span).Status?.GetArray("conditions") is { Count: > 0 });
     }

@@ -1,30 +1,71 @@
+using System.IO.Compression;
+using System.Reflection.Metadata;
+using System.Reflection.PortableExecutable;
 using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
 
-/// <summary><c>Trireme.Testing</c> as its users get it: packed, and restored into a project outside the checkout.</summary>
+/// <summary><c>Trireme.Testing</c> and its resource for Aspire as their users get them: packed, and restored into projects outside the checkout.</summary>
 [Collection<Alone>]
 public sealed class TestingPackageTests
 {
+    // The kind of record in a portable PDB that holds a file's text.
+    private static readonly Guid s_embeddedSource = new("0E8A571B-6926-466E-B4AD-8AB04611F5FE");
+
     [Fact]
-    public async Task The_example_operator_passes_its_tests_with_the_package_alone()
+    public async Task The_examples_pass_their_tests_with_the_packages_alone()
     {
         using var folder = new TempDirectory();
-        var project = Directory.CreateDirectory(folder["operator"]).FullName;
-        foreach (var file in Directory.GetFiles(Path.Combine(Repository.Root, "examples", "operator")))
+        var examples = Path.Combine(Repository.Root, "examples");
+        foreach (var file in Directory.GetFiles(examples, "*", SearchOption.AllDirectories).Select(f => Path.GetRelativePath(examples, f)).Where(f => !f.Split('/').Any(p => p is "bin" or "obj")))
         {
-            File.Copy(file, Path.Combine(project, Path.GetFileName(file)));
+            var copy = Path.Combine(folder["examples"], file);
+            Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
+            File.Copy(Path.Combine(examples, file), copy);
         }
 
-        await DotnetAsync("pack", "src/Trireme.Testing", "-c", "Debug", "--no-build", "-p:BuildProjectReferences=false", "-o", folder["feed"]);
+        foreach (var project in new[] { "src/Trireme.Testing", "src/Trireme.Testing.Aspire" })
+        {
+            await DotnetAsync("pack", project, "-c", "Debug", "--no-build", "-p:BuildProjectReferences=false", "-o", folder["feed"]);
+        }
 
-        // NuGet takes a version that it has once seen for the same ever after: this one goes into a cache of the test's own.
+        Assert.All(Directory.GetFiles(folder["feed"]), AssertSymbolsWithSources);
+
+        // NuGet takes a version that it has once seen for the same ever after: these go into a cache of the test's own.
         var cache = (await DotnetAsync("nuget", "locals", "global-packages", "--list", "--force-english-output")).Split(": ", 2)[1].Trim();
         await DotnetAsync(
-            "build", project, "-o", folder["out"], "--disable-build-servers", "-p:RestoreAdditionalProjectSources=" + folder["feed"], "-p:RestorePackagesPath=" + folder["packages"],
-            "-p:RestoreAdditionalProjectFallbackFolders=" + (Directory.Exists(Path.Combine(cache, "trireme.testing")) ? "" : cache));
+            "build", folder["examples"], "--disable-build-servers", "-p:RestoreAdditionalProjectSources=" + folder["feed"], "-p:RestorePackagesPath=" + folder["packages"],
+            "-p:RestoreAdditionalProjectFallbackFolders=" + (Directory.GetDirectories(cache, "trireme.testing*").Length > 0 ? "" : cache));
 
-        Assert.Contains("Total: 3, Errors: 0, Failed: 0", await DotnetAsync(Path.Combine(folder["out"], "Operator.dll"), "-noColor"));
+        var (xunit, nunit, mstest, aspire) = (RunAsync("operator", "Operator"), RunAsync("nunit", "WithNUnit"), RunAsync("mstest", "WithMSTest"), RunAsync("aspire/Tests", "AppHostTests"));
+        await Task.WhenAll(xunit, nunit, mstest, aspire);
+        Assert.Contains("Total: 4, Errors: 0, Failed: 0", await xunit);
+        Assert.Contains("succeeded: 1", await nunit);
+        Assert.Contains("succeeded: 1", await mstest);
+        Assert.Contains("Total: 3, Errors: 0, Failed: 0", await aspire);
+
+        Task<string> RunAsync(string project, string name) => DotnetAsync(Path.Combine(folder["examples"], project, "bin", "Debug", "net10.0", name + ".dll"));
+    }
+
+    private static void AssertSymbolsWithSources(string package)
+    {
+        using var zip = ZipFile.OpenRead(package);
+        var assemblies = zip.Entries.Where(e => e.FullName.StartsWith("lib/", StringComparison.Ordinal) && Path.GetExtension(e.Name) == ".dll").ToList();
+        Assert.NotEmpty(assemblies);
+        Assert.All(assemblies, entry =>
+        {
+            using var packed = entry.Open();
+            using var bytes = new MemoryStream();
+            packed.CopyTo(bytes);
+            bytes.Position = 0;
+            using var image = new PEReader(bytes);
+            using var symbols = image.ReadEmbeddedPortablePdbDebugDirectoryData(image.ReadDebugDirectory().Single(e => e.Type == DebugDirectoryEntryType.EmbeddedPortablePdb));
+            var pdb = symbols.GetMetadataReader();
+            Assert.NotEmpty(pdb.Documents);
+            Assert.Empty(pdb.Documents
+                .Where(file => !pdb.GetCustomDebugInformation(file).Any(record => pdb.GetGuid(pdb.GetCustomDebugInformation(record).Kind) == s_embeddedSource))
+                .Select(file => pdb.GetString(pdb.GetDocument(file).Name)));
+        });
     }
 
     private static Task<string> DotnetAsync(params string[] arguments) => Shell.RunAsync("dotnet", arguments, timeout: TimeSpan.FromMinutes(10));

@@ -31,6 +31,20 @@ public partial class DocumentTests
         Assert.Empty(missing);
     }
 
+    /// <summary>The examples are built from the packages by an end-to-end test.</summary>
+    [Theory]
+    [InlineData("src/Trireme.Testing/README.md", "## Fixtures")]
+    [InlineData("src/Trireme.Testing.Aspire/README.md", "# Trireme.Testing.Aspire")]
+    public void Code_of_a_section_stands_in_an_example(string document, string heading)
+    {
+        var examples = Checkout.Sources("examples").Select(File.ReadAllText).ToList();
+        var section = File.ReadAllText(Path.Combine(Checkout.Root, document)).Split(heading)[1].Split("\n## ")[0];
+        var snippets = section.Split("```csharp\n")[1..].Select(code => code.Split("```")[0].Split("// ...")[0].TrimEnd()).ToList();
+
+        Assert.NotEmpty(snippets);
+        Assert.All(snippets, snippet => Assert.Contains(examples, example => example.Contains(snippet, StringComparison.Ordinal)));
+    }
+
     [Fact]
     public void Every_command_of_the_runbooks_is_given_by_an_end_to_end_test()
     {

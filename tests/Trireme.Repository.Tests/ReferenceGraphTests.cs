@@ -26,6 +26,7 @@ public class ReferenceGraphTests
         ["Audit"] = ["Client", "Component", "Api", "Primitives"],
         ["Chaos"] = ["Lab", "Cluster", "Client", "Api", "Primitives"],
         ["Testing"] = ["ApiServer", "Controllers", "Scheduler", "Kubelet"],
+        ["Testing.Aspire"] = ["Testing"],
         ["Cluster"] = ["Audit", "Client", "Component", "Api", "Primitives", "Storage.Etcd"],
         ["Lab"] = ["Cluster", "Client", "Api", "Primitives"],
     };

@@ -1,13 +1,7 @@
 using System.Net;
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using k8s;
 using k8s.Models;
-using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Http;
-using Microsoft.Extensions.Logging.Abstractions;
-using Trireme.Component.Lifetime;
 using Trireme.TestKit;
 using static Trireme.Testing.Tests.Objects;
 
@@ -124,36 +118,6 @@ public sealed class TestClusterTests
 
         Assert.Empty(await reader.NamesAsync());
         Assert.Contains("system:serviceaccount:default:reader", await RefusedAsync(HttpStatusCode.Forbidden, () => reader.CreateAsync("a")));
-    }
-
-    [Fact]
-    public async Task A_webhook_in_the_test_is_asked()
-    {
-        await using var cluster = await TestCluster.StartAsync(ApiOnly, Stop);
-        using var certificate = TestCluster.CreateServingCertificate();
-        var builder = Listening.CreateBuilder(NullLoggerFactory.Instance);
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen => listen.UseHttps(certificate)));
-        await using var webhook = builder.Build();
-        webhook.Run(async http =>
-        {
-            var uid = (string?)(await JsonNode.ParseAsync(http.Request.Body))!["request"]!["uid"];
-            await http.Response.WriteAsJsonAsync(new { apiVersion = "admission.k8s.io/v1", kind = "AdmissionReview", response = new { uid, allowed = false, status = new { message = "not today" } } });
-        });
-        await webhook.StartAsync(Stop);
-
-        await cluster.ApplyAsync($$"""
-            apiVersion: admissionregistration.k8s.io/v1
-            kind: ValidatingWebhookConfiguration
-            metadata: {name: no-maps}
-            webhooks:
-            - name: no.example.org
-              admissionReviewVersions: [v1]
-              sideEffects: None
-              clientConfig: {url: '{{webhook.Urls.Single()}}', caBundle: {{Convert.ToBase64String(TestCluster.CaBundle)}} }
-              rules: [{apiGroups: [''], apiVersions: [v1], resources: [configmaps], operations: [CREATE]}]
-            """, Stop);
-
-        Assert.Contains("not today", await RefusedAsync(HttpStatusCode.BadRequest, () => cluster.Client.CreateAsync("a")));
     }
 
     [Fact]

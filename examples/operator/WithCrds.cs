@@ -1,0 +1,5 @@
+using Trireme.Testing;
+
+namespace Operator;
+
+public sealed class WithCrds() : ClusterFixture(new() { Manifests = [Path.Combine(AppContext.BaseDirectory, "deploy.yaml")] });
