@@ -27,6 +27,7 @@ public class ReferenceGraphTests
         ["Load"] = ["Audit"],
         ["Chaos"] = ["Lab", "Cluster", "Client", "Api", "Primitives"],
         ["Testing"] = ["ApiServer", "Controllers", "Scheduler", "Kubelet"],
+        ["Testing.Aspire"] = ["Testing"],
         ["Cluster"] = ["Audit", "Client", "Component", "Api", "Primitives", "Storage.Etcd"],
         ["Lab"] = ["Cluster", "Client", "Api", "Primitives"],
     };
