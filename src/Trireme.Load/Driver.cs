@@ -23,6 +23,9 @@ internal sealed class Driver(IApiClient client, Census census, Stopwatches watch
 
     private const int CallsAtOnce = 64;
 
+    // For what is no part of a step's work.
+    private static readonly TimeSpan s_setUp = TimeSpan.FromMinutes(2);
+
     private static readonly TimeSpan s_look = TimeSpan.FromMilliseconds(25);
 
     private readonly List<App> _apps = [];
@@ -99,6 +102,11 @@ internal sealed class Driver(IApiClient client, Census census, Stopwatches watch
         await Parallel.ForEachAsync(
             VictimsAsync(), new ParallelOptions { MaxDegreeOfParallelism = CallsAtOnce, CancellationToken = cancellationToken },
             async (pod, stop) => await CallAsync(pod, p => client.DeleteAsync<Pod>(p.Metadata.Namespace, p.Metadata.Name!, null, stop), stop));
+        if (deleted.Count < (step.Rate * step.For.TotalSeconds * 0.9) - step.Rate)
+        {
+            throw new LoadException($"only {deleted.Count / step.For.TotalSeconds:0.#} pods a second could be deleted, not {step.Rate}");
+        }
+
         await UntilAsync(() => census.Totals.Started >= started + deleted.Count && _apps.TrueForAll(census.IsSettled), "deleted pods are not replaced", cancellationToken);
 
         async IAsyncEnumerable<Pod> VictimsAsync()
@@ -154,21 +162,25 @@ internal sealed class Driver(IApiClient client, Census census, Stopwatches watch
             // Not by CallAsync: one that is there already is somebody else's, and must not be deleted.
             await client.CreateAsync(new Namespace { Metadata = new() { Name = name, Labels = new() { [App.RunLabel] = "true" } } }, cancellationToken);
             _namespaces.Add(name);
-            for (var began = time.GetTimestamp(); await client.FindAsync<ServiceAccount>(name, "default", cancellationToken) is null; await Task.Delay(s_look, time, cancellationToken))
+            var began = time.GetTimestamp();
+            while (census.Namespaces.Indexer.Get(null, name) is null || await client.FindAsync<ServiceAccount>(name, "default", cancellationToken) is null)
             {
-                _ = time.GetElapsedTime(began) < patience ? 0 : throw new LoadException($"namespace {name} gets no ServiceAccount: no controller manager runs");
-            }
+                if (time.GetElapsedTime(began) > s_setUp)
+                {
+                    throw new LoadException($"namespace {name} gets no ServiceAccount: does a controller manager run?");
+                }
 
-            await UntilAsync(() => census.Namespaces.Indexer.Get(null, name) is not null, $"no watch shows the namespace {name}", cancellationToken);
+                await Task.Delay(s_look, time, cancellationToken);
+            }
         }
 
         return name;
     }
 
-    // A failure counts against the objective, and the call is made again. One that was carried out after all is no failure of the step.
+    // A failure counts against the objective, and the call is made again. One that was carried out after all, or whose object has gone, is no failure of the step.
     private async Task CallAsync<T>(T what, Func<T, Task> call, CancellationToken cancellationToken)
     {
-        for (var began = time.GetTimestamp(); await watches.TimeAsync(Objective.Write, () => call(what)) is { } failure and not ApiException { IsAlreadyExists: true };)
+        for (var began = time.GetTimestamp(); await watches.TimeAsync(Objective.Write, () => call(what)) is { } failure and not (ApiException { IsAlreadyExists: true } or ApiException { IsNotFound: true });)
         {
             if (failure is ApiException { Code: < System.Net.HttpStatusCode.TooManyRequests, IsConflict: false } || time.GetElapsedTime(began) > patience)
             {

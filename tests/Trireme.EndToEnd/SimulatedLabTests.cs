@@ -3,7 +3,7 @@ using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
 
-[Collection<OwnLabs>]
+[Collection<Alone>]
 public class SimulatedLabTests
 {
     [Fact]

@@ -47,13 +47,13 @@ public sealed class LoadRunTests : IAsyncDisposable
     [Fact]
     public async Task Nodes_that_fail_are_taken_for_lost_and_come_back_with_their_pods()
     {
-        await StartAsync(grace: TimeSpan.FromSeconds(3));
+        await StartAsync(grace: TimeSpan.FromSeconds(6));
 
         var report = await RunAsync("[{deploy: {pods: 8}}, {fail-nodes: {percent: 25, for: 1s}}]", keeps: true);
 
         Assert.Null(report.BrokenOff);
         Assert.Equal(8, report.Steps[^1].Pods);
-        Assert.Contains(_api.PeekAll<Event>(), e => e is { Reason: "NodeNotReady", InvolvedObject.Kind: "Node" });
+        await Eventually.HoldsAsync(() => _api.PeekAll<Event>().Any(e => e is { Reason: "NodeNotReady", InvolvedObject.Kind: "Node" }), "a node was taken for lost");
         Assert.All(_api.PeekAll<Node>(), n => Assert.False(n.Metadata.Annotations?.ContainsKey(WellKnownAnnotations.PoweredOff) == true));
         Assert.Single(_api.PeekAll<Service>("load-0"));
         Assert.Contains("kubectl delete namespace", (await Assert.ThrowsAsync<LoadException>(() => RunAsync("[idle]"))).Message, StringComparison.Ordinal);
@@ -76,7 +76,7 @@ public sealed class LoadRunTests : IAsyncDisposable
     {
         await StartAsync(schedules: false);
 
-        var report = await RunAsync("[{deploy: {pods: 2}}, idle]", patience: TimeSpan.FromSeconds(5));
+        var report = await RunAsync("[{deploy: {pods: 2}}, idle]", patience: TimeSpan.FromSeconds(2));
 
         Assert.StartsWith("deploy: Deployment load-0/app-0 has not got its pods", report.Failure, StringComparison.Ordinal);
         Assert.Single(report.Steps);
@@ -103,7 +103,7 @@ public sealed class LoadRunTests : IAsyncDisposable
         {
             LeaderElect = false, HealthPort = null, NodeMonitorPeriod = TimeSpan.FromMilliseconds(200), NodeMonitorGracePeriod = grace ?? TimeSpan.FromHours(1),
         };
-        var nodes = new HollowOptions { Nodes = [.. Enumerable.Range(0, 4).Select(n => ($"n{n}", default(string)))], LeaseRenewInterval = grace / 6 ?? TimeSpan.FromSeconds(10) };
+        var nodes = new HollowOptions { Nodes = [.. Enumerable.Range(0, 4).Select(n => ($"n{n}", default(string)))], LeaseRenewInterval = grace / 3 ?? TimeSpan.FromSeconds(10) };
         _running = Loops.RunTogetherAsync(
             _stop.Token,
             stop => ControllerManager.RunAsync(controllers, _api, loggers, time, stop),

@@ -159,7 +159,7 @@ internal static partial class PreflightPhase
 
     private static List<(string Program, string Package)> MissingPackages(MachineConfig config)
     {
-        List<(string Program, string Package)> needed = config.IsNode ? [("nft", "nftables"), ("ip", "iproute2"), ("mount", "mount")] : [];
+        List<(string Program, string Package)> needed = config.IsNode ? [("nft", "nftables"), ("ip", "iproute2"), ("mount", "mount")] : [("ss", "iproute2")];
         if (config.SpeaksVrrp)
         {
             needed.Add(("keepalived", "keepalived"));

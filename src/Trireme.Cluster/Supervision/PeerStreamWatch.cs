@@ -31,7 +31,8 @@ internal sealed class PeerStreamWatch(int port, TimeSpan silence, ILogger logger
         var all = new List<(IPEndPoint Own, IPEndPoint Peer, bool IsSilent, bool IsStream)>();
         foreach (var words in listing.Split('\n').Select(line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)))
         {
-            if (words is [_, _, var from, var to, ..] && IPEndPoint.TryParse(from, out var own) && IPEndPoint.TryParse(to, out var peer))
+            // What waits at this machine's own port is the PeerPortWatch, to which the silence is news.
+            if (words is [_, _, var from, var to, ..] && IPEndPoint.TryParse(from, out var own) && IPEndPoint.TryParse(to, out var peer) && !own.Address.Equals(peer.Address))
             {
                 all.Add((own, peer, Number(words, "lastrcv:") >= silence.TotalMilliseconds, Number(words, "data_segs_in:") > Number(words, "data_segs_out:") + 2));
             }

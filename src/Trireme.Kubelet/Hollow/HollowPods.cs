@@ -25,11 +25,12 @@ internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informe
     {
         _queue = queue;
         informer.Indexer.AddIndex(ByNode, static pod => pod.Spec?.NodeName is { Length: > 0 } node ? [node] : []);
-        informer.AddEventHandler(new ResourceEventHandler<Pod>(Look, (_, pod) => Look(pod)));
+        informer.AddEventHandler(new ResourceEventHandler<Pod>(pod => Look(pod, wasReady: true), (before, pod) => Look(pod, before.IsReady())));
 
-        void Look(Pod pod)
+        // Pods of a node that was taken for lost may be marked not ready when it is back already.
+        void Look(Pod pod, bool wasReady)
         {
-            if (pod.Spec?.NodeName is { } node && NeedsWork(pod) && nodes.IsOn(node))
+            if (pod.Spec?.NodeName is { } node && (NeedsWork(pod) || (wasReady && IsUnready(pod))) && nodes.IsOn(node))
             {
                 queue.Add(new(pod.Namespace(), pod.Name()));
             }
@@ -62,12 +63,14 @@ internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informe
 
             await client.DeleteAsync<Pod>(pod.Namespace(), pod.Name(), new DeleteRequest(0, PreconditionUid: pod.Uid()), cancellationToken);
         }
-        else if (NeedsWork(pod) || (pod.Status!.Phase == PodPhase.Running && !pod.IsReady()))
+        else if (NeedsWork(pod) || IsUnready(pod))
         {
             pod.Status = RunningStatus(pod);
             await client.UpdateStatusAsync(pod, cancellationToken);
         }
     }
+
+    private static bool IsUnready(Pod pod) => pod.Status?.Phase == PodPhase.Running && !pod.IsReady();
 
     private static bool NeedsWork(Pod pod) => pod.Metadata.DeletionTimestamp is not null || pod.Status?.Phase is null or PodPhase.Pending
         || (pod.Status.Phase == PodPhase.Running && pod.Status.ObservedGeneration != pod.Metadata.Generation);

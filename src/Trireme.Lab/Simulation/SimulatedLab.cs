@@ -41,9 +41,11 @@ public sealed class SimulatedLab(LabStore store, LabSpec lab, string program)
         }
 
         await Server.StartAsync(cancellationToken);
-        while (!File.Exists(admin))
+        for (var seen = time.GetTimestamp(); !File.Exists(admin);)
         {
-            if (Server.Process is null)
+            // A process that is just turning into another program has no command line to be known by.
+            seen = Server.Process is null ? seen : time.GetTimestamp();
+            if (time.GetElapsedTime(seen) > TimeSpan.FromSeconds(2) && Server.Process is null)
             {
                 throw new LabException($"the server did not start: {Server.LastWords}");
             }

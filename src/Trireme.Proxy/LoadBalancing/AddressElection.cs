@@ -101,13 +101,14 @@ public sealed class AddressElection(ulong self)
             else if (claim.Stance == Stance.Holds)
             {
                 state.Heeded = beat.WasAlone && state.Holder == beat.Sender && !state.Holds ? state.Heeded : now;
+                state.Reached = beat.IsIsolated && state.Holder == beat.Sender && !state.Holds ? state.Reached : now;
                 state.Leave(Stance.Yields);
 
                 // He says so for a while after he has heard us. If he goes on with it, he is deaf, and as good as silent.
                 var isDeaf = now - state.Heeded > s_memory + Silence && now - _quiet > s_memory + Silence;
 
-                // After trouble that all had, the holder may be the last to learn that it is over.
-                isDeaf |= beat.IsIsolated && !IsIsolated && now - _isolated > s_memory;
+                // Of trouble that all have, the holder may be the first to learn, and the last that it is over.
+                isDeaf |= now - state.Reached > 2 * Silence && !IsIsolated && now - _isolated > s_memory;
                 (state.Term, state.Holder, state.Heard) = (claim.Term, beat.Sender, isDeaf ? state.Heard : now);
             }
             else if (claim.Stance == Stance.Releases && state.Holder == beat.Sender)
@@ -191,6 +192,9 @@ public sealed class AddressElection(ulong self)
 
         /// <summary>When that one was new, or last said that he hears others.</summary>
         public TimeSpan Heeded { get; set; }
+
+        /// <summary>When that one was new, or last said that he is not isolated.</summary>
+        public TimeSpan Reached { get; set; }
 
         /// <summary>Since when the link is being told, and how often it has been.</summary>
         public TimeSpan Changed { get; set; }

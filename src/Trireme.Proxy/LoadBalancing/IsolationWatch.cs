@@ -26,10 +26,10 @@ internal sealed class IsolationWatch(Func<IPEndPoint, CancellationToken, Task<Kn
     /// <summary>Whether nobody answered the last look. Never before somebody has: the port may be closed to this machine on purpose.</summary>
     public bool IsIsolated => _isIsolated;
 
-    /// <summary>The other nodes that are ready, beginning after this one, so that all get the same number of knocks.</summary>
+    /// <summary>The other machines that are ready, beginning after this one, so that all get the same number of knocks.</summary>
     public static IReadOnlyList<IPAddress> PeersOf(string nodeName, IEnumerable<Node> nodes) =>
     [
-        .. nodes.Where(n => n.IsReady() && n.Metadata.Name != nodeName)
+        .. nodes.Where(n => n.IsReady() && n.Metadata.Name != nodeName && n.Metadata.Labels?.ContainsKey(WellKnownLabels.Simulated) != true)
             .OrderBy(n => string.CompareOrdinal(n.Metadata.Name, nodeName) < 0).ThenBy(n => n.Metadata.Name, StringComparer.Ordinal)
             .Select(n => n.InternalAddress()).OfType<IPAddress>(),
     ];

@@ -19,6 +19,7 @@ public sealed class PeerStreamWatchTests
             0 0 192.0.2.1:1003 192.0.2.2:2380 cubic segs_in:3040 data_segs_out:4 data_segs_in:3037 lastsnd:149652
             0 0 192.0.2.1:1004 192.0.2.2:2380 cubic segs_in:25 data_segs_out:23 data_segs_in:22 lastsnd:29000 lastrcv:29000
             0 0 192.0.2.1:1005 192.0.2.2:2380 cubic segs_in:9000 data_segs_out:70000 data_segs_in:3 lastsnd:8000 lastrcv:60000
+            0 0 192.0.2.1:1007 192.0.2.1:2380 cubic data_segs_out:1 lastrcv:7000
             0 0 [2001:db8::1]:1006 [2001:db8::2]:2380	cubic data_segs_out:3 data_segs_in:4 lastrcv:5000
 
             """;
@@ -26,16 +27,15 @@ public sealed class PeerStreamWatchTests
         Assert.Equal([1001, 1006], new PeerStreamWatch(2380, PeerStreamWatch.Silence, NullLogger.Instance).DeadIn(Listing).Select(c => c.Own.Port));
     }
 
-    [Theory]
-    [InlineData("127.0.0.1")]
-    [InlineData("::1")]
-    public async Task The_reader_of_a_silent_stream_gets_an_error(string address)
+    [Fact]
+    public async Task The_reader_of_a_silent_stream_gets_an_error()
     {
-        using var peer = new TcpListener(IPAddress.Parse(address), 0);
+        Assert.SkipUnless(Environment.IsPrivilegedProcess, "ending sockets needs root");
+        using var peer = new TcpListener(IPAddress.Parse("127.0.0.2"), 0);
         peer.Start();
         using var reader = await ConnectAsync(peer);
         using var stream = await peer.AcceptSocketAsync(Stop);
-        using var elsewhere = new TcpListener(IPAddress.Parse(address), 0);
+        using var elsewhere = new TcpListener(IPAddress.Parse("127.0.0.2"), 0);
         elsewhere.Start();
         using var bystander = await ConnectAsync(elsewhere);
         using var friend = await elsewhere.AcceptSocketAsync(Stop);

@@ -82,7 +82,7 @@ public class AddressElectionTests
         var link = new SimulatedLink(3);
         link.Run(10);
         link.Isolate(0, true);
-        link.Run(2);
+        link.Run(4);
         link.Run(10, () => Assert.Equal([1], link.Holders));
         Assert.Equal(1, link.Announced);
 
@@ -95,7 +95,7 @@ public class AddressElectionTests
     {
         var link = new SimulatedLink(2);
         link.Run(10);
-        foreach (var (machine, isIsolated, seconds) in new[] { (0, true, 0.5), (1, true, 20), (1, false, 2.5), (0, false, 10) })
+        foreach (var (machine, isIsolated, seconds) in new[] { (0, true, 2), (1, true, 20), (1, false, 2.5), (0, false, 10) })
         {
             link.Isolate(machine, isIsolated);
             link.Run(seconds, () => Assert.Equal([0], link.Holders));
