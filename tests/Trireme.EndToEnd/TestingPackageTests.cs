@@ -1,3 +1,4 @@
+using Trireme.EndToEnd.Tutorials;
 using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
@@ -25,7 +26,16 @@ public sealed class TestingPackageTests
             "-p:RestoreAdditionalProjectFallbackFolders=" + (Directory.Exists(Path.Combine(cache, "trireme.testing")) ? "" : cache));
 
         Assert.Contains("Total: 3, Errors: 0, Failed: 0", await DotnetAsync(Path.Combine(folder["out"], "Operator.dll"), "-noColor"));
+        await FollowTutorialAsync(folder, cache);
     }
+
+    /// <summary>With the package that is made already: <c>eng/pack</c> would compile everything anew.</summary>
+    private static Task<string> FollowTutorialAsync(TempDirectory folder, string cache) => Tutorial.Read("dotnet-operator.md")
+        .With("eng/pack linux-x64\n", "").With("$checkout/artifacts/package/release", folder["feed"]).With("~/websites", folder["websites"])
+        .FollowAsync($"""
+            export NUGET_PACKAGES={folder["packages"]} NO_COLOR=1 MSBUILDDISABLENODEREUSE=1 UseSharedCompilation=false
+            [ -d {cache}/trireme.testing ] || export NUGET_FALLBACK_PACKAGES={cache}
+            """);
 
     private static Task<string> DotnetAsync(params string[] arguments) => Shell.RunAsync("dotnet", arguments, timeout: TimeSpan.FromMinutes(10));
 }

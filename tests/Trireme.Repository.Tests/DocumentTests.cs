@@ -20,6 +20,19 @@ public partial class DocumentTests
         Assert.Empty(broken);
     }
 
+    /// <summary>The contents are the site's navigation. A folder's line stands for the pages in it.</summary>
+    [Fact]
+    public void Every_page_has_a_line_in_the_contents()
+    {
+        var docs = Path.Combine(Checkout.Root, "docs");
+        var listed = File.ReadLines(Path.Combine(docs, "README.md")).Where(line => line.StartsWith("- [", StringComparison.Ordinal))
+            .Select(line => Link().Match(line).Groups[1].Value).Append("README.md").ToHashSet();
+        var missing = Checkout.Sources("docs", "*.md").Select(file => Path.GetRelativePath(docs, file))
+            .Where(page => !listed.Contains(page) && !listed.Contains(Path.GetDirectoryName(page)!));
+
+        Assert.Empty(missing);
+    }
+
     [Fact]
     public void Every_command_of_the_README_exists()
     {
@@ -34,7 +47,7 @@ public partial class DocumentTests
     [Fact]
     public void Every_command_of_the_runbooks_is_given_by_an_end_to_end_test()
     {
-        // No machine of a lab runs systemd; the supervisor is started by the lab itself.
+        // Only the machines of the tutorial run systemd: there init runs that phase, and the service the supervisor.
         string[] elsewhere = ["phase service", "supervisor"];
         var tests = string.Join('\n', Checkout.Sources("tests/Trireme.EndToEnd").Select(File.ReadAllText));
         var missing = Step().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs", "operations.md"))).Select(m => m.Groups[1].Value).Distinct().Except(elsewhere)

@@ -1,0 +1,49 @@
+using Microsoft.Playwright;
+using Trireme.Cluster.Engines;
+using static Microsoft.Playwright.Assertions;
+
+namespace Trireme.EndToEnd;
+
+/// <summary>The documents make a site without a broken link, which needs nothing but its own files.</summary>
+/// <remarks>It needs no lab, and runs among the tests of the shared one since the tutorial's machines lengthen the other lane.</remarks>
+public class SiteTests
+{
+    private const string Origin = "http://site.test";
+
+    [Fact]
+    public async Task The_site_is_built_searched_and_read_in_the_dark_without_a_network()
+    {
+        // Nice, since the tests beside it wait for leases.
+        var site = (await Shell.RunAsync("nice", ["-n", "19", "eng/site", "--no-tags"], timeout: TimeSpan.FromMinutes(15))).Trim().Split('\n')[^1];
+
+        using var playwright = await Playwright.CreateAsync();
+        await using var browser = await playwright.Chromium.LaunchAsync(new() { ExecutablePath = EngineChoice.FindOnPath("chromium") });
+        var page = await browser.NewPageAsync(new() { ColorScheme = ColorScheme.Light });
+        var errors = new List<string>();
+        page.PageError += (_, error) => errors.Add(error);
+        await page.RouteAsync("**/*", route =>
+        {
+            var url = new Uri(route.Request.Url);
+            var file = site + url.LocalPath + (url.LocalPath.EndsWith('/') ? "index.html" : "");
+            if (url.GetLeftPart(UriPartial.Authority) == Origin && File.Exists(file))
+            {
+                return route.FulfillAsync(new() { Path = file });
+            }
+
+            errors.Add($"{url} is no file of the site");
+            return route.AbortAsync();
+        });
+
+        SetDefaultExpectTimeout(120_000);
+        page.SetDefaultTimeout(120_000);
+        await page.GotoAsync(Origin, new() { WaitUntil = WaitUntilState.NetworkIdle });
+        await Expect(page.Locator("main")).ToContainTextAsync("three banks of oars");
+        await page.GetByRole(AriaRole.Switch).First.ClickAsync();
+        await Expect(page.Locator("html.dark")).ToHaveCountAsync(1);
+        await page.GetByRole(AriaRole.Button, new() { Name = "Search" }).ClickAsync();
+        await page.GetByRole(AriaRole.Searchbox).FillAsync("fencing");
+        await page.Locator(".VPLocalSearchBox a.result[href$='operations.html#fencing']").ClickAsync();
+        await Expect(page.Locator("main")).ToContainTextAsync("fenceProgram");
+        Assert.Empty(errors);
+    }
+}
