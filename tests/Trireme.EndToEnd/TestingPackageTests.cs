@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Reflection.Metadata;
 using System.Reflection.PortableExecutable;
+using Trireme.EndToEnd.Tutorials;
 using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
@@ -43,6 +44,7 @@ public sealed class TestingPackageTests
         Assert.Contains("succeeded: 1", await nunit);
         Assert.Contains("succeeded: 1", await mstest);
         Assert.Contains("Total: 3, Errors: 0, Failed: 0", await aspire);
+        await FollowTutorialAsync(folder, cache);
 
         Task<string> RunAsync(string project, string name) => DotnetAsync(Path.Combine(folder["examples"], project, "bin", "Debug", "net10.0", name + ".dll"));
     }
@@ -67,6 +69,14 @@ public sealed class TestingPackageTests
                 .Select(file => pdb.GetString(pdb.GetDocument(file).Name)));
         });
     }
+
+    /// <summary>With the package that is made already: <c>eng/pack</c> would compile everything anew.</summary>
+    private static Task<string> FollowTutorialAsync(TempDirectory folder, string cache) => Tutorial.Read("dotnet-operator.md")
+        .With("eng/pack linux-x64\n", "").With("$checkout/artifacts/package/release", folder["feed"]).With("~/websites", folder["websites"])
+        .FollowAsync($"""
+            export NUGET_PACKAGES={folder["packages"]} NO_COLOR=1 MSBUILDDISABLENODEREUSE=1 UseSharedCompilation=false
+            [ -d {cache}/trireme.testing ] || export NUGET_FALLBACK_PACKAGES={cache}
+            """);
 
     private static Task<string> DotnetAsync(params string[] arguments) => Shell.RunAsync("dotnet", arguments, timeout: TimeSpan.FromMinutes(10));
 }
