@@ -21,8 +21,8 @@ internal static class JoinCommand
         var witness = new Option<bool>("--witness") { Description = "Join with a store member only: the third vote beside two servers" };
         var key = MachineOptions.CertificateKey("Key that decrypts the certificate authorities, for a server");
         token.Required = true;
-        servers.Required = true;
-        pins.Required = true;
+        (servers.Required, servers.DefaultValueFactory) = (true, null);
+        (pins.Required, pins.DefaultValueFactory) = (true, null);
         var command = new Command("join", "Make this machine part of a cluster, as worker or as server") { servers, token, pins, controlPlane, worker, witness, key };
         return flags.AddTo(command).Runs(async (parsed, cancellationToken) =>
         {

@@ -49,6 +49,7 @@ public partial class DocumentedCommandTests
     [InlineData("```sh\nssh $one 'true && /usr/bin/trireme reset --forced'\n```")]
     [InlineData("```sh\nexport KUBECONFIG=$(./trireme kubeconfig --servers a)\n```")]
     [InlineData("```sh\ntrireme init \\\n  --zones a\n```")]
+    [InlineData("    trireme join --token T --ca-cert-hash sha256:H")]
     public void A_mistake_is_found(string markdown) => Assert.Contains(LinesOf(markdown), line => MistakeIn(line.Words, line.Whole) is not null);
 
     /// <summary>The words behind each <c>trireme</c>. A line of a block is whole; a sentence may name a command without what it requires.</summary>
