@@ -45,6 +45,27 @@ internal sealed class ProcessMeasurements(string program)
         Print("server, idle", $"{memory / 1024} MB (PSS)");
     }
 
+    /// <summary>An API server alone: from its start on a store with a number of running pods, and their history, until it is ready; its memory then.</summary>
+    public async Task StartAsync(int pods)
+    {
+        var directory = Directory.CreateTempSubdirectory("trireme-bench").FullName;
+        try
+        {
+            await StartServerAsync(directory, _ => WithPodsAsync(directory, pods, _ => Task.CompletedTask), "--api-only");
+            var (times, memory) = (new List<double>(), 0L);
+            for (var run = 0; run < Runs; run++)
+            {
+                times.Add(await StartServerAsync(directory, process => Task.FromResult(memory = ProportionalSetSize(process.Id)), "--api-only"));
+            }
+
+            Print("start", $"{Median(times):0.00} s until /readyz with {pods} pods (median of {Runs}, at most {times.Max():0.00}), {memory / 1024} MB (PSS)");
+        }
+        finally
+        {
+            Directory.Delete(directory, recursive: true);
+        }
+    }
+
     /// <summary>A lab of three servers: the time of <c>up</c>, and the memory of every component when idle.</summary>
     public async Task LabAsync()
     {
@@ -117,26 +138,31 @@ internal sealed class ProcessMeasurements(string program)
         {
             await StartServerAsync(
                 directory,
-                async _ =>
+                _ => WithPodsAsync(directory, pods, async kubeconfig =>
                 {
-                    var kubeconfig = Path.Combine(directory, "admin.conf");
-                    using var cluster = new ClusterUnderTest(kubeconfig);
-                    using var stop = new CancellationTokenSource();
-                    var heartbeats = await RunningPods.CreateAsync(cluster, pods, stop.Token);
                     foreach (var name in component is null ? ["controller-manager", "scheduler"] : new[] { component })
                     {
                         await MeasureMemoryAsync(name, kubeconfig, pods);
                     }
-
-                    await stop.CancelAsync();
-                    await heartbeats;
-                },
+                }),
                 "--api-only");
         }
         finally
         {
             Directory.Delete(directory, recursive: true);
         }
+    }
+
+    /// <summary>Does something, which is given the kubeconfig, while the server of a directory has running pods.</summary>
+    private static async Task WithPodsAsync(string directory, int pods, Func<string, Task> action)
+    {
+        var kubeconfig = Path.Combine(directory, "admin.conf");
+        using var cluster = new ClusterUnderTest(kubeconfig);
+        using var stop = new CancellationTokenSource();
+        var heartbeats = await RunningPods.CreateAsync(cluster, pods, stop.Token);
+        await action(kubeconfig);
+        await stop.CancelAsync();
+        await heartbeats;
     }
 
     private async Task MeasureMemoryAsync(string component, string kubeconfig, int pods)

@@ -9,6 +9,7 @@ const string Usage = """
            Trireme.Bench.Macro server-memory KUBECONFIG PROCESS [COUNT]                  its API server, by the id of its process
            Trireme.Bench.Macro server|lab PROGRAM                                        one embedded server; a lab of three servers
            Trireme.Bench.Macro memory PROGRAM [PODS] [COMPONENT]                         controller manager and scheduler with that many running pods
+           Trireme.Bench.Macro start PROGRAM [PODS]                                      an API server that finds that many running pods in its embedded store
            Trireme.Bench.Macro take-over PROGRAM LAB KUBECONFIG                          a lab that runs
     """;
 
@@ -37,6 +38,7 @@ Task? measurement = args switch
     ["server", var program] => new ProcessMeasurements(program).ServerAsync(),
     ["lab", var program] => new ProcessMeasurements(program).LabAsync(),
     ["memory", var program, ..] => new ProcessMeasurements(program).MemoryAsync(Number(2, 10_000), args.ElementAtOrDefault(3)),
+    ["start", var program, ..] => new ProcessMeasurements(program).StartAsync(Number(2, 150_000)),
     ["take-over", var program, var lab, var kubeconfig] => OnClusterAsync(kubeconfig, c => new ProcessMeasurements(program).TakeOverAsync(c, lab)),
     _ => null,
 };

@@ -7,19 +7,28 @@ internal static class RunningPods
 {
     private const int Nodes = 100;
 
+    // A namespace takes a gigabyte.
+    private const int PerNamespace = 50_000;
+
     private static readonly ParallelOptions s_callers = new() { MaxDegreeOfParallelism = 16 };
 
     private static readonly string s_environment = string.Join(',', Enumerable.Range(0, 12).Select(n =>
         $$"""{"name":"SERVICE_SETTING_{{n}}","value":"https://service-{{n}}.example.svc.cluster.local:8443/path"}"""));
 
-    /// <summary>Creates them in the namespace <c>default</c>, spread over nodes that only exist as objects.</summary>
+    /// <summary>Creates them in namespaces of their own, spread over nodes that only exist as objects.</summary>
     /// <returns>The nodes' signs of life, which go on until <paramref name="stop"/>.</returns>
     public static async Task<Task> CreateAsync(ClusterUnderTest cluster, int count, CancellationToken stop)
     {
-        await cluster.SendAsync(HttpMethod.Post, "/api/v1/namespaces/default/serviceaccounts", """{"metadata":{"name":"default"}}""");
-        await cluster.SendAsync(HttpMethod.Post, "/api/v1/namespaces/default/configmaps", """{"metadata":{"name":"owner"}}""");
-        using var owner = JsonDocument.Parse(await cluster.Http.GetStringAsync("/api/v1/namespaces/default/configmaps/owner", stop));
-        var uid = owner.RootElement.GetProperty("metadata").GetProperty("uid").GetString()!;
+        var owners = new List<string>();
+        for (var n = 0; n < count; n += PerNamespace)
+        {
+            await cluster.SendAsync(HttpMethod.Post, "/api/v1/namespaces", $$$"""{"metadata":{"name":"bench-{{{n / PerNamespace}}}"}}""");
+            await cluster.SendAsync(HttpMethod.Post, $"{NamespaceOf(n)}/serviceaccounts", """{"metadata":{"name":"default"}}""");
+            await cluster.SendAsync(HttpMethod.Post, $"{NamespaceOf(n)}/configmaps", """{"metadata":{"name":"owner"}}""");
+            using var owner = JsonDocument.Parse(await cluster.Http.GetStringAsync($"{NamespaceOf(n)}/configmaps/owner", stop));
+            owners.Add(owner.RootElement.GetProperty("metadata").GetProperty("uid").GetString()!);
+        }
+
         await Parallel.ForEachAsync(Enumerable.Range(0, Nodes), s_callers, async (n, _) =>
         {
             await cluster.SendAsync(HttpMethod.Post, "/api/v1/nodes", $$$$"""{"metadata":{"name":"bench-{{{{n}}}}"}}""");
@@ -31,11 +40,13 @@ internal static class RunningPods
         var heartbeats = Measurements.HeartbeatsAsync(cluster, Nodes, stop);
         await Parallel.ForEachAsync(Enumerable.Range(0, count), s_callers, async (n, _) =>
         {
-            await cluster.SendAsync(HttpMethod.Post, "/api/v1/namespaces/default/pods", Pod(n, uid));
-            await cluster.SendAsync(HttpMethod.Patch, $"/api/v1/namespaces/default/pods/web-{n}/status", Status(n));
+            await cluster.SendAsync(HttpMethod.Post, $"{NamespaceOf(n)}/pods", Pod(n, owners[n / PerNamespace]));
+            await cluster.SendAsync(HttpMethod.Patch, $"{NamespaceOf(n)}/pods/web-{n}/status", Status(n));
         });
         return heartbeats;
     }
+
+    private static string NamespaceOf(int n) => $"/api/v1/namespaces/bench-{n / PerNamespace}";
 
     private static string Pod(int n, string owner) => $$$$"""
         {"metadata":{"name":"web-{{{{n}}}}","labels":{"app":"web-{{{{n % 200}}}}","pod-template-hash":"5d5cb97b5f","tier":"front"},

@@ -10,18 +10,22 @@ using Trireme.Storage.InMemory;
 
 namespace Trireme.Bench;
 
-/// <summary>An API server's resources over a store in memory, without network and client: what is left is the read path itself.</summary>
+/// <summary>An API server's resources over a store, without network and client: what is left is the read path itself.</summary>
 internal sealed class RegistryBench : IAsyncDisposable
 {
     private static readonly UserInfo s_user = new("bench", UserInfo.SystemMasters);
     private readonly CancellationTokenSource _stop = new();
-    private readonly InMemoryStore _store = new();
+    private readonly IRevisionedStore _store;
     private readonly ResourceRegistry _registry;
     private readonly Task _running;
+    private readonly NodeGraph _graph;
 
-    public RegistryBench()
+    /// <param name="store">Is disposed with this; null for one in memory.</param>
+    public RegistryBench(IRevisionedStore? store = null)
     {
+        _store = store ?? new InMemoryStore();
         _registry = new ResourceRegistry(new ResourceRegistryOptions(), _store, TimeProvider.System, NullLoggerFactory.Instance);
+        _graph = new NodeGraph(_registry, NullLogger<NodeGraph>.Instance); // follows the pods in every server
         _running = _registry.RunAsync(_stop.Token);
     }
 
@@ -55,6 +59,7 @@ internal sealed class RegistryBench : IAsyncDisposable
     {
         await _stop.CancelAsync();
         await _running;
+        _graph.Dispose();
         await _store.DisposeAsync();
         _stop.Dispose();
     }
