@@ -4,44 +4,7 @@ using Trireme.Commands;
 using Trireme.Component.Lifetime;
 using Trireme.Output;
 
-var root = new RootCommand("A highly available Kubernetes: one program that turns machines into a cluster.")
-{
-    UpCommand.Create(),
-    DownCommand.Create(),
-    KubeconfigCommand.Create(),
-    LabCommand.Create(),
-    ProxyCommand.Create(),
-    InitCommand.Create(),
-    JoinCommand.Create(),
-    DemoteCommand.Create(),
-    MigrateCommand.Create(),
-    ConfigCommand.Create(),
-    PhaseCommand.Create(),
-    ReplaceCommand.Create(),
-    UpgradeCommand.Create(),
-    ResetCommand.Create(),
-    SnapshotCommand.Create(),
-    RestoreCommand.Create("restore"),
-    RecoverCommand.Create(),
-    SupervisorCommand.Create(),
-    TokenCommand.Create(),
-    CertsCommand.Create(),
-    StatusCommand.Create(),
-    CheckCommand.Create(),
-    AdviseCommand.Create(),
-    UiCommand.Create(),
-    ChaosCommand.Create(),
-    EnginesCommand.Create(),
-    DemoCommand.Create(),
-    ServerCommand.Create(),
-    ApiServerCommand.Create(),
-    ControllerManagerCommand.Create(),
-    SchedulerCommand.Create(),
-    KubeletCommand.Create(),
-    HollowKubeletCommand.Create(),
-    DnsCommand.Create(),
-    IngressCommand.Create(),
-};
+var root = CommandTable.Create();
 using var signals = new ShutdownSignals();
 try
 {

@@ -1,32 +1,142 @@
+using System.Text.Json;
+using Trireme.TestKit;
+
 namespace Trireme.EndToEnd;
 
-/// <summary>The Debian package holds a program that runs, and does not leave a machine of a cluster without it.</summary>
-[Collection<OwnLabs>]
-public class PackageTests
+/// <summary>What <c>eng/release</c> makes, once for all tests, and the tarball unpacked.</summary>
+public sealed class ReleaseFixture : IAsyncLifetime, IDisposable
 {
+    internal static Dictionary<string, string> Date { get; } = new() { ["SOURCE_DATE_EPOCH"] = "1767312000" };
+
+    internal TempDirectory Folder { get; } = new();
+
+    /// <summary>The one file of the release with such a name.</summary>
+    internal string this[string pattern] => Assert.Single(Directory.GetFiles(Folder["release"], pattern));
+
+    public async ValueTask InitializeAsync()
+    {
+        await Shell.RunAsync("bash", ["-c", "eng/release \"$0\"", Folder["release"]], Date, timeout: TimeSpan.FromMinutes(15));
+        await Shell.RunAsync("tar", ["-C", Directory.CreateDirectory(Folder["local"]).FullName, "--strip-components=1", "-xf", this["trireme-*-linux-*.tar.gz"]]);
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        Dispose();
+        return ValueTask.CompletedTask;
+    }
+
+    public void Dispose() => Folder.Dispose();
+}
+
+/// <summary>What people install holds a program that runs, is the same whoever makes it, and does not leave a machine of a cluster without its program.</summary>
+[Collection<OwnLabs>]
+public sealed class PackageTests(ReleaseFixture release) : IClassFixture<ReleaseFixture>, IDisposable
+{
+    // Each prints what its shell makes of the line in $1. zsh completes in a terminal only; there the line is then printed, not run.
+    private static readonly Dictionary<string, string[]> s_tabKeys = new()
+    {
+        ["bash"] = ["-c", """
+            . share/bash-completion/completions/trireme
+            COMP_LINE=$1 COMP_POINT=${#1} word=${1##*[ =]}
+            _trireme trireme "$word"
+            echo "${1%"$word"}${COMPREPLY[*]}"
+            """, "bash"],
+        ["fish"] = ["--no-config", "-c", """
+            source share/fish/vendor_completions.d/trireme.fish
+            echo (string replace -r '\S*$' '' -- $argv[1])(complete -C $argv[1] | cut -f1)
+            """],
+        ["zsh"] = ["-fc", """
+            zmodload zsh/zpty
+            zpty terminal zsh -fi
+            zpty -w terminal 'fpath+=($PWD/share/zsh/site-functions); autoload compinit; compinit -Du; trireme() { [[ $1 = __* ]] && command trireme "$@" || echo "<""<trireme $*>"">" }'
+            zpty -w terminal 'PS1=ready$((1 + 1))'
+            zpty -r terminal shown '*ready2*'
+            zpty -w terminal "$1"$'\t'
+            zpty -r terminal shown '*<<*>>*'
+            echo ${${shown##*<<}%%>>*}
+            """, "zsh"],
+    };
+
+    private readonly TempDirectory _scratch = new();
+
+    [Fact]
+    public async Task Another_machine_with_another_checkout_makes_the_same_bytes_of_the_same_program()
+    {
+        await ScriptAsync("""
+            (cd "$1" && sha256sum --check --quiet SHA256SUMS)
+            mkdir "$0/checkout" "$0/tmp"
+            umask 077
+            cp -r eng docs ./*.md "$0/checkout/"
+            cp -r artifacts/trireme "$0/program"
+            TZ=Asia/Tokyo TMPDIR=$0/tmp unshare --uts sh -c 'hostname elsewhere && "$0/checkout/eng/release" --program "$0/program" "$0/again"' "$0"
+            """, release.Folder["release"]);
+
+        var sums = await File.ReadAllLinesAsync(release["SHA256SUMS"], TestContext.Current.CancellationToken);
+        Assert.Equal(4, sums.Length);
+        Assert.Equal(sums, await File.ReadAllLinesAsync(_scratch["again/SHA256SUMS"], TestContext.Current.CancellationToken));
+    }
+
     [Fact]
     public async Task The_package_brings_the_program_and_refuses_to_go_while_the_machine_is_in_a_cluster()
     {
-        var package = (await Shell.RunAsync(Path.Combine(Repository.Root, "eng", "deb"), [])).Trim();
-        var folder = Directory.CreateTempSubdirectory("trireme-deb-");
-        try
-        {
-            await Shell.RunAsync("dpkg-deb", ["--raw-extract", package, folder.FullName]);
-            Assert.Equal(await Shell.RunAsync(Repository.Program, ["--version"]), await Shell.RunAsync(Path.Combine(folder.FullName, "usr/bin/trireme"), ["--version"]));
+        string[] dpkg = ["--root", _scratch.Path, "--log", "/dev/null", "--force-depends,script-chrootless,unsafe-io"];
+        Directory.CreateDirectory(_scratch["var/lib/dpkg"]);
+        await Shell.RunAsync("dpkg", [.. dpkg, "--install", release["trireme_*_*.deb"]]);
+        Assert.Equal(await Shell.RunAsync(Repository.Program, ["--version"]), await Shell.RunAsync(_scratch["usr/bin/trireme"], ["--version"]));
+        Assert.Contains("ExecStart=\"/usr/lib/trireme/trireme\" \"supervisor\"", await ScriptAsync("cat \"$0/usr/lib/systemd/system/trireme.service\""), StringComparison.Ordinal);
 
-            var script = await File.ReadAllTextAsync(Path.Combine(folder.FullName, "DEBIAN/prerm"), TestContext.Current.CancellationToken);
-            var machine = Path.Combine(folder.FullName, "config.yaml");
-            await File.WriteAllTextAsync(machine, "", TestContext.Current.CancellationToken);
-            string[] remove = ["-c", script.Replace("/var/lib/trireme/config.yaml", machine, StringComparison.Ordinal), "sh", "remove"];
-            var refused = await Shell.TryAsync("sh", remove);
-            Assert.Equal(1, refused.ExitCode);
-            Assert.Contains("trireme reset", refused.Errors, StringComparison.Ordinal);
-            File.Delete(machine);
-            await Shell.RunAsync("sh", remove);
-        }
-        finally
+        await ScriptAsync("install -D /dev/null \"$0/var/lib/trireme/config.yaml\"");
+        Assert.Contains("trireme reset", (await Shell.TryAsync("dpkg", [.. dpkg, "--remove", "trireme"])).Errors, StringComparison.Ordinal);
+        Assert.True(File.Exists(_scratch["usr/lib/trireme/trireme"]));
+
+        File.Delete(_scratch["var/lib/trireme/config.yaml"]);
+        await Shell.RunAsync("dpkg", [.. dpkg, "--remove", "trireme"]);
+        Assert.False(File.Exists(_scratch["usr/lib/trireme/trireme"]));
+    }
+
+    [Fact]
+    public async Task The_image_holds_all_that_a_server_needs()
+    {
+        await ScriptAsync("tar -C \"$0\" -xf \"$1\"", release["*.oci.tar"]);
+        using var manifest = JsonDocument.Parse(await File.ReadAllTextAsync(_scratch["manifest.json"], TestContext.Current.CancellationToken));
+
+        // The server ends with the first process of its namespace.
+        await ScriptAsync("""
+            mkdir "$0/root"
+            tar -C "$0/root" -xf "$0/$1"
+            test -s "$0/root/usr/share/doc/libc6/copyright"
+            unshare --pid --fork --mount-proc="$0/root/proc" bash -c 'grep -m1 ^Ready <(chroot "$0" /usr/local/bin/trireme server --data-dir /data --secure-port 0)' "$0/root"
+            """, Assert.Single(Assert.Single(manifest.RootElement.EnumerateArray()).GetProperty("Layers").EnumerateArray()).GetString()!);
+    }
+
+    [Fact]
+    public async Task The_bill_of_materials_names_the_runtime_too()
+    {
+        var bill = await File.ReadAllTextAsync(release["*.cdx.json"], TestContext.Current.CancellationToken);
+
+        Assert.All(["Microsoft.NETCore.App.Runtime.", "Microsoft.AspNetCore.App.Runtime.", "SQLitePCLRaw.lib."], name => Assert.Contains("pkg:nuget/" + name, bill, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task The_man_pages_are_set_without_a_warning() =>
+        Assert.Equal("", await ScriptAsync("zcat \"$1\"/trireme*.1.gz | groff -man -Tutf8 -ww -z 2>&1", release.Folder["local/share/man/man1"]));
+
+    [Theory]
+    [InlineData("bash")]
+    [InlineData("fish")]
+    [InlineData("zsh")]
+    public async Task A_shell_completes_commands_flags_and_values(string shell)
+    {
+        foreach (var (typed, rest) in new[] { ("trireme lab powerof", "f"), ("trireme join --server https://a:1 --zo", "ne"), ("trireme version --output=cy", "clonedx") })
         {
-            folder.Delete(recursive: true);
+            string[] arguments = [release.Folder["local"], shell, .. s_tabKeys[shell], typed];
+            Assert.Equal(typed + rest, (await ScriptAsync("cd \"$1\"; shift; HOME=$0 TERM=vt100 PATH=$PWD/bin:$PATH \"$@\"", arguments)).Trim());
         }
     }
+
+    public void Dispose() => _scratch.Dispose();
+
+    /// <summary>Runs lines of bash in the checkout, with the test's own folder as <c>$0</c>.</summary>
+    private Task<string> ScriptAsync(string script, params string[] arguments) =>
+        Shell.RunAsync("bash", ["-eo", "pipefail", "-c", script, _scratch.Path, .. arguments], ReleaseFixture.Date);
 }

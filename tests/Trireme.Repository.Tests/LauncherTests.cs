@@ -43,6 +43,15 @@ public sealed class LauncherTests : IDisposable
     }
 
     [Fact]
+    public void The_Tab_key_starts_no_build()
+    {
+        File.SetLastWriteTimeUtc(Path.Combine(_root, "artifacts/trireme/trireme"), DateTime.UnixEpoch);
+        Assert.Equal(0, Run("./trireme", "__complete -- st"));
+
+        Assert.Equal(["program __complete -- st"], Calls());
+    }
+
+    [Fact]
     public void A_build_that_waited_for_another_is_not_made_again()
     {
         Write("src/Program.cs", "changed");

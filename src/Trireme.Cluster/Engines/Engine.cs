@@ -16,6 +16,9 @@ public sealed record Engine(string Name, string Package, string Program, Version
     /// <summary>Further programs of the package that are needed.</summary>
     public IReadOnlyList<string> Tools { get; init; } = [];
 
+    /// <summary>Its licence, as SPDX names it.</summary>
+    public string License { get; init; } = "Apache-2.0";
+
     /// <summary>Known defects that matter here, of versions that a machine may bring itself.</summary>
     public IReadOnlyList<EngineDefect> Defects { get; init; } = [];
 

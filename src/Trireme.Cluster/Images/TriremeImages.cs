@@ -34,16 +34,9 @@ public static class TriremeImages
             return;
         }
 
-        var files = new List<ImageFile>
-        {
-            new("etc/passwd", "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"u8.ToArray()),
-            new("etc/group", "root:x:0:\nnobody:x:65534:\n"u8.ToArray()),
-            new("etc/nsswitch.conf", "hosts: files dns\n"u8.ToArray()),
-        };
-        await AddProgramAsync(files, program, cancellationToken);
         var architecture = RuntimeInformation.ProcessArchitecture;
         var pause = new ImageContent(PauseReference, ["/pause"], [new ImageFile("pause", PauseProgram.Build(architecture), Executable: true)]);
-        var trireme = new ImageContent(TriremeReference, ["/usr/local/bin/trireme"], files);
+        var trireme = await ContentOfAsync(program, cancellationToken);
 
         Directory.CreateDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
         var temporary = $"{path}.{Environment.ProcessId}";
@@ -54,6 +47,19 @@ public static class TriremeImages
 
         File.Move(temporary, path, overwrite: true);
         await File.WriteAllTextAsync(keyFile, key, cancellationToken);
+    }
+
+    /// <summary>What is in the image of Trireme itself.</summary>
+    internal static async Task<ImageContent> ContentOfAsync(string program, CancellationToken cancellationToken)
+    {
+        var files = new List<ImageFile>
+        {
+            new("etc/passwd", "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n"u8.ToArray()),
+            new("etc/group", "root:x:0:\nnobody:x:65534:\n"u8.ToArray()),
+            new("etc/nsswitch.conf", "hosts: files dns\n"u8.ToArray()),
+        };
+        await AddProgramAsync(files, program, cancellationToken);
+        return new ImageContent(TriremeReference, ["/usr/local/bin/trireme"], files);
     }
 
     private static async Task<string> KeyOfAsync(string program, CancellationToken cancellationToken)

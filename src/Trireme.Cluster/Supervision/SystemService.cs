@@ -4,7 +4,7 @@ namespace Trireme.Cluster.Supervision;
 
 /// <summary>The service of systemd that starts a machine's supervisor after a reboot, and again whenever it dies.</summary>
 /// <param name="directory">The machine's directory; each has a service of its own.</param>
-internal sealed class SystemService(MachineDirectory directory)
+public sealed class SystemService(MachineDirectory directory)
 {
     private const string Units = "/etc/systemd/system";
 
@@ -46,10 +46,10 @@ internal sealed class SystemService(MachineDirectory directory)
 
     /// <summary>The unit's text.</summary>
     /// <param name="program">The program and what stands before its command.</param>
-    internal string Describe(IReadOnlyList<string> program) => $"""
+    public string Describe(IReadOnlyList<string> program) => $"""
         [Unit]
         Description=Trireme, supervisor of {Escape(directory.Root)}
-        Documentation=man:systemd.service(5)
+        Documentation=man:trireme-supervisor(1)
         After=network-online.target
         Wants=network-online.target
         ConditionPathExists={Escape(directory.Config)}

@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
 using Trireme.Ingress;
+using Trireme.Packaging;
 
 namespace Trireme.Commands;
 
@@ -12,11 +13,11 @@ internal static class IngressCommand
     public static Command Create()
     {
         var kubeconfig = ClusterFlags.Kubeconfig(required: true);
-        var node = new Option<string>("--hostname-override") { Description = "Name of the node", DefaultValueFactory = _ => Environment.MachineName };
+        var node = new LocalOption<string>("--hostname-override") { Description = "Name of the node", DefaultValueFactory = _ => Environment.MachineName };
         var address = ComponentFlags.Address("--node-ip", "Address of the node, at which it listens");
         address.Required = true;
         var state = new Option<string?>("--state-dir") { Description = "Folder in which it notes its ports and what it serves, to have the same after a restart" };
-        var secretsKey = new Option<string?>("--secrets-key-file")
+        var secretsKey = new LocalOption<string?>("--secrets-key-file")
         {
             Description = "Key by which what it serves is kept in that folder, made when missing; without it a start waits for the API",
             DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.SecretsKeyVariable),

@@ -10,6 +10,7 @@ using Trireme.Kubelet;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Streaming;
 using Trireme.Output;
+using Trireme.Packaging;
 using Trireme.Primitives;
 
 namespace Trireme.Commands;
@@ -21,7 +22,7 @@ internal static class KubeletCommand
 
     private static readonly Option<string?> s_kubeconfigFlag = ClusterFlags.Kubeconfig(required: true);
 
-    private static readonly Option<string> s_name = new("--hostname-override")
+    private static readonly Option<string> s_name = new LocalOption<string>("--hostname-override")
     {
         Description = "Name of the node",
         DefaultValueFactory = _ => Environment.MachineName,
@@ -58,7 +59,7 @@ internal static class KubeletCommand
 
     private static readonly Option<string> s_clusterDomain = new("--cluster-domain") { Description = "Domain of the cluster", DefaultValueFactory = _ => ClusterDefaults.Domain };
 
-    private static readonly Option<string> s_resolvConf = new("--resolv-conf")
+    private static readonly Option<string> s_resolvConf = new LocalOption<string>("--resolv-conf")
     {
         Description = "The machine's resolver configuration; by default /etc/resolv.conf, or systemd-resolved's list of servers where that names only the machine itself",
         DefaultValueFactory = _ => Component.Resolver.ResolvConf.Find(),
@@ -70,13 +71,13 @@ internal static class KubeletCommand
 
     private static readonly Option<string?> s_clientCa = new("--client-ca-file") { Description = "CA of the clients that are let in" };
 
-    private static readonly Option<string?> s_secretsKey = new("--secrets-key-file")
+    private static readonly Option<string?> s_secretsKey = new LocalOption<string?>("--secrets-key-file")
     {
         Description = "Key by which Secrets and tokens of pods are kept on the disk, made when missing; without it they are kept in memory",
         DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.SecretsKeyVariable),
     };
 
-    private static readonly Option<string?> s_tokenKeys = new("--service-account-key-file")
+    private static readonly Option<string?> s_tokenKeys = new LocalOption<string?>("--service-account-key-file")
     {
         Description = "Public keys of the cluster's tokens; those that the first has not signed are renewed",
         DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.TokenKeysVariable),

@@ -7,6 +7,7 @@ using Trireme.Cluster;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Joining;
 using Trireme.Component.Logging;
+using Trireme.Packaging;
 
 namespace Trireme.Commands;
 
@@ -33,7 +34,7 @@ internal static class MachineOptions
 
     public static Option<bool> NoService() => new("--no-service") { Description = "Install no service that starts the machine's components after a reboot" };
 
-    public static Option<string> NodeName() => new("--name")
+    public static Option<string> NodeName() => new LocalOption<string>("--name")
     {
         Description = "Name of the node",
         DefaultValueFactory = _ => Environment.MachineName.ToLowerInvariant(),

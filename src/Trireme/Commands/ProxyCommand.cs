@@ -6,6 +6,7 @@ using Trireme.Client.Configuration;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
 using Trireme.Dns;
+using Trireme.Packaging;
 using Trireme.Proxy;
 using Trireme.Proxy.Overlay;
 
@@ -17,26 +18,26 @@ internal static class ProxyCommand
     public static Command Create()
     {
         var kubeconfig = ClusterFlags.Kubeconfig(required: true);
-        var node = new Option<string>("--hostname-override") { Description = "Name of the node", DefaultValueFactory = _ => Environment.MachineName };
+        var node = new LocalOption<string>("--hostname-override") { Description = "Name of the node", DefaultValueFactory = _ => Environment.MachineName };
         var clusterCidr = ComponentFlags.Range("--cluster-cidr", "Range of all pod addresses", ClusterDefaults.PodRange);
         var serviceCidr = ComponentFlags.Range("--service-cluster-ip-range", "Range of service addresses", ClusterDefaults.ServiceRange);
         var virtualIP = ComponentFlags.Address("--virtual-ip", "Address that always belongs to a healthy server: no service may take its ports of the cluster");
         var cniConfig = new Option<string?>("--cni-conf-dir") { Description = "Folder of the runtime's network configuration; without it the pod network is left to others" };
         var cniState = new Option<string>("--cni-state-dir") { Description = "Folder of the pod network's address leases", DefaultValueFactory = _ => "/var/lib/cni/networks" };
         var state = new Option<string?>("--state-dir") { Description = "Folder for the last known rules, applied at a start without an API server" };
-        var localDns = new Option<string?>("--node-local-dns")
+        var localDns = new LocalOption<string?>("--node-local-dns")
         {
             Description = $"Answer this node's pods for this cluster domain, at {ClusterDefaults.NodeLocalDns} or {ClusterDefaults.NodeLocalDnsIPv6}",
             HelpName = "DOMAIN",
             DefaultValueFactory = _ => Environment.GetEnvironmentVariable(MachineComponents.NodeLocalDnsVariable),
         };
         var mtu = new Option<int>("--mtu") { Description = "Largest packet of the pod network; 0 has it found out" };
-        var overlay = new Option<OverlayMode>("--overlay")
+        var overlay = new LocalOption<OverlayMode>("--overlay")
         {
             Description = "When pods of other nodes are reached through tunnels",
             DefaultValueFactory = _ => Enum.TryParse<OverlayMode>(Environment.GetEnvironmentVariable(MachineComponents.OverlayVariable), ignoreCase: true, out var mode) ? mode : default,
         };
-        var asNode = new Option<string?>("--node-kubeconfig")
+        var asNode = new LocalOption<string?>("--node-kubeconfig")
         {
             Description = "File with the node's own identity, to tell the others of its tunnels; that of --kubeconfig by default",
             HelpName = "FILE",

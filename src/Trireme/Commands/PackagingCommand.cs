@@ -1,0 +1,55 @@
+using System.CommandLine;
+using Trireme.Cluster;
+using Trireme.Cluster.Images;
+using Trireme.Cluster.Supervision;
+using Trireme.Output;
+using Trireme.Packaging;
+
+namespace Trireme.Commands;
+
+/// <summary><c>trireme packaging</c>: the files of a release that only the program can make. It is for <c>eng/release</c> and its like, and <c>--help</c> does not list it.</summary>
+internal static class PackagingCommand
+{
+    public static Command Create()
+    {
+        var command = new Command("packaging", "Make the files that a package has beside the program") { Man(), Unit(), Image() };
+        command.Hidden = true;
+        return command;
+    }
+
+    private static Command Man()
+    {
+        var folder = new Argument<string>("DIR");
+        var epoch = new Option<uint>("--epoch") { Description = "Their date, in seconds since 1970", Required = true };
+        return new Command("man", "Write a man page for each command into a folder") { folder, epoch }.Runs(async (parsed, cancellationToken) =>
+        {
+            var target = Directory.CreateDirectory(parsed.GetRequiredValue(folder)).FullName;
+            foreach (var (file, text) in ManPages.Of(parsed.RootCommandResult.Command, DateOnly.FromDateTime(DateTime.UnixEpoch.AddSeconds(parsed.GetValue(epoch)))))
+            {
+                await File.WriteAllTextAsync(Path.Combine(target, file), text, cancellationToken);
+            }
+
+            return ExitCode.Done;
+        });
+    }
+
+    private static Command Unit()
+    {
+        var program = new Argument<string>("PROGRAM") { Description = "Where the program is going to be" };
+        return new Command("unit", "Print the unit of systemd that init and join would install") { program }.Runs((parsed, _) =>
+        {
+            Console.Write(new SystemService(new MachineDirectory(MachineDirectory.DefaultRoot)).Describe([parsed.GetRequiredValue(program)]));
+            return Task.FromResult(ExitCode.Done);
+        });
+    }
+
+    private static Command Image()
+    {
+        var file = new Argument<string>("FILE");
+        return new Command("image", "Write a container image of this program, as an OCI archive") { file }.Runs(async (parsed, cancellationToken) =>
+        {
+            await ReleaseImage.WriteAsync(parsed.GetRequiredValue(file), Environment.ProcessPath!, cancellationToken);
+            return ExitCode.Done;
+        });
+    }
+}

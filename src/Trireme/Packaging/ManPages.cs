@@ -1,0 +1,108 @@
+using System.Collections;
+using System.CommandLine;
+using System.Globalization;
+using System.Text;
+using Trireme.Api;
+
+namespace Trireme.Packaging;
+
+/// <summary>A page in man(7) for each command, of the same words as its <c>--help</c>.</summary>
+internal static class ManPages
+{
+    private const string AboutAll = """
+        .SH "EXIT STATUS"
+        0 done, 1 failed, 2 a command line that makes no sense, 3 a port or address cannot be had,
+        4 the store cannot be used, 5 \fBcheck\fR has findings, 130 interrupted.
+        """;
+
+    /// <summary>All pages, each with the name of its file: <c>trireme-lab-kill.1</c>.</summary>
+    /// <param name="root">The program's commands.</param>
+    /// <param name="date">Stands at the foot of each.</param>
+    public static IEnumerable<(string File, string Text)> Of(Command root, DateOnly date) => Of(root, ["trireme"], date);
+
+    private static IEnumerable<(string File, string Text)> Of(Command command, string[] path, DateOnly date) =>
+        command.Children().SelectMany(child => Of(child, [.. path, child.Name], date)).Prepend((NameOf(path) + ".1", string.Join('\n', Page(command, path, date)) + "\n"));
+
+    private static IEnumerable<string> Page(Command command, string[] path, DateOnly date)
+    {
+        var description = command.Description ?? "";
+        string[] synopsis = [$".B {Escape(string.Join(' ', path))}", .. command.Children().Take(1).Select(_ => @"\fICOMMAND\fR"), .. command.Arguments.Select(Usage), @"[\fIOPTIONS\fR]"];
+        return
+        [
+            $".TH {Escape(NameOf(path).ToUpperInvariant())} 1 {date.ToString("O", CultureInfo.InvariantCulture)} \"Trireme {ProductVersion.Trireme}\" \"Trireme Manual\"",
+
+            // Flags and paths must not be hyphenated, and a line that holds a long one cannot be justified.
+            ".nh",
+            ".ad l",
+            .. Section("NAME", [$@"{Escape(NameOf(path))} \- {Escape(description.Split([". ", "; "], StringSplitOptions.None)[0].TrimEnd('.'))}"]),
+            .. Section("SYNOPSIS", synopsis),
+            .. Section("DESCRIPTION", [Escape(Sentence(description))]),
+            .. Section("COMMANDS", command.Children().Select(c => Entry(Link([.. path, c.Name]), c.Description))),
+            .. Section("ARGUMENTS", command.Arguments.Where(a => a.Description is not null).Select(Entry)),
+            .. Section("OPTIONS", command.Flags().Select(Entry)),
+            .. path.Length == 1 ? [AboutAll] : Section("SEE ALSO", [string.Join(", ", Enumerable.Range(1, path.Length - 1).Select(length => Link(path[..length])))]),
+        ];
+    }
+
+    private static string[] Section(string title, IEnumerable<string> lines) => lines.Any() ? [$".SH \"{title}\"", .. lines] : [];
+
+    private static string Entry(Argument argument) =>
+        Entry(Value(argument, argument.HelpName), argument.Description, argument.HasDefaultValue ? Default(argument.GetDefaultValue()) : null);
+
+    private static string Entry(Option flag) => Entry(
+        string.Join(", ", flag.Spellings().Select(s => $@"\fB{Escape(s)}\fR")) + (flag.TakesValue() ? " " + Value(flag, flag.HelpName) : ""),
+        flag.Description,
+        flag.Required ? "Required" : null,
+        !flag.HasDefaultValue ? null : flag is ILocalOption ? "--help shows the default on this machine" : Default(flag.GetDefaultValue()));
+
+    private static string Entry(string label, params string?[] sentences) => $".TP\n{label}\n{string.Join('\n', sentences.OfType<string>().Select(s => Escape(Sentence(s))))}";
+
+    private static string Usage(Argument argument)
+    {
+        var value = Value(argument, argument.HelpName) + (argument.Arity.MaximumNumberOfValues > 1 ? "..." : "");
+        return argument.Arity.MinimumNumberOfValues == 0 ? $"[{value}]" : value;
+    }
+
+    private static string Value(Symbol symbol, string? helpName) =>
+        $@"\fI{Escape(helpName ?? (symbol.Choices().Any() ? string.Join('|', symbol.Choices()) : symbol.Name.TrimStart('-').ToUpperInvariant()))}\fR";
+
+    private static string? Default(object? value) => Show(value) is { Length: > 0 } shown ? "Default: " + shown : null;
+
+    private static string? Show(object? value) => value switch
+    {
+        false => null,
+        true => "true",
+        TimeSpan duration => string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds}s"),
+        IEnumerable list and not string => string.Join(',', list.Cast<object>().Select(Show)),
+        _ => Convert.ToString(value, CultureInfo.InvariantCulture),
+    };
+
+    private static string NameOf(string[] path) => string.Join('-', path);
+
+    private static string Link(string[] path) => $@"\fB{Escape(NameOf(path))}\fR(1)";
+
+    private static string Sentence(string text) => text.EndsWith('.') || text.EndsWith('?') ? text : text + ".";
+
+    // groff_char(7): what is shown can be pasted into a shell. A line that begins with a period would be a request.
+    private static string Escape(string text)
+    {
+        var escaped = new StringBuilder(text.StartsWith('.') ? @"\&" : "");
+        foreach (var character in text.ReplaceLineEndings(" ").EnumerateRunes())
+        {
+            escaped.Append(character.Value switch
+            {
+                '\\' => @"\e",
+                '-' => @"\-",
+                '\'' => @"\(aq",
+                '"' => @"\(dq",
+                '`' => @"\(ga",
+                '^' => @"\(ha",
+                '~' => @"\(ti",
+                > 127 => string.Create(CultureInfo.InvariantCulture, $@"\[u{character.Value:X4}]"),
+                _ => character.ToString(),
+            });
+        }
+
+        return escaped.ToString();
+    }
+}
