@@ -105,7 +105,10 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
             mkdir "$0/root"
             tar -C "$0/root" -xf "$0/$1"
             test -s "$0/root/usr/share/doc/libc6/copyright"
-            unshare --pid --fork --mount-proc="$0/root/proc" bash -c 'grep -m1 ^Ready <(chroot "$0" /usr/local/bin/trireme server --data-dir /data --secure-port 0)' "$0/root"
+            touch "$0/root/dev/urandom"
+            unshare --pid --fork --mount-proc="$0/root/proc" bash -c '
+              mount --bind /dev/urandom "$0/dev/urandom"
+              grep -m1 ^Ready <(chroot "$0" /usr/local/bin/trireme server --data-dir /data --secure-port 0)' "$0/root"
             """, Assert.Single(Assert.Single(manifest.RootElement.EnumerateArray()).GetProperty("Layers").EnumerateArray()).GetString()!);
     }
 

@@ -26,7 +26,8 @@ internal static class ManPages
     private static IEnumerable<string> Page(Command command, string[] path, DateOnly date)
     {
         var description = command.Description ?? "";
-        string[] synopsis = [$".B {Escape(string.Join(' ', path))}", .. command.Children().Take(1).Select(_ => @"\fICOMMAND\fR"), .. command.Arguments.Select(Usage), @"[\fIOPTIONS\fR]"];
+        string[] child = !command.Children().Any() ? [] : command.Action is null ? [@"\fICOMMAND\fR"] : [@"[\fICOMMAND\fR]"];
+        string[] synopsis = [$".B {Escape(string.Join(' ', path))}", .. child, .. command.Arguments.Select(Usage), @"[\fIOPTIONS\fR]"];
         return
         [
             $".TH {Escape(NameOf(path).ToUpperInvariant())} 1 {date.ToString("O", CultureInfo.InvariantCulture)} \"Trireme {ProductVersion.Trireme}\" \"Trireme Manual\"",
@@ -52,10 +53,10 @@ internal static class ManPages
     private static string Entry(Option flag) => Entry(
         string.Join(", ", flag.Spellings().Select(s => $@"\fB{Escape(s)}\fR")) + (flag.TakesValue() ? " " + Value(flag, flag.HelpName) : ""),
         flag.Description,
-        flag.Required ? "Required" : null,
-        !flag.HasDefaultValue ? null : flag is ILocalOption ? "--help shows the default on this machine" : Default(flag.GetDefaultValue()));
+        flag.Required ? "required" : !flag.HasDefaultValue ? null : flag is ILocalOption ? "--help shows the default on this machine" : Default(flag.GetDefaultValue()));
 
-    private static string Entry(string label, params string?[] sentences) => $".TP\n{label}\n{string.Join('\n', sentences.OfType<string>().Select(s => Escape(Sentence(s))))}";
+    private static string Entry(string label, string? description, string? remark = null) =>
+        $".TP\n{label}\n{Escape(Sentence(description ?? ""))}{(remark is null ? "" : $"\n[{Escape(remark)}]")}";
 
     private static string Usage(Argument argument)
     {
@@ -66,7 +67,7 @@ internal static class ManPages
     private static string Value(Symbol symbol, string? helpName) =>
         $@"\fI{Escape(helpName ?? (symbol.Choices().Any() ? string.Join('|', symbol.Choices()) : symbol.Name.TrimStart('-').ToUpperInvariant()))}\fR";
 
-    private static string? Default(object? value) => Show(value) is { Length: > 0 } shown ? "Default: " + shown : null;
+    private static string? Default(object? value) => Show(value) is { Length: > 0 } shown ? "default: " + shown : null;
 
     private static string? Show(object? value) => value switch
     {
@@ -81,7 +82,7 @@ internal static class ManPages
 
     private static string Link(string[] path) => $@"\fB{Escape(NameOf(path))}\fR(1)";
 
-    private static string Sentence(string text) => text.EndsWith('.') || text.EndsWith('?') ? text : text + ".";
+    private static string Sentence(string text) => text is "" or [.., '.' or '?'] ? text : text + ".";
 
     // groff_char(7): what is shown can be pasted into a shell. A line that begins with a period would be a request.
     private static string Escape(string text)
@@ -95,6 +96,7 @@ internal static class ManPages
                 '-' => @"\-",
                 '\'' => @"\(aq",
                 '"' => @"\(dq",
+                ',' => @",\:", // a long list may be broken there
                 '`' => @"\(ga",
                 '^' => @"\(ha",
                 '~' => @"\(ti",

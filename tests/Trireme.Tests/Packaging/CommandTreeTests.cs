@@ -49,7 +49,7 @@ public sealed class CommandTreeTests
 
         Assert.Equal(commands.Select(c => c.Name + ".1"), pages.Keys);
         Assert.All(commands, c => Assert.All(c.Command.Options, flag => Assert.Contains($@"\fB{flag.Name}\fR", pages[c.Name + ".1"], StringComparison.Ordinal)));
-        Assert.Contains("Default: /var/lib/trireme.", pages["trireme-init.1"], StringComparison.Ordinal);
+        Assert.Contains("[default: /var/lib/trireme]", pages["trireme-init.1"], StringComparison.Ordinal);
         Assert.Contains(".B trireme lab kill\n\\fIMACHINE\\fR\n[\\fICOMPONENT\\fR]\n", pages["trireme-lab-kill.1"], StringComparison.Ordinal);
 
         static IEnumerable<(string Name, Command Command)> Below(Command command, string name) =>
