@@ -79,7 +79,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
     [Fact]
     public async Task The_package_brings_the_program_and_refuses_to_go_while_the_machine_is_in_a_cluster()
     {
-        string[] dpkg = ["--root", _scratch.Path, "--log", "/dev/null", "--force-depends,script-chrootless,unsafe-io"];
+        string[] dpkg = ["--root", _scratch.Path, "--log", "/dev/null", "--force-depends,bad-path,script-chrootless,unsafe-io"];
         Directory.CreateDirectory(_scratch["var/lib/dpkg"]);
         await Shell.RunAsync("dpkg", [.. dpkg, "--install", release["trireme_*_*.deb"]]);
         Assert.Equal(await Shell.RunAsync(Repository.Program, ["--version"]), await Shell.RunAsync(_scratch["usr/bin/trireme"], ["--version"]));
