@@ -125,11 +125,11 @@ public static class TriremeImages
         var found = new List<string>();
         foreach (var line in text.Split('\n'))
         {
-            var words = line.Split(' ', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
-            var path = words.FirstOrDefault(w => w.StartsWith('/') || w.StartsWith("\t/", StringComparison.Ordinal));
-            if (path is not null)
+            // "libm.so.6 => /lib/libm.so.6 (0x7f...)"; a path may have spaces.
+            var (start, end) = (line.IndexOf('/', StringComparison.Ordinal), line.LastIndexOf(" (0x", StringComparison.Ordinal));
+            if (start >= 0 && end > start)
             {
-                found.Add(path.Trim());
+                found.Add(line[start..end]);
             }
         }
 

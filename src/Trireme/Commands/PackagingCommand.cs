@@ -1,6 +1,6 @@
 using System.CommandLine;
 using Trireme.Cluster;
-using Trireme.Cluster.Images;
+using Trireme.Cluster.Packaging;
 using Trireme.Cluster.Supervision;
 using Trireme.Output;
 using Trireme.Packaging;

@@ -2,8 +2,9 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Trireme.Api;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Images;
 
-namespace Trireme.Cluster.Images;
+namespace Trireme.Cluster.Packaging;
 
 /// <summary>The image of Trireme that is handed to others: the one that clusters make for themselves, named by its version, with the papers of the system's libraries in it.</summary>
 public static class ReleaseImage
