@@ -4,7 +4,7 @@ using Trireme.Commands;
 using Trireme.Component.Lifetime;
 using Trireme.Output;
 
-var root = CommandTree.Create();
+var root = CommandTable.Create();
 using var signals = new ShutdownSignals();
 try
 {

@@ -49,20 +49,21 @@ internal sealed class NodeIpamController : Controller
 
         // What another manager gave away a moment before we took over may not be in the cache, and a range given twice stays so for good.
         await SeedAsync(cancellationToken);
-        ApiException? refusal = null;
+        var isDone = true;
         await Batches.ForEachAsync(Assign(_nodes.Indexer.List()), async node =>
         {
             try
             {
                 await WriteAsync(node, _assigned[node.Metadata.Uid!], cancellationToken);
             }
-            catch (ApiException e)
+            catch (Exception e) when (e is ApiException or ApiUnavailableException)
             {
-                // One node that cannot be written stops no other.
-                refusal = e;
+                // One node that cannot be written neither stops another, nor makes it wait for a back-off.
+                Logger.Log(e is ApiException { IsConflict: true } ? LogLevel.Debug : LogLevel.Warning, "Node {Node} has not got its pod range: {Reason}", node.Metadata.Name, e.Message);
+                isDone = false;
             }
         });
-        return refusal is null ? ReconcileResult.Done : throw refusal;
+        return isDone ? ReconcileResult.Done : ReconcileResult.After(TimeSpan.FromSeconds(1));
     }
 
     protected override void OnTermStarted()

@@ -46,7 +46,9 @@ internal sealed class NodeLifecycleController : Controller
         _events = context.EventRecorder("node-controller");
         _nodes = context.Informers.For<Node>();
         _pods = context.Informers.For<Pod>();
-        _leases = context.Informers.For<Lease>();
+
+        // A watch of their own: heartbeats must not wait behind what anybody writes to other Leases.
+        _leases = context.Informers.Filtered<Lease>(LeaseNamespace, new ListOptions());
         AddNodeIndex(_pods);
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(Enqueue, OnNodeUpdated));
     }

@@ -8,7 +8,7 @@ namespace Trireme.EndToEnd.Tutorials;
 
 /// <summary>The tutorials for real machines, on systems that have never seen Trireme: with apt, ssh and systemd, and the default paths.</summary>
 [Collection<OwnLabs>]
-public class ThreeMachinesTests
+public class ThreeMachinesTests(ReleaseFixture release) : IClassFixture<ReleaseFixture>
 {
     private const string Name = "e2e-tutorial";
     private const string LastStep = "## 9. Remove it";
@@ -18,7 +18,7 @@ public class ThreeMachinesTests
     {
         var stop = TestContext.Current.CancellationToken;
         var debian = Path.Combine(Repository.Root, "tests", "Trireme.EndToEnd", "Tutorials", "debian");
-        var package = (await Shell.RunAsync(Path.Combine(Repository.Root, "eng", "deb"), [])).Trim();
+        var package = release["trireme_*.deb"];
         await Task.WhenAll(Shell.RunAsync(debian, ["make", package], timeout: TimeSpan.FromMinutes(10)), TestEngines.GetAsync(), KernelModules.LoadAsync(stop));
 
         var kept = Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "labs", Name)).FullName;
@@ -32,7 +32,7 @@ public class ThreeMachinesTests
             await lab.Network.CreateAsync(stop);
 
             var tutorial = Tutorial.Read("three-machines.md").With(LastStep, Tutorial.Read("from-k3s-or-kubeadm.md").Text + LastStep)
-                .With("~/", home.Path + "/").With("$(eng/deb)", package).With("192.0.2.10", lab.Spec.Addresses.Virtual);
+                .With("~/", home.Path + "/").With("eng/release\n", "").With("artifacts/release", Path.GetDirectoryName(package)!).With("192.0.2.10", lab.Spec.Addresses.Virtual);
             tutorial = lab.Spec.Machines.Index().Aggregate(tutorial, (text, m) => text.With($"192.0.2.1{m.Index + 1}", m.Item.Address));
             var said = await tutorial.FollowAsync($$"""
                 ssh-keygen -q -t ed25519 -N '' -f {{home["key"]}}

@@ -67,7 +67,7 @@ public partial class DocumentedCommandTests
     private static string? MistakeIn(string line, bool whole)
     {
         var words = CommandLineParser.SplitCommandLine(line).Where(word => word != "...").Select(word => s_values.GetValueOrDefault(word, word)).ToList();
-        var parsed = CommandTree.Create().Parse(words);
+        var parsed = CommandTable.Create().Parse(words);
 
         // A command that takes any word as its argument takes a misspelt flag too.
         var arguments = parsed.CommandResult.Children.OfType<ArgumentResult>().SelectMany(argument => argument.Tokens).Select(token => token.Value);

@@ -2,8 +2,8 @@ using System.CommandLine;
 
 namespace Trireme.Commands;
 
-/// <summary>Every command of the program.</summary>
-internal static class CommandTree
+/// <summary>All commands, in the order of <c>--help</c>. Man pages and completion are made of it too.</summary>
+internal static class CommandTable
 {
     public static RootCommand Create() => new("A highly available Kubernetes: one program that turns machines into a cluster.")
     {
@@ -34,6 +34,10 @@ internal static class CommandTree
         ChaosCommand.Create(),
         LoadCommand.Create(),
         EnginesCommand.Create(),
+        VersionCommand.Create(),
+        CompletionCommand.Create(),
+        CompletionCommand.Answer(),
+        PackagingCommand.Create(),
         DemoCommand.Create(),
         ServerCommand.Create(),
         ApiServerCommand.Create(),
