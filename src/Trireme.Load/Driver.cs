@@ -1,6 +1,5 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
-using Trireme.Api.Models;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;

@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Trireme.Api.Documents;
-using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;

@@ -1,5 +1,4 @@
 using System.Net;
-using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
