@@ -1,4 +1,4 @@
-using System.Buffers;
+using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Scheduler.Cache;
@@ -38,12 +38,16 @@ internal sealed class ScheduleOne(
 
     private const int MinFeasibleNodesPercentage = 5;
 
-    private readonly Snapshot _snapshot = new();
+    private readonly Diagnosis _diagnosis = new(new Snapshot());
     private readonly SemaphoreSlim _bindings = new(options.MaxConcurrentBindings, options.MaxConcurrentBindings);
     private int _nextStartNodeIndex;
 
+    // Kept from pod to pod only so as not to be allocated for each.
+    private readonly List<NodeInfo> _feasible = [];
+    private long[] _scores = [];
+
     /// <summary>The cluster as the last cycle saw it.</summary>
-    internal Snapshot Snapshot => _snapshot;
+    internal Snapshot Snapshot => _diagnosis.Snapshot;
 
     public void Dispose() => _bindings.Dispose();
 
@@ -136,19 +140,20 @@ internal sealed class ScheduleOne(
         }
 
         // (2)
-        cache.UpdateSnapshot(_snapshot);
+        cache.UpdateSnapshot(Snapshot);
+        framework.Nominator.UpdateSnapshot(Snapshot);
+        _diagnosis.Clear();
 
         // (3) and (5)
         var state = new CycleState();
-        var diagnosis = new Diagnosis(_snapshot);
         string? nodeName;
         var room = default(PostFilterResult);
         try
         {
-            nodeName = SelectNode(state, pod, diagnosis);
-            if (nodeName is null && _snapshot.Count > 0)
+            nodeName = SelectNode(state, pod);
+            if (nodeName is null && Snapshot.Count > 0)
             {
-                room = framework.RunPostFilter(state, pod, diagnosis);
+                room = framework.RunPostFilter(state, pod, _diagnosis);
             }
         }
         catch (Exception exception) when (exception is not OperationCanceledException)
@@ -160,7 +165,7 @@ internal sealed class ScheduleOne(
         // (4)
         if (nodeName is null)
         {
-            return HandleNoFitAsync(queued, diagnosis, room, start, cancellationToken);
+            return HandleNoFitAsync(queued, room, start, cancellationToken);
         }
 
         // (6)
@@ -184,14 +189,14 @@ internal sealed class ScheduleOne(
     }
 
     /// <summary>The node for the pod; null when none fits, with the reasons in the diagnosis.</summary>
-    private string? SelectNode(CycleState state, PodInfo pod, Diagnosis diagnosis)
+    private string? SelectNode(CycleState state, PodInfo pod)
     {
-        if (_snapshot.Count == 0)
+        if (Snapshot.Count == 0)
         {
             return null;
         }
 
-        var (status, candidates) = framework.RunPreFilter(state, pod, diagnosis);
+        var (status, candidates) = framework.RunPreFilter(state, pod, _diagnosis);
         if (status.Code == SchedulingCode.Error)
         {
             throw new InvalidOperationException(status.Message, status.Cause);
@@ -202,81 +207,70 @@ internal sealed class ScheduleOne(
             return null;
         }
 
-        var feasible = ArrayPool<NodeInfo>.Shared.Rent(_snapshot.Count);
-        var scores = ArrayPool<long>.Shared.Rent(_snapshot.Count * 2);
-        try
+        FindNodesThatFit(state, pod, candidates);
+        var found = _feasible.Count;
+        if (found <= 1)
         {
-            var found = FindNodesThatFit(state, pod, candidates, diagnosis, feasible);
-            if (found <= 1)
-            {
-                if (found == 0)
-                {
-                    diagnosis.Conclude();
-                }
-
-                return found == 0 ? null : feasible[0].Name;
-            }
-
-            var totals = scores.AsSpan(0, found);
-            framework.RunScores(state, pod, feasible.AsSpan(0, found), _snapshot, totals, scores.AsSpan(found, found));
-            return feasible[BestOf(totals)].Name;
+            return found == 0 ? null : _feasible[0].Name;
         }
-        finally
-        {
-            ArrayPool<long>.Shared.Return(scores);
-            ArrayPool<NodeInfo>.Shared.Return(feasible, clearArray: true);
-        }
+
+        _scores = _scores.Length < 2 * found ? new long[2 * found] : _scores;
+        var totals = _scores.AsSpan(0, found);
+        framework.RunScores(state, pod, CollectionsMarshal.AsSpan(_feasible), Snapshot, totals, _scores.AsSpan(found, found));
+        return _feasible[BestOf(totals)].Name;
     }
 
-    private int FindNodesThatFit(CycleState state, PodInfo pod, HashSet<string>? candidates, Diagnosis diagnosis, NodeInfo[] feasible)
+    private void FindNodesThatFit(CycleState state, PodInfo pod, HashSet<string>? candidates)
     {
+        _feasible.Clear();
+
         // The node that was cleared for this pod is where it goes, if it fits there now.
-        if ((framework.Nominator.NodeOf(pod.Uid) ?? pod.NominatedNodeName) is { } nominated && _snapshot.IndexOf(nominated) is var at && at >= 0
-            && candidates?.Contains(nominated) != false
-            && framework.RunFiltersWithNominatedPods(state, pod, _snapshot.Nodes[at]).IsSuccess)
+        if ((framework.Nominator.NodeOf(pod.Uid) ?? pod.NominatedNodeName) is { } nominated && candidates?.Contains(nominated) != false)
         {
-            feasible[0] = _snapshot.Nodes[at];
-            return 1;
+            Try(Snapshot.Find(nominated));
+            if (_feasible.Count > 0)
+            {
+                return;
+            }
         }
 
-        var found = 0;
         if (candidates is not null)
         {
             foreach (var name in candidates)
             {
-                if (_snapshot.IndexOf(name) is var index && index >= 0)
-                {
-                    Try(index);
-                }
+                Try(Snapshot.Find(name));
             }
 
-            return found;
+            return;
         }
 
         // Each pod starts where the last one stopped, so that all nodes get their turn although only some are looked at.
-        var nodes = _snapshot.Count;
-        var wanted = NumFeasibleNodesToFind(options.PercentageOfNodesToScore, nodes);
-        var visited = 0;
-        while (visited < nodes && found < wanted)
+        var nodes = Snapshot.Nodes;
+        var wanted = NumFeasibleNodesToFind(options.PercentageOfNodesToScore, nodes.Length);
+        var next = _nextStartNodeIndex % nodes.Length;
+        for (var visited = 0; visited < nodes.Length && _feasible.Count < wanted; visited++)
         {
-            Try((_nextStartNodeIndex + visited) % nodes);
-            visited++;
+            Try(nodes[next]);
+            next = next + 1 == nodes.Length ? 0 : next + 1;
         }
 
-        _nextStartNodeIndex = (_nextStartNodeIndex + visited) % nodes;
-        return found;
+        _nextStartNodeIndex = next;
 
-        void Try(int index)
+        void Try(NodeInfo? node)
         {
-            var node = _snapshot.Nodes[index];
+            if (node is null)
+            {
+                return;
+            }
+
             var status = framework.RunFiltersWithNominatedPods(state, pod, node);
             if (status.IsSuccess)
             {
-                feasible[found++] = node;
+                _feasible.Add(node);
             }
             else
             {
-                diagnosis.Reject(index, status);
+                _diagnosis.Reject(node, status);
             }
         }
     }
@@ -344,21 +338,19 @@ internal sealed class ScheduleOne(
     }
 
     /// <summary>(4)</summary>
-    private async Task HandleNoFitAsync(
-        QueuedPodInfo queued, Diagnosis diagnosis, PostFilterResult result, long start, CancellationToken cancellationToken)
+    private async Task HandleNoFitAsync(QueuedPodInfo queued, PostFilterResult result, long start, CancellationToken cancellationToken)
     {
         var pod = queued.Pod;
         string message;
-        if (_snapshot.Count == 0)
+        if (Snapshot.Count == 0)
         {
             message = "no nodes available to schedule pods";
             queued.UnschedulablePlugins = new HashSet<string> { "NodeName" };
         }
         else
         {
-            diagnosis.PostFilterMessage = result.Status is { IsSuccess: false, Message.Length: > 0 } status ? $"preemption: {status.Message}" : "";
-            message = diagnosis.Message();
-            queued.UnschedulablePlugins = diagnosis.UnschedulablePlugins;
+            (message, queued.UnschedulablePlugins) = _diagnosis.Conclude();
+            message += result.Status is { IsSuccess: false, Message.Length: > 0 } status ? $" preemption: {status.Message}" : "";
         }
 
         metrics.Unschedulable(time.GetElapsedTime(start));

@@ -43,6 +43,37 @@ public sealed class SchedulerHostTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_image_of_a_volume_draws_the_pod()
+    {
+        _api.Seed(Node("a", cpu: "8"));
+        _api.Seed(Node("b").With(n => n.Status!.Images = [new() { Names = ["registry/data:1"], SizeBytes = 2000L << 20 }]));
+        _api.Seed(Pod("p").With(s => s.Volumes = [new() { Name = "data", Image = new() { Reference = "registry/data:1" } }]));
+        await using var scheduler = Start();
+
+        await Eventually.HoldsAsync(() => _api.Peek<Pod>("default", "p")!.Spec!.NodeName is { Length: > 0 }, "bound");
+        Assert.Equal("b", _api.Peek<Pod>("default", "p")!.Spec!.NodeName);
+    }
+
+    [Fact]
+    public async Task The_pods_of_a_service_are_spread()
+    {
+        // By their room alone all would go to the large node.
+        _api.Seed(Node("large", cpu: "64", memory: "128Gi"));
+        _api.Seed(Node("small"));
+        _api.Seed(new Service
+        {
+            Metadata = new ObjectMeta { Namespace = "default", Name = "web" },
+            Spec = new() { Selector = new() { ["tier"] = "front", ["app"] = "web" }, Ports = [new() { Port = 80 }] },
+        });
+        _api.Seed(Pod("p0", node: "large", labels: [("app", "web"), ("tier", "front")]));
+        _api.Seed(Pod("p1", labels: [("app", "web"), ("tier", "front")]));
+        await using var scheduler = Start();
+
+        await Eventually.HoldsAsync(() => _api.Peek<Pod>("default", "p1")!.Spec!.NodeName is { Length: > 0 }, "bound");
+        Assert.Equal("small", _api.Peek<Pod>("default", "p1")!.Spec!.NodeName);
+    }
+
+    [Fact]
     public async Task Two_schedulers_bind_each_pod_once_and_the_second_takes_over()
     {
         var first = Start(leaderElect: true);

@@ -64,6 +64,8 @@ internal sealed class Simulation : IPodWriter, IDisposable
 
     public IReadOnlyCollection<Pod> Pods => _pods.Values;
 
+    public IReadOnlyCollection<Node> Nodes => _nodes.Values;
+
     public void Dispose()
     {
         Queue.Dispose();
@@ -109,6 +111,14 @@ internal sealed class Simulation : IPodWriter, IDisposable
         if (_pods.Remove(pod, out var old))
         {
             Handlers.OnPodDelete(old);
+        }
+    }
+
+    public void DeleteNode(string node)
+    {
+        if (_nodes.Remove(node, out var old))
+        {
+            Handlers.OnNodeDelete(old);
         }
     }
 
@@ -206,7 +216,8 @@ internal sealed class Simulation : IPodWriter, IDisposable
         /// <summary>A bug in the middle of preemption.</summary>
         public Exception? BudgetFailure { get; set; }
 
-        public IEnumerable<PodDisruptionBudget> PodDisruptionBudgets(string @namespace) => BudgetFailure is { } failure ? throw failure : Budgets;
+        public IEnumerable<PodDisruptionBudget> PodDisruptionBudgets(string @namespace) =>
+            BudgetFailure is { } failure ? throw failure : Budgets.Where(b => (b.Metadata.Namespace ?? "default") == @namespace);
 
         public LabelRequirements DefaultSelector(PodInfo pod) => Selector(pod);
     }

@@ -88,7 +88,7 @@ internal sealed class ApiPodWriter(IApiClient client, IEventRecorder events, str
             {
                 Type = PodConditionType.DisruptionTarget,
                 Status = ConditionStatus.True,
-                Reason = "PreemptionByScheduler",
+                Reason = IPodWriter.PreemptionReason,
                 Message = $"{schedulerName}: preempting to accommodate a higher priority pod",
                 LastTransitionTime = time.GetUtcNow(),
                 ObservedGeneration = victim.Metadata.Generation,

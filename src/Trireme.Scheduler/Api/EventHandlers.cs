@@ -91,7 +91,7 @@ internal sealed class EventHandlers(SchedulerCache cache, SchedulingQueue queue,
         }
     }
 
-    private void OnNodeDelete(Node node)
+    internal void OnNodeDelete(Node node)
     {
         cache.RemoveNode(node.Metadata.Name ?? "");
         queue.MoveAllToActiveOrBackoffQueue(new ClusterChange(
@@ -100,46 +100,45 @@ internal sealed class EventHandlers(SchedulerCache cache, SchedulingQueue queue,
 
     internal void OnPod(Pod? old, Pod @new)
     {
-        var oldInfo = old is null ? null : new PodInfo(old, _groups);
-        var newInfo = new PodInfo(@new, _groups);
-        if (oldInfo is not null && oldInfo.Uid != newInfo.Uid)
+        if (old is not null && old.Metadata.Uid != @new.Metadata.Uid)
         {
             // Deleted and created again under the same name between two looks.
-            Remove(oldInfo);
-            oldInfo = null;
+            OnPodDelete(old);
+            old = null;
         }
 
+        var newInfo = new PodInfo(@new, _groups);
         if (HasEnded(@new))
         {
             Remove(newInfo);
         }
         else if (newInfo.NodeName is not null)
         {
-            OnAssigned(oldInfo, newInfo);
+            OnAssigned(newInfo, isNew: string.IsNullOrEmpty(old?.Spec?.NodeName));
         }
         else if (@new.Spec?.SchedulerName == schedulerName || string.IsNullOrEmpty(@new.Spec?.SchedulerName))
         {
-            if (oldInfo is null)
+            if (old is null)
             {
                 queue.Add(newInfo);
             }
             else
             {
+                var oldInfo = new PodInfo(old, _groups);
                 queue.Update(oldInfo, newInfo, ChangesOf(oldInfo, newInfo));
             }
         }
     }
 
-    private void OnAssigned(PodInfo? old, PodInfo @new)
+    private void OnAssigned(PodInfo @new, bool isNew)
     {
-        cache.AddOrUpdatePod(@new);
-        var isNew = old?.NodeName is null;
+        var old = cache.AddOrUpdatePod(@new);
         if (isNew)
         {
             queue.Delete(@new.Uid);
         }
 
-        var changes = isNew ? EventAction.Add : ChangesOf(old!, @new);
+        var changes = isNew || old is null ? EventAction.Add : ChangesOf(old, @new);
         if (changes != EventAction.None)
         {
             queue.MoveAllToActiveOrBackoffQueue(new ClusterChange(

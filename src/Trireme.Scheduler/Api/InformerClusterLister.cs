@@ -10,7 +10,7 @@ namespace Trireme.Scheduler.Api;
 /// <summary>Answers from the informers' copies.</summary>
 internal sealed class InformerClusterLister : IClusterLister
 {
-    private const string ByNamespace = "scheduler.byNamespace";
+    private const string BySelectedLabel = "scheduler.bySelectedLabel";
 
     private readonly IIndexer<Namespace> _namespaces;
     private readonly IIndexer<PodDisruptionBudget> _budgets;
@@ -29,8 +29,8 @@ internal sealed class InformerClusterLister : IClusterLister
         _statefulSets = informers.For<StatefulSet>().Indexer;
         _replicationControllers = informers.For<ReplicationController>().Indexer;
 
-        // Asked for every pod, while listing a namespace would look at every object of the cluster.
-        _services.AddIndex(ByNamespace, s => [s.Metadata.Namespace ?? ""]);
+        // Asked for every pod. One label of a selector will do: a pod that it matches has them all.
+        _services.AddIndex(BySelectedLabel, s => s.Spec?.Selector is { Count: > 0 } labels ? [KeyOf(s.Metadata.Namespace, labels.First())] : []);
     }
 
     public Dictionary<string, string>? NamespaceLabels(string @namespace) => _namespaces.Get(null, @namespace)?.Metadata.Labels;
@@ -40,9 +40,9 @@ internal sealed class InformerClusterLister : IClusterLister
     public LabelRequirements DefaultSelector(PodInfo pod)
     {
         var selector = OwnerSelector(pod.Pod);
-        foreach (var service in _services.ByIndex(ByNamespace, pod.Namespace))
+        foreach (var service in (pod.Group.Labels ?? []).SelectMany(label => _services.ByIndex(BySelectedLabel, KeyOf(pod.Namespace, label))))
         {
-            if (service.Spec?.Selector is { Count: > 0 } labels && LabelRequirements.OfSet(labels) is var matcher && matcher.Matches(pod.Group.Labels))
+            if (LabelRequirements.OfSet(service.Spec?.Selector) is var matcher && matcher.Matches(pod.Group.Labels))
             {
                 selector = selector.MatchesNothing ? matcher : selector.And(matcher);
             }
@@ -50,6 +50,8 @@ internal sealed class InformerClusterLister : IClusterLister
 
         return selector;
     }
+
+    private static string KeyOf(string? @namespace, KeyValuePair<string, string> label) => $"{@namespace} {label.Key}={label.Value}";
 
     private LabelRequirements OwnerSelector(Pod pod)
     {

@@ -20,7 +20,7 @@ internal static class SchedulerProjections
               nodeName schedulerName priority preemptionPolicy schedulingGates tolerations nodeSelector affinity topologySpreadConstraints overhead resources
               containers[]{name image ports resources restartPolicy}
               initContainers[]{name image ports resources restartPolicy}
-              volumes[]{name persistentVolumeClaim ephemeral{} }
+              volumes[]{name persistentVolumeClaim ephemeral{} image{reference} }
             }
             status{
               phase startTime nominatedNodeName conditions allocatedResources resources

@@ -24,13 +24,14 @@ internal sealed class SchedulerCache
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Entry> _nodes = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, string> _nodeOfPod = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (PodInfo Pod, Entry Node)> _pods = new(StringComparer.Ordinal);
     private readonly HashSet<string> _assumed = new(StringComparer.Ordinal);
     private readonly NodeTree _tree = new();
-    private readonly Dictionary<string, HashSet<string>> _nodesOfImage = new(StringComparer.Ordinal);
     private Entry? _newest;
     private long _generation;
-    private bool _orderChanged;
+
+    // The generation in which a node last came, went or changed its zone.
+    private long _orderGeneration;
 
     public int NodeCount
     {
@@ -49,7 +50,7 @@ internal sealed class SchedulerCache
         {
             lock (_lock)
             {
-                return _nodeOfPod.Count;
+                return _pods.Count;
             }
         }
     }
@@ -60,7 +61,7 @@ internal sealed class SchedulerCache
     {
         lock (_lock)
         {
-            if (_nodeOfPod.ContainsKey(pod.Uid))
+            if (_pods.ContainsKey(pod.Uid))
             {
                 return false;
             }
@@ -88,22 +89,20 @@ internal sealed class SchedulerCache
     {
         lock (_lock)
         {
-            return _nodeOfPod.ContainsKey(uid);
+            return _pods.ContainsKey(uid);
         }
     }
 
     /// <summary>The API shows the pod on its node: added, confirmed or changed.</summary>
-    public void AddOrUpdatePod(PodInfo pod)
+    /// <returns>The version that was counted until now; null for none.</returns>
+    public PodInfo? AddOrUpdatePod(PodInfo pod)
     {
         lock (_lock)
         {
             _assumed.Remove(pod.Uid);
-            if (_nodeOfPod.ContainsKey(pod.Uid))
-            {
-                RemoveLocked(pod.Uid);
-            }
-
+            var old = RemoveLocked(pod.Uid);
             AddLocked(pod, pod.NodeName ?? "");
+            return old;
         }
     }
 
@@ -113,7 +112,7 @@ internal sealed class SchedulerCache
         lock (_lock)
         {
             _assumed.Remove(uid);
-            return RemoveLocked(uid);
+            return RemoveLocked(uid) is not null;
         }
     }
 
@@ -121,14 +120,13 @@ internal sealed class SchedulerCache
     {
         lock (_lock)
         {
-            var name = node.Metadata.Name ?? "";
-            var entry = EntryLocked(name);
-            var isNew = entry.Info.Node is null;
+            var entry = EntryLocked(node.Metadata.Name ?? "");
             entry.Info.SetNode(node);
-            _orderChanged |= _tree.AddOrUpdate(node) || isNew;
-            UpdateImagesLocked(name, node);
-            entry.Info.Images = ImagesLocked(node);
             TouchLocked(entry);
+            if (_tree.AddOrUpdate(node))
+            {
+                _orderGeneration = _generation;
+            }
         }
     }
 
@@ -142,10 +140,9 @@ internal sealed class SchedulerCache
                 return;
             }
 
-            UpdateImagesLocked(name, null);
-            entry.Info.RemoveNode();
-            _orderChanged = true;
+            entry.Info.SetNode(null);
             TouchLocked(entry);
+            _orderGeneration = _generation;
             DropIfEmptyLocked(entry);
         }
     }
@@ -155,36 +152,20 @@ internal sealed class SchedulerCache
     {
         lock (_lock)
         {
-            var upTo = _generation;
-            if (_orderChanged || snapshot.Count != _tree.Count)
+            for (var entry = _newest; entry is not null && entry.Info.Generation > snapshot.Generation; entry = entry.Older)
             {
-                var known = snapshot.Generation;
-                var old = snapshot.Nodes.ToDictionary(n => n.Name, StringComparer.Ordinal);
-                snapshot.Reset([.. _tree.Names().Select(name =>
+                if (entry.Info.Node is not null)
                 {
-                    var info = _nodes[name].Info;
-                    return info.Generation <= known && old.TryGetValue(name, out var same) ? same : info.Clone();
-                })]);
-                _orderChanged = false;
-            }
-            else
-            {
-                var rebuild = false;
-                for (var entry = _newest; entry is not null && entry.Info.Generation > snapshot.Generation; entry = entry.Older)
-                {
-                    if (entry.Info.Node is not null)
-                    {
-                        rebuild |= snapshot.Replace(entry.Info.Clone());
-                    }
-                }
-
-                if (rebuild)
-                {
-                    snapshot.RebuildAffinityLists();
+                    snapshot.Put(entry.Info);
                 }
             }
 
-            snapshot.Generation = upTo;
+            if (snapshot.OrderGeneration != _orderGeneration)
+            {
+                snapshot.Arrange(_tree.Names(), _orderGeneration);
+            }
+
+            snapshot.Complete(_generation);
         }
     }
 
@@ -193,21 +174,20 @@ internal sealed class SchedulerCache
         var entry = EntryLocked(nodeName);
         entry.Info.AddPod(pod);
         TouchLocked(entry);
-        _nodeOfPod[pod.Uid] = nodeName;
+        _pods[pod.Uid] = (pod, entry);
     }
 
-    private bool RemoveLocked(string uid)
+    private PodInfo? RemoveLocked(string uid)
     {
-        if (!_nodeOfPod.Remove(uid, out var node))
+        if (!_pods.Remove(uid, out var placed))
         {
-            return false;
+            return null;
         }
 
-        var entry = _nodes[node];
-        entry.Info.RemovePod(uid);
-        TouchLocked(entry);
-        DropIfEmptyLocked(entry);
-        return true;
+        placed.Node.Info.RemovePod(placed.Pod);
+        TouchLocked(placed.Node);
+        DropIfEmptyLocked(placed.Node);
+        return placed.Pod;
     }
 
     private Entry EntryLocked(string name)
@@ -264,49 +244,11 @@ internal sealed class SchedulerCache
 
     private void DropIfEmptyLocked(Entry entry)
     {
-        if (entry.Info.Node is null && entry.Info.Pods.Length == 0)
+        if (entry.Info.Node is null && entry.Info.PodCount == 0)
         {
             UnlinkLocked(entry);
             _nodes.Remove(entry.Info.Name);
         }
-    }
-
-    private void UpdateImagesLocked(string nodeName, Node? node)
-    {
-        var old = _nodes[nodeName].Info.Images;
-        var names = (node?.Status?.Images ?? []).SelectMany(i => i.Names ?? []).ToHashSet(StringComparer.Ordinal);
-        foreach (var name in old.Keys.Where(n => !names.Contains(n)))
-        {
-            if (_nodesOfImage.TryGetValue(name, out var nodes) && nodes.Remove(nodeName) && nodes.Count == 0)
-            {
-                _nodesOfImage.Remove(name);
-            }
-        }
-
-        foreach (var name in names)
-        {
-            if (!_nodesOfImage.TryGetValue(name, out var nodes))
-            {
-                _nodesOfImage[name] = nodes = new HashSet<string>(StringComparer.Ordinal);
-            }
-
-            nodes.Add(nodeName);
-        }
-    }
-
-    /// <summary>The counts of other nodes stay as they were until those nodes report again, as upstream's do; scores are none the worse.</summary>
-    private Dictionary<string, ImageState> ImagesLocked(Node node)
-    {
-        var images = new Dictionary<string, ImageState>(StringComparer.Ordinal);
-        foreach (var image in node.Status?.Images ?? [])
-        {
-            foreach (var name in image.Names ?? [])
-            {
-                images[name] = new ImageState(image.SizeBytes, _nodesOfImage[name].Count);
-            }
-        }
-
-        return images;
     }
 
     private sealed class Entry(NodeInfo info)

@@ -3,44 +3,63 @@ using Trireme.Api.Selectors;
 
 namespace Trireme.Scheduler.Framework;
 
-/// <summary>A pod affinity or anti-affinity term, parsed: which pods it means and within which topology.</summary>
-internal sealed class AffinityTerm
+/// <summary>A pod affinity or anti-affinity term, parsed: which pods it means and within which topology. Equal to those that say the same in the same words.</summary>
+internal sealed class AffinityTerm : IEquatable<AffinityTerm>
 {
-    private readonly HashSet<string> _namespaces;
-    private readonly LabelRequirements _selector;
+    private readonly int _hash;
 
     public AffinityTerm(PodAffinityTerm? term, Pod owner)
     {
         TopologyKey = term?.TopologyKey ?? "";
         NamespaceSelector = LabelRequirements.Of(term?.NamespaceSelector);
-        _namespaces = new HashSet<string>(term?.Namespaces ?? [], StringComparer.Ordinal);
 
         // Neither a list nor a selector means the pod's own namespace.
-        if (_namespaces.Count == 0 && term?.NamespaceSelector is null)
-        {
-            _namespaces.Add(owner.Metadata.Namespace ?? "");
-        }
-
-        var selector = LabelRequirements.Of(term?.LabelSelector);
-        selector = selector.And(OwnLabels(term?.MatchLabelKeys, LabelOperator.In, owner));
-        _selector = selector.And(OwnLabels(term?.MismatchLabelKeys, LabelOperator.NotIn, owner));
+        Namespaces = term?.Namespaces is { Count: > 0 } named ? [.. named.Distinct()] : term?.NamespaceSelector is null ? [owner.Metadata.Namespace ?? ""] : [];
+        Selector = LabelRequirements.Of(term?.LabelSelector).AndOwn(term?.MatchLabelKeys, LabelOperator.In, owner).AndOwn(term?.MismatchLabelKeys, LabelOperator.NotIn, owner);
+        _hash = HashCode.Combine(TopologyKey, Namespaces.FirstOrDefault(), HashOf(NamespaceSelector), HashOf(Selector));
     }
 
     public string TopologyKey { get; }
 
+    /// <summary>Those that it names, each once; those that <see cref="NamespaceSelector"/> matches come on top.</summary>
+    public string[] Namespaces { get; }
+
     public LabelRequirements NamespaceSelector { get; }
 
-    /// <param name="pods">The pods in question.</param>
-    /// <param name="namespaceLabels">Labels of the namespace in which they live; null when unknown.</param>
-    public bool Matches(PodLabelGroup pods, Dictionary<string, string>? namespaceLabels) =>
-        (_namespaces.Contains(pods.Namespace) || (NamespaceSelector.Matches(namespaceLabels)))
-        && _selector.Matches(pods.Labels);
+    public LabelRequirements Selector { get; }
 
-    private static IEnumerable<LabelRequirement> OwnLabels(List<string>? keys, LabelOperator op, Pod owner) =>
-        keys is null || owner.Metadata.Labels is not { } labels
-            ? []
-            : keys.Where(labels.ContainsKey).Select(k => new LabelRequirement(k, op, labels[k]));
+    /// <summary>Whether it means pods of this namespace.</summary>
+    public bool Covers(string @namespace, IClusterLister lister) =>
+        Namespaces.AsSpan().Contains(@namespace) || (!NamespaceSelector.MatchesNothing && NamespaceSelector.Matches(lister.NamespaceLabels(@namespace)));
+
+    /// <summary>Whether it means such pods.</summary>
+    public bool Matches(PodLabelGroup pods, IClusterLister lister) => Selector.Matches(pods.Labels) && Covers(pods.Namespace, lister);
+
+    public bool Equals(AffinityTerm? other) =>
+        other is not null && _hash == other._hash && TopologyKey == other.TopologyKey && Namespaces.AsSpan().SequenceEqual(other.Namespaces)
+        && AreSame(Selector, other.Selector) && AreSame(NamespaceSelector, other.NamespaceSelector);
+
+    public override bool Equals(object? obj) => Equals(obj as AffinityTerm);
+
+    public override int GetHashCode() => _hash;
+
+    private static int HashOf(LabelRequirements selector) => selector.Requirements.Aggregate(0, (hash, r) => HashCode.Combine(hash, r.Key, r.Values is [var first, ..] ? first : null));
+
+    private static bool AreSame(LabelRequirements left, LabelRequirements right) =>
+        ReferenceEquals(left, right)
+        || (left.MatchesNothing == right.MatchesNothing && left.Requirements.Count == right.Requirements.Count
+            && left.Requirements.Zip(right.Requirements).All(r => r.First.Key == r.Second.Key && r.First.Operator == r.Second.Operator && r.First.Values.SequenceEqual(r.Second.Values)));
 }
 
 /// <summary>A preferred term and its worth, negative for anti-affinity.</summary>
 internal readonly record struct WeightedAffinityTerm(AffinityTerm Term, int Weight);
+
+/// <summary>Selectors that refer to the labels of the pod that has them: <c>matchLabelKeys</c> and <c>mismatchLabelKeys</c>.</summary>
+internal static class OwnLabels
+{
+    /// <summary>The selector and, for each of the keys that the pod has, a comparison with its value.</summary>
+    public static LabelRequirements AndOwn(this LabelRequirements selector, List<string>? keys, LabelOperator comparison, Pod owner) =>
+        keys is { Count: > 0 } && owner.Metadata.Labels is { } labels
+            ? selector.And(keys.Where(labels.ContainsKey).Select(k => new LabelRequirement(k, comparison, labels[k])))
+            : selector;
+}

@@ -18,11 +18,7 @@ internal sealed class CycleStateKey<T>
 internal sealed class CycleState
 {
     private static int s_slots;
-    private ICycleStateData?[] _data;
-
-    public CycleState() => _data = new ICycleStateData?[Volatile.Read(ref s_slots)];
-
-    private CycleState(ICycleStateData?[] data) => _data = data;
+    private ICycleStateData?[] _data = new ICycleStateData?[Volatile.Read(ref s_slots)];
 
     /// <summary>Filter plugins whose PreFilter said Skip; bit i stands for the i-th plugin of the framework.</summary>
     public ulong SkippedFilters { get; set; }
@@ -45,15 +41,20 @@ internal sealed class CycleState
         _data[key.Slot] = value;
     }
 
-    public CycleState Clone()
+    /// <summary>Becomes a copy of another.</summary>
+    public void CopyFrom(CycleState other)
     {
-        var data = new ICycleStateData?[_data.Length];
-        for (var i = 0; i < data.Length; i++)
+        Array.Resize(ref _data, other._data.Length);
+        for (var i = 0; i < _data.Length; i++)
         {
-            data[i] = _data[i]?.Clone();
+            // Most are empty on both sides, and storing is what costs.
+            if (other._data[i] is not null || _data[i] is not null)
+            {
+                _data[i] = other._data[i]?.Clone();
+            }
         }
 
-        return new CycleState(data) { SkippedFilters = SkippedFilters, SkippedScores = SkippedScores };
+        (SkippedFilters, SkippedScores) = (other.SkippedFilters, other.SkippedScores);
     }
 
     internal static int NextSlot() => Interlocked.Increment(ref s_slots) - 1;

@@ -1,88 +1,105 @@
+using System.Runtime.InteropServices;
+
 namespace Trireme.Scheduler.Framework;
 
-/// <summary>Why no node fits a pod: a status per node of the snapshot, and what the plugins that looked at the whole said.</summary>
+/// <summary>Why no node fits a pod: a status per node of the snapshot, and what the plugins that looked at the whole said. Used again for each pod.</summary>
 internal sealed class Diagnosis(Snapshot snapshot)
 {
-    private SchedulingStatus? _absent;
-    private SchedulingStatus?[]? _nodeStatuses;
+    private readonly List<string> _preFilterPlugins = [];
+    private SchedulingStatus?[] _statuses = [];
+    private bool _anyRejected;
+
+    // Of the nodes that were not looked at, and of all when PreFilter refused the pod.
+    private SchedulingStatus? _ofOthers;
+    private bool _allRejected;
 
     public Snapshot Snapshot { get; } = snapshot;
 
-    /// <summary>By index of the node in the snapshot; null where the node was not rejected (or never looked at).</summary>
-    /// <remarks>Made on first use: most pods fit on the first nodes they try.</remarks>
-    public SchedulingStatus?[] NodeStatuses => _nodeStatuses ??= new SchedulingStatus?[Snapshot.Count];
+    /// <summary>Forgets the last pod; called after the snapshot was updated.</summary>
+    public void Clear()
+    {
+        if (_statuses.Length < Snapshot.Count)
+        {
+            _statuses = new SchedulingStatus?[Snapshot.Count];
+        }
+        else if (_anyRejected)
+        {
+            Array.Clear(_statuses);
+        }
 
-    /// <summary>The names of the plugins to whose verdict a queueing hint may apply.</summary>
-    public HashSet<string> UnschedulablePlugins => field ??= new(StringComparer.Ordinal);
+        (_anyRejected, _allRejected, _ofOthers) = (false, false, null);
+        _preFilterPlugins.Clear();
+    }
 
-    /// <summary>Set when PreFilter refused the pod on all nodes.</summary>
-    public SchedulingStatus? PreFilterStatus { get; private set; }
+    /// <summary>Null for a node that was not rejected.</summary>
+    public SchedulingStatus? StatusOf(NodeInfo node) => _statuses[node.Position] ?? _ofOthers;
 
-    public string PostFilterMessage { get; set; } = "";
+    public void Reject(NodeInfo node, SchedulingStatus status) => (_statuses[node.Position], _anyRejected) = (status, true);
 
-    public void Reject(int nodeIndex, SchedulingStatus status) => NodeStatuses[nodeIndex] = status;
-
+    /// <summary>PreFilter refuses the pod on all nodes.</summary>
     public void RejectAll(SchedulingStatus status)
     {
-        PreFilterStatus = status;
-        UnschedulablePlugins.Add(status.Plugin);
-        Array.Fill(NodeStatuses, status);
+        (_ofOthers, _allRejected) = (status, true);
+        _preFilterPlugins.Add(status.Plugin);
     }
 
-    /// <summary>Marks the nodes that were not looked at because these plugins had named the only candidates.</summary>
-    public void RejectOthers(IReadOnlySet<string> candidates, IEnumerable<string> plugins)
+    /// <summary>These plugins have named the only candidates: no other node is looked at.</summary>
+    public void RejectOthers(List<string> plugins)
     {
         var names = string.Join(' ', plugins.Order(StringComparer.Ordinal));
-        _absent = SchedulingStatus.Unresolvable(names, $"node(s) didn't satisfy plugin(s) [{names}]");
-        foreach (var plugin in plugins)
-        {
-            UnschedulablePlugins.Add(plugin);
-        }
-
-        for (var i = 0; i < NodeStatuses.Length; i++)
-        {
-            if (!candidates.Contains(Snapshot.Nodes[i].Name))
-            {
-                NodeStatuses[i] = _absent;
-            }
-        }
+        _ofOthers = SchedulingStatus.Unresolvable(names, $"node(s) didn't satisfy plugin(s) [{names}]");
+        _preFilterPlugins.AddRange(plugins);
     }
 
-    /// <summary>Collects the plugins that refused any node; called once, when it is clear that none fits.</summary>
-    public void Conclude()
+    /// <summary>Sums up when it is clear that no node fits.</summary>
+    /// <returns>The sentence of the FailedScheduling event, and the plugins to whose verdict a queueing hint may apply.</returns>
+    public (string Message, HashSet<string> Plugins) Conclude()
     {
-        foreach (var status in NodeStatuses)
+        var plugins = new HashSet<string>(_preFilterPlugins, StringComparer.Ordinal);
+        if (_allRejected)
         {
-            if (status is { IsRejected: true } && !ReferenceEquals(status, _absent))
+            return ($"0/{Snapshot.Count} nodes are available: {_ofOthers!.Message}.", plugins);
+        }
+
+        var refusals = new Refusals();
+        foreach (var status in _statuses.AsSpan(0, Snapshot.Count))
+        {
+            refusals.Add(status ?? _ofOthers!);
+        }
+
+        plugins.UnionWith(refusals.Statuses.Where(s => s.IsRejected && s != _ofOthers).Select(s => s.Plugin));
+        return (refusals.Message(), plugins);
+    }
+}
+
+/// <summary>How many nodes were refused for which reason.</summary>
+internal sealed class Refusals
+{
+    // Few, as plugins give the same object for the same reasons.
+    private readonly List<(SchedulingStatus Status, int Nodes)> _counts = [];
+
+    public IEnumerable<SchedulingStatus> Statuses => _counts.Select(c => c.Status);
+
+    /// <summary>Counts one more node.</summary>
+    public void Add(SchedulingStatus status)
+    {
+        foreach (ref var count in CollectionsMarshal.AsSpan(_counts))
+        {
+            if (count.Status == status)
             {
-                UnschedulablePlugins.Add(status.Plugin);
+                count.Nodes++;
+                return;
             }
         }
+
+        _counts.Add((status, 1));
     }
 
-    /// <summary>The sentence of the FailedScheduling event, worded as upstream words it.</summary>
+    /// <summary>Worded as upstream words it.</summary>
     public string Message()
     {
-        var message = $"0/{NodeStatuses.Length} nodes are available:";
-        if (PreFilterStatus is not null)
-        {
-            message += $" {PreFilterStatus.Message}.";
-        }
-        else
-        {
-            var histogram = new Dictionary<string, int>(StringComparer.Ordinal);
-            foreach (var reason in NodeStatuses.OfType<SchedulingStatus>().SelectMany(s => s.Reasons))
-            {
-                histogram[reason] = histogram.GetValueOrDefault(reason) + 1;
-            }
-
-            if (histogram.Count > 0)
-            {
-                message += $" {string.Join(", ", histogram.Select(h => $"{h.Value} {h.Key}").Order(StringComparer.Ordinal))}.";
-            }
-        }
-
-        return PostFilterMessage.Length == 0 ? message : $"{message} {PostFilterMessage}";
+        var reasons = _counts.SelectMany(c => c.Status.Reasons, (c, reason) => (Reason: reason, c.Nodes)).GroupBy(r => r.Reason).Select(g => $"{g.Sum(r => r.Nodes)} {g.Key}");
+        return $"0/{_counts.Sum(c => c.Nodes)} nodes are available: {string.Join(", ", reasons.Order(StringComparer.Ordinal))}.";
     }
 }
 

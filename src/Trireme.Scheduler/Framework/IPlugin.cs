@@ -48,6 +48,7 @@ internal interface IPreFilterPlugin : IPlugin
 }
 
 /// <summary>Keeps the result of PreFilter true while pods are taken away from or put on a node by way of trial.</summary>
+/// <remarks>A <see cref="Trial"/> changes one node, and only that one is filtered with its state. Not called after Skip.</remarks>
 internal interface IPreFilterExtensions : IPlugin
 {
     void AddPod(CycleState state, PodInfo podToSchedule, PodInfo podToAdd, NodeInfo node);

@@ -1,60 +1,36 @@
-using System.Runtime.InteropServices;
 using Trireme.Api.Models.Core.V1;
 
 namespace Trireme.Scheduler.Framework;
 
 /// <summary>A node with the pods on it, summed up.</summary>
-/// <remarks>The cache changes its own under its lock; those in a <see cref="Snapshot"/> are copies that nobody changes.</remarks>
+/// <remarks>The cache changes its own under its lock; those in a <see cref="Snapshot"/> are copies that change only between two cycles.</remarks>
 internal sealed class NodeInfo
 {
     private static readonly Dictionary<string, string> s_noLabels = [];
-    private static readonly Dictionary<string, ImageState> s_noImages = [];
 
-    private readonly List<PodInfo> _pods;
-    private readonly List<PodInfo> _podsWithAffinity;
-    private readonly List<PodInfo> _podsWithRequiredAntiAffinity;
-    private readonly List<PodGroupCount> _podGroups;
-    private readonly List<HostPort> _usedPorts;
+    private PodInfo[] _pods = [];
+
+    // Shared between copies: replaced as a whole, never changed.
+    private HostPort[] _usedPorts = [];
+    private int? _lowestPriority;
 
     /// <summary>A node without pods; <paramref name="node"/> may be null while pods are known whose node is not.</summary>
     public NodeInfo(string name, Node? node = null)
     {
         Name = name;
-        _pods = [];
-        _podsWithAffinity = [];
-        _podsWithRequiredAntiAffinity = [];
-        _podGroups = [];
-        _usedPorts = [];
-        Requested = new Resource();
-        if (node is not null)
-        {
-            SetNode(node);
-        }
+        SetNode(node);
     }
 
-    private NodeInfo(NodeInfo other)
-    {
-        Name = other.Name;
-        Generation = other.Generation;
-        Node = other.Node;
-        Labels = other.Labels;
-        Taints = other.Taints;
-        Allocatable = other.Allocatable;
-        Images = other.Images;
-        _pods = [.. other._pods];
-        _podsWithAffinity = other._podsWithAffinity.Count == 0 ? [] : [.. other._podsWithAffinity];
-        _podsWithRequiredAntiAffinity = other._podsWithRequiredAntiAffinity.Count == 0 ? [] : [.. other._podsWithRequiredAntiAffinity];
-        _podGroups = [.. other._podGroups];
-        _usedPorts = other._usedPorts.Count == 0 ? [] : [.. other._usedPorts];
-        Requested = other.Requested.Clone();
-        NonZeroMilliCpu = other.NonZeroMilliCpu;
-        NonZeroMemory = other.NonZeroMemory;
-    }
+    public string Name { get; private set; }
 
-    public string Name { get; }
-
-    /// <summary>Grows with each change; equal generations mean equal content.</summary>
+    /// <summary>In the cache: grows with each change.</summary>
     public long Generation { get; set; }
+
+    /// <summary>In a snapshot: its index in <see cref="Snapshot.Nodes"/>.</summary>
+    public int Position { get; set; }
+
+    /// <summary>In a snapshot: the pods that wait for room that is being made here. Replaced as a whole, never changed.</summary>
+    public PodInfo[] Nominated { get; set; } = [];
 
     /// <summary>Null when the node object is not (any longer) there.</summary>
     public Node? Node { get; private set; }
@@ -63,14 +39,11 @@ internal sealed class NodeInfo
 
     public Taint[] Taints { get; private set; } = [];
 
-    public bool IsUnschedulable => Node?.Spec?.Unschedulable == true;
+    public bool IsUnschedulable { get; private set; }
 
-    public Resource Allocatable { get; private set; } = new();
+    public Resource Allocatable { get; private set; }
 
-    /// <summary>Images on the node by name. Replaced as a whole, never changed.</summary>
-    public Dictionary<string, ImageState> Images { get; set; } = s_noImages;
-
-    public Resource Requested { get; }
+    public Resource Requested { get; private set; }
 
     /// <summary>Requests with a default where a container asks for nothing: for scores only.</summary>
     public long NonZeroMilliCpu { get; private set; }
@@ -78,84 +51,89 @@ internal sealed class NodeInfo
     /// <inheritdoc cref="NonZeroMilliCpu"/>
     public long NonZeroMemory { get; private set; }
 
-    public ReadOnlySpan<PodInfo> Pods => CollectionsMarshal.AsSpan(_pods);
+    public int PodCount { get; private set; }
 
-    /// <summary>Pods that have any affinity or anti-affinity to other pods.</summary>
-    public ReadOnlySpan<PodInfo> PodsWithAffinity => CollectionsMarshal.AsSpan(_podsWithAffinity);
+    /// <summary>A pod that comes or goes moves at most one other to another place.</summary>
+    public ReadOnlySpan<PodInfo> Pods => new(_pods, 0, PodCount);
 
-    public ReadOnlySpan<PodInfo> PodsWithRequiredAntiAffinity => CollectionsMarshal.AsSpan(_podsWithRequiredAntiAffinity);
+    /// <summary>That of the least important pod; the highest possible on an empty node.</summary>
+    public int LowestPriority => _lowestPriority ??= _pods.Take(PodCount).Select(p => p.Priority).DefaultIfEmpty(int.MaxValue).Min();
 
-    /// <summary>The pods counted by group.</summary>
-    public ReadOnlySpan<PodGroupCount> PodGroups => CollectionsMarshal.AsSpan(_podGroups);
-
-    public NodeInfo Clone() => new(this);
-
-    public void SetNode(Node node)
+    /// <summary>Takes the node object, or with null forgets it; pods may still be there for a while.</summary>
+    public void SetNode(Node? node)
     {
         Node = node;
-        Labels = node.Metadata.Labels ?? s_noLabels;
-        Taints = node.Spec?.Taints?.ToArray() ?? [];
-        Allocatable = Resource.From(node.Status?.Allocatable);
+        Labels = node?.Metadata.Labels ?? s_noLabels;
+        Taints = node?.Spec?.Taints?.ToArray() ?? [];
+        IsUnschedulable = node?.Spec?.Unschedulable == true;
+        Allocatable = Resource.From(node?.Status?.Allocatable);
     }
 
-    /// <summary>The node object is gone; its pods may still be there for a while.</summary>
-    public void RemoveNode()
+    /// <summary>Takes over the node object and the pods of another.</summary>
+    public void CopyFrom(NodeInfo other)
     {
-        Node = null;
-        Labels = s_noLabels;
-        Taints = [];
-        Allocatable = new Resource();
-        Images = s_noImages;
+        Node = other.Node;
+        Labels = other.Labels;
+        Taints = other.Taints;
+        IsUnschedulable = other.IsUnschedulable;
+        Allocatable = other.Allocatable;
+        Requested = other.Requested;
+        NonZeroMilliCpu = other.NonZeroMilliCpu;
+        NonZeroMemory = other.NonZeroMemory;
+        _usedPorts = other._usedPorts;
+        _lowestPriority = null;
+        if (_pods.Length < other.PodCount)
+        {
+            _pods = new PodInfo[other._pods.Length];
+        }
+
+        other.Pods.CopyTo(_pods);
+        _pods.AsSpan(other.PodCount, Math.Max(0, PodCount - other.PodCount)).Clear();
+        PodCount = other.PodCount;
+    }
+
+    /// <summary>Stands for a node of the snapshot from now on, so that pods can be added and removed by way of trial.</summary>
+    public void StandFor(NodeInfo other)
+    {
+        CopyFrom(other);
+        Name = other.Name;
+        Position = other.Position;
+        Nominated = other.Nominated;
     }
 
     public void AddPod(PodInfo pod)
     {
-        _pods.Add(pod);
-        if (pod.HasAffinity)
+        if (PodCount == _pods.Length)
         {
-            _podsWithAffinity.Add(pod);
+            Array.Resize(ref _pods, Math.Max(4, 2 * PodCount));
         }
 
-        if (pod.RequiredAntiAffinity.Length > 0)
+        _pods[PodCount++] = pod;
+        if (pod.HostPorts.Length > 0)
         {
-            _podsWithRequiredAntiAffinity.Add(pod);
+            _usedPorts = [.. _usedPorts, .. pod.HostPorts];
         }
 
-        Requested.Add(pod.Requests);
-        NonZeroMilliCpu += pod.NonZeroMilliCpu;
-        NonZeroMemory += pod.NonZeroMemory;
-        _usedPorts.AddRange(pod.HostPorts);
-        Count(pod.Group, 1);
+        Count(pod, 1);
     }
 
-    /// <summary>Removes the pod with this uid; false when it is not here.</summary>
-    public bool RemovePod(string uid)
+    /// <summary>Removes a pod that is here, in the version that was added.</summary>
+    public void RemovePod(PodInfo pod)
     {
-        if (Take(_pods, uid) is not { } pod)
+        var index = PodCount - 1;
+        while (!ReferenceEquals(_pods[index], pod))
         {
-            return false;
+            index--;
         }
 
-        if (pod.HasAffinity)
+        _pods[index] = _pods[--PodCount];
+        _pods[PodCount] = null!;
+        if (pod.HostPorts.Length > 0)
         {
-            Take(_podsWithAffinity, uid);
+            _usedPorts = [.. _pods.Take(PodCount).SelectMany(p => p.HostPorts)];
         }
 
-        if (pod.RequiredAntiAffinity.Length > 0)
-        {
-            Take(_podsWithRequiredAntiAffinity, uid);
-        }
-
-        Requested.Subtract(pod.Requests);
-        NonZeroMilliCpu -= pod.NonZeroMilliCpu;
-        NonZeroMemory -= pod.NonZeroMemory;
-        foreach (var port in pod.HostPorts)
-        {
-            _usedPorts.Remove(port);
-        }
-
-        Count(pod.Group, -1);
-        return true;
+        Count(pod, -1);
     }
 
     /// <summary>Whether none of the ports is taken.</summary>
@@ -163,7 +141,7 @@ internal sealed class NodeInfo
     {
         foreach (var port in ports)
         {
-            foreach (ref readonly var used in CollectionsMarshal.AsSpan(_usedPorts))
+            foreach (var used in _usedPorts)
             {
                 if (used.ConflictsWith(port))
                 {
@@ -177,47 +155,11 @@ internal sealed class NodeInfo
 
     public override string ToString() => Name;
 
-    private static PodInfo? Take(List<PodInfo> pods, string uid)
+    private void Count(PodInfo pod, int sign)
     {
-        for (var i = 0; i < pods.Count; i++)
-        {
-            if (pods[i].Uid == uid)
-            {
-                var pod = pods[i];
-                pods[i] = pods[^1];
-                pods.RemoveAt(pods.Count - 1);
-                return pod;
-            }
-        }
-
-        return null;
-    }
-
-    private void Count(PodLabelGroup group, int change)
-    {
-        var groups = CollectionsMarshal.AsSpan(_podGroups);
-        for (var i = 0; i < groups.Length; i++)
-        {
-            if (!groups[i].Group.Equals(group))
-            {
-                continue;
-            }
-
-            groups[i].Count += change;
-            if (groups[i].Count == 0)
-            {
-                groups[i] = groups[^1];
-                _podGroups.RemoveAt(_podGroups.Count - 1);
-            }
-
-            return;
-        }
-
-        _podGroups.Add(new PodGroupCount(group, change));
+        Requested = Requested.Plus(pod.Requests, sign);
+        NonZeroMilliCpu += sign * pod.NonZeroMilliCpu;
+        NonZeroMemory += sign * pod.NonZeroMemory;
+        _lowestPriority = null;
     }
 }
-
-/// <summary>An image on a node.</summary>
-/// <param name="SizeBytes">Its size.</param>
-/// <param name="NodeCount">On how many nodes it is; shared and updated by the cache.</param>
-internal readonly record struct ImageState(long SizeBytes, int NodeCount);

@@ -3,13 +3,16 @@ namespace Trireme.Scheduler.Framework;
 /// <summary>Which pods wait for which node to be cleared, so that nobody of lower priority takes the room meanwhile. Thread-safe.</summary>
 internal sealed class Nominator
 {
-    private readonly Lock _lock = new();
-    private readonly Dictionary<string, List<PodInfo>> _podsOfNode = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, string> _nodeOfPod = new(StringComparer.Ordinal);
-    private int _count;
+    /// <summary>A scheduler that does not lead updates no snapshot: beyond so many changes it keeps only that there were some.</summary>
+    private const int MaxChanges = 1000;
 
-    /// <summary>Whether nobody is nominated for anything, as is nearly always so.</summary>
-    public bool IsEmpty => Volatile.Read(ref _count) == 0;
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, PodInfo[]> _podsOfNode = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, string> _nodeOfPod = new(StringComparer.Ordinal);
+    private readonly HashSet<string> _changedNodes = new(StringComparer.Ordinal);
+
+    // That of the snapshot when it was last updated.
+    private long _orderGeneration;
 
     /// <summary>Nominates the pod for a node, instead of any other.</summary>
     public void AddOrUpdate(PodInfo pod, string nodeName)
@@ -18,27 +21,15 @@ internal sealed class Nominator
         {
             RemoveLocked(pod.Uid);
             _nodeOfPod[pod.Uid] = nodeName;
-            if (!_podsOfNode.TryGetValue(nodeName, out var pods))
-            {
-                _podsOfNode[nodeName] = pods = [];
-            }
-
-            pods.Add(pod);
-            Volatile.Write(ref _count, _nodeOfPod.Count);
+            SetLocked(nodeName, [.. PodsForLocked(nodeName), pod]);
         }
     }
 
     public void Remove(string uid)
     {
-        if (IsEmpty)
-        {
-            return;
-        }
-
         lock (_lock)
         {
             RemoveLocked(uid);
-            Volatile.Write(ref _count, _nodeOfPod.Count);
         }
     }
 
@@ -53,29 +44,61 @@ internal sealed class Nominator
 
     public IReadOnlyList<PodInfo> PodsFor(string nodeName)
     {
-        if (IsEmpty)
-        {
-            return [];
-        }
-
         lock (_lock)
         {
-            return _podsOfNode.TryGetValue(nodeName, out var pods) ? [.. pods] : [];
+            return PodsForLocked(nodeName);
         }
     }
 
+    /// <summary>Tells the nodes of the snapshot, always the same one, who waits for them: filtering then needs neither this lock nor their names.</summary>
+    public void UpdateSnapshot(Snapshot snapshot)
+    {
+        lock (_lock)
+        {
+            if (_orderGeneration != snapshot.OrderGeneration || _changedNodes.Count == MaxChanges)
+            {
+                foreach (var node in snapshot.Nodes)
+                {
+                    node.Nominated = PodsForLocked(node.Name);
+                }
+            }
+            else
+            {
+                foreach (var name in _changedNodes)
+                {
+                    snapshot.Find(name)?.Nominated = PodsForLocked(name);
+                }
+            }
+
+            _changedNodes.Clear();
+            _orderGeneration = snapshot.OrderGeneration;
+        }
+    }
+
+    private PodInfo[] PodsForLocked(string nodeName) => _podsOfNode.TryGetValue(nodeName, out var pods) ? pods : [];
+
     private void RemoveLocked(string uid)
     {
-        if (!_nodeOfPod.Remove(uid, out var node))
+        if (_nodeOfPod.Remove(uid, out var node))
         {
-            return;
+            SetLocked(node, Array.FindAll(_podsOfNode[node], p => p.Uid != uid));
+        }
+    }
+
+    private void SetLocked(string nodeName, PodInfo[] pods)
+    {
+        if (pods.Length == 0)
+        {
+            _podsOfNode.Remove(nodeName);
+        }
+        else
+        {
+            _podsOfNode[nodeName] = pods;
         }
 
-        var pods = _podsOfNode[node];
-        pods.RemoveAll(p => p.Uid == uid);
-        if (pods.Count == 0)
+        if (_changedNodes.Count < MaxChanges)
         {
-            _podsOfNode.Remove(node);
+            _changedNodes.Add(nodeName);
         }
     }
 }

@@ -5,20 +5,26 @@ namespace Trireme.Scheduler.Framework;
 /// <summary>A pod and everything the plugins would otherwise parse again for each node. Immutable; one per version of the pod.</summary>
 internal sealed class PodInfo
 {
+    private static readonly NodeSelection s_anyNode = new(null);
+
+    private readonly int _uidHash;
+
     public PodInfo(Pod pod, PodLabelGroups? groups = null)
     {
         Pod = pod;
         Namespace = string.Intern(pod.Metadata.Namespace ?? "");
         Name = pod.Metadata.Name ?? "";
         Uid = pod.Metadata.Uid is { Length: > 0 } uid ? uid : $"{Namespace}/{Name}";
+        _uidHash = Uid.GetHashCode(StringComparison.Ordinal);
         var spec = pod.Spec;
         Priority = spec?.Priority ?? 0;
+        StartTime = pod.Status?.StartTime?.UtcTicks ?? long.MaxValue;
         Requests = PodRequests.Of(pod);
         (NonZeroMilliCpu, NonZeroMemory) = PodRequests.NonZero(pod);
         HostPorts = HostPort.Of(pod);
         var group = new PodLabelGroup(Namespace, pod.Metadata.Labels, pod.Metadata.DeletionTimestamp is not null);
         Group = groups?.Intern(group) ?? group;
-        NodeAffinity = new NodeSelection(spec);
+        NodeAffinity = spec is { NodeSelector: null, Affinity: null } ? s_anyNode : new NodeSelection(spec);
         Tolerations = spec?.Tolerations is { Count: > 0 } tolerations ? new Tolerations(tolerations) : Tolerations.None;
         RequiredAffinity = Terms(spec?.Affinity?.PodAffinity?.RequiredDuringSchedulingIgnoredDuringExecution);
         RequiredAntiAffinity = Terms(spec?.Affinity?.PodAntiAffinity?.RequiredDuringSchedulingIgnoredDuringExecution);
@@ -39,6 +45,9 @@ internal sealed class PodInfo
     public string Name { get; }
 
     public int Priority { get; }
+
+    /// <summary>In ticks; a pod that has not started counts as the latest.</summary>
+    public long StartTime { get; }
 
     /// <summary>The node it is assigned to; null while pending.</summary>
     public string? NodeName => Pod.Spec?.NodeName is { Length: > 0 } node ? node : null;
@@ -71,8 +80,8 @@ internal sealed class PodInfo
 
     public SpreadConstraint[] SpreadConstraints { get; }
 
-    /// <summary>Whether it says anything about other pods.</summary>
-    public bool HasAffinity => RequiredAffinity.Length > 0 || RequiredAntiAffinity.Length > 0 || PreferredAffinity.Length > 0;
+    /// <summary>Whether both are versions of one pod. Mostly answered without reading the uids, which lie elsewhere in memory.</summary>
+    public bool IsSamePod(PodInfo other) => _uidHash == other._uidHash && Uid == other.Uid;
 
     public override string ToString() => $"{Namespace}/{Name}";
 

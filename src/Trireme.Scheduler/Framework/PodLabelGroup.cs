@@ -3,8 +3,8 @@ using Trireme.Api.Selectors;
 namespace Trireme.Scheduler.Framework;
 
 /// <summary>
-/// What label selectors see of a pod: namespace, labels, and whether it is going away. Pods of one template share a group, so that counting the pods of a
-/// node that a selector matches asks once per group, not once per pod.
+/// What label selectors see of a pod: namespace, labels, and whether it is going away. Pods of one template share a group, so that counting the pods
+/// that a selector matches asks once per group, not once per pod.
 /// </summary>
 internal sealed class PodLabelGroup : IEquatable<PodLabelGroup>
 {
@@ -47,14 +47,6 @@ internal sealed class PodLabelGroup : IEquatable<PodLabelGroup>
     public override bool Equals(object? obj) => Equals(obj as PodLabelGroup);
 
     public override int GetHashCode() => _hash;
-}
-
-/// <summary>How many pods of a node belong to a group.</summary>
-internal struct PodGroupCount(PodLabelGroup group, int count)
-{
-    public PodLabelGroup Group { get; } = group;
-
-    public int Count { get; set; } = count;
 }
 
 /// <summary>Hands out one group object per distinct group, so that equality is mostly a comparison of references.</summary>

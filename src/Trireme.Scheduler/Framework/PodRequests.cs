@@ -10,16 +10,7 @@ internal static class PodRequests
     private const decimal DefaultMemory = 200 * 1024 * 1024;
 
     /// <summary>The request that a node must be able to hold.</summary>
-    public static Resource Of(Pod pod)
-    {
-        var total = new Resource();
-        foreach (var name in PodResources.RequestedNames(pod.Spec))
-        {
-            total.Set(name, Resource.Amount(name, PodResources.Requested(pod, name)));
-        }
-
-        return total;
-    }
+    public static Resource Of(Pod pod) => Resource.Of(PodResources.RequestedNames(pod.Spec).Select(name => (name, Resource.Amount(name, PodResources.Requested(pod, name)))));
 
     /// <summary>The request with a default where a container asks for nothing. An explicit zero is what the user wants.</summary>
     public static (long MilliCpu, long Memory) NonZero(Pod pod) => (

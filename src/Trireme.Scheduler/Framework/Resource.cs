@@ -4,108 +4,62 @@ using Trireme.Api.Models.Core.V1;
 namespace Trireme.Scheduler.Framework;
 
 /// <summary>Amounts of every resource, in the units in which they are compared: thousandths of a core, bytes, pieces.</summary>
-internal sealed class Resource
+/// <remarks>A value, so that it lies within the node that is looked at.</remarks>
+internal readonly struct Resource
 {
-    public long MilliCpu { get; set; }
+    public long MilliCpu { get; private init; }
 
-    public long Memory { get; set; }
+    public long Memory { get; private init; }
 
-    public long EphemeralStorage { get; set; }
+    public long EphemeralStorage { get; private init; }
 
     /// <summary>How many pods a node takes; not counted in a pod's own request.</summary>
-    public long AllowedPods { get; set; }
+    public long AllowedPods { get; private init; }
 
-    /// <summary>Extended resources and huge pages by name; null when there are none, as nearly always.</summary>
-    public Dictionary<string, long>? Scalars { get; private set; }
+    /// <summary>Extended resources and huge pages by name; null when there are none. Shared between copies, and never changed.</summary>
+    public Dictionary<string, long>? Scalars { get; private init; }
 
-    public static Resource From(Dictionary<string, Quantity>? amounts)
+    public static Resource From(Dictionary<string, Quantity>? amounts) => Of((amounts ?? []).Select(a => (a.Key, Amount(a.Key, a.Value))));
+
+    /// <summary>From amounts that are in these units already, each resource once.</summary>
+    public static Resource Of(IEnumerable<(string Name, long Amount)> amounts)
     {
-        var resource = new Resource();
-        resource.Add(amounts);
-        return resource;
+        var resource = default(Resource);
+        Dictionary<string, long>? scalars = null;
+        foreach (var (name, amount) in amounts)
+        {
+            switch (name)
+            {
+                case ResourceName.Cpu:
+                    resource = resource with { MilliCpu = amount };
+                    break;
+                case ResourceName.Memory:
+                    resource = resource with { Memory = amount };
+                    break;
+                case ResourceName.EphemeralStorage:
+                    resource = resource with { EphemeralStorage = amount };
+                    break;
+                case ResourceName.Pods:
+                    resource = resource with { AllowedPods = amount };
+                    break;
+                default:
+                    (scalars ??= new(StringComparer.Ordinal))[name] = amount;
+                    break;
+            }
+        }
+
+        return resource with { Scalars = scalars };
     }
 
     public long Scalar(string name) => Scalars is not null && Scalars.TryGetValue(name, out var amount) ? amount : 0;
 
-    public long Get(string name) => name switch
+    /// <summary>The sum with a pod's request, or, with a sign of -1, the difference.</summary>
+    public Resource Plus(in Resource other, int sign) => this with
     {
-        ResourceName.Cpu => MilliCpu,
-        ResourceName.Memory => Memory,
-        ResourceName.EphemeralStorage => EphemeralStorage,
-        ResourceName.Pods => AllowedPods,
-        _ => Scalar(name),
-    };
-
-    public void Set(string name, long amount)
-    {
-        switch (name)
-        {
-            case ResourceName.Cpu:
-                MilliCpu = amount;
-                break;
-            case ResourceName.Memory:
-                Memory = amount;
-                break;
-            case ResourceName.EphemeralStorage:
-                EphemeralStorage = amount;
-                break;
-            case ResourceName.Pods:
-                AllowedPods = amount;
-                break;
-            default:
-                (Scalars ??= new Dictionary<string, long>(StringComparer.Ordinal))[name] = amount;
-                break;
-        }
-    }
-
-    public void Add(Dictionary<string, Quantity>? amounts)
-    {
-        if (amounts is null)
-        {
-            return;
-        }
-
-        foreach (var (name, quantity) in amounts)
-        {
-            Set(name, Get(name) + Amount(name, quantity));
-        }
-    }
-
-    public void Add(Resource other)
-    {
-        MilliCpu += other.MilliCpu;
-        Memory += other.Memory;
-        EphemeralStorage += other.EphemeralStorage;
-        if (other.Scalars is not null)
-        {
-            foreach (var (name, amount) in other.Scalars)
-            {
-                Set(name, Scalar(name) + amount);
-            }
-        }
-    }
-
-    public void Subtract(Resource other)
-    {
-        MilliCpu -= other.MilliCpu;
-        Memory -= other.Memory;
-        EphemeralStorage -= other.EphemeralStorage;
-        if (other.Scalars is not null)
-        {
-            foreach (var (name, amount) in other.Scalars)
-            {
-                Set(name, Scalar(name) - amount);
-            }
-        }
-    }
-
-    public Resource Clone() => new()
-    {
-        MilliCpu = MilliCpu,
-        Memory = Memory,
-        EphemeralStorage = EphemeralStorage,
-        AllowedPods = AllowedPods,
-        Scalars = Scalars is null ? null : new Dictionary<string, long>(Scalars, StringComparer.Ordinal),
+        MilliCpu = MilliCpu + (sign * other.MilliCpu),
+        Memory = Memory + (sign * other.Memory),
+        EphemeralStorage = EphemeralStorage + (sign * other.EphemeralStorage),
+        Scalars = other.Scalars is null ? Scalars : ScalarsPlus(other.Scalars, sign),
     };
 
     public bool SameAs(Resource other)
@@ -130,5 +84,16 @@ internal sealed class Resource
     {
         var scaled = name == ResourceName.Cpu ? value * 1000 : value;
         return scaled >= long.MaxValue ? long.MaxValue : (long)decimal.Ceiling(scaled);
+    }
+
+    private Dictionary<string, long> ScalarsPlus(Dictionary<string, long> others, int sign)
+    {
+        var sum = new Dictionary<string, long>(Scalars ?? [], StringComparer.Ordinal);
+        foreach (var (name, amount) in others)
+        {
+            sum[name] = Scalar(name) + (sign * amount);
+        }
+
+        return sum;
     }
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Numerics;
 
 namespace Trireme.Scheduler.Framework;
 
@@ -11,8 +12,7 @@ internal sealed class SchedulingFramework : IFrameworkHandle
     private readonly IQueueSortPlugin _queueSort;
     private readonly IPreEnqueuePlugin[] _preEnqueue;
     private readonly IPreFilterPlugin[] _preFilter;
-    private readonly IPreFilterExtensions[] _preFilterExtensions;
-    private readonly (IFilterPlugin Plugin, ulong Bit)[] _filter;
+    private readonly (IPreFilterExtensions Plugin, ulong Bit)[] _preFilterExtensions;
     private readonly IPostFilterPlugin[] _postFilter;
     private readonly IPreScorePlugin[] _preScore;
     private readonly (IScorePlugin Plugin, ulong Bit, int Weight)[] _score;
@@ -20,6 +20,11 @@ internal sealed class SchedulingFramework : IFrameworkHandle
     private readonly IPreBindPlugin[] _preBind;
     private readonly IBindPlugin[] _bind;
     private readonly Dictionary<IPlugin, ulong> _bits = new(ReferenceEqualityComparer.Instance);
+
+    // By the number of the plugin's bit: most are skipped for most pods, and those cost nothing per node.
+    private readonly IFilterPlugin?[] _filter;
+    private readonly ulong _filterBits;
+    private readonly Trial _withNominated;
 
     /// <param name="plugins">Makes the plugins, in the order in which they run; at most 64.</param>
     /// <param name="nominator">Shared with the queue.</param>
@@ -38,8 +43,10 @@ internal sealed class SchedulingFramework : IFrameworkHandle
         _queueSort = Plugins.OfType<IQueueSortPlugin>().Single();
         _preEnqueue = [.. Plugins.OfType<IPreEnqueuePlugin>()];
         _preFilter = [.. Plugins.OfType<IPreFilterPlugin>()];
-        _preFilterExtensions = [.. Plugins.OfType<IPreFilterExtensions>()];
-        _filter = [.. Plugins.OfType<IFilterPlugin>().Select(p => (p, _bits[p]))];
+        _preFilterExtensions = [.. Plugins.OfType<IPreFilterExtensions>().Select(p => (p, _bits[p]))];
+        _filter = [.. Plugins.Select(p => p as IFilterPlugin)];
+        _filterBits = Plugins.OfType<IFilterPlugin>().Aggregate(0UL, (bits, p) => bits | _bits[p]);
+        _withNominated = new Trial(this);
         _postFilter = [.. Plugins.OfType<IPostFilterPlugin>()];
         _preScore = [.. Plugins.OfType<IPreScorePlugin>()];
         _score = [.. all.Where(p => p.Plugin is IScorePlugin).Select(p => ((IScorePlugin)p.Plugin, _bits[p.Plugin], p.Weight))];
@@ -108,7 +115,7 @@ internal sealed class SchedulingFramework : IFrameworkHandle
 
         if (candidates is not null)
         {
-            diagnosis.RejectOthers(candidates, narrowedBy!);
+            diagnosis.RejectOthers(narrowedBy!);
         }
 
         return new PreFilterResult(SchedulingStatus.Success, candidates);
@@ -116,15 +123,9 @@ internal sealed class SchedulingFramework : IFrameworkHandle
 
     public SchedulingStatus RunFilters(CycleState state, PodInfo pod, NodeInfo node)
     {
-        var skipped = state.SkippedFilters;
-        foreach (var (plugin, bit) in _filter)
+        for (var left = _filterBits & ~state.SkippedFilters; left != 0; left &= left - 1)
         {
-            if ((skipped & bit) != 0)
-            {
-                continue;
-            }
-
-            var status = plugin.Filter(state, pod, node);
+            var status = _filter[BitOperations.TrailingZeroCount(left)]!.Filter(state, pod, node);
             if (!status.IsSuccess)
             {
                 return status;
@@ -136,37 +137,31 @@ internal sealed class SchedulingFramework : IFrameworkHandle
 
     public SchedulingStatus RunFiltersWithNominatedPods(CycleState state, PodInfo pod, NodeInfo node)
     {
-        if (!Nominator.IsEmpty)
+        // Pods of the same or higher priority that wait for this node count as if they were there. The pod must fit beside them and also without
+        // them: with them for their room, without them because affinity to a pod that may never come must not count.
+        var any = false;
+        foreach (var other in node.Nominated)
         {
-            // Pods of the same or higher priority that wait for this node count as if they were there. The pod must fit beside them and also without
-            // them: with them for their room, without them because affinity to a pod that may never come must not count.
-            var nominated = Nominator.PodsFor(node.Name).Where(n => n.Uid != pod.Uid && n.Priority >= pod.Priority).ToList();
-            if (nominated.Count > 0)
+            if (other.Priority >= pod.Priority && !other.IsSamePod(pod))
             {
-                var stateWith = state.Clone();
-                var nodeWith = node.Clone();
-                foreach (var other in nominated)
+                if (!any)
                 {
-                    nodeWith.AddPod(other);
-                    RunPreFilterAddPod(stateWith, pod, other, nodeWith);
+                    _withNominated.Begin(state, pod, node);
+                    any = true;
                 }
 
-                var status = RunFilters(stateWith, pod, nodeWith);
-                if (!status.IsSuccess)
-                {
-                    return status;
-                }
+                _withNominated.Add(other);
             }
         }
 
-        return RunFilters(state, pod, node);
+        return any && RunFilters(_withNominated.State, pod, _withNominated.Node) is { IsSuccess: false } refusal ? refusal : RunFilters(state, pod, node);
     }
 
     public void RunPreFilterAddPod(CycleState state, PodInfo podToSchedule, PodInfo podToAdd, NodeInfo node)
     {
-        foreach (var plugin in _preFilterExtensions)
+        foreach (var (plugin, bit) in _preFilterExtensions)
         {
-            if ((state.SkippedFilters & _bits[plugin]) == 0)
+            if ((state.SkippedFilters & bit) == 0)
             {
                 plugin.AddPod(state, podToSchedule, podToAdd, node);
             }
@@ -175,9 +170,9 @@ internal sealed class SchedulingFramework : IFrameworkHandle
 
     public void RunPreFilterRemovePod(CycleState state, PodInfo podToSchedule, PodInfo podToRemove, NodeInfo node)
     {
-        foreach (var plugin in _preFilterExtensions)
+        foreach (var (plugin, bit) in _preFilterExtensions)
         {
-            if ((state.SkippedFilters & _bits[plugin]) == 0)
+            if ((state.SkippedFilters & bit) == 0)
             {
                 plugin.RemovePod(state, podToSchedule, podToRemove, node);
             }

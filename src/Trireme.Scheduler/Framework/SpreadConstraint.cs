@@ -20,41 +20,12 @@ internal sealed record SpreadConstraint(
     bool HonorAffinity,
     bool HonorTaints)
 {
-    public static SpreadConstraint Of(TopologySpreadConstraint constraint, Pod pod)
-    {
-        var selector = LabelRequirements.Of(constraint.LabelSelector);
-        if (constraint.MatchLabelKeys is { } keys && pod.Metadata.Labels is { } labels)
-        {
-            selector = selector.And(keys.Where(labels.ContainsKey).Select(k => new LabelRequirement(k, LabelOperator.In, labels[k])));
-        }
-
-        return new SpreadConstraint(
-            constraint.MaxSkew,
-            constraint.TopologyKey ?? "",
-            constraint.WhenUnsatisfiable != UnsatisfiableConstraintAction.ScheduleAnyway,
-            selector,
-            constraint.MinDomains ?? 1,
-            constraint.NodeAffinityPolicy != NodeInclusionPolicy.Ignore,
-            constraint.NodeTaintsPolicy == NodeInclusionPolicy.Honor);
-    }
-
-    /// <summary>Whether pods on this node are counted for a pod with these demands.</summary>
-    public bool Includes(PodInfo pod, NodeInfo node) =>
-        (!HonorAffinity || pod.NodeAffinity.Matches(node.Name, node.Labels))
-        && (!HonorTaints || pod.Tolerations.FirstUntolerated(node.Taints) is null);
-
-    /// <summary>How many pods of the node count.</summary>
-    public int CountOn(NodeInfo node, string @namespace)
-    {
-        var count = 0;
-        foreach (ref readonly var entry in node.PodGroups)
-        {
-            if (!entry.Group.Terminating && entry.Group.Namespace == @namespace && Selector.Matches(entry.Group.Labels))
-            {
-                count += entry.Count;
-            }
-        }
-
-        return count;
-    }
+    public static SpreadConstraint Of(TopologySpreadConstraint constraint, Pod pod) => new(
+        constraint.MaxSkew,
+        constraint.TopologyKey ?? "",
+        constraint.WhenUnsatisfiable != UnsatisfiableConstraintAction.ScheduleAnyway,
+        LabelRequirements.Of(constraint.LabelSelector).AndOwn(constraint.MatchLabelKeys, LabelOperator.In, pod),
+        constraint.MinDomains ?? 1,
+        constraint.NodeAffinityPolicy != NodeInclusionPolicy.Ignore,
+        constraint.NodeTaintsPolicy == NodeInclusionPolicy.Honor);
 }

@@ -32,6 +32,9 @@ internal sealed record SchedulingQueueOptions
 /// </remarks>
 internal sealed class SchedulingQueue : IDisposable
 {
+    /// <summary>A plugin that registers nothing might be satisfied by anything.</summary>
+    private static readonly ClusterEventWithHint[] s_anything = [new(new ClusterEvent(EventResource.Any, EventAction.All))];
+
     private readonly Lock _lock = new();
     private readonly SchedulingFramework _framework;
     private readonly SchedulingQueueOptions _options;
@@ -39,7 +42,7 @@ internal sealed class SchedulingQueue : IDisposable
     private readonly ActiveQueue _active;
     private readonly BackoffQueue _backoff;
     private readonly UnschedulablePods _unschedulable = new();
-    private readonly Dictionary<string, List<ClusterEventWithHint>> _hints = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, ClusterEventWithHint[]> _hints = new(StringComparer.Ordinal);
     private readonly ITimer _backoffTimer;
     private readonly ITimer _leftoverTimer;
     private TaskCompletionSource? _waiter;
@@ -238,17 +241,23 @@ internal sealed class SchedulingQueue : IDisposable
         lock (_lock)
         {
             _active.Observe(change);
-            if (_unschedulable.Count == 0)
+            HashSet<QueuedPodInfo>? moved = null;
+            foreach (var (plugin, pods) in _unschedulable.ByPlugin)
             {
-                return;
-            }
-
-            List<QueuedPodInfo>? moved = null;
-            foreach (var queued in _unschedulable.Items)
-            {
-                if (!queued.Gated && IsWorthRequeuing(queued, change))
+                foreach (var (wanted, hint) in HintsOf(plugin))
                 {
-                    (moved ??= []).Add(queued);
+                    if (!wanted.Covers(change.Event))
+                    {
+                        continue;
+                    }
+
+                    foreach (var queued in pods)
+                    {
+                        if (SaysQueue(hint, queued, change))
+                        {
+                            (moved ??= []).Add(queued);
+                        }
+                    }
                 }
             }
 
@@ -302,15 +311,9 @@ internal sealed class SchedulingQueue : IDisposable
     {
         foreach (var plugin in queued.UnschedulablePlugins)
         {
-            if (!_hints.TryGetValue(plugin, out var hints))
+            foreach (var (wanted, hint) in HintsOf(plugin))
             {
-                // A plugin that registers nothing might be satisfied by anything.
-                return true;
-            }
-
-            foreach (var (wanted, hint) in hints)
-            {
-                if (wanted.Covers(change.Event) && !IsOfAnotherPendingPod(queued, change) && (hint is null || hint(queued.Pod, change) == QueueingHint.Queue))
+                if (wanted.Covers(change.Event) && SaysQueue(hint, queued, change))
                 {
                     return true;
                 }
@@ -319,6 +322,11 @@ internal sealed class SchedulingQueue : IDisposable
 
         return false;
     }
+
+    private ClusterEventWithHint[] HintsOf(string plugin) => _hints.GetValueOrDefault(plugin, s_anything);
+
+    private static bool SaysQueue(QueueingHintFunction? hint, QueuedPodInfo queued, in ClusterChange change) =>
+        !IsOfAnotherPendingPod(queued, change) && (hint is null || hint(queued.Pod, change) == QueueingHint.Queue);
 
     /// <summary>What a waiting pod changes about itself matters to itself only.</summary>
     private static bool IsOfAnotherPendingPod(QueuedPodInfo queued, in ClusterChange change) =>

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
 
 namespace Trireme.Scheduler.Queue;
 
@@ -11,9 +12,41 @@ internal sealed class UnschedulablePods
 
     public IReadOnlyCollection<QueuedPodInfo> Items => _pods.Values;
 
-    public void Add(QueuedPodInfo pod) => _pods[pod.Pod.Uid] = pod;
+    /// <summary>Those that are not gated, under each plugin that refused them: an event that it does not wait for costs nothing, however many they are.</summary>
+    public Dictionary<string, HashSet<QueuedPodInfo>> ByPlugin { get; } = new(StringComparer.Ordinal);
 
-    public QueuedPodInfo? Remove(string uid) => _pods.Remove(uid, out var pod) ? pod : null;
+    /// <summary>Whether the pod is gated and who refused it must stay as they are until it is removed.</summary>
+    public void Add(QueuedPodInfo pod)
+    {
+        _pods[pod.Pod.Uid] = pod;
+        if (pod.Gated)
+        {
+            return;
+        }
+
+        foreach (var plugin in pod.UnschedulablePlugins)
+        {
+            (CollectionsMarshal.GetValueRefOrAddDefault(ByPlugin, plugin, out _) ??= []).Add(pod);
+        }
+    }
+
+    public QueuedPodInfo? Remove(string uid)
+    {
+        if (!_pods.Remove(uid, out var pod))
+        {
+            return null;
+        }
+
+        foreach (var plugin in pod.UnschedulablePlugins)
+        {
+            if (ByPlugin.TryGetValue(plugin, out var pods) && pods.Remove(pod) && pods.Count == 0)
+            {
+                ByPlugin.Remove(plugin);
+            }
+        }
+
+        return pod;
+    }
 
     public bool TryGet(string uid, [NotNullWhen(true)] out QueuedPodInfo? pod) => _pods.TryGetValue(uid, out pod);
 }

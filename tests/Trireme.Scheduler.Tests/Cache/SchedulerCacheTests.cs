@@ -54,17 +54,14 @@ public sealed class SchedulerCacheTests
     }
 
     [Fact]
-    public void Only_changed_nodes_are_copied_into_the_snapshot()
+    public void A_snapshot_stays_as_it_is_until_it_is_updated()
     {
         var cache = Cache();
         cache.UpdateSnapshot(_snapshot);
-        var (a, b) = (InSnapshot("a"), InSnapshot("b"));
         cache.AssumePod(new PodInfo(Pod("p", cpu: "1")), "a");
-        cache.UpdateSnapshot(_snapshot);
 
-        Assert.NotSame(a, InSnapshot("a"));
-        Assert.Same(b, InSnapshot("b"));
-        Assert.Equal(0, a!.Requested.MilliCpu);
+        Assert.Equal((0, 0), (_snapshot.Find("a")!.Requested.MilliCpu, _snapshot.Find("a")!.Pods.Length));
+        Assert.Equal(1000, Requested(cache, "a"));
     }
 
     [Fact]
@@ -77,12 +74,12 @@ public sealed class SchedulerCacheTests
         }
 
         cache.UpdateSnapshot(_snapshot);
-        Assert.Equal(["a1", "b1", "c1", "a2", "c2", "a3"], _snapshot.Nodes.Select(n => n.Name));
+        Assert.Equal(["a1", "b1", "c1", "a2", "c2", "a3"], _snapshot.Nodes.ToArray().Select(n => n.Name));
 
         cache.AddOrUpdateNode(Node("a1", zone: "b"));
         cache.RemoveNode("c1");
         cache.UpdateSnapshot(_snapshot);
-        Assert.Equal(["a2", "b1", "c2", "a3", "a1"], _snapshot.Nodes.Select(n => n.Name));
+        Assert.Equal(["a2", "b1", "c2", "a3", "a1"], _snapshot.Nodes.ToArray().Select(n => n.Name));
     }
 
     [Fact]
@@ -92,7 +89,7 @@ public sealed class SchedulerCacheTests
         cache.AddOrUpdatePod(new PodInfo(Pod("p", cpu: "1", node: "a")));
         cache.RemoveNode("a");
         cache.UpdateSnapshot(_snapshot);
-        Assert.Null(InSnapshot("a"));
+        Assert.Null(_snapshot.Find("a"));
 
         cache.AddOrUpdateNode(Node("a"));
         Assert.Equal(1000, Requested(cache, "a"));
@@ -119,8 +116,6 @@ public sealed class SchedulerCacheTests
     private long Requested(SchedulerCache cache, string node)
     {
         cache.UpdateSnapshot(_snapshot);
-        return InSnapshot(node)!.Requested.MilliCpu;
+        return _snapshot.Find(node)!.Requested.MilliCpu;
     }
-
-    private NodeInfo? InSnapshot(string node) => _snapshot.IndexOf(node) is var index and >= 0 ? _snapshot.Nodes[index] : null;
 }

@@ -20,9 +20,9 @@ public sealed class FilterTests
         { "no room for pods", Node("n", pods: 0), Pod("p"), "1 Too many pods." + NoVictims },
         { "extended resource", Node("n"), Extended(Pod("p")), "1 Insufficient example.com/gpu." + NotHelpful },
         { "extended resource there", Node("n").With(n => n.Status!.Allocatable!["example.com/gpu"] = "1"), Extended(Pod("p")), null },
-        { "taint", Tainted("NoSchedule"), Pod("p"), "1 node(s) had untolerated taint {gpu: yes}." + NotHelpful },
+        { "taint", Tainted("NoSchedule"), Pod("p"), "1 node(s) had untolerated taint(s)." + NotHelpful },
         { "tolerated taint", Tainted("NoExecute"), Pod("p").With(s => s.Tolerations = [.. s_tolerate]), null },
-        { "wrong toleration", Tainted("NoSchedule"), Pod("p").With(s => s.Tolerations = [new() { Key = "gpu", Value = "no" }]), "1 node(s) had untolerated taint {gpu: yes}." + NotHelpful },
+        { "wrong toleration", Tainted("NoSchedule"), Pod("p").With(s => s.Tolerations = [new() { Key = "gpu", Value = "no" }]), "1 node(s) had untolerated taint(s)." + NotHelpful },
         { "soft taint", Tainted("PreferNoSchedule"), Pod("p"), null },
         { "cordoned", Node("n").With(n => n.Spec!.Unschedulable = true), Pod("p"), "1 node(s) were unschedulable." + NotHelpful },
         {
@@ -63,7 +63,7 @@ public sealed class FilterTests
             .Run();
 
         Assert.Equal(
-            "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint {gpu: yes}. preemption: 0/3 nodes are available: 3 Preemption is not helpful for scheduling.",
+            "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) had untolerated taint(s). preemption: 0/3 nodes are available: 3 Preemption is not helpful for scheduling.",
             simulation.WhyPending("p"));
         Assert.Contains(simulation.Events, e => e is { Pod: "p", Reason: "FailedScheduling" });
         Assert.Equal("Unschedulable", simulation.Conditions["p"].Reason);

@@ -9,7 +9,7 @@ public sealed class PreemptionTests
     [Fact]
     public void A_bug_while_room_is_made_does_not_lose_the_pod()
     {
-        using var simulation = new Simulation().Add(Node("n", cpu: "1")).Add(Pod("low", cpu: "1")).Run();
+        using var simulation = new Simulation().Add(Node("n", cpu: "1")).Add(Pod("low", cpu: "1", labels: ("app", "x"))).Run();
         simulation.Lister.BudgetFailure = new InvalidOperationException("a bug");
         simulation.Add(Pod("high", cpu: "1", priority: 10)).Run();
         Assert.Equal("a bug", simulation.WhyPending("high"));
@@ -115,17 +115,37 @@ public sealed class PreemptionTests
         Assert.Equal(["foe"], simulation.Preempted);
     }
 
-    [Fact]
-    public void While_a_victim_is_still_ending_no_further_one_is_chosen()
+    [Theory]
+    [InlineData("PreemptionByScheduler", true)]
+    [InlineData("EvictionByEvictionAPI", false)]
+    public void While_a_victim_is_still_ending_no_further_one_is_chosen(string whyItEnds, bool waits)
     {
         using var simulation = new Simulation().Add(Node("a", cpu: "4"));
         var ending = Pod("ending", "2", node: "a");
         ending.Metadata.DeletionTimestamp = DateTimeOffset.UnixEpoch;
+        ending.Status!.Conditions = [new() { Type = "DisruptionTarget", Status = "True", Reason = whyItEnds }];
         var urgent = Pod("urgent", "4", priority: 100);
         urgent.Status = new PodStatus { NominatedNodeName = "a" };
         simulation.Add(ending, Pod("other", "2", node: "a"), urgent).Run();
 
-        Assert.Empty(simulation.Preempted);
-        Assert.EndsWith("preemption: not eligible due to a terminating pod on the nominated node.", simulation.WhyPending("urgent"), StringComparison.Ordinal);
+        Assert.Equal(waits, simulation.Preempted.Count == 0);
+        Assert.Equal(waits, simulation.WhyPending("urgent")!.EndsWith("preemption: not eligible due to a terminating pod on the nominated node.", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void The_search_goes_beyond_its_sample_for_a_node_that_costs_no_budget(int seed)
+    {
+        using var simulation = new Simulation(seed);
+        simulation.Lister.Budgets.Add(new PodDisruptionBudget { Spec = new PodDisruptionBudgetSpec { Selector = Selector("app", "guarded") } });
+        for (var i = 0; i < 500; i++)
+        {
+            simulation.Add(Node($"n{i}")).Add(Pod($"p{i}", "4", node: $"n{i}", labels: ("app", i == 0 ? "free" : "guarded")));
+        }
+
+        simulation.Add(Pod("urgent", "4", priority: 100)).Run();
+        Assert.Equal(["p0"], simulation.Preempted);
     }
 }

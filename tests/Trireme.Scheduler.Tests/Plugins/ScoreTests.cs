@@ -1,5 +1,4 @@
 using Trireme.Api.Models.Core.V1;
-using Trireme.Scheduler.Cache;
 using Trireme.Scheduler.Framework;
 using Trireme.Scheduler.Plugins.NodeResources;
 using static Trireme.Scheduler.Tests.Objects;
@@ -16,9 +15,9 @@ public sealed class ScoreTests
         Assert.Equal(score, new FitPlugin().Score(new CycleState(), new PodInfo(Pod("p", cpu, memory)), new NodeInfo("n", Node("n"))));
 
     [Theory]
-    [InlineData("2", "4Gi", 100)] // half of both
+    [InlineData("2", "4Gi", 75)] // half of both: as balanced as the empty node was
     [InlineData("4", "0", 50)] // all of one, nothing of the other
-    [InlineData("1", "4Gi", 87)] // a quarter and a half
+    [InlineData("1", "4Gi", 68)] // a quarter and a half
     public void Balanced_allocation_prefers_like_shares(string cpu, string memory, long score) =>
         Assert.Equal(score, new BalancedAllocationPlugin().Score(new CycleState(), new PodInfo(Pod("p", cpu, memory)), new NodeInfo("n", Node("n"))));
 
@@ -80,20 +79,4 @@ public sealed class ScoreTests
     [InlineData(1000, 100, 1000)]
     public void Enough_nodes_are_found_before_all_are_looked_at(int nodes, int percentage, int wanted) =>
         Assert.Equal(wanted, ScheduleOne.NumFeasibleNodesToFind(percentage, nodes));
-
-    [Fact]
-    public void Groups_count_pods_as_one_by_one_counting_does()
-    {
-        var node = new NodeInfo("n", Node("n"));
-        for (var i = 0; i < 6; i++)
-        {
-            node.AddPod(new PodInfo(Pod($"p{i}", labels: ("app", i % 2 == 0 ? "even" : "odd"))));
-        }
-
-        node.RemovePod("uid-p0");
-        var constraint = SpreadConstraint.Of(new TopologySpreadConstraint { LabelSelector = Selector("app", "even") }, Pod("x"));
-        Assert.Equal(2, constraint.CountOn(node, "default"));
-        Assert.Equal(0, constraint.CountOn(node, "other"));
-        Assert.Equal(2, node.PodGroups.Length);
-    }
 }

@@ -2,35 +2,30 @@ using Trireme.Scheduler.Framework;
 
 namespace Trireme.Scheduler.Plugins.DefaultPreemption;
 
-/// <summary>A node and the pods that would have to go for the pod to fit there.</summary>
-/// <param name="NodeName">The node.</param>
-/// <param name="Victims">The most important first; never empty in practice, since the pod did not fit with all of them.</param>
-/// <param name="BudgetViolations">How many of them a disruption budget protects.</param>
-internal sealed record Candidate(string NodeName, IReadOnlyList<PodInfo> Victims, int BudgetViolations)
+/// <summary>A node and the pods that would have to go for the pod to fit there, the most important first.</summary>
+internal sealed record Candidate(string NodeName, IReadOnlyList<PodInfo> Victims, Harm Harm);
+
+/// <summary>What evictions cost; each part counts only where those before it are equal.</summary>
+/// <param name="BudgetViolations">How many victims a disruption budget protects.</param>
+/// <param name="TopPriority">That of the most important victim.</param>
+/// <param name="Priorities">The sum of all, each counted from the lowest possible, so that one more victim is never better.</param>
+/// <param name="Victims">How many they are.</param>
+/// <param name="TopStartTime">When the most important one was started; here later is better.</param>
+internal readonly record struct Harm(int BudgetViolations, int TopPriority, long Priorities, int Victims, long TopStartTime)
 {
-    /// <summary>The more important first: higher priority, then longer running.</summary>
-    public static int ByImportance(PodInfo left, PodInfo right)
+    /// <summary>Of victims that are sorted, the most important first.</summary>
+    public static Harm Of(List<PodInfo> victims, int budgetViolations)
     {
-        var byPriority = right.Priority.CompareTo(left.Priority);
-        return byPriority != 0 ? byPriority : StartTime(left).CompareTo(StartTime(right));
+        long priorities = 0;
+        foreach (var victim in victims)
+        {
+            priorities += (long)victim.Priority - int.MinValue;
+        }
+
+        return victims is [var top, ..] ? new(budgetViolations, top.Priority, priorities, victims.Count, top.StartTime) : new(0, int.MinValue, 0, 0, long.MaxValue);
     }
 
-    /// <summary>
-    /// The node that hurts least: fewest budget violations, then the lowest top priority, lowest sum of priorities, fewest victims, and the most
-    /// recently started top victim.
-    /// </summary>
-    public static Candidate Best(IReadOnlyList<Candidate> candidates) =>
-        candidates
-            .OrderBy(c => c.BudgetViolations)
-            .ThenBy(c => c.Victims.Count == 0 ? int.MinValue : c.Victims[0].Priority)
-            .ThenBy(c => c.Victims.Sum(v => (long)v.Priority + int.MaxValue + 1))
-            .ThenBy(c => c.Victims.Count)
-            .ThenByDescending(c => EarliestStartOfTop(c.Victims))
-            .First();
-
-    private static DateTimeOffset EarliestStartOfTop(IReadOnlyList<PodInfo> victims) =>
-        victims.Count == 0 ? DateTimeOffset.MaxValue : victims.Where(v => v.Priority == victims[0].Priority).Min(StartTime);
-
-    /// <summary>A pod that has not started counts as the latest.</summary>
-    private static DateTimeOffset StartTime(PodInfo pod) => pod.Pod.Status?.StartTime ?? DateTimeOffset.MaxValue;
+    public bool IsLessThan(Harm other) =>
+        (BudgetViolations, TopPriority, Priorities, Victims, -TopStartTime)
+            .CompareTo((other.BudgetViolations, other.TopPriority, other.Priorities, other.Victims, -other.TopStartTime)) < 0;
 }

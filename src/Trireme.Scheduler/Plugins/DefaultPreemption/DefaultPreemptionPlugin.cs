@@ -15,11 +15,11 @@ internal sealed class DefaultPreemptionPlugin(IFrameworkHandle framework, IClust
 
     private const int MinCandidateNodesAbsolute = 100;
 
-    private static readonly SchedulingStatus s_noVictims =
-        SchedulingStatus.Unresolvable("DefaultPreemption", "No preemption victims found for incoming pod");
-
     private static readonly SchedulingStatus s_notHelpful =
         SchedulingStatus.Unresolvable("DefaultPreemption", "Preemption is not helpful for scheduling");
+
+    // Kept from pod to pod only so as not to be allocated for each.
+    private readonly List<NodeInfo> _potential = [];
 
     public string Name => "DefaultPreemption";
 
@@ -36,18 +36,30 @@ internal sealed class DefaultPreemptionPlugin(IFrameworkHandle framework, IClust
             return new PostFilterResult(SchedulingStatus.Unschedulable(Name, $"not eligible due to {reason}"));
         }
 
-        // (2) and (3)
-        var verdicts = new Diagnosis(diagnosis.Snapshot);
-        var candidates = FindCandidates(state, pod, diagnosis, verdicts);
-        if (candidates.Count == 0)
+        // (2)
+        var refusals = new Refusals();
+        _potential.Clear();
+        foreach (var node in diagnosis.Snapshot.Nodes)
         {
-            return new PostFilterResult(SchedulingStatus.Unschedulable(Name, verdicts.Message()), NominatedNodeName: "");
+            if (diagnosis.StatusOf(node)?.Code == SchedulingCode.Unschedulable)
+            {
+                _potential.Add(node);
+            }
+            else
+            {
+                refusals.Add(s_notHelpful);
+            }
         }
 
-        // (4)
-        var best = Candidate.Best(candidates);
-        return new PostFilterResult(SchedulingStatus.Success, best.NodeName, best.Victims);
+        // (3) and (4)
+        return BestCandidate(new VictimSearch(framework, lister, state, pod), refusals) is { } best
+            ? new PostFilterResult(SchedulingStatus.Success, best.NodeName, best.Victims)
+            : new PostFilterResult(SchedulingStatus.Unschedulable(Name, refusals.Message()), NominatedNodeName: "");
     }
+
+    /// <summary>A pod that ends for another reason may take any time, and nobody has promised its room.</summary>
+    private static bool IsBeingPreempted(PodInfo pod) =>
+        pod.IsTerminating && pod.Pod.Status?.Conditions?.Find(c => c.Type == PodConditionType.DisruptionTarget) is { Status: ConditionStatus.True, Reason: IPodWriter.PreemptionReason };
 
     /// <summary>Null when the pod may preempt.</summary>
     private string? WhyNotEligible(PodInfo pod, Diagnosis diagnosis)
@@ -58,20 +70,20 @@ internal sealed class DefaultPreemptionPlugin(IFrameworkHandle framework, IClust
         }
 
         var nominated = framework.Nominator.NodeOf(pod.Uid) ?? pod.NominatedNodeName;
-        if (nominated is null || diagnosis.Snapshot.IndexOf(nominated) is var index && index < 0)
+        if (nominated is null || diagnosis.Snapshot.Find(nominated) is not { } node)
         {
             return null;
         }
 
         // A node that has meanwhile become impossible need not be waited for.
-        if (diagnosis.NodeStatuses[index]?.Code == SchedulingCode.UnschedulableAndUnresolvable)
+        if (diagnosis.StatusOf(node)?.Code == SchedulingCode.UnschedulableAndUnresolvable)
         {
             return null;
         }
 
-        foreach (var other in diagnosis.Snapshot.Nodes[index].Pods)
+        foreach (var other in node.Pods)
         {
-            if (other.Priority < pod.Priority && other.IsTerminating)
+            if (other.Priority < pod.Priority && IsBeingPreempted(other))
             {
                 return "a terminating pod on the nominated node.";
             }
@@ -80,106 +92,33 @@ internal sealed class DefaultPreemptionPlugin(IFrameworkHandle framework, IClust
         return null;
     }
 
-    private List<Candidate> FindCandidates(CycleState state, PodInfo pod, Diagnosis diagnosis, Diagnosis verdicts)
+    private Candidate? BestCandidate(VictimSearch search, Refusals refusals)
     {
-        var potential = new List<int>();
-        for (var i = 0; i < diagnosis.NodeStatuses.Length; i++)
+        Candidate? best = null;
+        var wanted = Math.Max(_potential.Count * MinCandidateNodesPercentage / 100, MinCandidateNodesAbsolute);
+        var offset = _potential.Count == 0 ? 0 : random.Next(_potential.Count);
+        for (int i = 0, found = 0; i < _potential.Count; i++)
         {
-            if (diagnosis.NodeStatuses[i]?.Code == SchedulingCode.Unschedulable)
+            var node = _potential[(offset + i) % _potential.Count];
+            if (search.Run(node) is { IsSuccess: false } refusal)
             {
-                potential.Add(i);
+                refusals.Add(refusal);
+                continue;
             }
-            else
-            {
-                verdicts.Reject(i, s_notHelpful);
-            }
-        }
 
-        var candidates = new List<Candidate>();
-        if (potential.Count == 0)
-        {
-            return candidates;
-        }
-
-        var wanted = Math.Min(potential.Count, Math.Max(potential.Count * MinCandidateNodesPercentage / 100, MinCandidateNodesAbsolute));
-        var offset = random.Next(potential.Count);
-        for (var i = 0; i < potential.Count && candidates.Count < wanted; i++)
-        {
-            var index = potential[(offset + i) % potential.Count];
-            var node = diagnosis.Snapshot.Nodes[index];
-            var (candidate, refusal) = SelectVictims(state.Clone(), pod, node.Clone());
-            if (candidate is not null)
+            // Beyond the sample the search goes on only for a node that costs no budget.
+            var harm = search.Harm;
+            if (best is null || (harm.IsLessThan(best.Harm) && (found < wanted || harm.BudgetViolations == 0)))
             {
-                candidates.Add(candidate);
+                best = new Candidate(node.Name, [.. search.Victims], harm);
             }
-            else
+
+            if (++found >= wanted && best.Harm.BudgetViolations == 0)
             {
-                verdicts.Reject(index, refusal!);
+                break;
             }
         }
 
-        return candidates;
-    }
-
-    /// <summary>Takes every less important pod off the node; if that helps, puts back as many as possible, the most important first.</summary>
-    private (Candidate? Candidate, SchedulingStatus? Refusal) SelectVictims(CycleState state, PodInfo pod, NodeInfo node)
-    {
-        var potential = new List<PodInfo>();
-        foreach (var other in node.Pods.ToArray())
-        {
-            if (other.Priority < pod.Priority)
-            {
-                potential.Add(other);
-                Remove(other);
-            }
-        }
-
-        if (potential.Count == 0)
-        {
-            return (null, s_noVictims);
-        }
-
-        var status = framework.RunFiltersWithNominatedPods(state, pod, node);
-        if (!status.IsSuccess)
-        {
-            return (null, status);
-        }
-
-        potential.Sort(Candidate.ByImportance);
-        var (violating, nonViolating) = DisruptionBudgets.Split(potential, lister);
-        var victims = new List<PodInfo>();
-        var violations = 0;
-        foreach (var other in violating)
-        {
-            violations += Reprieve(other) ? 0 : 1;
-        }
-
-        foreach (var other in nonViolating)
-        {
-            Reprieve(other);
-        }
-
-        victims.Sort(Candidate.ByImportance);
-        return (new Candidate(node.Name, victims, violations), null);
-
-        bool Reprieve(PodInfo other)
-        {
-            node.AddPod(other);
-            framework.RunPreFilterAddPod(state, pod, other, node);
-            if (framework.RunFiltersWithNominatedPods(state, pod, node).IsSuccess)
-            {
-                return true;
-            }
-
-            Remove(other);
-            victims.Add(other);
-            return false;
-        }
-
-        void Remove(PodInfo other)
-        {
-            node.RemovePod(other.Uid);
-            framework.RunPreFilterRemovePod(state, pod, other, node);
-        }
+        return best;
     }
 }

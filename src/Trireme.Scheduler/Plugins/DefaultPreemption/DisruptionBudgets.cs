@@ -3,55 +3,49 @@ using Trireme.Scheduler.Framework;
 
 namespace Trireme.Scheduler.Plugins.DefaultPreemption;
 
-/// <summary>Tells which evictions a PodDisruptionBudget would not allow.</summary>
-internal static class DisruptionBudgets
+/// <summary>Tells which evictions a PodDisruptionBudget would not allow. Reads the budgets of a namespace once, for all nodes that are tried for a pod.</summary>
+internal sealed class DisruptionBudgets(IClusterLister lister)
 {
-    /// <summary>Goes through the pods in order and charges each to the budgets that select it; a pod for which a budget has nothing left violates it.</summary>
-    public static (List<PodInfo> Violating, List<PodInfo> NonViolating) Split(IReadOnlyList<PodInfo> pods, IClusterLister lister)
+    private readonly Dictionary<string, Budget[]> _byNamespace = new(StringComparer.Ordinal);
+    private readonly List<Budget> _charged = [];
+
+    /// <summary>Takes back what was charged: another node is tried.</summary>
+    public void Refill()
     {
-        var violating = new List<PodInfo>();
-        var nonViolating = new List<PodInfo>();
-        var budgets = new Dictionary<string, Budget[]>(StringComparer.Ordinal);
-        foreach (var pod in pods)
-        {
-            if (!budgets.TryGetValue(pod.Namespace, out var ofNamespace))
-            {
-                budgets[pod.Namespace] = ofNamespace =
-                [
-                    .. lister.PodDisruptionBudgets(pod.Namespace).Select(b => new Budget(
-                        LabelRequirements.Of(b.Spec?.Selector),
-                        b.Status?.DisruptedPods,
-                        b.Status?.DisruptionsAllowed ?? 0)),
-                ];
-            }
-
-            var violates = false;
-            foreach (var budget in ofNamespace)
-            {
-                violates |= budget.Charge(pod);
-            }
-
-            (violates ? violating : nonViolating).Add(pod);
-        }
-
-        return (violating, nonViolating);
+        _charged.ForEach(budget => budget.Left++);
+        _charged.Clear();
     }
 
-    private sealed class Budget(LabelRequirements selector, Dictionary<string, DateTimeOffset>? disrupted, int allowed)
+    /// <summary>Charges the pod to the budgets that select it; true when one of them had nothing left.</summary>
+    public bool Charge(PodInfo pod)
     {
-        private int _allowed = allowed;
-
-        /// <summary>True when the budget protects the pod and has nothing left.</summary>
-        public bool Charge(PodInfo pod)
+        // Pods without labels are selected by no budget.
+        if (pod.Group.Labels is not { Count: > 0 } labels)
         {
-            // Pods without labels are selected by no budget, and one that is being disrupted was charged when that began.
-            if (pod.Group.Labels is not { Count: > 0 } || selector.MatchesEverything || !selector.Matches(pod.Group.Labels)
-                || disrupted?.ContainsKey(pod.Name) == true)
-            {
-                return false;
-            }
-
-            return --_allowed < 0;
+            return false;
         }
+
+        var violates = false;
+        foreach (var budget in Of(pod.Namespace))
+        {
+            // One that is being disrupted was charged when that began.
+            if (!budget.Selector.MatchesEverything && budget.Selector.Matches(labels) && budget.Disrupted?.ContainsKey(pod.Name) != true)
+            {
+                _charged.Add(budget);
+                violates |= --budget.Left < 0;
+            }
+        }
+
+        return violates;
+    }
+
+    private Budget[] Of(string @namespace) => _byNamespace.TryGetValue(@namespace, out var known) ? known : _byNamespace[@namespace] =
+    [
+        .. lister.PodDisruptionBudgets(@namespace).Select(b => new Budget(LabelRequirements.Of(b.Spec?.Selector), b.Status?.DisruptedPods) { Left = b.Status?.DisruptionsAllowed ?? 0 }),
+    ];
+
+    private sealed record Budget(LabelRequirements Selector, Dictionary<string, DateTimeOffset>? Disrupted)
+    {
+        public int Left { get; set; }
     }
 }

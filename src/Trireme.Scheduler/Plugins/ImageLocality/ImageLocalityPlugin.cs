@@ -11,7 +11,7 @@ internal sealed class ImageLocalityPlugin : IPreScorePlugin, IScorePlugin
     /// <summary>Below this a pull is too quick to matter.</summary>
     private const long MinThreshold = 23 * Megabyte;
 
-    /// <summary>Above this, per container, more makes no difference.</summary>
+    /// <summary>Above this, per image, more makes no difference.</summary>
     private const long MaxContainerThreshold = 1000 * Megabyte;
 
     private static readonly CycleStateKey<State> s_key = new();
@@ -20,22 +20,8 @@ internal sealed class ImageLocalityPlugin : IPreScorePlugin, IScorePlugin
 
     public SchedulingStatus PreScore(CycleState state, PodInfo pod, ReadOnlySpan<NodeInfo> nodes, Snapshot snapshot)
     {
-        var images = Images(pod.Pod);
-        var known = false;
-        foreach (var node in nodes)
-        {
-            foreach (var image in images)
-            {
-                known |= node.Images.ContainsKey(image);
-            }
-
-            if (known)
-            {
-                break;
-            }
-        }
-
-        if (!known)
+        var images = Images(pod.Pod).Select(name => snapshot.Images.Sizes(NormalizedName(name ?? ""))).ToArray();
+        if (Array.TrueForAll(images, sizes => sizes is null))
         {
             return SchedulingStatus.Skip;
         }
@@ -46,14 +32,13 @@ internal sealed class ImageLocalityPlugin : IPreScorePlugin, IScorePlugin
 
     public long Score(CycleState state, PodInfo pod, NodeInfo node)
     {
-        var imageState = state.Read(s_key)!;
-        var images = imageState.Images;
+        var (images, totalNodes) = state.Read(s_key)!;
         long sum = 0;
-        foreach (var image in images)
+        foreach (var sizes in images)
         {
-            if (node.Images.TryGetValue(image, out var known))
+            if (sizes is not null && sizes.TryGetValue(node, out var size))
             {
-                sum += (long)(known.SizeBytes * ((double)known.NodeCount / imageState.TotalNodes));
+                sum += (long)(size * ((double)sizes.Count / totalNodes));
             }
         }
 
@@ -61,20 +46,19 @@ internal sealed class ImageLocalityPlugin : IPreScorePlugin, IScorePlugin
         return NodeScore.Max * (Math.Clamp(sum, MinThreshold, maxThreshold) - MinThreshold) / (maxThreshold - MinThreshold);
     }
 
-    private static string[] Images(Pod pod) =>
-        [.. (pod.Spec?.InitContainers ?? []).Concat(pod.Spec?.Containers ?? []).Select(c => NormalizedName(c.Image ?? ""))];
+    private static IEnumerable<string?> Images(Pod pod) =>
+        (pod.Spec?.InitContainers ?? []).Concat(pod.Spec?.Containers ?? []).Select(c => c.Image)
+            .Concat((pod.Spec?.Volumes ?? []).Where(v => v.Image is not null).Select(v => v.Image!.Reference));
 
     /// <summary>Runtimes report images with a tag, pods may leave out <c>:latest</c>.</summary>
     private static string NormalizedName(string image) =>
         image.LastIndexOf(':') <= image.LastIndexOf('/') ? image + ":latest" : image;
 
-    private sealed class State(string[] images, int totalNodes) : ICycleStateData
+    /// <param name="Images">For each image of the pod, its size by the nodes that have it; null when none has.</param>
+    /// <param name="TotalNodes">How many nodes there are.</param>
+    private sealed record State(Dictionary<NodeInfo, long>?[] Images, int TotalNodes) : ICycleStateData
     {
-        public string[] Images { get; } = images;
-
-        public int TotalNodes { get; } = totalNodes;
-
         // Never changed after PreScore.
-        public ICycleStateData Clone() => this;
+        ICycleStateData ICycleStateData.Clone() => this;
     }
 }

@@ -34,109 +34,128 @@ internal sealed partial class InterPodAffinityPlugin(IClusterLister lister)
 
     public PreFilterResult PreFilter(CycleState state, PodInfo pod, Snapshot snapshot)
     {
-        var filterState = new FilterState(pod, lister.NamespaceLabels(pod.Namespace));
-        foreach (var node in snapshot.NodesWithRequiredAntiAffinity)
+        var foes = new TopologyCounts(snapshot.Layout);
+        foreach (var term in pod.RequiredAntiAffinity)
         {
-            foreach (var existing in node.PodsWithRequiredAntiAffinity)
+            foreach (var pods in snapshot.Pods.Matching(term, lister))
             {
-                filterState.CountExisting(existing, node, 1);
+                foes.Add(term.TopologyKey, pods);
             }
         }
 
-        if (pod.RequiredAffinity.Length > 0 || pod.RequiredAntiAffinity.Length > 0)
+        var objections = new TopologyCounts(snapshot.Layout);
+        foreach (var existing in snapshot.RequiredAntiAffinity.Meaning(pod.Group, lister))
         {
-            var matcher = new IncomingMatcher(pod, lister);
-            foreach (var node in snapshot.NodeSpan)
-            {
-                foreach (ref readonly var entry in node.PodGroups)
-                {
-                    filterState.CountIncoming(matcher.Match(entry.Group), node, entry.Count);
-                }
-            }
+            objections.Add(existing.Term.TopologyKey, existing);
         }
-        else if (filterState.ExistingAntiAffinity.IsEmpty)
+
+        // As upstream: the anti-affinity of a pod that is only nominated is then not asked either.
+        if (pod.RequiredAffinity.Length == 0 && pod.RequiredAntiAffinity.Length == 0 && objections.IsEmpty)
         {
             return PreFilterResult.Skip;
         }
 
-        state.Write(s_filterKey, filterState);
+        var (friends, allFriends) = pod.RequiredAffinity.Length == 0 ? ([], 0) : CountFriends(pod, snapshot);
+        state.Write(s_filterKey, new FilterState(friends, allFriends, IsFriend(pod, pod.Group), foes, objections));
         return PreFilterResult.Success;
     }
 
     public SchedulingStatus Filter(CycleState state, PodInfo pod, NodeInfo node)
     {
-        var filterState = state.Read(s_filterKey)!;
-        if (!SatisfiesAffinity(filterState, pod, node))
-        {
-            return s_noAffinity;
-        }
-
-        foreach (var term in pod.RequiredAntiAffinity)
-        {
-            if (filterState.AntiAffinity.CountAt(term.TopologyKey, node) > 0)
-            {
-                return s_antiAffinity;
-            }
-        }
-
-        return filterState.ExistingAntiAffinity.AnyAt(node) ? s_existingAntiAffinity : SchedulingStatus.Success;
+        var counts = state.Read(s_filterKey)!;
+        return !SatisfiesAffinity(counts, node) ? s_noAffinity
+            : counts.Foes.SumAt(node) + counts.FoesOnTrial > 0 ? s_antiAffinity
+            : counts.Objections.SumAt(node) + counts.ObjectionsOnTrial > 0 ? s_existingAntiAffinity
+            : SchedulingStatus.Success;
     }
 
     public void AddPod(CycleState state, PodInfo podToSchedule, PodInfo podToAdd, NodeInfo node) =>
-        Update(state, podToSchedule, podToAdd, node, 1);
+        Update(state.Read(s_filterKey)!, podToSchedule, podToAdd, node, 1);
 
     public void RemovePod(CycleState state, PodInfo podToSchedule, PodInfo podToRemove, NodeInfo node) =>
-        Update(state, podToSchedule, podToRemove, node, -1);
+        Update(state.Read(s_filterKey)!, podToSchedule, podToRemove, node, -1);
 
-    private void Update(CycleState state, PodInfo podToSchedule, PodInfo other, NodeInfo node, int change)
-    {
-        if (state.Read(s_filterKey) is { } filterState)
-        {
-            filterState.CountExisting(other, node, change);
-            filterState.CountIncoming(new IncomingMatcher(podToSchedule, lister).Match(other.Group), node, change);
-        }
-    }
-
-    private bool SatisfiesAffinity(FilterState state, PodInfo pod, NodeInfo node)
+    private static bool SatisfiesAffinity(FilterState counts, NodeInfo node)
     {
         var podsExist = true;
-        foreach (var term in pod.RequiredAffinity)
+        foreach (var friends in counts.Friends)
         {
             // A node without the topology label is in no domain, so nothing can be near it.
-            if (!node.Labels.ContainsKey(term.TopologyKey))
+            if (!friends.Topology.Has(node))
             {
                 return false;
             }
 
-            podsExist &= state.Affinity.CountAt(term.TopologyKey, node) > 0;
+            podsExist &= friends.At(node) + counts.FriendsOnTrial > 0;
         }
 
         // The first pod of a group that wants to be near itself must start somewhere.
-        return podsExist
-            || (state.Affinity.IsEmpty && Array.TrueForAll(pod.RequiredAffinity, t => t.Matches(pod.Group, lister.NamespaceLabels(pod.Namespace))));
+        return podsExist || (counts.IsOwnFriend && counts.AllFriends + counts.FriendsOnTrial == 0);
     }
 
-    private QueueingHint AfterPodChanged(PodInfo pod, in ClusterChange change)
+    private (DomainCounts[] ByTerm, long All) CountFriends(PodInfo pod, Snapshot snapshot)
     {
-        var labels = lister.NamespaceLabels(pod.Namespace);
-        var (before, after) = (change.OldPod, change.NewPod);
-        if (after is not null && Array.Exists(pod.RequiredAffinity, t => t.Matches(after.Group, lister.NamespaceLabels(after.Namespace))))
+        var byTerm = Array.ConvertAll(pod.RequiredAffinity, t => snapshot.Layout.NewCounts(snapshot.Layout.TopologyOf(t.TopologyKey)));
+        long all = 0;
+        foreach (var pods in snapshot.Pods.Matching(pod.RequiredAffinity[0], lister).Where(p => IsFriend(pod, p.Group)))
         {
-            return QueueingHint.Queue;
+            foreach (var (node, count) in pods)
+            {
+                var inDomain = false;
+                foreach (var friends in byTerm)
+                {
+                    friends.Add(node, count);
+                    inDomain |= friends.Topology.Has(node);
+                }
+
+                all += inDomain ? count : 0;
+            }
         }
 
-        if (before is null)
+        return (byTerm, all);
+    }
+
+    private void Update(FilterState counts, PodInfo podToSchedule, PodInfo other, NodeInfo node, int change)
+    {
+        counts.FriendsOnTrial += IsFriend(podToSchedule, other.Group) ? change : 0;
+        counts.FoesOnTrial += change * CountMatching(podToSchedule.RequiredAntiAffinity, other, node);
+        counts.ObjectionsOnTrial += change * CountMatching(other.RequiredAntiAffinity, podToSchedule, node);
+    }
+
+    /// <summary>Pods count for required affinity only when they meet every term.</summary>
+    private bool IsFriend(PodInfo pod, PodLabelGroup others)
+    {
+        foreach (var term in pod.RequiredAffinity)
         {
-            return QueueingHint.Skip;
+            if (!term.Matches(others, lister))
+            {
+                return false;
+            }
         }
 
-        // A pod that goes may also let the first of a self-affine group start anew.
-        return Array.Exists(pod.RequiredAntiAffinity, t => t.Matches(before.Group, lister.NamespaceLabels(before.Namespace)))
-            || Array.Exists(pod.RequiredAffinity, t => t.Matches(before.Group, lister.NamespaceLabels(before.Namespace)))
-            || Array.Exists(before.RequiredAntiAffinity, t => t.Matches(pod.Group, labels))
+        return true;
+    }
+
+    /// <summary>How many of the terms mean the pod; given a node, only those by which it is in a domain.</summary>
+    private int CountMatching(AffinityTerm[] terms, PodInfo? pod, NodeInfo? node = null)
+    {
+        var count = 0;
+        foreach (var term in terms)
+        {
+            count += pod is not null && term.Matches(pod.Group, lister) && node?.Labels.ContainsKey(term.TopologyKey) != false ? 1 : 0;
+        }
+
+        return count;
+    }
+
+    /// <summary>A pod that goes may also let the first of a self-affine group start anew.</summary>
+    private QueueingHint AfterPodChanged(PodInfo pod, in ClusterChange change) =>
+        CountMatching(pod.RequiredAffinity, change.NewPod) > 0
+        || CountMatching(pod.RequiredAffinity, change.OldPod) > 0
+        || CountMatching(pod.RequiredAntiAffinity, change.OldPod) > 0
+        || CountMatching(change.OldPod?.RequiredAntiAffinity ?? [], pod) > 0
             ? QueueingHint.Queue
             : QueueingHint.Skip;
-    }
 
     private static QueueingHint AfterNodeChanged(PodInfo pod, in ClusterChange change)
     {
@@ -150,93 +169,20 @@ internal sealed partial class InterPodAffinityPlugin(IClusterLister lister)
             : QueueingHint.Skip;
     }
 
-    /// <summary>Which of a pod's own required terms a group of other pods meets; remembers the last group, since neighbours are alike.</summary>
-    private sealed class IncomingMatcher(PodInfo pod, IClusterLister lister)
+    /// <param name="Friends">For each term of the pod's affinity, the pods that meet them all.</param>
+    /// <param name="AllFriends">How many of those are in any domain.</param>
+    /// <param name="IsOwnFriend">Whether the pod meets them all itself.</param>
+    /// <param name="Foes">The pods that its anti-affinity means.</param>
+    /// <param name="Objections">The anti-affinity of other pods that means it.</param>
+    private sealed record FilterState(DomainCounts[] Friends, long AllFriends, bool IsOwnFriend, TopologyCounts Foes, TopologyCounts Objections) : ICycleStateData
     {
-        private PodLabelGroup? _lastGroup;
-        private IncomingMatch _last;
+        // What pods that were added to the node of a trial, or removed from it, change about its domains.
+        public int FriendsOnTrial { get; set; }
 
-        public IncomingMatch Match(PodLabelGroup group)
-        {
-            if (ReferenceEquals(group, _lastGroup))
-            {
-                return _last;
-            }
+        public int FoesOnTrial { get; set; }
 
-            var labels = lister.NamespaceLabels(group.Namespace);
-            var affinity = pod.RequiredAffinity.Length > 0;
-            foreach (var term in pod.RequiredAffinity)
-            {
-                affinity &= term.Matches(group, labels);
-            }
+        public int ObjectionsOnTrial { get; set; }
 
-            List<string>? anti = null;
-            foreach (var term in pod.RequiredAntiAffinity)
-            {
-                if (term.Matches(group, labels))
-                {
-                    (anti ??= []).Add(term.TopologyKey);
-                }
-            }
-
-            _lastGroup = group;
-            return _last = new IncomingMatch(affinity, anti ?? (IReadOnlyList<string>)[]);
-        }
-    }
-
-    /// <param name="AllAffinityTerms">A pod counts for affinity only when it meets every term.</param>
-    /// <param name="AntiAffinityTopologies">Topology keys of the anti-affinity terms that it meets.</param>
-    private readonly record struct IncomingMatch(bool AllAffinityTerms, IReadOnlyList<string> AntiAffinityTopologies);
-
-    private sealed class FilterState : ICycleStateData
-    {
-        private readonly PodInfo _pod;
-        private readonly Dictionary<string, string>? _namespaceLabels;
-
-        public FilterState(PodInfo pod, Dictionary<string, string>? namespaceLabels)
-        {
-            _pod = pod;
-            _namespaceLabels = namespaceLabels;
-        }
-
-        public TopologyCounts Affinity { get; private init; } = new();
-
-        public TopologyCounts AntiAffinity { get; private init; } = new();
-
-        public TopologyCounts ExistingAntiAffinity { get; private init; } = new();
-
-        public void CountExisting(PodInfo existing, NodeInfo node, int change)
-        {
-            foreach (var term in existing.RequiredAntiAffinity)
-            {
-                if (term.Matches(_pod.Group, _namespaceLabels))
-                {
-                    ExistingAntiAffinity.Add(term.TopologyKey, node, change);
-                }
-            }
-        }
-
-        public void CountIncoming(IncomingMatch match, NodeInfo node, int change)
-        {
-            if (match.AllAffinityTerms)
-            {
-                foreach (var term in _pod.RequiredAffinity)
-                {
-                    Affinity.Add(term.TopologyKey, node, change);
-                }
-            }
-
-            foreach (var key in match.AntiAffinityTopologies)
-            {
-                AntiAffinity.Add(key, node, change);
-            }
-        }
-
-        public ICycleStateData Clone() => new FilterState(_pod, _namespaceLabels)
-        {
-            Affinity = Affinity.Clone(),
-            AntiAffinity = AntiAffinity.Clone(),
-            ExistingAntiAffinity = ExistingAntiAffinity.Clone(),
-        };
+        ICycleStateData ICycleStateData.Clone() => this with { };
     }
 }

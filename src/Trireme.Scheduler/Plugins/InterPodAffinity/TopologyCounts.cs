@@ -1,86 +1,50 @@
-using System.Runtime.InteropServices;
 using Trireme.Scheduler.Framework;
 
 namespace Trireme.Scheduler.Plugins.InterPodAffinity;
 
-/// <summary>Sums per topology domain: by topology key, then by the value that nodes of the domain have for it.</summary>
-internal sealed class TopologyCounts
+/// <summary>Sums per domain, for any number of topology keys. Holds for one cycle.</summary>
+internal sealed class TopologyCounts(NodeLayout layout) : ICycleStateData
 {
-    private readonly Dictionary<string, Dictionary<string, long>> _counts = new(StringComparer.Ordinal);
+    private DomainCounts[] _topologies = [];
 
-    /// <summary>Whether no domain has anything.</summary>
-    public bool IsEmpty => _counts.Count == 0;
+    /// <summary>Whether nothing was added to any domain.</summary>
+    public bool IsEmpty { get; private set; } = true;
 
-    /// <summary>Adds to the domain of the node; a node without the label is in none.</summary>
-    public void Add(string topologyKey, NodeInfo node, long change)
+    /// <summary>Adds what each node has, times a weight, to its domain; a node without the label is in none.</summary>
+    public void Add(string topologyKey, Placement placement, int weight = 1)
     {
-        if (!node.Labels.TryGetValue(topologyKey, out var value))
+        if (layout.TopologyOf(topologyKey) is not { Count: > 0 } topology)
         {
             return;
         }
 
-        if (!_counts.TryGetValue(topologyKey, out var values))
+        var index = Array.FindIndex(_topologies, t => t.Topology == topology);
+        if (index < 0)
         {
-            _counts[topologyKey] = values = new Dictionary<string, long>(StringComparer.Ordinal);
+            index = _topologies.Length;
+            _topologies = [.. _topologies, layout.NewCounts(topology)];
         }
 
-        ref var count = ref CollectionsMarshal.GetValueRefOrAddDefault(values, value, out _);
-        count += change;
-        if (count != 0)
+        var counts = _topologies[index];
+        foreach (var (node, amount) in placement)
         {
-            return;
-        }
-
-        // Empty domains are dropped, so that IsEmpty stays true to its word when pods are taken away.
-        values.Remove(value);
-        if (values.Count == 0)
-        {
-            _counts.Remove(topologyKey);
+            counts.Add(node, amount * weight);
+            IsEmpty &= !topology.Has(node);
         }
     }
 
-    public long CountAt(string topologyKey, NodeInfo node) =>
-        _counts.TryGetValue(topologyKey, out var values) && node.Labels.TryGetValue(topologyKey, out var value)
-            ? values.GetValueOrDefault(value)
-            : 0;
-
-    /// <summary>Whether any domain of the node has something.</summary>
-    public bool AnyAt(NodeInfo node)
-    {
-        foreach (var (key, values) in _counts)
-        {
-            if (node.Labels.TryGetValue(key, out var value) && values.GetValueOrDefault(value) > 0)
-            {
-                return true;
-            }
-        }
-
-        return false;
-    }
-
-    /// <summary>The sum over all topology keys.</summary>
+    /// <summary>The sum over the domains that the node is in.</summary>
     public long SumAt(NodeInfo node)
     {
         long sum = 0;
-        foreach (var (key, values) in _counts)
+        foreach (var counts in _topologies)
         {
-            if (node.Labels.TryGetValue(key, out var value))
-            {
-                sum += values.GetValueOrDefault(value);
-            }
+            sum += counts.At(node);
         }
 
         return sum;
     }
 
-    public TopologyCounts Clone()
-    {
-        var clone = new TopologyCounts();
-        foreach (var (key, values) in _counts)
-        {
-            clone._counts[key] = new Dictionary<string, long>(values, StringComparer.Ordinal);
-        }
-
-        return clone;
-    }
+    // Never changed once it is in the cycle's state.
+    public ICycleStateData Clone() => this;
 }

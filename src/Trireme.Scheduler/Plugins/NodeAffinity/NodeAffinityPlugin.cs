@@ -11,6 +11,8 @@ internal sealed class NodeAffinityPlugin : IPreFilterPlugin, IFilterPlugin, IPre
     private static readonly SchedulingStatus s_conflict =
         SchedulingStatus.Unresolvable("NodeAffinity", "pod affinity terms conflict");
 
+    private static readonly CycleStateKey<SelectedNodes> s_key = new();
+
     public string Name => "NodeAffinity";
 
     public IReadOnlyList<ClusterEventWithHint> EventsToRegister { get; } =
@@ -25,16 +27,18 @@ internal sealed class NodeAffinityPlugin : IPreFilterPlugin, IFilterPlugin, IPre
             return PreFilterResult.Skip;
         }
 
-        return pod.NodeAffinity.NodeNames() switch
+        // Each pod of a DaemonSet names another node: what is found out for one is of no use to the next.
+        if (pod.NodeAffinity.NodeNames() is { } names)
         {
-            null => PreFilterResult.Success,
-            { Count: 0 } => new PreFilterResult(s_conflict),
-            var names => new PreFilterResult(SchedulingStatus.Success, names),
-        };
+            return names.Count == 0 ? new PreFilterResult(s_conflict) : new PreFilterResult(SchedulingStatus.Success, names);
+        }
+
+        state.Write(s_key, snapshot.Layout.SelectedBy(pod)!);
+        return PreFilterResult.Success;
     }
 
     public SchedulingStatus Filter(CycleState state, PodInfo pod, NodeInfo node) =>
-        pod.NodeAffinity.Matches(node.Name, node.Labels) ? SchedulingStatus.Success : s_mismatch;
+        state.Read(s_key)?.Contains(node) ?? pod.NodeAffinity.Matches(node.Name, node.Labels) ? SchedulingStatus.Success : s_mismatch;
 
     public SchedulingStatus PreScore(CycleState state, PodInfo pod, ReadOnlySpan<NodeInfo> nodes, Snapshot snapshot) =>
         !pod.NodeAffinity.HasPreferences ? SchedulingStatus.Skip : SchedulingStatus.Success;

@@ -4,12 +4,14 @@ using Trireme.Scheduler.Framework;
 namespace Trireme.Scheduler.Plugins.NodeResources;
 
 /// <summary>A node must have room for the pod's requests; the emptier it stays, the better (LeastAllocated).</summary>
-internal sealed class FitPlugin : IFilterPlugin, IScorePlugin, IEnqueueExtensions
+internal sealed class FitPlugin : IPreFilterPlugin, IFilterPlugin, IScorePlugin, IEnqueueExtensions
 {
     private const string PluginName = "NodeResourcesFit";
 
     /// <summary>Verdicts without extended resources, by which of the four basic ones lack and whether that can be resolved.</summary>
-    private static readonly SchedulingStatus[] s_verdicts = [.. Enumerable.Range(0, 32).Select(i => Verdict((Lack)i, null))];
+    private static readonly SchedulingStatus[] s_verdicts = [.. Enumerable.Range(0, 32).Select(i => Verdict((Lack)i, []))];
+
+    private static readonly CycleStateKey<ScalarVerdicts> s_key = new();
 
     [Flags]
     private enum Lack
@@ -33,12 +35,22 @@ internal sealed class FitPlugin : IFilterPlugin, IScorePlugin, IEnqueueExtension
         new(new ClusterEvent(EventResource.Node, EventAction.Add | EventAction.UpdateNodeAllocatable), AfterNodeChanged),
     ];
 
+    public PreFilterResult PreFilter(CycleState state, PodInfo pod, Snapshot snapshot)
+    {
+        if (pod.Requests.Scalars is not null)
+        {
+            state.Write(s_key, new ScalarVerdicts());
+        }
+
+        return PreFilterResult.Success;
+    }
+
     public SchedulingStatus Filter(CycleState state, PodInfo pod, NodeInfo node)
     {
         var request = pod.Requests;
         var allocatable = node.Allocatable;
         var requested = node.Requested;
-        var lack = node.Pods.Length + 1 > allocatable.AllowedPods ? Lack.Pods : Lack.None;
+        var lack = node.PodCount + 1 > allocatable.AllowedPods ? Lack.Pods : Lack.None;
         lack |= Compare(request.MilliCpu, requested.MilliCpu, allocatable.MilliCpu, Lack.Cpu);
         lack |= Compare(request.Memory, requested.Memory, allocatable.Memory, Lack.Memory);
         lack |= Compare(request.EphemeralStorage, requested.EphemeralStorage, allocatable.EphemeralStorage, Lack.EphemeralStorage);
@@ -47,17 +59,17 @@ internal sealed class FitPlugin : IFilterPlugin, IScorePlugin, IEnqueueExtension
             return lack == Lack.None ? SchedulingStatus.Success : s_verdicts[(int)lack];
         }
 
-        List<string>? scalars = null;
+        string? scalars = null;
         foreach (var (name, amount) in request.Scalars)
         {
             if (amount > 0 && amount > allocatable.Scalar(name) - requested.Scalar(name))
             {
-                (scalars ??= []).Add(name);
+                scalars = scalars is null ? name : $"{scalars} {name}";
                 lack |= amount > allocatable.Scalar(name) ? Lack.Unresolvable : Lack.None;
             }
         }
 
-        return lack == Lack.None && scalars is null ? SchedulingStatus.Success : scalars is null ? s_verdicts[(int)lack] : Verdict(lack, scalars);
+        return scalars is not null ? state.Read(s_key)!.For(lack, scalars) : lack == Lack.None ? SchedulingStatus.Success : s_verdicts[(int)lack];
     }
 
     public long Score(CycleState state, PodInfo pod, NodeInfo node)
@@ -100,14 +112,14 @@ internal sealed class FitPlugin : IFilterPlugin, IScorePlugin, IEnqueueExtension
         return request > allocatable ? flag | Lack.Unresolvable : flag;
     }
 
-    private static SchedulingStatus Verdict(Lack lack, List<string>? scalars)
+    private static SchedulingStatus Verdict(Lack lack, string[] scalars)
     {
         var reasons = new List<string>();
         AddReason(Lack.Pods, "Too many pods");
         AddReason(Lack.Cpu, $"Insufficient {ResourceName.Cpu}");
         AddReason(Lack.Memory, $"Insufficient {ResourceName.Memory}");
         AddReason(Lack.EphemeralStorage, $"Insufficient {ResourceName.EphemeralStorage}");
-        reasons.AddRange((scalars ?? []).Select(s => $"Insufficient {s}"));
+        reasons.AddRange(scalars.Select(s => $"Insufficient {s}"));
         return new SchedulingStatus(
             lack.HasFlag(Lack.Unresolvable) ? SchedulingCode.UnschedulableAndUnresolvable : SchedulingCode.Unschedulable,
             PluginName,
@@ -146,4 +158,16 @@ internal sealed class FitPlugin : IFilterPlugin, IScorePlugin, IEnqueueExtension
 
     private static QueueingHint AfterNodeChanged(PodInfo pod, in ClusterChange change) =>
         change.NewNode is null || FitsEmpty(pod, change.NewNode) ? QueueingHint.Queue : QueueingHint.Skip;
+
+    /// <summary>The verdicts of one cycle that name extended resources: thousands of nodes lack the same.</summary>
+    private sealed class ScalarVerdicts : ICycleStateData
+    {
+        private readonly Dictionary<(Lack, string), SchedulingStatus> _given = [];
+
+        /// <summary>The names are separated by blanks.</summary>
+        public SchedulingStatus For(Lack lack, string names) =>
+            _given.TryGetValue((lack, names), out var verdict) ? verdict : _given[(lack, names)] = Verdict(lack, names.Split(' '));
+
+        public ICycleStateData Clone() => this;
+    }
 }

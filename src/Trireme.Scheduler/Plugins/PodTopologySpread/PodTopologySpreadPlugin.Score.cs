@@ -20,60 +20,35 @@ internal sealed partial class PodTopologySpreadPlugin
         }
 
         // The system defaults are best effort: a node without a zone is still spread over by host name.
-        var scoreState = new ScoreState(constraints, requireAllKeys: own);
-        var scored = 0;
-        foreach (var node in nodes)
+        var needed = own ? TopologiesOf(constraints, snapshot) : [];
+        var spreads = new Spread[constraints.Length];
+        for (var i = 0; i < spreads.Length; i++)
         {
-            if (own && !HasAllKeys(node, constraints))
-            {
-                continue;
-            }
+            var constraint = constraints[i];
+            var byHost = constraint.TopologyKey == WellKnownLabels.Hostname;
+            var topology = byHost ? snapshot.Layout.Hosts : snapshot.Layout.TopologyOf(constraint.TopologyKey);
 
-            scored++;
-            foreach (var topology in scoreState.Topologies)
-            {
-                topology.Offer(node);
-            }
+            // Few large domains must not be drowned by many small ones.
+            var weight = Math.Log(CountDomains(nodes, needed, byHost ? null : snapshot.Layout.NewCounts(topology)) + 2);
+            spreads[i] = new Spread(new CountedNodes(constraint, pod, needed, snapshot).CountPods(topology), weight, constraint.MaxSkew);
         }
 
-        foreach (var topology in scoreState.Topologies)
-        {
-            topology.SetWeight(scored);
-        }
-
-        // Domains with many nodes are counted once here; a host is a domain of its own and is counted when it is scored.
-        if (Array.Exists(scoreState.Topologies, t => !t.IsHostname))
-        {
-            foreach (var node in snapshot.NodeSpan)
-            {
-                if (own && !HasAllKeys(node, constraints))
-                {
-                    continue;
-                }
-
-                foreach (var topology in scoreState.Topologies)
-                {
-                    topology.CountOthers(pod, node);
-                }
-            }
-        }
-
-        state.Write(s_scoreKey, scoreState);
+        state.Write(s_scoreKey, new ScoreState(spreads, needed));
         return SchedulingStatus.Success;
     }
 
     public long Score(CycleState state, PodInfo pod, NodeInfo node)
     {
-        var scoreState = state.Read(s_scoreKey)!;
-        if (scoreState.RequireAllKeys && !HasAllKeys(node, scoreState.Constraints))
+        var (spreads, needed) = state.Read(s_scoreKey)!;
+        if (!CountedNodes.IsInAll(node, needed))
         {
             return Ignored;
         }
 
         double score = 0;
-        foreach (var topology in scoreState.Topologies)
+        foreach (var (pods, weight, maxSkew) in spreads)
         {
-            score += topology.Score(pod, node);
+            score += pods.Topology.Has(node) ? (pods.At(node) * weight) + (maxSkew - 1) : 0;
         }
 
         return (long)Math.Round(score, MidpointRounding.AwayFromZero);
@@ -97,7 +72,23 @@ internal sealed partial class PodTopologySpreadPlugin
         }
     }
 
-    /// <summary>What upstream applies to pods of services and workloads that say nothing themselves: zones first, then hosts, both soft.</summary>
+    /// <summary>In how many domains the nodes are that get a score; those without the label count as one more. Without marks each node is a domain.</summary>
+    private static int CountDomains(ReadOnlySpan<NodeInfo> nodes, Topology[] needed, DomainCounts? marks)
+    {
+        var (domains, unlabeled) = (0, false);
+        foreach (var node in nodes)
+        {
+            if (CountedNodes.IsInAll(node, needed))
+            {
+                domains += marks?.Mark(node) != false ? 1 : 0;
+                unlabeled |= marks?.Topology.Has(node) == false;
+            }
+        }
+
+        return unlabeled ? domains + 1 : domains;
+    }
+
+    /// <summary>What upstream applies to pods of services and workloads that say nothing themselves: hosts and zones, both soft.</summary>
     private SpreadConstraint[] SystemDefaults(PodInfo pod)
     {
         var selector = lister.DefaultSelector(pod);
@@ -105,60 +96,19 @@ internal sealed partial class PodTopologySpreadPlugin
             ? []
             :
             [
-                new SpreadConstraint(5, WellKnownLabels.Hostname, false, selector, 1, HonorAffinity: true, HonorTaints: false),
-                new SpreadConstraint(3, WellKnownLabels.Zone, false, selector, 1, HonorAffinity: true, HonorTaints: false),
+                new SpreadConstraint(3, WellKnownLabels.Hostname, false, selector, 1, HonorAffinity: true, HonorTaints: false),
+                new SpreadConstraint(5, WellKnownLabels.Zone, false, selector, 1, HonorAffinity: true, HonorTaints: false),
             ];
     }
 
-    private sealed class Topology(SpreadConstraint constraint)
+    /// <summary>The pods of one constraint by domain, and what each counts for.</summary>
+    private readonly record struct Spread(DomainCounts Pods, double Weight, int MaxSkew);
+
+    /// <param name="Spreads">One for each constraint.</param>
+    /// <param name="Needed">A node that is not in all of these gets no score.</param>
+    private sealed record ScoreState(Spread[] Spreads, Topology[] Needed) : ICycleStateData
     {
-        private readonly Dictionary<string, int> _counts = new(StringComparer.Ordinal);
-        private double _weight;
-
-        public bool IsHostname { get; } = constraint.TopologyKey == WellKnownLabels.Hostname;
-
-        /// <summary>Opens the domain of a node that will be scored.</summary>
-        public void Offer(NodeInfo node)
-        {
-            if (!IsHostname && node.Labels.TryGetValue(constraint.TopologyKey, out var value))
-            {
-                _counts.TryAdd(value, 0);
-            }
-        }
-
-        /// <summary>Few large domains must not be drowned by many small ones.</summary>
-        public void SetWeight(int scoredNodes) => _weight = Math.Log((IsHostname ? scoredNodes : _counts.Count) + 2);
-
-        public void CountOthers(PodInfo pod, NodeInfo node)
-        {
-            if (!IsHostname && node.Labels.TryGetValue(constraint.TopologyKey, out var value) && _counts.TryGetValue(value, out var count)
-                && constraint.Includes(pod, node))
-            {
-                _counts[value] = count + constraint.CountOn(node, pod.Namespace);
-            }
-        }
-
-        public double Score(PodInfo pod, NodeInfo node)
-        {
-            if (!node.Labels.TryGetValue(constraint.TopologyKey, out var value))
-            {
-                return 0;
-            }
-
-            var count = IsHostname ? constraint.CountOn(node, pod.Namespace) : _counts.GetValueOrDefault(value);
-            return (count * _weight) + (constraint.MaxSkew - 1);
-        }
-    }
-
-    private sealed class ScoreState(SpreadConstraint[] constraints, bool requireAllKeys) : ICycleStateData
-    {
-        public SpreadConstraint[] Constraints { get; } = constraints;
-
-        public bool RequireAllKeys { get; } = requireAllKeys;
-
-        public Topology[] Topologies { get; } = Array.ConvertAll(constraints, c => new Topology(c));
-
         // Scoring happens once per cycle; nobody tries changes on it.
-        public ICycleStateData Clone() => this;
+        ICycleStateData ICycleStateData.Clone() => this;
     }
 }

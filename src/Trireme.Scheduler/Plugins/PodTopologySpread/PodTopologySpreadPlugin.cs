@@ -33,40 +33,23 @@ internal sealed partial class PodTopologySpreadPlugin(IClusterLister lister)
             return PreFilterResult.Skip;
         }
 
-        var domains = Array.ConvertAll(constraints, c => new Domains(c));
-        foreach (var node in snapshot.NodeSpan)
-        {
-            if (!HasAllKeys(node, constraints))
-            {
-                continue;
-            }
-
-            foreach (var domain in domains)
-            {
-                if (domain.Constraint.Includes(pod, node))
-                {
-                    domain.Add(node.Labels[domain.Constraint.TopologyKey], domain.Constraint.CountOn(node, pod.Namespace));
-                }
-            }
-        }
-
-        state.Write(s_filterKey, new FilterState(domains));
+        var topologies = TopologiesOf(constraints, snapshot);
+        var limits = constraints.Select((c, i) => new SkewLimit(c, pod, topologies[i], new CountedNodes(c, pod, topologies, snapshot), snapshot));
+        state.Write(s_filterKey, new FilterState([.. limits], new int[constraints.Length]));
         return PreFilterResult.Success;
     }
 
     public SchedulingStatus Filter(CycleState state, PodInfo pod, NodeInfo node)
     {
-        foreach (var domain in state.Read(s_filterKey)!.Domains)
+        var (limits, onTrial) = state.Read(s_filterKey)!;
+        for (var i = 0; i < limits.Length; i++)
         {
-            var constraint = domain.Constraint;
-            if (!node.Labels.TryGetValue(constraint.TopologyKey, out var value))
+            if (!limits[i].Topology.Has(node))
             {
                 return s_missingLabel;
             }
 
-            var self = constraint.Selector.Matches(pod.Group.Labels) ? 1 : 0;
-            var skew = domain.CountOf(value) + self - domain.Minimum();
-            if (skew > constraint.MaxSkew)
+            if (!limits[i].Allows(node, onTrial[i]))
             {
                 return s_skewTooLarge;
             }
@@ -75,28 +58,20 @@ internal sealed partial class PodTopologySpreadPlugin(IClusterLister lister)
         return SchedulingStatus.Success;
     }
 
-    public void AddPod(CycleState state, PodInfo podToSchedule, PodInfo podToAdd, NodeInfo node) =>
-        Update(state, podToSchedule, podToAdd, node, 1);
+    public void AddPod(CycleState state, PodInfo podToSchedule, PodInfo podToAdd, NodeInfo node) => Update(state, podToAdd, node, 1);
 
-    public void RemovePod(CycleState state, PodInfo podToSchedule, PodInfo podToRemove, NodeInfo node) =>
-        Update(state, podToSchedule, podToRemove, node, -1);
+    public void RemovePod(CycleState state, PodInfo podToSchedule, PodInfo podToRemove, NodeInfo node) => Update(state, podToRemove, node, -1);
 
-    private static void Update(CycleState state, PodInfo podToSchedule, PodInfo other, NodeInfo node, int change)
+    private static void Update(CycleState state, PodInfo other, NodeInfo node, int change)
     {
-        if (state.Read(s_filterKey) is not { } filterState || other.Namespace != podToSchedule.Namespace || other.IsTerminating
-            || !HasAllKeys(node, Array.ConvertAll(filterState.Domains, d => d.Constraint)))
+        var (limits, onTrial) = state.Read(s_filterKey)!;
+        for (var i = 0; i < limits.Length; i++)
         {
-            return;
-        }
-
-        foreach (var domain in filterState.Domains)
-        {
-            if (domain.Constraint.Selector.Matches(other.Group.Labels) && domain.Constraint.Includes(podToSchedule, node))
-            {
-                domain.Add(node.Labels[domain.Constraint.TopologyKey], change);
-            }
+            onTrial[i] += limits[i].Counts(other, node) ? change : 0;
         }
     }
+
+    private static Topology[] TopologiesOf(SpreadConstraint[] constraints, Snapshot snapshot) => Array.ConvertAll(constraints, c => snapshot.Layout.TopologyOf(c.TopologyKey));
 
     private static bool HasAllKeys(NodeInfo node, SpreadConstraint[] constraints)
     {
@@ -142,42 +117,10 @@ internal sealed partial class PodTopologySpreadPlugin(IClusterLister lister)
             : QueueingHint.Skip;
     }
 
-    /// <summary>The pods counted per domain of one constraint.</summary>
-    private sealed class Domains(SpreadConstraint constraint)
+    /// <param name="Limits">One for each constraint.</param>
+    /// <param name="OnTrial">For each, how many pods that count were added to the node of a trial; negative when removed.</param>
+    private sealed record FilterState(SkewLimit[] Limits, int[] OnTrial) : ICycleStateData
     {
-        private Dictionary<string, int> _counts = new(StringComparer.Ordinal);
-
-        /// <summary>Negative while unknown.</summary>
-        private int _minimum = -1;
-
-        public SpreadConstraint Constraint { get; } = constraint;
-
-        public int CountOf(string value) => _counts.GetValueOrDefault(value);
-
-        public void Add(string value, int count)
-        {
-            _counts[value] = _counts.GetValueOrDefault(value) + count;
-            _minimum = -1;
-        }
-
-        /// <summary>The count of the emptiest domain; 0 while there are fewer domains than wanted.</summary>
-        public int Minimum()
-        {
-            if (_minimum < 0)
-            {
-                _minimum = _counts.Count == 0 || _counts.Count < Constraint.MinDomains ? 0 : _counts.Values.Min();
-            }
-
-            return _minimum;
-        }
-
-        public Domains Clone() => new(Constraint) { _counts = new Dictionary<string, int>(_counts, StringComparer.Ordinal), _minimum = _minimum };
-    }
-
-    private sealed class FilterState(Domains[] domains) : ICycleStateData
-    {
-        public Domains[] Domains { get; } = domains;
-
-        public ICycleStateData Clone() => new FilterState(Array.ConvertAll(Domains, d => d.Clone()));
+        ICycleStateData ICycleStateData.Clone() => this with { OnTrial = [.. OnTrial] };
     }
 }

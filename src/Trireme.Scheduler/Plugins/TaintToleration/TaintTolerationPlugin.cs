@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Scheduler.Framework;
 
@@ -7,8 +6,8 @@ namespace Trireme.Scheduler.Plugins.TaintToleration;
 /// <summary>A node with an untolerated NoSchedule or NoExecute taint is out; one with few untolerated PreferNoSchedule taints is better.</summary>
 internal sealed class TaintTolerationPlugin : IFilterPlugin, IPreScorePlugin, IScorePlugin, IEnqueueExtensions
 {
-    /// <summary>Verdicts by key and value of the taint: few distinct ones exist, and each may be given many thousand times.</summary>
-    private readonly ConcurrentDictionary<(string?, string?), SchedulingStatus> _verdicts = new();
+    /// <summary>It does not name the taint: who may read a pod may not be allowed to read nodes.</summary>
+    private static readonly SchedulingStatus s_untolerated = SchedulingStatus.Unresolvable("TaintToleration", "node(s) had untolerated taint(s)");
 
     public string Name => "TaintToleration";
 
@@ -18,17 +17,8 @@ internal sealed class TaintTolerationPlugin : IFilterPlugin, IPreScorePlugin, IS
         new(new ClusterEvent(EventResource.PendingPod, EventAction.UpdatePodToleration)),
     ];
 
-    public SchedulingStatus Filter(CycleState state, PodInfo pod, NodeInfo node)
-    {
-        if (node.Taints.Length == 0 || pod.Tolerations.FirstUntolerated(node.Taints) is not { } taint)
-        {
-            return SchedulingStatus.Success;
-        }
-
-        return _verdicts.GetOrAdd(
-            (taint.Key, taint.Value),
-            static t => SchedulingStatus.Unresolvable("TaintToleration", $"node(s) had untolerated taint {{{t.Item1}: {t.Item2}}}"));
-    }
+    public SchedulingStatus Filter(CycleState state, PodInfo pod, NodeInfo node) =>
+        node.Taints.Length == 0 || pod.Tolerations.FirstUntolerated(node.Taints) is null ? SchedulingStatus.Success : s_untolerated;
 
     public SchedulingStatus PreScore(CycleState state, PodInfo pod, ReadOnlySpan<NodeInfo> nodes, Snapshot snapshot)
     {

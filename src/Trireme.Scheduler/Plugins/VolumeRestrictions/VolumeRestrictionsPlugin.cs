@@ -33,7 +33,7 @@ internal sealed class VolumeRestrictionsPlugin(IVolumeLister volumes) : IPreFilt
         }
 
         var users = new Users(claims);
-        foreach (var node in snapshot.NodeSpan)
+        foreach (var node in snapshot.Nodes)
         {
             foreach (var other in node.Pods)
             {
