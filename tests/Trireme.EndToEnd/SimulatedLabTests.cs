@@ -42,7 +42,8 @@ public class SimulatedLabTests
         }
 
         Task<ShellResult> TryAsync(params string[] arguments) => Shell.TryAsync(
-            "setpriv", ["--reuid=nobody", "--regid=nogroup", "--clear-groups", home["program/trireme"], .. arguments, .. arguments is [_, "draw", ..] ? [] : (string[])["--name", "crowd"]],
+            "setpriv", ["--reuid=nobody", "--regid=nogroup", "--clear-groups", "env", "-C", home.Path, home["program/trireme"], .. arguments,
+                .. arguments is [_, "draw", ..] ? [] : (string[])["--name", "crowd"]],
             new Dictionary<string, string> { ["TRIREME_LABS"] = home["labs"], ["HOME"] = home.Path }, timeout: TimeSpan.FromMinutes(5));
     }
 }

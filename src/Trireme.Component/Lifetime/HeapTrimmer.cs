@@ -11,6 +11,9 @@ public sealed class HeapTrimmer(TimeProvider time)
     // Most new memory within an interval. A full collection stops the process for a moment, which nobody notices where little is done.
     private const long QuietBytes = 64 << 20;
 
+    // From this size on that moment is a second or more, and only a process that rests has it.
+    private const long LargeHeapBytes = 256 << 20;
+
     // Growth that is worth one, besides a quarter of what was needed: more than what the youngest generation takes between its own collections.
     private const long WorthBytes = 32 << 20;
 
@@ -36,7 +39,7 @@ public sealed class HeapTrimmer(TimeProvider time)
                 var rests = allocated - before < RestingBytes;
                 var worth = !rests ? WorthBytes + (trimmed / 4) : burst ? trimmed / 32 : WorthAtRestBytes + (trimmed / 8);
                 burst = !rests && (burst || allocated - before > WorthBytes);
-                if (allocated - before < QuietBytes && now - trimmed > worth)
+                if ((rests || (allocated - before < QuietBytes && GC.GetTotalMemory(forceFullCollection: false) < LargeHeapBytes)) && now - trimmed > worth)
                 {
                     GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
                     trimmed = Environment.WorkingSet;

@@ -14,10 +14,11 @@ public static class Listening
     /// <summary>Begins a server that is one part of a process: it logs where the process does, takes no signals, and can speak TLS.</summary>
     public static WebApplicationBuilder CreateBuilder(ILoggerFactory loggers)
     {
-        var builder = WebApplication.CreateSlimBuilder(new WebApplicationOptions());
+        // Any other builder reads settings from the environment and the current folder, and watches every folder below that.
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ContentRootPath = "/" });
         builder.Services.AddSingleton(loggers);
         builder.Services.AddSingleton<IHostLifetime, NoLifetime>();
-        builder.WebHost.UseKestrelHttpsConfiguration();
+        builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration();
         return builder;
     }
 

@@ -15,6 +15,8 @@ namespace Trireme.Kubelet.Hollow;
 /// <summary>Registers simulated nodes and keeps their Leases, but for those that are <see cref="WellKnownAnnotations.PoweredOff"/>.</summary>
 internal sealed class HollowNodes(HollowOptions options, IApiClient client, ISharedInformer<Node> informer, ILoggerFactory loggers, TimeProvider time)
 {
+    private const int RenewalsAtOnce = 64;
+
     private static readonly TimeSpan s_retry = TimeSpan.FromSeconds(1);
 
     private readonly Dictionary<string, Machine> _machines = options.Nodes.DistinctBy(n => n.Name).Index().ToDictionary(n => n.Item.Name, n => new Machine(n.Index, n.Item.Zone));
@@ -80,16 +82,34 @@ internal sealed class HollowNodes(HollowOptions options, IApiClient client, ISha
     }
 
     /// <summary>Leases of all nodes, spread over the interval.</summary>
-    public Task BeatAsync(CancellationToken cancellationToken) => Task.WhenAll(_machines.Select(async machine =>
+    public async Task BeatAsync(CancellationToken cancellationToken)
     {
-        await machine.Value.Registered.Task.WaitAsync(cancellationToken);
-        await Task.Delay(options.LeaseRenewInterval * machine.Value.Number / _machines.Count, time, cancellationToken);
-        var lease = new NodeLease(client, machine.Key, options.LeaseRenewInterval, options.LeaseDuration, time, loggers.CreateLogger<NodeLease>());
-        while (true)
+        // After a stall thousands are due. Sent at once they would open connections and run out of time, again and again.
+        using var turns = new SemaphoreSlim(RenewalsAtOnce);
+        await Task.WhenAll(_machines.Select(async machine =>
         {
-            await Task.Delay(IsOn(machine.Key) && await lease.TryRenewAsync(cancellationToken) ? options.LeaseRenewInterval : s_retry, time, cancellationToken);
+            await machine.Value.Registered.Task.WaitAsync(cancellationToken);
+            await Task.Delay(options.LeaseRenewInterval * machine.Value.Number / _machines.Count, time, cancellationToken);
+            var lease = new NodeLease(client, machine.Key, options.LeaseRenewInterval, options.LeaseDuration, time, loggers.CreateLogger<NodeLease>());
+            while (true)
+            {
+                await Task.Delay(IsOn(machine.Key) && await RenewAsync(lease) ? options.LeaseRenewInterval : s_retry, time, cancellationToken);
+            }
+        }));
+
+        async Task<bool> RenewAsync(NodeLease lease)
+        {
+            await turns.WaitAsync(cancellationToken);
+            try
+            {
+                return await lease.TryRenewAsync(cancellationToken);
+            }
+            finally
+            {
+                turns.Release();
+            }
         }
-    }));
+    }
 
     private static bool IsOff(Node? node) => node?.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.PoweredOff) == "true";
 

@@ -3,7 +3,6 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
 using Trireme.Component.Lifetime;
 using Trireme.Output;
 
@@ -17,9 +16,8 @@ internal static class DemoCommand
         var port = new Option<int>("--port") { Description = "Port to listen on", DefaultValueFactory = _ => 8080 };
         return new Command("demo", "Serve a page that names the answering host (the workload of 'up --demo')") { port }.Runs(async (parsed, cancellationToken) =>
         {
-            var builder = WebApplication.CreateSlimBuilder();
-            builder.Logging.ClearProviders();
-            builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenAnyIP(parsed.GetValue(port)));
+            var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+            builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.ListenAnyIP(parsed.GetValue(port)));
             await using var app = builder.Build();
 
             // Not the command's token: a request that is under way when the pod is told to stop would get 500.
