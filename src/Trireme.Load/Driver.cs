@@ -179,7 +179,8 @@ internal sealed class Driver(IApiClient client, Census census, Stopwatches watch
     // A failure counts against the objective, and the call is made again. One that was carried out after all, or whose object has gone, is no failure of the step.
     private async Task CallAsync<T>(T what, Func<T, Task> call, CancellationToken cancellationToken)
     {
-        for (var began = time.GetTimestamp(); await watches.TimeAsync(Objective.Write, () => call(what)) is { } failure and not (ApiException { IsAlreadyExists: true } or ApiException { IsNotFound: true });)
+        var began = time.GetTimestamp();
+        while (await watches.TimeAsync(Objective.Write, () => call(what)) is { } failure and not (ApiException { IsAlreadyExists: true } or ApiException { IsNotFound: true }))
         {
             if (failure is ApiException { Code: < System.Net.HttpStatusCode.TooManyRequests, IsConflict: false } || time.GetElapsedTime(began) > patience)
             {

@@ -25,7 +25,7 @@ internal static class ControllerProjections
               resources{requests}
               containers[]{name ports restartPolicy resources{requests}}
               initContainers[]{name ports restartPolicy resources{requests}}
-              volumes[]{name persistentVolumeClaim{claimName} ephemeral}
+              volumes[]{name persistentVolumeClaim{claimName} ephemeral image{}}
             }
             status{
               phase podIP podIPs startTime conditions

@@ -120,7 +120,8 @@ internal static class UpCommand
         var servers = spec.Machines.Count(m => m.Server);
         var workers = spec.Nodes.Count() - servers;
         var zones = spec.Nodes.Select(m => m.Zone).Distinct().Count();
-        if ((asked.Servers ?? servers) != servers || (asked.Workers ?? workers) != workers || (asked.Zones is { } wanted && wanted != spec.Crowd?.Zones && Math.Min(wanted, Math.Max(servers, workers)) != zones)
+        if ((asked.Servers ?? servers) != servers || (asked.Workers ?? workers) != workers
+            || (asked.Zones is { } wanted && wanted != spec.Crowd?.Zones && Math.Min(wanted, Math.Max(servers, workers)) != zones)
             || (asked.Witness && spec.Nodes.Count() == spec.Machines.Count) || (asked.NoEgress && spec.Egress) || (asked.Simulated && !spec.Simulated)
             || (asked.Family ?? spec.Family) != spec.Family || (asked.Nodes is { } nodes && nodes != servers + workers + (spec.Crowd?.Nodes ?? 0)))
         {
