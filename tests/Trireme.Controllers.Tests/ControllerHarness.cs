@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models;
@@ -120,6 +121,12 @@ internal sealed class ControllerHarness : IAsyncDisposable
 
         Assert.Fail($"Did not come to hold: {because}");
     }
+
+    /// <summary>Waits for an event. One is recorded when the write that it tells of has been answered, so who sees that write does not see the event yet.</summary>
+    public Task UntilEventAsync(
+        Func<(string Object, string Type, string Reason, string Message), bool> matches, TimeSpan? step = null,
+        [CallerArgumentExpression(nameof(matches))] string? because = null) =>
+        UntilAsync(() => Events.All.Any(matches), step, because);
 
     /// <summary>Lets everything that is under way come to rest, then checks that something still holds.</summary>
     public async Task StaysAsync(Func<bool> holds, TimeSpan duration, TimeSpan? step = null)

@@ -57,7 +57,7 @@ public sealed class CronJobControllerTests
 
         await harness.UntilAsync(() => Jobs(harness).Count > 0);
         Assert.Single(Jobs(harness));
-        Assert.Contains(harness.Events.All, e => e.Reason == "TooManyMissedTimes");
+        await harness.UntilEventAsync(e => e.Reason == "TooManyMissedTimes");
     }
 
     [Fact]
@@ -68,7 +68,7 @@ public sealed class CronJobControllerTests
 
         await harness.ChangeAsync<CronJob>("tick", c => c.Spec!.Suspend = false);
 
-        await harness.UntilAsync(() => harness.Events.All.Any(e => e is { Reason: "MissSchedule", Message: "Missed scheduled time to start a job: Fri, 02 Jan 2026 04:00:00 +0000" }));
+        await harness.UntilEventAsync(e => e is { Reason: "MissSchedule", Message: "Missed scheduled time to start a job: Fri, 02 Jan 2026 04:00:00 +0000" });
         Assert.Empty(Jobs(harness));
     }
 

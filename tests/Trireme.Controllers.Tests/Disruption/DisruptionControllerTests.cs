@@ -68,7 +68,7 @@ public sealed class DisruptionControllerTests
         await harness.StaysAsync(() => Status(harness)!.DisruptedPods?.ContainsKey("a") == true, TimeSpan.FromSeconds(110), TimeSpan.FromSeconds(5));
 
         await harness.UntilAsync(() => Status(harness) is { DisruptionsAllowed: 2, CurrentHealthy: 3, DisruptedPods: null }, TimeSpan.FromSeconds(1));
-        Assert.Contains(harness.Events.All, e => e is { Object: "a", Reason: "NotDeleted" });
+        await harness.UntilEventAsync(e => e is { Object: "a", Reason: "NotDeleted" });
     }
 
     [Fact]
@@ -112,7 +112,7 @@ public sealed class DisruptionControllerTests
 
         await harness.UntilAsync(() => Status(harness) is { ExpectedPods: 2, DisruptionsAllowed: 1 });
         await harness.UntilAsync(() => Status(harness, "none") is { ExpectedPods: 0, DisruptionsAllowed: 0, ObservedGeneration: 1 });
-        Assert.Contains(harness.Events.All, e => e is { Object: "none", Type: "Normal", Reason: "NoPods" });
+        await harness.UntilEventAsync(e => e is { Object: "none", Type: "Normal", Reason: "NoPods" });
     }
 
     [Fact]
@@ -125,8 +125,8 @@ public sealed class DisruptionControllerTests
 
         await harness.UntilAsync(() => Status(harness) is { ExpectedPods: 2, DisruptionsAllowed: 1 });
         await harness.UntilAsync(() => Status(harness, "share") is { ExpectedPods: 0, DisruptionsAllowed: 0, CurrentHealthy: 2 });
-        Assert.Contains(harness.Events.All, e => e is { Object: "share", Reason: "UnmanagedPods" } && e.Message.Contains("(selector: app=web)", StringComparison.Ordinal));
-        Assert.Contains(harness.Events.All, e => e is { Object: "a", Reason: "MultiplePodDisruptionBudgets" });
+        await harness.UntilEventAsync(e => e is { Object: "share", Reason: "UnmanagedPods" } && e.Message.Contains("(selector: app=web)", StringComparison.Ordinal));
+        await harness.UntilEventAsync(e => e is { Object: "a", Reason: "MultiplePodDisruptionBudgets" });
     }
 
     [Fact]
@@ -157,7 +157,7 @@ public sealed class DisruptionControllerTests
 
         await harness.UntilAsync(() => Allowed(harness) is ("False", "SyncFailed"));
         Assert.Equal("the webhook is down", Status(harness)!.Conditions![0].Message);
-        Assert.Contains(harness.Events.All, e => e.Reason == "CalculateExpectedPodCountFailed");
+        await harness.UntilEventAsync(e => e.Reason == "CalculateExpectedPodCountFailed");
 
         isDown = false;
         await harness.UntilAsync(() => Status(harness) is { ExpectedPods: 4, DesiredHealthy: 2, DisruptionsAllowed: 2 }, TimeSpan.FromSeconds(1));

@@ -26,7 +26,7 @@ public sealed class JobControllerTests
         await bench.UntilFinishedAsync("SuccessCriteriaMet:CompletionsReached", "Complete:CompletionsReached");
         Assert.True(bench.Status is { Succeeded: 3, Failed: 0, Active: 0, Ready: 0, Terminating: 0, CompletionTime: not null, StartTime: not null });
         Assert.Equal(3, bench.Harness.Api.Writes.Count(w => w is { Verb: "create", Resource: "pods" }));
-        Assert.Equal("Completed", bench.Harness.Events.All[^1].Reason);
+        await bench.UntilAsync(() => bench.Harness.Events.All is [.., { Reason: "Completed" }]);
     }
 
     [Fact]
@@ -60,7 +60,7 @@ public sealed class JobControllerTests
 
         await bench.UntilFinishedAsync("FailureTarget:BackoffLimitExceeded", "Failed:BackoffLimitExceeded");
         Assert.Equal(3, bench.Status.Failed);
-        Assert.Contains(bench.Harness.Events.All, e => e is { Type: "Warning", Reason: "BackoffLimitExceeded", Message: "Job has reached the specified backoff limit" });
+        await bench.Harness.UntilEventAsync(e => e is { Type: "Warning", Reason: "BackoffLimitExceeded", Message: "Job has reached the specified backoff limit" });
     }
 
     [Fact]

@@ -59,7 +59,7 @@ public sealed class LoadBalancerControllerTests : IAsyncDisposable
         foreach (var (text, complaint) in new[] { ("192.0.2.9-192.0.2.1", "is no address"), ("10.96.5.0/24", "overlaps with 10.96.0.0/16"), ("127.0.0.1", "others cannot reach") })
         {
             Set(text);
-            await _harness.UntilAsync(() => _harness.Events.All.Any(e => e.Reason == "InvalidPool" && e.Message.Contains(complaint, StringComparison.Ordinal)), because: text);
+            await _harness.UntilEventAsync(e => e.Reason == "InvalidPool" && e.Message.Contains(complaint, StringComparison.Ordinal), because: text);
             Assert.Equal("web FromPool 192.0.2.17", Describe("web"));
         }
 

@@ -18,7 +18,7 @@ public sealed class NodeIpamTests
         harness.Api.Seed(Objects.Node("late"));
         await harness.UntilAsync(() => Ranges(harness).Count == 2);
         Assert.Equal(["10.201.0.0/24", "10.201.1.0/24"], Ranges(harness).Order(StringComparer.Ordinal));
-        await harness.UntilAsync(() => harness.Events.All.Any(e => e.Reason == "CIDRNotAvailable"), because: "the third node is told that there is none");
+        await harness.UntilEventAsync(e => e.Reason == "CIDRNotAvailable", because: "the third node is told that there is none");
 
         var without = harness.Api.PeekAll<Node>().Single(n => string.IsNullOrEmpty(n.Spec!.PodCIDR)).Metadata.Name!;
         var victim = harness.Api.PeekAll<Node>().First(n => n.Metadata.Name != without).Metadata.Name!;

@@ -28,7 +28,7 @@ public sealed class AttachDetachTests : IAsyncDisposable
     {
         await AttachAndUseAsync();
         Run("second", "n2");
-        await _harness.UntilAsync(() => _harness.Events.All.Any(e => e is ("second", "Warning", "FailedAttachVolume", _) && e.Message.EndsWith("pod(s) first", StringComparison.Ordinal)));
+        await _harness.UntilEventAsync(e => e is ("second", "Warning", "FailedAttachVolume", _) && e.Message.EndsWith("pod(s) first", StringComparison.Ordinal));
 
         _harness.Api.Remove<Pod>(Objects.Ns, "first");
         await _harness.StaysAsync(() => Attachment("n1")!.Metadata.DeletionTimestamp is null && IsListed("n1"), TimeSpan.FromMinutes(20), TimeSpan.FromMinutes(1));
@@ -90,7 +90,7 @@ public sealed class AttachDetachTests : IAsyncDisposable
         attachment.Status = new() { AttachError = new() { Message = "no slot is free" } };
         _harness.Api.Seed(attachment);
 
-        await _harness.UntilAsync(() => _harness.Events.All.Any(e => e is ("first", _, "FailedAttachVolume", _) && e.Message.EndsWith("no slot is free", StringComparison.Ordinal)));
+        await _harness.UntilEventAsync(e => e is ("first", _, "FailedAttachVolume", _) && e.Message.EndsWith("no slot is free", StringComparison.Ordinal));
         Assert.False(IsListed("n1"));
         pod.Status!.Phase = "Failed";
         _harness.Api.Seed(pod);

@@ -51,7 +51,7 @@ public sealed class PersistentVolumeControllerTests
         await harness.UntilAsync(() => harness.Informers.For<StorageClass>().Indexer.Get(null, "manual") is not null);
         var volume = harness.Api.Seed(Volume("v"));
         var claim = harness.Api.Seed(Claim("c"));
-        await harness.UntilAsync(() => harness.Events.All.Any(e => e is { Object: "c", Reason: "WaitForFirstConsumer" }));
+        await harness.UntilEventAsync(e => e is { Object: "c", Reason: "WaitForFirstConsumer" });
         await harness.StaysAsync(() => Volume(harness, "v").Spec!.ClaimRef is null, TimeSpan.FromSeconds(3));
 
         volume = Volume(harness, "v");

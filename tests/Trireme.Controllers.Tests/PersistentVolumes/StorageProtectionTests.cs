@@ -117,7 +117,7 @@ public sealed class StorageProtectionTests
         harness.Api.Seed(Claim("p-scratch"));
         harness.Api.Seed(WithScratch("p"));
 
-        await harness.UntilAsync(() => harness.Events.All.Any(e => e is { Object: "p", Reason: "FailedBinding" }));
+        await harness.UntilEventAsync(e => e is { Object: "p", Reason: "FailedBinding" });
         Assert.Null(Claim(harness, "p-scratch")!.Metadata.OwnerReferences);
     }
 
@@ -132,9 +132,9 @@ public sealed class StorageProtectionTests
         Assert.DoesNotContain(harness.Events.All, e => e.Reason == "VolumeNodeGone");
 
         harness.Api.Remove<Node>(null, "n1");
-        await harness.UntilAsync(() => harness.Events.All.Any(e => e is { Object: "c", Reason: "VolumeNodeGone" }));
+        await harness.UntilEventAsync(e => e is { Object: "c", Reason: "VolumeNodeGone" });
         await harness.Api.DeleteAsync<PersistentVolumeClaim>(Objects.Ns, "c", null, harness.Token);
-        await harness.UntilAsync(() => harness.Events.All.Any(e => e.Reason == "VolumeFailedDelete"));
+        await harness.UntilEventAsync(e => e.Reason == "VolumeFailedDelete");
     }
 
     private static Pod Pod(string name, string? node) => new()

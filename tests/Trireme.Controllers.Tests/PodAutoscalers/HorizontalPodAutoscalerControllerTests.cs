@@ -41,7 +41,7 @@ public sealed class HorizontalPodAutoscalerControllerTests : IAsyncDisposable
         Assert.Equal(["AbleToScale=True SucceededRescale", "ScalingActive=True ValidMetricFound", "ScalingLimited=False DesiredWithinRange"], Conditions());
         Assert.Equal((90, 2), (Status!.CurrentMetrics![0].Resource!.Current!.AverageUtilization, Status.CurrentReplicas));
         Assert.NotNull(Status.LastScaleTime);
-        Assert.Contains(_harness.Events.All, e => e.Reason == "SuccessfulRescale" && e.Message == "New size: 4; reason: cpu resource utilization (percentage of request) above target");
+        await _harness.UntilEventAsync(e => e.Reason == "SuccessfulRescale" && e.Message == "New size: 4; reason: cpu resource utilization (percentage of request) above target");
     }
 
     [Fact]
@@ -73,8 +73,8 @@ public sealed class HorizontalPodAutoscalerControllerTests : IAsyncDisposable
 
         await _harness.UntilAsync(() => Conditions().Contains($"ScalingActive=False FailedGet{type}Metric"), s_step, "The condition says what is missing");
         Assert.Equal(2, Replicas);
-        Assert.Contains(_harness.Events.All, e => e.Reason == $"FailedGet{type}Metric");
-        Assert.Contains(_harness.Events.All, e => e.Reason == "FailedComputeMetricsReplicas");
+        await _harness.UntilEventAsync(e => e.Reason == $"FailedGet{type}Metric");
+        await _harness.UntilEventAsync(e => e.Reason == "FailedComputeMetricsReplicas");
     }
 
     [Fact]
@@ -103,7 +103,7 @@ public sealed class HorizontalPodAutoscalerControllerTests : IAsyncDisposable
         await _harness.StartAsync();
 
         await _harness.UntilAsync(() => Conditions().Contains("AbleToScale=False FailedGetScale"), s_step, "The condition says so");
-        Assert.Contains(_harness.Events.All, e => e is { Reason: "FailedGetScale", Message: "deployments.apps \"other\" not found" });
+        await _harness.UntilEventAsync(e => e is { Reason: "FailedGetScale", Message: "deployments.apps \"other\" not found" });
     }
 
     [Fact]

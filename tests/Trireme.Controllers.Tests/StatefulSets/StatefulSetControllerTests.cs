@@ -126,7 +126,7 @@ public sealed class StatefulSetControllerTests
 
         // No garbage collector runs here: until the claim is gone, a new pod must not get the data of the old one.
         await harness.ChangeAsync<StatefulSet>("db", s => s.Spec!.Replicas = 3);
-        await harness.UntilAsync(() => harness.Events.All.Any(e => e.Reason == "FailedCreate" && e.Message.Contains("data-db-2", StringComparison.Ordinal)));
+        await harness.UntilEventAsync(e => e.Reason == "FailedCreate" && e.Message.Contains("data-db-2", StringComparison.Ordinal));
         await harness.StaysAsync(() => Names(harness) is ["db-0", "db-1"], TimeSpan.FromSeconds(5));
         harness.Api.Remove<PersistentVolumeClaim>(Objects.Ns, "data-db-2");
         await harness.UntilAsync(() => Status(harness) is { AvailableReplicas: 3 });
@@ -183,7 +183,7 @@ public sealed class StatefulSetControllerTests
         await harness.UntilAsync(() => Status(harness) is { AvailableReplicas: 1, UpdatedReplicas: 1 });
         await harness.ChangeAsync<Pod>("db-0", pod => pod.Metadata.Labels!["app"] = "own");
         await harness.UntilAsync(() => harness.Api.Peek<Pod>(Objects.Ns, "db-0")!.Metadata.OwnerReferences is null);
-        await harness.UntilAsync(() => harness.Events.All.Any(e => e.Reason == "FailedCreate" && e.Message.Contains("db-0 exists", StringComparison.Ordinal)));
+        await harness.UntilEventAsync(e => e.Reason == "FailedCreate" && e.Message.Contains("db-0 exists", StringComparison.Ordinal));
         harness.Api.Remove<Pod>(Objects.Ns, "db-0");
         await harness.UntilAsync(() => harness.Api.Peek<Pod>(Objects.Ns, "db-0") is { } pod && OwnerReferences.IsControlledBy(pod, set));
     }
