@@ -4,6 +4,7 @@ using Trireme.Bench.Macro;
 const string Usage = """
     usage: Trireme.Bench.Macro create|list|schedule KUBECONFIG [COUNT] [CALLERS|NODES]    a cluster that runs, this or any other that speaks the Kubernetes API
            Trireme.Bench.Macro watch KUBECONFIG [WATCHERS] [EVENTS] [WRITERS]            the same
+           Trireme.Bench.Macro beside KUBECONFIG [CALLERS]                               the same: one writer alone, beside Leases and beside a flood of events
            Trireme.Bench.Macro write KUBECONFIG [COUNT] [CALLERS]                        the same, on this machine: with and without policies and webhooks
            Trireme.Bench.Macro workloads KUBECONFIG [COUNT]                              its nodes: pods, jobs, a StatefulSet
            Trireme.Bench.Macro server-memory KUBECONFIG PROCESS [COUNT]                  its API server, by the id of its process
@@ -30,6 +31,7 @@ Task? measurement = args switch
 {
     ["create", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.CreateAsync(c, Number(2, 3000), Number(3, 32))),
     ["write", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => new WriteMeasurements(c, Number(2, 2000), Number(3, 32)).RunAsync()),
+    ["beside", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => new NeighbourMeasurements(c).RunAsync(Number(2, 64))),
     ["list", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.ListAsync(c, Number(2, 10_000))),
     ["watch", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.WatchAsync(c, Number(2, 500), Number(3, 500), Number(4, 1))),
     ["server-memory", var kubeconfig, var process, ..] => OnClusterAsync(kubeconfig, c => Measurements.MemoryAsync(c, int.Parse(process, CultureInfo.InvariantCulture), Number(3, 10_000))),

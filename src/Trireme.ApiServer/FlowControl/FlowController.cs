@@ -21,9 +21,9 @@ public sealed class FlowController : IDisposable
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, FlowSchema> _schemas = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, PriorityLevelConfiguration> _configurations = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, PriorityLevel> _levels = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, LevelSeats> _levels = new(StringComparer.Ordinal);
     private readonly List<IDisposable> _subscriptions = [];
-    private volatile Configuration _current = new([], new Dictionary<string, PriorityLevel>());
+    private volatile Configuration _current = new([], new Dictionary<string, LevelSeats>());
 
     public FlowController(
         int totalConcurrency, IReadOnlyList<FlowSchema> schemas, IReadOnlyList<PriorityLevelConfiguration> levels, IResourceReader? reader, ILogger<FlowController> log)
@@ -47,8 +47,8 @@ public sealed class FlowController : IDisposable
         }
     }
 
-    /// <summary>Levels by name, for metrics.</summary>
-    public IEnumerable<PriorityLevel> Levels => _current.Levels.Values;
+    /// <summary>The levels, and the slots of Leases and events beside each; for metrics.</summary>
+    public IEnumerable<PriorityLevel> Levels => _current.Levels.Values.SelectMany(level => level.All);
 
     /// <summary>The schema of least precedence value that matches, its level, and the flow within it.</summary>
     public Classification Classify(RequestInfo info, UserInfo user)
@@ -64,12 +64,12 @@ public sealed class FlowController : IDisposable
                     "ByNamespace" => info.Namespace.Length > 0 ? info.Namespace : "-",
                     _ => null,
                 };
-                return new Classification(schema.Metadata.Name!, level, new FlowKey(schema.Metadata.Name!, flow));
+                return new Classification(schema.Metadata.Name!, level.For(info), new FlowKey(schema.Metadata.Name!, flow));
             }
         }
 
         // The mandatory schemas match everything, unless somebody broke them.
-        return new Classification(CatchAll, current.Levels[CatchAll], new FlowKey(CatchAll, TenantOf(user)));
+        return new Classification(CatchAll, current.Levels[CatchAll].For(info), new FlowKey(CatchAll, TenantOf(user)));
     }
 
     /// <summary>Accounts of one namespace count as one user: who may make one there can make as many as he likes.</summary>
@@ -86,7 +86,7 @@ public sealed class FlowController : IDisposable
         {
             if (!_levels.TryGetValue(name, out var level))
             {
-                _levels[name] = level = new PriorityLevel(name);
+                _levels[name] = level = new LevelSeats(name);
             }
 
             var limits = configuration.Spec?.Limited;
@@ -97,17 +97,17 @@ public sealed class FlowController : IDisposable
 
         if (!_levels.ContainsKey(CatchAll))
         {
-            var catchAll = new PriorityLevel(CatchAll);
+            var catchAll = new LevelSeats(CatchAll);
             catchAll.Configure(isExempt: false, Math.Max(1, _totalConcurrency / 50), 0);
             _levels[CatchAll] = catchAll;
         }
 
         _current = new Configuration(
             [.. _schemas.Values.OrderBy(s => s.Spec?.MatchingPrecedence ?? int.MaxValue).ThenBy(s => s.Metadata.Name, StringComparer.Ordinal)],
-            new Dictionary<string, PriorityLevel>(_levels, StringComparer.Ordinal));
+            new Dictionary<string, LevelSeats>(_levels, StringComparer.Ordinal));
     }
 
-    private sealed record Configuration(IReadOnlyList<FlowSchema> Schemas, IReadOnlyDictionary<string, PriorityLevel> Levels);
+    private sealed record Configuration(IReadOnlyList<FlowSchema> Schemas, IReadOnlyDictionary<string, LevelSeats> Levels);
 
     private sealed class Observer<T>(FlowController owner, SortedDictionary<string, T> objects) : IResourceObserver
         where T : class, IKubernetesObject<T>
@@ -145,6 +145,6 @@ public sealed class FlowController : IDisposable
 
 /// <summary>Where a request belongs.</summary>
 /// <param name="Schema">Flow schema that matched.</param>
-/// <param name="Level">Its priority level.</param>
+/// <param name="Level">Its priority level, or the slots that Leases or events have beside it.</param>
 /// <param name="Flow">The queue within the level.</param>
 public readonly record struct Classification(string Schema, PriorityLevel Level, FlowKey Flow);

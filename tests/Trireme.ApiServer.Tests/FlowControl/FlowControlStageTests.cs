@@ -63,6 +63,72 @@ public sealed class FlowControlStageTests
         Assert.Equal(0, level.Running);
     }
 
+    [Theory]
+    [InlineData("", "system:authenticated", 2)]
+    [InlineData("events.k8s.io", "system:nodes", 2)]
+    [InlineData("", "system:masters", 4)]
+    public async Task Of_a_flood_of_events_few_run_at_once_and_other_writes_of_the_same_user_do_not_wait(string group, string userGroup, int atOnce)
+    {
+        using var server = new StuckServer(userGroup);
+
+        var events = Enumerable.Range(0, 200).Select(_ => server.SendAsync("create", group, "events")).ToList();
+        Assert.Equal(atOnce, server.Begun);
+        var pod = server.SendAsync("create", "", "pods");
+        Assert.Equal(atOnce + 1, server.Begun);
+
+        server.Store.SetResult();
+        await Task.WhenAll([pod, .. events]);
+    }
+
+    [Fact]
+    public async Task An_operator_that_has_used_up_its_slots_still_renews_its_Lease()
+    {
+        using var server = new StuckServer("system:serviceaccounts");
+        var work = Enumerable.Range(0, 200).Select(_ => server.SendAsync("update", "apps", "deployments")).ToList();
+        var begun = server.Begun;
+        Assert.InRange(begun, 1, 199);
+
+        work.AddRange([server.SendAsync("get", "coordination.k8s.io", "leases"), server.SendAsync("update", "coordination.k8s.io", "leases")]);
+        Assert.Equal(begun + 2, server.Begun);
+
+        server.Store.SetResult();
+        await Task.WhenAll(work);
+    }
+
+    /// <summary>Flow control as every cluster begins with it, before a store that answers when the test says so.</summary>
+    private sealed class StuckServer : IDisposable
+    {
+        private readonly FlowController _flows = new(600, BootstrapPolicy.Embedded.FlowSchemas, BootstrapPolicy.Embedded.PriorityLevels, null, NullLogger<FlowController>.Instance);
+        private readonly FlowControlStage _stage;
+        private readonly UserInfo _user;
+        private int _begun;
+
+        public StuckServer(string userGroup)
+        {
+            _user = new UserInfo("somebody", userGroup, UserInfo.AllAuthenticated);
+            _stage = new FlowControlStage(_flows, new MetricsRegistry(), new FakeTimeProvider(), (_, _) =>
+            {
+                Interlocked.Increment(ref _begun);
+                return Store.Task;
+            });
+        }
+
+        public TaskCompletionSource Store { get; } = new();
+
+        public int Begun => _begun;
+
+        public Task SendAsync(string verb, string group, string resource) => _stage.InvokeAsync(new DefaultHttpContext(), new RequestContext
+        {
+            Info = new RequestInfo { IsResourceRequest = true, Path = "", Verb = verb, Group = group, Version = "v1", Resource = resource, Namespace = "shop" },
+            User = _user,
+            Authorizer = new UnionAuthorizer([]),
+            Draining = CancellationToken.None,
+            AuditId = "",
+        });
+
+        public void Dispose() => _flows.Dispose();
+    }
+
     private sealed class SlowAuthorizer : IAuthorizer
     {
         private int _asked;
