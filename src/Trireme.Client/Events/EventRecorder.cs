@@ -27,21 +27,27 @@ public interface IEventRecorder
 /// </remarks>
 public sealed class EventRecorder : IEventRecorder
 {
+    /// <summary>How many events may wait to be written, some 10 MB of them: those of a burst trail behind the work that they tell of. Further ones are dropped, which is logged.</summary>
+    public const int MaxWaiting = 20_000;
+
     private const int MaxTracked = 4096;
     private const int MaxSimilar = 10;
     private static readonly TimeSpan s_similarWindow = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan s_complaintInterval = TimeSpan.FromMinutes(1);
 
     private readonly IApiClient _client;
     private readonly EventSource _source;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
     private readonly Channel<Occurrence> _queue;
+    private int _dropped;
 
     // All below belong to the one loop of RunAsync.
     private readonly Dictionary<EventKey, Written> _written = [];
     private readonly Dictionary<(string Object, string Type, string Reason), Similar> _similar = [];
     private readonly Dictionary<string, RateLimiter> _limits = [];
     private long _serial;
+    private long? _complainedAt;
 
     /// <param name="client">Where events are written.</param>
     /// <param name="component">Upstream's component name, for example <c>kubelet</c> or <c>deployment-controller</c>.</param>
@@ -55,11 +61,8 @@ public sealed class EventRecorder : IEventRecorder
         _logger = logger;
         _time = time;
         _serial = time.GetUtcNow().UtcTicks;
-        _queue = Channel.CreateBounded<Occurrence>(new BoundedChannelOptions(1000)
-        {
-            FullMode = BoundedChannelFullMode.DropWrite,
-            SingleReader = true,
-        });
+        _queue = Channel.CreateBounded<Occurrence>(
+            new BoundedChannelOptions(MaxWaiting) { FullMode = BoundedChannelFullMode.DropWrite, SingleReader = true }, _ => Interlocked.Increment(ref _dropped));
     }
 
     public void Event(IKubernetesObject regarding, string type, string reason, string message, string? fieldPath = null)
@@ -86,11 +89,21 @@ public sealed class EventRecorder : IEventRecorder
             await foreach (var occurrence in _queue.Reader.ReadAllAsync(cancellationToken))
             {
                 await WriteAsync(occurrence, cancellationToken);
+                ComplainOfDropped();
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
             // Stopping: what is still queued is lost, as best effort goes.
+        }
+    }
+
+    private void ComplainOfDropped()
+    {
+        if (Volatile.Read(ref _dropped) > 0 && (_complainedAt is not { } last || _time.GetElapsedTime(last) >= s_complaintInterval || _queue.Reader.Count == 0))
+        {
+            _complainedAt = _time.GetTimestamp();
+            _logger.LogWarning("Dropped {Count} events of {Component}: they came faster than the API took them", Interlocked.Exchange(ref _dropped, 0), _source.Component);
         }
     }
 

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client.Events;
+using Trireme.TestKit;
 using Trireme.TestKit.Client;
 
 namespace Trireme.Client.Tests.Events;
@@ -75,6 +76,29 @@ public sealed class EventRecorderTests : IAsyncDisposable
         _recorder.Event(Pod("a"), "Normal", "Kept", "x");
 
         await UntilAsync(() => _api.PeekAll<Event>() is [{ Reason: "Kept" }]);
+    }
+
+    [Fact]
+    public async Task A_burst_waits_to_be_written_and_what_finds_no_room_is_counted_in_the_log()
+    {
+        using var log = new LogLines();
+        var recorder = new EventRecorder(_api, "scheduler", null, log, _time);
+        for (var i = 1; i < EventRecorder.MaxWaiting; i++)
+        {
+            recorder.Event(Pod("noisy"), "Normal", "Scheduled", "x");
+        }
+
+        foreach (var name in (string[])["last", "dropped", "dropped-too"])
+        {
+            recorder.Event(Pod(name), "Normal", "Scheduled", "x");
+        }
+
+        var running = recorder.RunAsync(_stop.Token);
+        await UntilAsync(() => _api.PeekAll<Event>().Any(e => e.InvolvedObject!.Name == "last"));
+        await _stop.CancelAsync();
+        await running;
+
+        Assert.StartsWith("Dropped 2 events of scheduler", Assert.Single(log.All), StringComparison.Ordinal);
     }
 
     public async ValueTask DisposeAsync()

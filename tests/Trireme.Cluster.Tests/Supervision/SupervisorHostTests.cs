@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Supervision;
@@ -19,7 +18,7 @@ public sealed class SupervisorHostTests
         // Nothing can be bound where a directory is.
         Directory.CreateDirectory(directory.SupervisorSocket);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
-        using var log = new Lines();
+        using var log = new LogLines();
         using var loggers = LoggerFactory.Create(builder => builder.AddProvider(log));
         var run = SupervisorHost.RunAsync(new SupervisorOptions(directory), loggers, TimeProvider.System, stop.Token);
         await UntilAsync(() => Task.FromResult(log.All.Any(l => l.Contains("control socket", StringComparison.Ordinal))));
@@ -69,24 +68,5 @@ public sealed class SupervisorHostTests
         var next = await SupervisorHost.RunAsync(new SupervisorOptions(directory), loggers, TimeProvider.System, TestContext.Current.CancellationToken);
         Assert.Equal(programs.Shelf.PathOf(other.Hash), next);
         Assert.False(Directory.Exists(directory.Logs));
-    }
-
-    private sealed class Lines : ILoggerProvider, ILogger
-    {
-        public ConcurrentQueue<string> All { get; } = [];
-
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            All.Enqueue(formatter(state, exception));
-
-        public void Dispose()
-        {
-        }
     }
 }
