@@ -16,6 +16,7 @@ public static class ProcessMetrics
         var threads = metrics.Gauge("process_threads", "Number of operating system threads.").With();
         var heap = metrics.Gauge("dotnet_gc_heap_bytes", "Bytes on the managed heap.").With();
         var collections = metrics.Total("dotnet_gc_collections_total", "Garbage collections by generation.", "generation");
+        var pauses = metrics.Total("dotnet_gc_pause_seconds_total", "Time in which garbage collections have stopped the process.").With();
         using (var self = Process.GetCurrentProcess())
         {
             start.Set(new DateTimeOffset(self.StartTime.ToUniversalTime()).ToUnixTimeMilliseconds() / 1000.0);
@@ -26,6 +27,7 @@ public static class ProcessMetrics
             using var self = Process.GetCurrentProcess();
             resident.Set(self.WorkingSet64);
             cpu.Set(self.TotalProcessorTime.TotalSeconds);
+            pauses.Set(GC.GetTotalPauseDuration().TotalSeconds);
             threads.Set(self.Threads.Count);
             heap.Set(GC.GetTotalMemory(forceFullCollection: false));
             if (Directory.Exists("/proc/self/fd"))
