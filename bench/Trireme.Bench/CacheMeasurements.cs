@@ -107,7 +107,7 @@ internal static class CacheMeasurements
         var (seconds, processor) = (s_clock.GetElapsedTime(began).TotalSeconds, (Environment.CpuUsage.TotalTime - used).TotalMicroseconds);
         Console.WriteLine($"{objects} {resource} of {copies[0].Value!.Value.Length} bytes, {nodes} nodes watch: {changes / seconds:0} changes/s ({processor / changes:0.0} µs of processor each)");
         await stop.CancelAsync();
-        await Task.WhenAll(watches);
+        await Task.WhenAll(watches).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         async IAsyncEnumerable<WatchBatch> ScriptAsync()
         {
@@ -126,6 +126,34 @@ internal static class CacheMeasurements
                 yield return new WatchBatch(events, revision);
             }
         }
+    }
+
+    /// <summary>What nodes cost a cache that is full: the list of one node's pods, and a watch of them that is open and idle. Sockets and TLS are not in it.</summary>
+    public static async Task NodesAsync(int pods)
+    {
+        var store = new InMemoryStore();
+        var sample = await SampleAsync("pods");
+        await PutAsync(store, Copies("pods", sample, pods));
+        var empty = GC.GetTotalMemory(true);
+        await using var bench = new RegistryBench(store);
+        await bench.WaitUntilCurrentAsync();
+        var full = GC.GetTotalMemory(true);
+        Console.WriteLine($"{pods} pods of {sample.Length} bytes: {(full - empty) / pods} bytes of heap each");
+
+        var began = s_clock.GetTimestamp();
+        for (var node = 0; node < Nodes / 10; node++)
+        {
+            await bench.GetAsync($"?resourceVersion=0&fieldSelector=spec.nodeName%3Dnode-{node}", Stream.Null, CancellationToken.None);
+        }
+
+        Console.WriteLine($"the list of a node: {s_clock.GetElapsedTime(began).TotalMicroseconds / (Nodes / 10):0} µs");
+
+        using var stop = new CancellationTokenSource();
+        var (revision, listed) = (await store.CurrentRevisionAsync(), GC.GetTotalMemory(true));
+        List<Task> watches = [.. Enumerable.Range(0, Nodes).Select(node => bench.GetAsync($"?watch=true&resourceVersion={revision}&fieldSelector=spec.nodeName%3Dnode-{node}", Stream.Null, stop.Token))];
+        Console.WriteLine($"the watch of a node: {(GC.GetTotalMemory(true) - listed) / Nodes} bytes of heap");
+        await stop.CancelAsync();
+        await Task.WhenAll(watches).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private static string PathOf(string resource) => resource == "pods" ? "/api/v1" : "/apis/coordination.k8s.io/v1";

@@ -68,7 +68,7 @@ public sealed class NodeGraph : IDisposable
         }
 
         // Not under the lock, for which the cache's loop waits. Two may read one pod at once, and find the same.
-        return Array.Exists(pods, pod => ways.Overlaps(pod.References ??= ReferencesOf(pod.Object)));
+        return Array.Exists(pods, pod => ways.Overlaps(pod.References(ReferencesOf)));
     }
 
     /// <summary>Whether a node was chosen to make the volume of this claim, or has made this volume.</summary>
@@ -111,6 +111,12 @@ public sealed class NodeGraph : IDisposable
     {
         lock (_lock)
         {
+            if (_pods.TryGetValue((obj.Namespace, obj.Name), out var known) && known.Node == node)
+            {
+                known.Become(obj);
+                return;
+            }
+
             if (_pods.Remove((obj.Namespace, obj.Name), out var old) && _podsOfNode[old.Node] is var others && others.Remove(old) && others.Count == 0)
             {
                 _podsOfNode.Remove(old.Node);
@@ -190,12 +196,25 @@ public sealed class NodeGraph : IDisposable
     /// <summary>A pod on its node, and what it needs there.</summary>
     private sealed class BoundPod(string node, CachedObject obj)
     {
+        // The object until somebody asks, then what it refers to.
+        private volatile object _known = obj;
+
         public string Node { get; } = node;
 
-        public CachedObject Object { get; } = obj;
+        public void Become(CachedObject newer) => _known = newer;
 
-        /// <summary>Null until somebody has asked.</summary>
-        public NeededObject[]? References { get; set; }
+        public NeededObject[] References(Func<CachedObject, NeededObject[]> read)
+        {
+            var known = _known;
+            if (known is not NeededObject[] references)
+            {
+                // A newer version that has come meanwhile stays.
+                references = read((CachedObject)known);
+                Interlocked.CompareExchange(ref _known, references, known);
+            }
+
+            return references;
+        }
     }
 
     /// <summary>A volume of a claim, and the secrets that mounting it takes.</summary>

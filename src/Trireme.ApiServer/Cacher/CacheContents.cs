@@ -23,7 +23,8 @@ internal sealed class CacheContents(WatchCache cache)
     {
         foreach (var entry in entries)
         {
-            if (cache.Index(entry, _indexer, out var fault) is not { } read)
+            var known = _before.Find(entry.Key);
+            if (cache.Index(entry, known, _indexer, out var fault) is not { } read)
             {
                 Unreadable = Unreadable.SetItem(entry.Key, fault!);
                 continue;
@@ -32,7 +33,7 @@ internal sealed class CacheContents(WatchCache cache)
             _isOrdered &= _objects.Count == 0 || string.CompareOrdinal(_objects[^1].Key, read.Key) < 0;
 
             // Observers are not told of what has not changed, and would hold its bytes a second time.
-            _objects.Add(_before.Find(read.Key) is { } known && known.Utf8.AsSpan().SequenceEqual(read.Utf8) ? known : read);
+            _objects.Add(known is not null && known.Utf8.AsSpan().SequenceEqual(read.Utf8) ? known : read);
         }
 
         return this;

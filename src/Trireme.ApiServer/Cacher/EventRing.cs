@@ -18,7 +18,7 @@ internal sealed class EventRing(TimeProvider time)
     /// <summary>A client that lost its server finds another and resumes well within this.</summary>
     public static readonly TimeSpan AgeMin = TimeSpan.FromSeconds(75);
 
-    private readonly Ring<(WatchCacheEvent Event, long AddedAt)> _items = new();
+    private readonly Ring<(WatchCacheEvent Event, long AddedAt, int ReplacedBytes)> _items = new();
     private long _bytes;
 
     /// <summary>A watch that has seen everything up to here, or later, can be resumed.</summary>
@@ -36,8 +36,9 @@ internal sealed class EventRing(TimeProvider time)
     public void Add(WatchCacheEvent change)
     {
         var now = time.GetTimestamp();
-        _items.Add((change, now));
-        _bytes += ReplacedBytes(change);
+        var replaced = change.Previous?.Utf8.Length ?? 0;
+        _items.Add((change, now, replaced));
+        _bytes += replaced;
         Evict(now);
     }
 
@@ -61,13 +62,11 @@ internal sealed class EventRing(TimeProvider time)
     {
         while (_items.Count > 1 && MustEvictOldest(now))
         {
-            var oldest = _items.Take().Event;
-            _bytes -= ReplacedBytes(oldest);
+            var (oldest, _, replaced) = _items.Take();
+            _bytes -= replaced;
             Horizon = oldest.Revision;
         }
     }
-
-    private static int ReplacedBytes(WatchCacheEvent change) => change.Previous?.Utf8.Length ?? 0;
 
     private bool MustEvictOldest(long now) =>
         _items.Count > CountMax

@@ -5,10 +5,13 @@ public readonly struct LabelPairs
 {
     private readonly string[] _pairs;
 
-    /// <param name="pairs">Key, value, key, value and so on.</param>
-    internal LabelPairs(string[] pairs) => _pairs = pairs;
+    private LabelPairs(string[] pairs) => _pairs = pairs;
 
     public static LabelPairs None { get; } = new([]);
+
+    /// <summary>Other labels; these, if they are the same.</summary>
+    /// <param name="pairs">Key, value, key, value and so on.</param>
+    internal LabelPairs With(ReadOnlySpan<string> pairs) => pairs.SequenceEqual(_pairs) ? this : new([.. pairs]);
 
     public bool TryGetValue(string key, [System.Diagnostics.CodeAnalysis.NotNullWhen(true)] out string? value)
     {

@@ -22,7 +22,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
 
         // Whatever the cache has comes in one piece: an informer's next page might go to a server that is behind.
         var limit = options is { Match: VersionMatch.Any, Continue: "" } ? 0 : options.Limit;
-        var range = snapshot.Range(cache.Resource.PrefixOf(info.Namespace), start);
+        var range = filter.Candidates(snapshot.Range(cache.Resource.PrefixOf(info.Namespace), start));
         if (ProtobufShape.For(format, cache.Resource) is { } protobuf)
         {
             var counted = Page.Measure(range, filter, limit, null);

@@ -35,6 +35,10 @@ internal sealed class ObjectFilter
     public (int Field, string Value) Demand =>
         _fields.Where(f => f.IsEqual).Select(f => (f.Index, f.Value)).FirstOrDefault(_namespace is null ? (NoIndex, "") : (NamespaceIndex, _namespace));
 
+    /// <summary>The objects of a range that <see cref="Matches"/> needs to be asked about: a node's list of its pods does not touch those of ten thousand others.</summary>
+    public ObjectRange Candidates(ObjectRange range) =>
+        Demand is ( >= 0 and var field, var value) ? range with { Sieve = (field, ObjectSnapshot.Chunk.Fingerprint(value)) } : range;
+
     /// <summary>What an object has in a field, as numbered in <see cref="Demand"/>.</summary>
     public static string ValueOf(CacheEntry entry, int field) => field switch
     {

@@ -1,4 +1,6 @@
 using System.Buffers.Text;
+using System.Numerics;
+using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using Trireme.Api;
@@ -12,11 +14,17 @@ namespace Trireme.ApiServer.Cacher;
 /// </summary>
 public sealed class ObjectIndexer
 {
-    private const int InternedMax = 8192;
+    // More than a large cluster has nodes.
+    private const int InternedMax = 32_768;
     private static ReadOnlySpan<byte> VersionProperty => "\"resourceVersion\":\""u8;
 
     private readonly byte[][][] _paths;
     private readonly string[] _defaults;
+
+    // Of the object that is being read.
+    private readonly string[] _fields;
+    private readonly List<string> _labels = [];
+
     private readonly (int Source, int Reporter) _ofEvents; // -1 for what is no Event
     private readonly HashSet<string> _interned = new(StringComparer.Ordinal);
     private readonly HashSet<string>.AlternateLookup<ReadOnlySpan<char>> _internedBySpan;
@@ -27,15 +35,24 @@ public sealed class ObjectIndexer
         ArgumentOutOfRangeException.ThrowIfGreaterThan(fieldPaths.Count, 64);
         _paths = [.. fieldPaths.Select(path => Steps(JsonPath(path)).Select(Encoding.UTF8.GetBytes).ToArray())];
         _defaults = [.. fieldPaths.Select(AbsentValue)];
+        _fields = new string[_defaults.Length];
         _ofEvents = (fieldPaths.ToList().IndexOf("source"), fieldPaths.ToList().IndexOf("reportingComponent"));
         _internedBySpan = _interned.GetAlternateLookup<ReadOnlySpan<char>>();
     }
 
     /// <summary>Reads a stored value. Not thread-safe: strings that repeat are shared between objects.</summary>
+    /// <param name="key">Its key in the store.</param>
+    /// <param name="namespace">Null for a cluster-scoped object.</param>
+    /// <param name="name">Its name.</param>
+    /// <param name="value">What is stored. Only the way to labels and fields is checked to be JSON.</param>
+    /// <param name="revision">Becomes its resourceVersion.</param>
+    /// <param name="previous">The version before, whose labels and fields are shared if they are the same.</param>
     /// <exception cref="JsonException">The value is no object of the API.</exception>
-    public CacheEntry Read(string key, string? @namespace, string name, ReadOnlySpan<byte> value, Revision revision)
+    public CacheEntry Read(string key, string? @namespace, string name, ReadOnlySpan<byte> value, Revision revision, CacheEntry? previous = null)
     {
-        var scan = new Scan { Fields = (string[])_defaults.Clone() };
+        var scan = new Scan { Value = value };
+        _defaults.CopyTo(_fields, 0);
+        _labels.Clear();
         var reader = new Utf8JsonReader(value, new JsonReaderOptions { MaxDepth = JsonDepth.Read });
         if (!reader.Read() || reader.TokenType != JsonTokenType.StartObject)
         {
@@ -50,9 +67,9 @@ public sealed class ObjectIndexer
         }
 
         // Events of the newer API have no source, and are found by who reported them.
-        if (_ofEvents is ( >= 0 and var source, >= 0 and var reporter) && scan.Fields[source].Length == 0)
+        if (_ofEvents is ( >= 0 and var source, >= 0 and var reporter) && _fields[source].Length == 0)
         {
-            scan.Fields[source] = scan.Fields[reporter];
+            _fields[source] = _fields[reporter];
         }
 
         Span<byte> digits = stackalloc byte[20];
@@ -68,7 +85,8 @@ public sealed class ObjectIndexer
         value[at..].CopyTo(utf8.AsSpan(at + inserted));
         return new CacheEntry(
             key, @namespace, name, revision, utf8, versionStart, scan.MetadataStart, scan.MetadataLength + inserted,
-            scan.Labels is null ? LabelPairs.None : new LabelPairs([.. scan.Labels]), scan.Fields);
+            (previous?.Labels ?? LabelPairs.None).With(CollectionsMarshal.AsSpan(_labels)),
+            previous is not null && previous.Fields.AsSpan().SequenceEqual(_fields) ? previous.Fields : [.. _fields]);
     }
 
     /// <summary>Selectable names that differ from the place of the value.</summary>
@@ -103,9 +121,10 @@ public sealed class ObjectIndexer
             var isMetadata = depth == 0 && reader.ValueTextEquals("metadata"u8);
             var isLabels = depth == 1 && scan.InMetadata && reader.ValueTextEquals("labels"u8);
             var below = 0UL;
-            for (var i = 0; i < _paths.Length; i++)
+            for (var left = candidates; left != 0; left &= left - 1)
             {
-                if ((candidates & (1UL << i)) != 0 && depth < _paths[i].Length && reader.ValueTextEquals(_paths[i][depth]))
+                var i = BitOperations.TrailingZeroCount(left);
+                if (depth < _paths[i].Length && reader.ValueTextEquals(_paths[i][depth]))
                 {
                     below |= 1UL << i;
                 }
@@ -114,19 +133,19 @@ public sealed class ObjectIndexer
             reader.Read();
             if (isMetadata && reader.TokenType == JsonTokenType.StartObject)
             {
-                scan.MetadataStart = (int)reader.TokenStartIndex;
+                scan.MetadataStart = scan.Passed + (int)reader.TokenStartIndex;
                 scan.InMetadata = true;
                 scan.MetadataIsEmpty = true;
                 ReadObject(ref reader, ref scan, 1, below);
                 scan.InMetadata = false;
-                scan.MetadataLength = (int)reader.BytesConsumed - scan.MetadataStart;
+                scan.MetadataLength = scan.Passed + (int)reader.BytesConsumed - scan.MetadataStart;
                 continue;
             }
 
             scan.MetadataIsEmpty &= !scan.InMetadata;
             if (isLabels && reader.TokenType == JsonTokenType.StartObject)
             {
-                ReadLabels(ref reader, ref scan);
+                ReadLabels(ref reader);
             }
             else if (below != 0 && reader.TokenType == JsonTokenType.StartObject)
             {
@@ -134,26 +153,35 @@ public sealed class ObjectIndexer
             }
             else if (below != 0)
             {
-                SetField(ref reader, ref scan, depth, below);
+                SetField(ref reader, depth, below);
             }
-            else
+            else if (reader.TokenType is JsonTokenType.StartObject or JsonTokenType.StartArray)
             {
-                reader.Skip();
+                Leap(ref reader, ref scan);
             }
         }
     }
 
-    private void ReadLabels(ref Utf8JsonReader reader, ref Scan scan)
+    /// <summary>Goes to the end of the object or array that has just begun. Nine tenths of a pod are of no interest, and the reader would check every token of them.</summary>
+    private static void Leap(ref Utf8JsonReader reader, ref Scan scan)
     {
-        scan.Labels = [];
+        var start = scan.Passed + (int)reader.TokenStartIndex;
+        scan.Passed = JsonBrackets.Closing(scan.Value[start..]) is >= 0 and var length ? start + length : throw new JsonException("A bracket is not closed");
+        reader = new Utf8JsonReader(scan.Value[scan.Passed..], isFinalBlock: true, reader.CurrentState);
+        reader.Read();
+    }
+
+    private void ReadLabels(ref Utf8JsonReader reader)
+    {
+        _labels.Clear();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
             var key = Intern(ref reader);
             reader.Read();
             if (reader.TokenType == JsonTokenType.String)
             {
-                scan.Labels.Add(key);
-                scan.Labels.Add(Intern(ref reader));
+                _labels.Add(key);
+                _labels.Add(Intern(ref reader));
             }
             else
             {
@@ -162,7 +190,7 @@ public sealed class ObjectIndexer
         }
     }
 
-    private void SetField(ref Utf8JsonReader reader, ref Scan scan, int depth, ulong matching)
+    private void SetField(ref Utf8JsonReader reader, int depth, ulong matching)
     {
         var value = reader.TokenType switch
         {
@@ -177,7 +205,7 @@ public sealed class ObjectIndexer
         {
             if ((matching & (1UL << i)) != 0 && _paths[i].Length == depth + 1)
             {
-                scan.Fields[i] = value;
+                _fields[i] = value;
             }
         }
     }
@@ -207,13 +235,16 @@ public sealed class ObjectIndexer
         return text;
     }
 
-    private struct Scan
+    private ref struct Scan
     {
+        public ReadOnlySpan<byte> Value;
+
+        /// <summary>Where in the value the present reader began.</summary>
+        public int Passed;
+
         public int MetadataStart;
         public int MetadataLength;
         public bool MetadataIsEmpty;
         public bool InMetadata;
-        public List<string>? Labels;
-        public string[] Fields;
     }
 }

@@ -18,6 +18,12 @@ public readonly struct ObjectRange
         _endIndex = endIndex;
     }
 
+    /// <summary>
+    /// A selectable field, and the <see cref="ObjectSnapshot.Chunk.Fingerprint"/> of a value: enumerating passes over nearly all objects with another value, without touching them.
+    /// <see cref="Measure"/> counts them still.
+    /// </summary>
+    internal (int Field, ushort Fingerprint)? Sieve { get; init; }
+
     /// <summary>Number of objects and the sum of their sizes in bytes.</summary>
     public (int Count, long Utf8Length) Measure()
     {
@@ -71,6 +77,11 @@ public readonly struct ObjectRange
             while (_chunk < chunks.Length && _chunk <= _range._endChunk)
             {
                 var items = chunks[_chunk].Items;
+                if (_range.Sieve is var (field, fingerprint))
+                {
+                    _index = chunks[_chunk].Fingerprints(field)[_index..].IndexOf(fingerprint) is >= 0 and var passed ? _index + passed : items.Length;
+                }
+
                 if (_index < (_chunk == _range._endChunk ? _range._endIndex : items.Length))
                 {
                     Current = items[_index];

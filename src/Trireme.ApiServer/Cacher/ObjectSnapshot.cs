@@ -4,8 +4,8 @@ namespace Trireme.ApiServer.Cacher;
 /// The objects of a resource at one moment, ordered by key; never changes, so a list that takes seconds to send stays consistent.
 /// </summary>
 /// <remarks>
-/// Two levels of arrays: a change copies one chunk and the table of chunks and shares the rest, which is about a microsecond for
-/// 100,000 objects. Every chunk knows the sum of its sizes, so the length of a response is known before its first byte.
+/// Two levels of arrays: a change copies one chunk, changes that come together copy the table of chunks once, and the rest is shared.
+/// Every chunk knows the sum of its sizes, so the length of a response is known before its first byte.
 /// Keys are compared by UTF-16 code unit, which for the characters that names may have is the store's order.
 /// </remarks>
 public sealed class ObjectSnapshot
@@ -54,78 +54,10 @@ public sealed class ObjectSnapshot
     }
 
     /// <summary>The object with this store key, or null.</summary>
-    public CacheEntry? Find(string key)
-    {
-        var c = ChunkOf(key);
-        if (c < 0)
-        {
-            return null;
-        }
+    public CacheEntry? Find(string key) => Search(_chunks, key) is (var c, >= 0 and var i) ? _chunks[c].Items[i] : null;
 
-        var i = _chunks[c].IndexOf(key);
-        return i >= 0 ? _chunks[c].Items[i] : null;
-    }
-
-    /// <summary>The snapshot with the object added or replaced.</summary>
-    public ObjectSnapshot Set(CacheEntry item)
-    {
-        if (_chunks.Length == 0)
-        {
-            return new ObjectSnapshot([new Chunk([item])]);
-        }
-
-        var c = Math.Max(ChunkOf(item.Key), 0);
-        var items = _chunks[c].Items;
-        var i = _chunks[c].IndexOf(item.Key);
-        if (i >= 0)
-        {
-            var replaced = (CacheEntry[])items.Clone();
-            replaced[i] = item;
-            return WithChunk(c, new Chunk(replaced, _chunks[c].Utf8Length - items[i].Utf8.Length + item.Utf8.Length));
-        }
-
-        var grown = new CacheEntry[items.Length + 1];
-        Array.Copy(items, grown, ~i);
-        grown[~i] = item;
-        Array.Copy(items, ~i, grown, ~i + 1, items.Length - ~i);
-        if (grown.Length <= ChunkCapacity)
-        {
-            return WithChunk(c, new Chunk(grown, _chunks[c].Utf8Length + item.Utf8.Length));
-        }
-
-        var half = grown.Length / 2;
-        var chunks = new Chunk[_chunks.Length + 1];
-        Array.Copy(_chunks, chunks, c);
-        chunks[c] = new Chunk(grown[..half]);
-        chunks[c + 1] = new Chunk(grown[half..]);
-        Array.Copy(_chunks, c + 1, chunks, c + 2, _chunks.Length - c - 1);
-        return new ObjectSnapshot(chunks);
-    }
-
-    /// <summary>The snapshot without the object; itself when there is none.</summary>
-    public ObjectSnapshot Remove(string key)
-    {
-        var c = ChunkOf(key);
-        var i = c < 0 ? -1 : _chunks[c].IndexOf(key);
-        if (i < 0)
-        {
-            return this;
-        }
-
-        var items = _chunks[c].Items;
-        if (items.Length > 1)
-        {
-            var shrunk = new CacheEntry[items.Length - 1];
-            Array.Copy(items, shrunk, i);
-            Array.Copy(items, i + 1, shrunk, i, shrunk.Length - i);
-            return WithChunk(c, new Chunk(shrunk, _chunks[c].Utf8Length - items[i].Utf8.Length));
-        }
-
-        var chunks = new Chunk[_chunks.Length - 1];
-        Array.Copy(_chunks, chunks, c);
-        Array.Copy(_chunks, c + 1, chunks, c, chunks.Length - c);
-        return new ObjectSnapshot(chunks);
-    }
+    /// <summary>Begins the snapshot that follows this one.</summary>
+    public Successor Edit() => new(this);
 
     /// <summary>The objects whose key begins with <paramref name="prefix"/>, in order.</summary>
     /// <param name="prefix">Ends with a slash.</param>
@@ -146,66 +78,142 @@ public sealed class ObjectSnapshot
     /// <summary>Position of the first object whose key is not less than <paramref name="key"/>.</summary>
     private (int Chunk, int Index) Locate(string key)
     {
-        var c = ChunkOf(key);
-        if (c < 0)
-        {
-            return (0, 0);
-        }
-
-        var i = _chunks[c].IndexOf(key);
+        var (c, i) = Search(_chunks, key);
         i = i >= 0 ? i : ~i;
-        return i == _chunks[c].Items.Length ? (c + 1, 0) : (c, i);
+        return c < _chunks.Length && i == _chunks[c].Keys.Length ? (c + 1, 0) : (c, i);
     }
 
-    /// <summary>The last chunk whose first key is not greater than <paramref name="key"/>; -1 when all are greater.</summary>
-    private int ChunkOf(string key)
+    /// <summary>The chunk to which a key belongs, and its index there or the complement of where it would be.</summary>
+    private static (int Chunk, int Index) Search(Chunk[] chunks, string key)
     {
-        int low = 0, high = _chunks.Length - 1;
+        // The last chunk whose first key is not greater; else the first.
+        int low = 1, high = chunks.Length - 1;
         while (low <= high)
         {
             var middle = (low + high) >>> 1;
-            if (string.CompareOrdinal(_chunks[middle].Items[0].Key, key) <= 0)
-            {
-                low = middle + 1;
-            }
-            else
-            {
-                high = middle - 1;
-            }
+            (low, high) = string.CompareOrdinal(chunks[middle].FirstKey, key) <= 0 ? (middle + 1, high) : (low, middle - 1);
         }
 
-        return high;
+        return chunks.Length == 0 ? (0, ~0) : (high, chunks[high].IndexOf(key));
     }
 
-    private ObjectSnapshot WithChunk(int index, Chunk chunk)
+    /// <summary>Changes that become one snapshot: the table of chunks is copied once for all of them. Not thread-safe.</summary>
+    public sealed class Successor(ObjectSnapshot origin)
     {
-        var chunks = (Chunk[])_chunks.Clone();
-        chunks[index] = chunk;
-        return new ObjectSnapshot(chunks);
+        private ObjectSnapshot _published = origin;
+        private Chunk[] _chunks = origin._chunks;
+
+        /// <summary>The object with this store key after the changes so far, or null.</summary>
+        public CacheEntry? Find(string key) => Search(_chunks, key) is (var c, >= 0 and var i) ? _chunks[c].Items[i] : null;
+
+        /// <summary>Adds or replaces an object.</summary>
+        public void Set(CacheEntry item)
+        {
+            if (_chunks.Length == 0)
+            {
+                _chunks = [new Chunk([item])];
+                return;
+            }
+
+            var (c, i) = Search(_chunks, item.Key);
+            var (keys, items, length) = (_chunks[c].Keys, _chunks[c].Items, _chunks[c].Utf8Length + item.Utf8.Length);
+            if (i >= 0)
+            {
+                CacheEntry[] replaced = [.. items];
+                replaced[i] = item;
+                Replace(c, new Chunk(keys, replaced, length - items[i].Utf8.Length));
+                return;
+            }
+
+            CacheEntry[] grown = [.. items.AsSpan(0, ~i), item, .. items.AsSpan(~i)];
+            if (grown.Length <= ChunkCapacity)
+            {
+                Replace(c, new Chunk([.. keys.AsSpan(0, ~i), item.Key, .. keys.AsSpan(~i)], grown, length));
+                return;
+            }
+
+            var half = grown.Length / 2;
+            _chunks = [.. _chunks.AsSpan(0, c), new Chunk(grown[..half]), new Chunk(grown[half..]), .. _chunks.AsSpan(c + 1)];
+        }
+
+        /// <summary>Takes an object out, if it is there.</summary>
+        public void Remove(string key)
+        {
+            if (Search(_chunks, key) is not (var c, >= 0 and var i))
+            {
+                return;
+            }
+
+            var (keys, items) = (_chunks[c].Keys, _chunks[c].Items);
+            if (items.Length == 1)
+            {
+                _chunks = [.. _chunks.AsSpan(0, c), .. _chunks.AsSpan(c + 1)];
+                return;
+            }
+
+            Replace(c, new Chunk([.. keys.AsSpan(0, i), .. keys.AsSpan(i + 1)], [.. items.AsSpan(0, i), .. items.AsSpan(i + 1)], _chunks[c].Utf8Length - items[i].Utf8.Length));
+        }
+
+        /// <summary>The objects as they are now. Further changes do not reach it.</summary>
+        public ObjectSnapshot ToSnapshot() => _chunks == _published._chunks ? _published : _published = new ObjectSnapshot(_chunks);
+
+        private void Replace(int index, Chunk chunk)
+        {
+            _chunks = _chunks == _published._chunks ? [.. _chunks] : _chunks;
+            _chunks[index] = chunk;
+        }
     }
 
     /// <summary>Up to <see cref="ChunkCapacity"/> objects in order; never empty.</summary>
+    /// <param name="keys">Their keys, which a search reaches without fetching the objects from memory. Shared with the chunk before, unless one came or went.</param>
     /// <param name="items">The objects.</param>
-    /// <param name="utf8Length">The sum of their sizes. A change reckons it from the one before: to ask each object is to fetch it from memory.</param>
-    internal sealed class Chunk(CacheEntry[] items, long utf8Length)
+    /// <param name="utf8Length">The sum of their sizes. A change reckons it from the one before, for the same reason.</param>
+    internal sealed class Chunk(string[] keys, CacheEntry[] items, long utf8Length)
     {
+        private ushort[]?[]? _fingerprints;
+
         public Chunk(CacheEntry[] items)
-            : this(items, items.Sum(item => (long)item.Utf8.Length))
+            : this(Array.ConvertAll(items, item => item.Key), items, items.Sum(item => (long)item.Utf8.Length))
         {
         }
+
+        public string FirstKey { get; } = keys[0];
+
+        public string[] Keys { get; } = keys;
 
         public CacheEntry[] Items { get; } = items;
 
         public long Utf8Length { get; } = utf8Length;
 
+        /// <summary>Equal for equal values, within this process.</summary>
+        public static ushort Fingerprint(string value) => (ushort)value.GetHashCode(StringComparison.Ordinal);
+
+        /// <summary>What each object has in a selectable field. Made for the first list that asks, so that changes pay nothing; two who ask at once make the same.</summary>
+        public ReadOnlySpan<ushort> Fingerprints(int field)
+        {
+            ref var known = ref (_fingerprints ??= new ushort[Items[0].Fields.Length][])[field];
+            if (known is null)
+            {
+                var made = new ushort[Items.Length];
+                for (var i = 0; i < made.Length; i++)
+                {
+                    made[i] = Fingerprint(Items[i].Fields[field]);
+                }
+
+                Volatile.Write(ref known, made);
+            }
+
+            return known;
+        }
+
         /// <summary>Index of the key, or the complement of where it would be.</summary>
         public int IndexOf(string key)
         {
-            int low = 0, high = Items.Length - 1;
+            int low = 0, high = Keys.Length - 1;
             while (low <= high)
             {
                 var middle = (low + high) >>> 1;
-                var order = string.CompareOrdinal(Items[middle].Key, key);
+                var order = string.CompareOrdinal(Keys[middle], key);
                 if (order == 0)
                 {
                     return middle;

@@ -260,7 +260,7 @@ public sealed class WatchCache
     {
         lock (_lock)
         {
-            var snapshot = _state.Snapshot;
+            var objects = _state.Snapshot.Edit();
             foreach (var change in events)
             {
                 if (change.Revision <= _state.Revision)
@@ -268,23 +268,30 @@ public sealed class WatchCache
                     continue;
                 }
 
-                var previous = snapshot.Find(change.Key);
+                var previous = objects.Find(change.Key);
                 string? fault = null;
-                var current = change.Entry is null ? null : Index(change.Entry, _indexer, out fault);
+                var current = change.Entry is null ? null : Index(change.Entry, previous, _indexer, out fault);
                 _unreadable = fault is null ? _unreadable.Remove(change.Key) : _unreadable.SetItem(change.Key, fault);
-                if (current is null && previous is null)
+                if (current is not null)
+                {
+                    objects.Set(current);
+                }
+                else if (previous is not null)
+                {
+                    objects.Remove(change.Key);
+                }
+                else
                 {
                     continue;
                 }
 
-                snapshot = current is null ? snapshot.Remove(change.Key) : snapshot.Set(current);
                 var cacheEvent = new WatchCacheEvent(current, previous, change.Revision);
                 _ring.Add(cacheEvent);
                 Failpoints.Reach(Moment.BeforeWatchers);
                 Dispatch(cacheEvent);
             }
 
-            _state = new State(snapshot, revision > _state.Revision ? revision : _state.Revision);
+            _state = new State(objects.ToSnapshot(), revision > _state.Revision ? revision : _state.Revision);
         }
     }
 
@@ -364,18 +371,19 @@ public sealed class WatchCache
 
     /// <summary>Reads a stored value; one that cannot be read is left out, so that it cannot take the whole resource with it.</summary>
     /// <param name="entry">The value.</param>
+    /// <param name="previous">The version before, if any: the new one shares its names, so that the collector has less to move.</param>
     /// <param name="indexer">Not used by anybody else meanwhile.</param>
     /// <param name="fault">Why it cannot be read.</param>
-    internal CacheEntry? Index(StoredEntry entry, ObjectIndexer indexer, out string? fault)
+    internal CacheEntry? Index(StoredEntry entry, CacheEntry? previous, ObjectIndexer indexer, out string? fault)
     {
-        var (@namespace, name) = Resource.ParseKey(entry.Key);
+        var (@namespace, name) = previous is null ? Resource.ParseKey(entry.Key) : (previous.Namespace, previous.Name);
         fault = entry.Unreadable;
         if (fault is null)
         {
             try
             {
                 var value = Resource.Transform is null ? entry.Value : Resource.Transform(entry.Value);
-                return indexer.Read(entry.Key, @namespace, name, value.Span, entry.ModRevision);
+                return indexer.Read(previous?.Key ?? entry.Key, @namespace, name, value.Span, entry.ModRevision, previous);
             }
             catch (Exception e) when (e is JsonException or FormatException)
             {

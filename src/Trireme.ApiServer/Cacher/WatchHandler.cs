@@ -49,7 +49,7 @@ internal sealed class WatchHandler(CacheReads reads, TimeProvider time, Random r
         await using (timeout.Token.UnsafeRegister(static state => ((CacheWatcher)state!).Stop(), watcher))
         {
             if (snapshot is not null
-                && !await WriteInitialAsync(http, body, frames, snapshot.Range(cache.Resource.PrefixOf(info.Namespace)), filter))
+                && !await WriteInitialAsync(http, body, frames, filter.Candidates(snapshot.Range(cache.Resource.PrefixOf(info.Namespace))), filter))
             {
                 return;
             }

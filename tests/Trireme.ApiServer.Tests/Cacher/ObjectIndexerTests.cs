@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using CsCheck;
 using Trireme.ApiServer.Cacher;
 using Trireme.Storage;
 
@@ -32,6 +33,38 @@ public sealed class ObjectIndexerTests
         Assert.Equal("1234", JsonDocument.Parse(entry.Metadata.ToArray()).RootElement.GetProperty("resourceVersion").GetString());
     }
 
+    [Fact]
+    public void What_is_leapt_over_ends_where_a_reader_of_every_token_finds_its_end()
+    {
+        var text = Gen.OneOfConst("\\\\", "\\\"", "\\n", "{", "}", "[", "]", "a", "é", "sixteen letters.").Array[0, 12].Select(parts => $"\"{string.Concat(parts)}\"");
+        var value = Gen.Recursive<string>((depth, inner) => depth > 4 ? text : Gen.OneOf(
+            text,
+            Gen.Const("-1.5"),
+            inner.Array[0, 4].Select(items => $"[{string.Join(',', items)}]"),
+            Gen.Select(text, inner, (key, item) => $"{key}: {item}").Array[0, 4].Select(items => $"{{{string.Join(',', items)}}}")));
+        value.Sample(
+            json =>
+            {
+                var entry = Read($$$"""{"a":{{{json}}},"metadata":{"b":{{{json}}},"labels":{"app":"web"},"c":{{{json}}}},"spec":{"d":{{{json}}},"nodeName":"n1"}}""", "spec.nodeName");
+
+                Assert.Equal(["n1"], entry.Fields);
+                Assert.True(entry.Labels.TryGetValue("app", out _));
+                Assert.Equal(JsonDocument.Parse(entry.Utf8).RootElement.GetProperty("metadata").GetRawText(), Encoding.UTF8.GetString(entry.Metadata));
+            },
+            iter: 3000);
+    }
+
+    [Fact]
+    public void A_version_has_its_own_labels_and_fields_whatever_was_read_before_and_after()
+    {
+        var indexer = new ObjectIndexer(["spec.nodeName"]);
+        var first = indexer.Read("/a", null, "a", """{"metadata":{"labels":{"app":"web"}},"spec":{"nodeName":"n1"}}"""u8, new Revision(1));
+        var second = indexer.Read("/a", null, "a", """{"metadata":{}}"""u8, new Revision(2), first);
+
+        Assert.Equal(("n1", true), (first.Fields[0], first.Labels.TryGetValue("app", out _)));
+        Assert.Equal(("", false), (second.Fields[0], second.Labels.TryGetValue("app", out _)));
+    }
+
     [Theory]
     [InlineData(5)]
     [InlineData(1_000_000_007)]
@@ -48,5 +81,7 @@ public sealed class ObjectIndexerTests
     [InlineData("[]")]
     [InlineData("{}")]
     [InlineData("""{"metadata":{"name":"a"}""")]
+    [InlineData("""{"metadata":{"name":"a","finalizers":["x}}""")]
+    [InlineData("""{"metadata":{"name":"a","finalizers":["x"}}}""")]
     public void Refuses_what_is_no_object(string stored) => Assert.ThrowsAny<JsonException>(() => Read(stored, "spec.x"));
 }
