@@ -90,11 +90,17 @@ internal sealed class InProcessServer : IAsyncDisposable
     public Task CatchUpAsync(CancellationToken cancellationToken) => _registry.WaitUntilCurrentAsync("", "pods", cancellationToken).AsTask();
 
     /// <summary>Answers a request.</summary>
-    public async Task HandleAsync(HttpContext http)
+    public Task HandleAsync(HttpContext http) => Admit()(http);
+
+    /// <summary>What answers a request that counts as running from now on: <see cref="End"/> ends it, also before it has begun.</summary>
+    public RequestDelegate Admit()
     {
         var connections = _connections;
-        await using var cut = connections.Cut.Token.UnsafeRegister(static http => ((HttpContext)http!).Abort(), http);
-        await connections.Pipeline(http);
+        return async http =>
+        {
+            await using var cut = connections.Cut.Token.UnsafeRegister(static context => ((HttpContext)context!).Abort(), http);
+            await connections.Pipeline(http);
+        };
     }
 
     public async ValueTask DisposeAsync()

@@ -200,12 +200,15 @@ public sealed class TestApi : IApiClient, IAsyncDisposable
     private async Task HandleAsync(HttpContext http)
     {
         var call = ApiCall.Of(RequestInfoFactory.Create(http));
+
+        // First of all: a watch that gets past the refusals must not outlive a later end of watches, nor a request that a test has seen escape its refusal.
+        var (admitted, unreachable) = (_server.Admit(), _unreachable);
         lock (_requests)
         {
             _requests.Add(call);
         }
 
-        if ((_unreachable ? new ApiUnavailableException("The API of the test is unreachable") : Intercept?.Invoke(call)) is { } failure)
+        if ((unreachable ? new ApiUnavailableException("The API of the test is unreachable") : Intercept?.Invoke(call)) is { } failure)
         {
             throw failure;
         }
@@ -218,7 +221,7 @@ public sealed class TestApi : IApiClient, IAsyncDisposable
 
         if (LoseAnswer is not { } lose || call.Verb == "watch")
         {
-            await _server.HandleAsync(http);
+            await (call.Verb == "watch" ? admitted(http) : _server.HandleAsync(http));
             return;
         }
 
