@@ -3,6 +3,7 @@ using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client.Events;
+using Trireme.TestKit;
 using Trireme.TestKit.Client;
 
 namespace Trireme.Client.Tests.Events;
@@ -87,13 +88,5 @@ public sealed class EventRecorderTests : IAsyncDisposable
 
     private static Pod Pod(string name) => new() { Metadata = new ObjectMeta { Namespace = "ns", Name = name, Uid = "u-" + name } };
 
-    private static async Task UntilAsync(Func<bool> holds)
-    {
-        for (var i = 0; i < 1000 && !holds(); i++)
-        {
-            await Task.Delay(5);
-        }
-
-        Assert.True(holds());
-    }
+    private static Task UntilAsync(Func<bool> holds) => Eventually.HoldsAsync(holds, "the recorder gets there");
 }

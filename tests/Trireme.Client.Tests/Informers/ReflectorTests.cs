@@ -2,18 +2,18 @@ using System.Net;
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client.Informers;
+using Trireme.TestKit;
 
 namespace Trireme.Client.Tests.Informers;
 
 /// <summary>What the servers say is played answer by answer; what is asked shows in <see cref="_asked"/>.</summary>
 public sealed class ReflectorTests : IAsyncDisposable
 {
-    private readonly FakeTimeProvider _time = new();
+    private readonly NoPauses _time = new();
     private readonly CancellationTokenSource _stop = new();
     private readonly Channel<Func<object>> _answers = Channel.CreateUnbounded<Func<object>>();
     private readonly List<string> _asked = [];
@@ -145,22 +145,7 @@ public sealed class ReflectorTests : IAsyncDisposable
         }
     }
 
-    private async Task UntilAsync(Func<bool> holds)
-    {
-        for (var i = 0; i < 3000; i++)
-        {
-            if (holds())
-            {
-                return;
-            }
-
-            // Not so far that a watch which waits for its answer is taken for a silent one.
-            _time.Advance(i < 100 ? TimeSpan.FromMilliseconds(500) : TimeSpan.Zero);
-            await Task.Delay(3);
-        }
-
-        Assert.Fail($"Did not come to hold; asked: {string.Join(", ", Asked())}");
-    }
+    private static Task UntilAsync(Func<bool> holds) => Eventually.HoldsAsync(holds, "the reflector gets there");
 
     private async Task<object> AskAsync(string what, CancellationToken cancellationToken)
     {
@@ -170,6 +155,13 @@ public sealed class ReflectorTests : IAsyncDisposable
         }
 
         return (await _answers.Reader.ReadAsync(cancellationToken))();
+    }
+
+    /// <summary>Pauses between tries are over at once; a watch that waits for its answer is not taken for a silent one.</summary>
+    private sealed class NoPauses : TimeProvider
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            base.CreateTimer(callback, state, dueTime < TimeSpan.FromMinutes(1) ? TimeSpan.Zero : dueTime, period);
     }
 
     private sealed class Script(ReflectorTests test) : IListWatch<ConfigMap>

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client.Informers;
+using Trireme.TestKit;
 using Trireme.TestKit.Client;
 
 namespace Trireme.Client.Tests.Informers;
@@ -177,21 +178,13 @@ public sealed class SharedInformerTests : IAsyncDisposable
         }
     }
 
-    private async Task UntilAsync(Func<bool> holds, TimeSpan? step = null)
-    {
-        for (var i = 0; i < 1000; i++)
+    private Task UntilAsync(Func<bool> holds, TimeSpan? step = null) => Eventually.HoldsAsync(
+        () =>
         {
-            if (holds())
-            {
-                return;
-            }
-
             _time.Advance(step ?? TimeSpan.FromMilliseconds(10));
-            await Task.Delay(3);
-        }
-
-        Assert.Fail("Did not come to hold");
-    }
+            return holds();
+        },
+        "the informer gets there");
 
     private static ConfigMap Map(string name, string value, string? uid = null) => new() { Metadata = new ObjectMeta { Namespace = "ns", Name = name, Uid = uid }, Data = new() { ["v"] = value } };
 }

@@ -23,7 +23,7 @@ public sealed class UnreadableObjectTests
         {
             if (!http.Request.Query.ContainsKey("watch"))
             {
-                lists++;
+                Interlocked.Increment(ref lists);
                 await http.Response.WriteAsync($$"""{"kind":"ConfigMapList","metadata":{"resourceVersion":"9"},"items":[{{Map("a", 1)}},{{Map("b", 2, Bad)}},{{Map("c", 3)}}]}""");
                 return;
             }

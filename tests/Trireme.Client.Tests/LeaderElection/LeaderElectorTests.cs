@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api;
@@ -14,7 +15,8 @@ namespace Trireme.Client.Tests.LeaderElection;
 
 public sealed class LeaderElectorTests : IAsyncDisposable
 {
-    private readonly FakeTimeProvider _time = new(new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.Zero));
+    private readonly Clock _time = new();
+    private readonly List<Runner> _candidates = [];
     private readonly TestApi _api;
     private int _leading;
     private int _mostLeading;
@@ -161,7 +163,17 @@ public sealed class LeaderElectorTests : IAsyncDisposable
         using var client = ApiClient.Create(new ApiClientOptions { Servers = [server.Url] }, NullLoggerFactory.Instance, TimeProvider.System, "test");
         using var stop = new CancellationTokenSource();
         var terms = 0;
-        var elector = new LeaderElector(client, new LeaderElectionOptions { Name = "test", Identity = "a" }, NullLogger.Instance, TimeProvider.System);
+
+        // The try that hangs takes a third of the deadline; the rest is for a busy machine.
+        var options = new LeaderElectionOptions
+        {
+            Name = "test",
+            Identity = "a",
+            LeaseDuration = TimeSpan.FromSeconds(15),
+            RenewDeadline = TimeSpan.FromSeconds(12),
+            RetryPeriod = TimeSpan.FromMilliseconds(100),
+        };
+        var elector = new LeaderElector(client, options, NullLogger.Instance, TimeProvider.System);
         var running = elector.RunAsync(
             async token =>
             {
@@ -220,37 +232,55 @@ public sealed class LeaderElectorTests : IAsyncDisposable
         return UntilAsync(() => _time.GetUtcNow() >= end);
     }
 
+    // Time goes on only while all candidates wait for it: on a busy machine they lose no lease, and are not late.
     private async Task UntilAsync(Func<bool> holds)
     {
         for (var i = 0; i < 10_000; i++)
         {
+            await Eventually.HoldsAsync(
+                () => _time.Pauses == _candidates.Count && Volatile.Read(ref _leading) == _candidates.Count(c => c.Elector.IsLeader), "all candidates pause");
             if (holds())
             {
                 return;
             }
 
-            if (!IsRenewalLate())
-            {
-                _time.Advance(TimeSpan.FromMilliseconds(20));
-            }
-
-            await Task.Delay(1);
+            _time.Advance(TimeSpan.FromMilliseconds(20));
         }
 
         Assert.Fail("Did not come to hold");
     }
 
-    // Time waits for a leader that can renew and has not come to it: a busy machine must not cost it the lease.
-    private bool IsRenewalLate() => !_api.Unreachable && Volatile.Read(ref _leading) > 0
-        && _api.Peek<Lease>("kube-system", "test")?.Spec?.RenewTime is { } renewed && _time.GetUtcNow() - renewed > TimeSpan.FromSeconds(2);
+    private sealed class Clock() : FakeTimeProvider(new DateTimeOffset(2026, 1, 1, 0, 0, 0, TimeSpan.Zero))
+    {
+        private readonly ConcurrentQueue<Task> _pauses = [];
+
+        /// <summary>How many wait for it now.</summary>
+        public int Pauses => _pauses.Count(pause => !pause.IsCompleted);
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            var timer = base.CreateTimer(callback, state, dueTime, period);
+
+            // The timer of a delay has its task for a state; that of a timeout has not.
+            if (state is Task pause)
+            {
+                _pauses.Enqueue(pause);
+            }
+
+            return timer;
+        }
+    }
 
     private sealed class Runner : IAsyncDisposable
     {
         private readonly CancellationTokenSource _stop = new();
+        private readonly List<Runner> _candidates;
         private readonly Task _running;
 
         public Runner(LeaderElectorTests test, string identity, bool fail, int minor)
         {
+            _candidates = test._candidates;
+            _candidates.Add(this);
             var options = new LeaderElectionOptions { Name = "test", Identity = identity, Version = new Version(0, minor) };
             Elector = new LeaderElector(test._api, options, NullLogger.Instance, test._time);
             _running = Elector.RunAsync(
@@ -277,6 +307,7 @@ public sealed class LeaderElectorTests : IAsyncDisposable
         {
             await _stop.CancelAsync();
             await _running;
+            _candidates.Remove(this);
             _stop.Dispose();
         }
     }

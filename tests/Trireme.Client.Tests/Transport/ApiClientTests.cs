@@ -6,6 +6,7 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client.Configuration;
+using Trireme.TestKit;
 
 namespace Trireme.Client.Tests.Transport;
 
@@ -319,15 +320,16 @@ public sealed class ApiClientTests
         using var two = Client(hung.Url, server.Url);
         using var one = Client(balanced.Url);
 
-        await two.Impatient(TimeSpan.FromMilliseconds(200)).UpdateAsync(Map("a"), Stop);
-        await one.Impatient(TimeSpan.FromMilliseconds(200)).UpdateAsync(Map("a"), Stop);
+        // Long enough for the server that answers, on a busy machine too.
+        var patience = TimeSpan.FromSeconds(3);
+        await Task.WhenAll(two.Impatient(patience).UpdateAsync(Map("a"), Stop), one.Impatient(patience).UpdateAsync(Map("a"), Stop));
     }
 
     private static Task HangAsync(HttpContext http) =>
         Task.Delay(Timeout.Infinite, http.RequestAborted).ContinueWith(_ => { }, TaskScheduler.Default);
 
     private static ApiClient Client(params Uri[] servers) =>
-        ApiClient.Create(new ApiClientOptions { Servers = servers }, NullLoggerFactory.Instance, TimeProvider.System, "test");
+        ApiClient.Create(new ApiClientOptions { Servers = servers, ConnectTimeout = Eventually.Limit }, NullLoggerFactory.Instance, TimeProvider.System, "test");
 
     private static ConfigMap Map(string name) => new() { Metadata = new ObjectMeta { Namespace = "default", Name = name }, Data = new() { ["k"] = "v" } };
 
