@@ -117,8 +117,10 @@ public sealed class MachineTests : IAsyncLifetime
 
         await Task.WhenAll(_lab.Machine("server-3").PowerOnAsync(Cancelled), _lab.Machine("server-3").PowerOnAsync(Cancelled));
 
-        var starters = Directory.EnumerateDirectories("/proc").Count(d => Words(d).Contains(Path.Combine(_lab.Store.HostSideOf(_lab.Spec.Name, "server-3"), "init.sh"), StringComparison.Ordinal));
-        Assert.Equal(2, starters); // the one that holds the namespaces, and process 1 in them
+        var script = Path.Combine(_lab.Store.HostSideOf(_lab.Spec.Name, "server-3"), "init.sh");
+
+        // The one that holds the namespaces, and process 1 in them, whose children bear its words too until they have become another program.
+        await Eventually.HoldsAsync(() => Directory.EnumerateDirectories("/proc").Count(d => Words(d).Contains(script, StringComparison.Ordinal)) == 2, "one machine runs");
     }
 
     [Fact]

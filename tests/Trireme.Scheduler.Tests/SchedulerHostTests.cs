@@ -18,8 +18,9 @@ public sealed class SchedulerHostTests : IAsyncDisposable
     [Fact]
     public async Task Pods_are_bound_through_the_api_and_told_so()
     {
-        await using var scheduler = Start();
+        // Before the start: nodes and pods come by watches of their own, and a pod that is first would be told that there is no node.
         _api.Seed(Node("a"));
+        await using var scheduler = Start();
         _api.Seed(Pod("p"));
 
         await Eventually.HoldsAsync(() => _api.Peek<Pod>("default", "p")!.Spec!.NodeName == "a", "bound");
@@ -30,8 +31,8 @@ public sealed class SchedulerHostTests : IAsyncDisposable
     [Fact]
     public async Task A_pod_without_a_node_says_why_and_is_bound_when_one_comes()
     {
-        await using var scheduler = Start();
         _api.Seed(Node("small", cpu: "1"));
+        await using var scheduler = Start();
         _api.Seed(Pod("p", cpu: "2"));
         await Eventually.HoldsAsync(() => _api.Peek<Pod>("default", "p")!.Status?.Conditions is { Count: > 0 }, "condition");
 
@@ -82,12 +83,15 @@ public sealed class SchedulerHostTests : IAsyncDisposable
         _api.Seed(Pod("p0"));
         await Eventually.HoldsAsync(() => _api.Peek<Pod>("default", "p0")!.Spec!.NodeName == "a", "bound by the first");
         var holder = _api.Peek<Lease>("kube-system", "kube-scheduler")!.Spec!.HolderIdentity;
+        Assert.Single(_api.Writes, w => w is { Subresource: "binding", Key.Name: "p0" });
         await first.DisposeAsync();
 
         _api.Seed(Pod("p1"));
         await Eventually.HoldsAsync(() => _api.Peek<Pod>("default", "p1")!.Spec!.NodeName == "a", "bound by either");
         Assert.NotNull(holder);
-        Assert.Equal(2, _api.Writes.Count(w => w is { Resource: "pods", Subresource: "binding" }));
+
+        // For p0 a successor whose watch lags may ask once more, in vain.
+        Assert.Single(_api.Writes, w => w is { Subresource: "binding", Key.Name: "p1" });
     }
 
     [Fact]
@@ -111,8 +115,8 @@ public sealed class SchedulerHostTests : IAsyncDisposable
         _api.LoseAnswer = request => request.Subresource == "binding" && Interlocked.Decrement(ref losses) >= 0
             ? new Client.ApiUnavailableException("The connection broke")
             : null;
-        await using var scheduler = Start();
         _api.Seed(Node("a"));
+        await using var scheduler = Start();
         _api.Seed(Pod("p"));
 
         await Eventually.HoldsAsync(() => _api.PeekAll<Event>("default").Any(e => e.Reason == "Scheduled"), "event");
