@@ -7,6 +7,7 @@ using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Component.Metrics;
 using Trireme.Controllers.Runtime;
+using Trireme.TestKit;
 using Trireme.TestKit.Client;
 
 namespace Trireme.Controllers.Tests;
@@ -50,6 +51,9 @@ internal sealed class ControllerHarness : IAsyncDisposable
 
     /// <summary>Plays the kubelets: what happens to pods between two looks.</summary>
     public Action<Pod>? Kubelet { get; set; }
+
+    /// <summary>Asked after each step of the clock, which only crawls until this holds.</summary>
+    public Func<bool> KeepsUp { get; set; } = static () => true;
 
     public CancellationToken Token => _stop.Token;
 
@@ -104,21 +108,22 @@ internal sealed class ControllerHarness : IAsyncDisposable
     }
 
     /// <summary>Waits until something holds, while kubelets work and time passes.</summary>
-    public async Task UntilAsync(Func<bool> holds, TimeSpan? step = null, string? because = null)
+    /// <remarks>
+    /// After 1500 steps, or once it shows the time <c>by</c>, the clock only crawls: controllers that a busy machine holds back can catch up, and it does not run away from them.
+    /// </remarks>
+    public async Task UntilAsync(Func<bool> holds, TimeSpan? step = null, string? because = null, DateTimeOffset? by = null)
     {
-        for (var i = 0; i < 1500; i++)
+        for (var i = 0; i < 1500 && Time.GetUtcNow() < (by ?? DateTimeOffset.MaxValue); i++)
         {
             if (holds())
             {
                 return;
             }
 
-            Work();
-            Time.Advance(step ?? TimeSpan.FromMilliseconds(20));
-            await Task.Delay(3);
+            await StepAsync(step ?? TimeSpan.FromMilliseconds(20));
         }
 
-        Assert.Fail($"Did not come to hold: {because}");
+        await CrawlAsync(holds, because ?? "what the test waits for");
     }
 
     /// <summary>Lets everything that is under way come to rest, then checks that something still holds.</summary>
@@ -127,12 +132,15 @@ internal sealed class ControllerHarness : IAsyncDisposable
         var each = step ?? TimeSpan.FromMilliseconds(250);
         for (var passed = TimeSpan.Zero; passed < duration; passed += each)
         {
-            Work();
-            Time.Advance(each);
-            await Task.Delay(3);
+            await StepAsync(each);
             Assert.True(holds());
         }
     }
+
+    /// <summary>Whether a cache shows all objects of its kind as they are stored.</summary>
+    public bool IsCurrent<T>(IIndexer<T> cache)
+        where T : class, IKubernetesObject<T> =>
+        cache.List().Select(o => o.Metadata.ResourceVersion).ToHashSet().SetEquals(Api.PeekAll<T>().Select(o => o.Metadata.ResourceVersion));
 
     /// <summary>A kubelet under which every pod runs and is ready at once, and ends at once when told to.</summary>
     public void ReadyKubelet(Pod pod)
@@ -169,6 +177,29 @@ internal sealed class ControllerHarness : IAsyncDisposable
         _term.Dispose();
         _stop.Dispose();
     }
+
+    private async Task StepAsync(TimeSpan step)
+    {
+        Work();
+        Time.Advance(step);
+        await Task.Delay(3);
+        await CrawlAsync(KeepsUp, "the controllers keep up");
+    }
+
+    // It does not stand still, for a try that has failed waits for it.
+    private Task CrawlAsync(Func<bool> holds, string what) => Eventually.HoldsAsync(
+        () =>
+        {
+            if (holds())
+            {
+                return true;
+            }
+
+            Work();
+            Time.Advance(TimeSpan.FromMilliseconds(5));
+            return false;
+        },
+        what);
 
     private void Work()
     {

@@ -53,6 +53,9 @@ internal sealed class NodeLifecycleController : Controller
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(Enqueue, OnNodeUpdated));
     }
 
+    /// <summary>The Leases of nodes, as far as it has heard of them.</summary>
+    internal IIndexer<Lease> Leases => _leases.Indexer;
+
     /// <summary>Adds the index of pods by node.</summary>
     public static void AddNodeIndex(ISharedInformer<Pod> pods)
     {

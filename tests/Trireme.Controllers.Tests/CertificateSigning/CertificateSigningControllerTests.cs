@@ -118,7 +118,7 @@ public sealed class CertificateSigningControllerTests : IDisposable
         await harness.UntilAsync(() => harness.Informers.For<Api.Models.Core.V1.Node>().Indexer.Get(null, "later") is not null);
         await harness.Api.DeleteAsync<Api.Models.Core.V1.Node>(null, "later", null, harness.Token);
         harness.Api.Seed(Request("successor", ClientSigner, "system:bootstrap:abcdef", "CN=system:node:later", "client auth"));
-        await harness.UntilAsync(() => Outcome("successor") == "Issued");
+        await harness.UntilAsync(() => Outcome("successor") == "Issued", by: harness.Time.GetUtcNow().AddSeconds(1));
     }
 
     /// <summary>A machine that slept for a year has nothing left but the key of its certificate.</summary>

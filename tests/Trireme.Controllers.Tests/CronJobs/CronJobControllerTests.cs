@@ -37,10 +37,10 @@ public sealed class CronJobControllerTests
     public async Task What_still_runs_decides_by_policy(string policy, int running)
     {
         await using var harness = await StartAsync(new CronJobSpec { Schedule = "* * * * *", ConcurrencyPolicy = policy });
-        await harness.UntilAsync(() => Cron(harness).Status?.Active?.Count == 1, s_second);
+        await harness.UntilAsync(() => Cron(harness).Status?.Active?.Count == 1, s_second, by: SoonAfterStart(1));
         var first = Jobs(harness)[0].Metadata.Name;
 
-        await harness.UntilAsync(() => harness.Events.All.Any(e => e.Reason == "JobAlreadyActive") || Jobs(harness).Exists(j => j.Metadata.Name != first), s_second);
+        await harness.UntilAsync(() => harness.Events.All.Any(e => e.Reason == "JobAlreadyActive") || Jobs(harness).Exists(j => j.Metadata.Name != first), s_second, by: SoonAfterStart(2));
         await harness.UntilAsync(() => Cron(harness).Status!.Active!.Count == running && Jobs(harness).Count == running);
 
         Assert.Equal(policy != "Replace", Jobs(harness).Exists(j => j.Metadata.Name == first));
@@ -98,7 +98,7 @@ public sealed class CronJobControllerTests
         await using var harness = await StartAsync(new CronJobSpec { Schedule = "* * * * *", SuccessfulJobsHistoryLimit = limit });
         for (var i = 1; i <= 3; i++)
         {
-            await harness.UntilAsync(() => Jobs(harness).Exists(j => !j.IsFinished()), s_second);
+            await harness.UntilAsync(() => Jobs(harness).Exists(j => !j.IsFinished()), s_second, by: SoonAfterStart(i));
             await FinishAsync(harness, Jobs(harness).Single(j => !j.IsFinished()));
         }
 
@@ -116,6 +116,9 @@ public sealed class CronJobControllerTests
         await harness.Api.CreateAsync(new CronJob { Metadata = new ObjectMeta { Namespace = Objects.Ns, Name = "tick" }, Spec = spec }, harness.Token);
         return harness;
     }
+
+    /// <summary>For a schedule of every minute: where the clock waits for a start, so that the next one is not due before the test has seen it.</summary>
+    private static DateTimeOffset SoonAfterStart(int number) => new(2026, 1, 2, 3, 4 + number, 10, TimeSpan.Zero);
 
     private static CronJob Cron(ControllerHarness harness) => harness.Api.Peek<CronJob>(Objects.Ns, "tick")!;
 

@@ -83,10 +83,12 @@ public sealed class DaemonSetControllerTests
         await harness.Api.CreateAsync(Set(), harness.Token);
 
         await harness.StaysAsync(() => true, TimeSpan.FromMinutes(2));
-        var creations = harness.Api.Writes.Count(w => w is { Verb: "create", Resource: "pods" });
+        await harness.UntilAsync(() => Creations() >= 2 + 5);
 
         // Two for the other nodes; the third node's at 0, 0, 1, 3, 7, 15, 31, 63 s.
-        Assert.InRange(creations, 2 + 5, 2 + 9);
+        Assert.InRange(Creations(), 2 + 5, 2 + 9);
+
+        int Creations() => harness.Api.Writes.Count(w => w is { Verb: "create", Resource: "pods" });
     }
 
     [Fact]

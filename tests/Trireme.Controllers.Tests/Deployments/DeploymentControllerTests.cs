@@ -88,6 +88,7 @@ public sealed class DeploymentControllerTests
         };
 
         await SetImageAsync(harness, "web:bad");
+        await harness.UntilAsync(() => Web(harness).Status is { Replicas: 5, UpdatedReplicas: 2, AvailableReplicas: 3 });
 
         await harness.UntilAsync(() => Condition(Web(harness), "Progressing")?.Reason == "ProgressDeadlineExceeded", TimeSpan.FromSeconds(2));
         Assert.Equal(3, harness.Api.PeekAll<Pod>().Count(p => p.IsReady() && p.IsActive()));
@@ -143,7 +144,7 @@ public sealed class DeploymentControllerTests
 
         await harness.UntilAsync(() => harness.Api.PeekAll<Pod>().Count(p => p.IsReady()) == 4);
         Assert.Single(harness.Api.PeekAll<ReplicaSet>());
-        Assert.Equal("DeploymentPaused", Condition(Web(harness), "Progressing")?.Reason);
+        await harness.UntilAsync(() => Condition(Web(harness), "Progressing")?.Reason == "DeploymentPaused");
 
         await harness.ChangeAsync<Deployment>("web", resumed => resumed.Spec!.Paused = false);
         await harness.UntilAsync(() => IsComplete(harness, 4) && harness.Api.PeekAll<Pod>().All(p => p.Spec!.Containers![0].Image == "web:2"));
@@ -170,6 +171,12 @@ public sealed class DeploymentControllerTests
     {
         await using var harness = await StartAsync(Objects.Deployment(3));
         await UntilCompleteAsync(harness, 3);
+
+        // A round that began with an old cache may still try what is done already.
+        await harness.UntilAsync(() => harness.IsCurrent(harness.Informers.For<Deployment>().Indexer)
+            && harness.IsCurrent(harness.Informers.For<ReplicaSet>().Indexer) && harness.IsCurrent(harness.Informers.For<Pod>().Indexer));
+        await harness.EndTermAsync();
+        harness.StartTerm();
         await harness.StaysAsync(() => true, TimeSpan.FromSeconds(5));
         harness.Api.ClearRequests();
 

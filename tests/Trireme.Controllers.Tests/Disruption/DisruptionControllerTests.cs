@@ -64,7 +64,7 @@ public sealed class DisruptionControllerTests
         charged.Status.DisruptedPods = new() { ["a"] = harness.Time.GetUtcNow(), ["gone"] = harness.Time.GetUtcNow() };
         harness.Api.Seed(charged);
 
-        await harness.UntilAsync(() => Status(harness) is { DisruptionsAllowed: 1, CurrentHealthy: 2, DisruptedPods.Count: 1 });
+        await harness.UntilAsync(() => Status(harness) is { DisruptionsAllowed: 1, CurrentHealthy: 2, DisruptedPods.Count: 1 }, by: harness.Time.GetUtcNow().AddSeconds(1));
         await harness.StaysAsync(() => Status(harness)!.DisruptedPods?.ContainsKey("a") == true, TimeSpan.FromSeconds(110), TimeSpan.FromSeconds(5));
 
         await harness.UntilAsync(() => Status(harness) is { DisruptionsAllowed: 2, CurrentHealthy: 3, DisruptedPods: null }, TimeSpan.FromSeconds(1));

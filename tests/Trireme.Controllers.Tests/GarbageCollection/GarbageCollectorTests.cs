@@ -91,8 +91,11 @@ public sealed class GarbageCollectorTests
     [Fact]
     public async Task Deleting_in_the_foreground_lets_the_owner_go_last()
     {
-        await using var harness = await StartAsync();
+        await using var harness = new ControllerHarness();
         var (deployment, replicaSet, pod) = Family(harness);
+
+        // So that the first lists have them: a dependent of which no watch has told yet is neither waited for nor kept.
+        await StartAsync(harness);
         await harness.StaysAsync(() => true, TimeSpan.FromSeconds(1));
 
         await harness.Api.DeleteAsync<Deployment>(Objects.Ns, deployment.Metadata.Name!, new DeleteRequest(PropagationPolicy: "Foreground"), harness.Token);
@@ -124,8 +127,9 @@ public sealed class GarbageCollectorTests
     [Fact]
     public async Task Deleting_with_orphans_keeps_what_was_owned_and_cuts_the_tie()
     {
-        await using var harness = await StartAsync();
+        await using var harness = new ControllerHarness();
         var (deployment, replicaSet, _) = Family(harness);
+        await StartAsync(harness);
         await harness.StaysAsync(() => true, TimeSpan.FromSeconds(1));
 
         await harness.Api.DeleteAsync<Deployment>(Objects.Ns, deployment.Metadata.Name!, new DeleteRequest(PropagationPolicy: "Orphan"), harness.Token);
@@ -150,6 +154,7 @@ public sealed class GarbageCollectorTests
     public async Task A_kind_that_is_defined_is_watched_before_the_next_round_of_discovery()
     {
         await using var harness = await StartAsync();
+        var began = harness.Time.GetUtcNow();
         await harness.UntilAsync(() => harness.Api.Requests.Any(r => r is { Verb: "watch", Resource: "configmaps" }), TimeSpan.FromMilliseconds(1));
 
         var widgets = ModelJson.Read<CustomResourceDefinition>("""
@@ -159,8 +164,8 @@ public sealed class GarbageCollectorTests
             """u8);
         await harness.Api.CreateAsync(widgets, harness.Token);
 
-        // The harness gives up before so small steps add up to a round.
         await harness.UntilAsync(() => harness.Api.Requests.Any(r => r is { Verb: "watch", Resource: "widgets.example.com" }), TimeSpan.FromMilliseconds(5));
+        Assert.InRange((harness.Time.GetUtcNow() - began).TotalSeconds, 0, 14); // a round is 15 s
     }
 
     [Theory]
@@ -312,9 +317,10 @@ public sealed class GarbageCollectorTests
         return reference;
     }
 
-    private static async Task<ControllerHarness> StartAsync()
+    private static Task<ControllerHarness> StartAsync() => StartAsync(new ControllerHarness());
+
+    private static async Task<ControllerHarness> StartAsync(ControllerHarness harness)
     {
-        var harness = new ControllerHarness();
         harness.Add(c => new GarbageCollector(c));
         await harness.StartAsync();
         return harness;

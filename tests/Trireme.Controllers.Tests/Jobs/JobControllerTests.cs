@@ -52,7 +52,7 @@ public sealed class JobControllerTests
             var failed = (await bench.UntilActiveAsync(1))[0];
             await bench.EndAsync(failed, exitCode: 1);
             var ended = bench.Harness.Time.GetUtcNow();
-            await bench.UntilAsync(() => bench.Active.Count == 1);
+            await bench.Harness.UntilAsync(() => bench.Active.Count == 1, by: ended.AddSeconds(pause + 1));
             Assert.InRange(bench.Active[0].Metadata.CreationTimestamp!.Value - ended, TimeSpan.FromSeconds(pause - 1), TimeSpan.FromSeconds(pause + 3));
         }
 

@@ -67,10 +67,11 @@ public sealed class NodeIpamTests
         await harness.UntilAsync(() => Ranges(harness).Count == 1);
         await harness.EndTermAsync();
 
-        // Another manager gives the next range away, and our watch does not hear of it.
-        harness.Api.Intercept = r => r is { Resource: "nodes", Verb: "watch" } ? new ApiUnavailableException("late") : null;
         harness.Api.Seed(Objects.Node("late"));
         await harness.UntilAsync(() => harness.Informers.For<Node>().Indexer.Get(null, "late") is not null);
+
+        // Another manager gives the next range away, and our watch does not hear of it.
+        harness.Api.Intercept = r => r is { Resource: "nodes", Verb: "watch" } ? new ApiUnavailableException("late") : null;
         harness.Api.CloseWatches();
         await harness.StaysAsync(() => true, TimeSpan.FromSeconds(1));
         var taken = Objects.Node("a");

@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Controllers.NodeLifecycle;
 using Trireme.Controllers.Runtime;
+using Trireme.TestKit;
 
 namespace Trireme.Controllers.Tests.NodeLifecycle;
 
@@ -21,13 +22,13 @@ public sealed class NodeLifecycleTests
 
         var alive = Heartbeats(harness, "n2", "n3");
         var start = harness.Time.GetUtcNow();
-        await harness.UntilAsync(() => alive() && Ready(harness, "n1") == "Unknown", s_step);
+        await harness.UntilAsync(() => alive() && Ready(harness, "n1") == "Unknown", s_step, by: start.AddSeconds(24));
         Assert.InRange((harness.Time.GetUtcNow() - start).TotalSeconds, 18, 26);
-        await harness.UntilAsync(() => alive() && Taints(harness, "n1").Contains("node.kubernetes.io/unreachable:NoExecute"), s_step);
-        await harness.UntilAsync(() => alive() && !harness.Api.Peek<Pod>(Objects.Ns, "p")!.IsReady(), s_step);
+        await harness.UntilAsync(() => alive() && Taints(harness, "n1").Contains("node.kubernetes.io/unreachable:NoExecute"), s_step, by: start.AddSeconds(24));
+        await harness.UntilAsync(() => alive() && !harness.Api.Peek<Pod>(Objects.Ns, "p")!.IsReady(), s_step, by: start.AddSeconds(24));
         Assert.Null(harness.Api.Peek<Pod>(Objects.Ns, "p")!.Metadata.DeletionTimestamp);
 
-        await harness.UntilAsync(() => alive() && harness.Api.Peek<Pod>(Objects.Ns, "p")?.Metadata.DeletionTimestamp is not null, s_step);
+        await harness.UntilAsync(() => alive() && harness.Api.Peek<Pod>(Objects.Ns, "p")?.Metadata.DeletionTimestamp is not null, s_step, by: start.AddSeconds(42));
         Assert.InRange((harness.Time.GetUtcNow() - start).TotalSeconds, 28, 45);
         Assert.True(harness.Api.Peek<Pod>(Objects.Ns, "elsewhere")!.IsReady());
     }
@@ -150,7 +151,7 @@ public sealed class NodeLifecycleTests
         await TakeOverAsync(harness);
         var alive = Heartbeats(harness, "n2");
         var start = harness.Time.GetUtcNow();
-        await harness.UntilAsync(() => alive() && harness.Api.Peek<Pod>(Objects.Ns, "p")?.Metadata.DeletionTimestamp is not null, s_step);
+        await harness.UntilAsync(() => alive() && harness.Api.Peek<Pod>(Objects.Ns, "p")?.Metadata.DeletionTimestamp is not null, s_step, by: start.AddSeconds(36));
         Assert.InRange((harness.Time.GetUtcNow() - start).TotalSeconds, 18, 40);
     }
 
@@ -202,7 +203,7 @@ public sealed class NodeLifecycleTests
         Report(harness, "n3");
         var start = harness.Time.GetUtcNow();
         alive = Heartbeats(harness, "n2", "n3");
-        await harness.UntilAsync(() => alive() && harness.Api.Peek<Pod>(Objects.Ns, "p")!.Metadata.DeletionTimestamp is not null, s_step);
+        await harness.UntilAsync(() => alive() && harness.Api.Peek<Pod>(Objects.Ns, "p")!.Metadata.DeletionTimestamp is not null, s_step, by: start.AddSeconds(76));
         Assert.InRange((harness.Time.GetUtcNow() - start).TotalSeconds, 58, 80);
     }
 
@@ -255,11 +256,16 @@ public sealed class NodeLifecycleTests
         harness.Api.Seed(node);
     }
 
-    private static Task TakeOverAsync(ControllerHarness harness)
+    private static async Task TakeOverAsync(ControllerHarness harness)
     {
-        harness.Add(c => new NodeLifecycleController(c, c.Shared<NodeDisruption>()));
-        harness.Add(c => new TaintEvictionController(c, c.Shared<NodeDisruption>()));
-        return harness.StartAsync();
+        var disruption = harness.Context.Shared<NodeDisruption>();
+        var controller = harness.Add(c => new NodeLifecycleController(c, disruption));
+        harness.Add(c => new TaintEvictionController(c, disruption));
+
+        // A grace period is forty steps of the clock: to a controller whose watches lag all nodes would be silent.
+        harness.KeepsUp = () => harness.IsCurrent(controller.Leases) && harness.IsCurrent(harness.Informers.For<Node>().Indexer) && harness.IsCurrent(harness.Informers.For<Pod>().Indexer);
+        await harness.StartAsync();
+        await Eventually.HoldsAsync(() => disruption.MeasuresFor(Objects.Node("any", "False")) != PodMeasures.None, "the first look, from which silence counts");
     }
 
     private static bool AllServe(ControllerHarness harness) =>

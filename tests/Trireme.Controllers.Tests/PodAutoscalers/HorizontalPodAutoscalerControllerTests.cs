@@ -1,9 +1,11 @@
+using System.Collections.Concurrent;
 using System.Text;
 using Trireme.Api;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Autoscaling.V2;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Client.Informers;
 using Trireme.Controllers.PodAutoscalers;
 
 namespace Trireme.Controllers.Tests.PodAutoscalers;
@@ -34,13 +36,18 @@ public sealed class HorizontalPodAutoscalerControllerTests : IAsyncDisposable
     {
         _harness.Api.Usage = _ => (0.9m, 64 << 20);
         _harness.Api.Seed(Autoscaler());
+
+        // The status that tells of the change: after a slow round the next one comes at once, and writes another.
+        var told = new ConcurrentQueue<HorizontalPodAutoscalerStatus?>();
+        _harness.Informers.For<HorizontalPodAutoscaler>().AddEventHandler(new ResourceEventHandler<HorizontalPodAutoscaler>(OnUpdate: (_, now) => told.Enqueue(now.Status)));
         await _harness.StartAsync();
 
-        await _harness.UntilAsync(() => Status?.DesiredReplicas == 4, s_step, "The autoscaler asks for twice as many pods");
+        await _harness.UntilAsync(() => told.Any(s => s?.DesiredReplicas == 4), s_step, "The autoscaler asks for twice as many pods");
+        var status = told.First(s => s?.DesiredReplicas == 4)!;
         Assert.Equal(4, Replicas);
-        Assert.Equal(["AbleToScale=True SucceededRescale", "ScalingActive=True ValidMetricFound", "ScalingLimited=False DesiredWithinRange"], Conditions());
-        Assert.Equal((90, 2), (Status!.CurrentMetrics![0].Resource!.Current!.AverageUtilization, Status.CurrentReplicas));
-        Assert.NotNull(Status.LastScaleTime);
+        Assert.Equal(["AbleToScale=True SucceededRescale", "ScalingActive=True ValidMetricFound", "ScalingLimited=False DesiredWithinRange"], ConditionsOf(status));
+        Assert.Equal((90, 2), (status.CurrentMetrics![0].Resource!.Current!.AverageUtilization, status.CurrentReplicas));
+        Assert.NotNull(status.LastScaleTime);
         Assert.Contains(_harness.Events.All, e => e.Reason == "SuccessfulRescale" && e.Message == "New size: 4; reason: cpu resource utilization (percentage of request) above target");
     }
 
@@ -134,7 +141,10 @@ public sealed class HorizontalPodAutoscalerControllerTests : IAsyncDisposable
         },
     };
 
-    private List<string> Conditions() => [.. (Status?.Conditions ?? []).Select(c => $"{c.Type}={c.Status} {c.Reason}").Order(StringComparer.Ordinal)];
+    private List<string> Conditions() => ConditionsOf(Status);
+
+    private static List<string> ConditionsOf(HorizontalPodAutoscalerStatus? status) =>
+        [.. (status?.Conditions ?? []).Select(c => $"{c.Type}={c.Status} {c.Reason}").Order(StringComparer.Ordinal)];
 
     private void Seed(string name)
     {

@@ -114,6 +114,7 @@ public sealed class ReplicaSetControllerTests
 
         // What is stored counts, not what is tried: a try that has not seen the first report yet repeats it, and meets a conflict.
         await harness.StaysAsync(() => Version() == reported, TimeSpan.FromMinutes(2));
+        await harness.UntilAsync(() => Volatile.Read(ref refusals) >= 5);
         Assert.InRange(harness.Api.Writes.Count(w => w is { Verb: "create", Resource: "pods" }), 5, 30);
 
         string? Version() => harness.Api.Peek<ReplicaSet>(Objects.Ns, "web")!.Metadata.ResourceVersion;
