@@ -111,13 +111,5 @@ public sealed class EventRecorderTests : IAsyncDisposable
 
     private static Pod Pod(string name) => new() { Metadata = new ObjectMeta { Namespace = "ns", Name = name, Uid = "u-" + name } };
 
-    private static async Task UntilAsync(Func<bool> holds)
-    {
-        for (var i = 0; i < 1000 && !holds(); i++)
-        {
-            await Task.Delay(5);
-        }
-
-        Assert.True(holds());
-    }
+    private static Task UntilAsync(Func<bool> holds) => Eventually.HoldsAsync(holds, "the recorder gets there");
 }
