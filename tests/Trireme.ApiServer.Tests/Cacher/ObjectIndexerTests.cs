@@ -36,7 +36,8 @@ public sealed class ObjectIndexerTests
     [Fact]
     public void What_is_leapt_over_ends_where_a_reader_of_every_token_finds_its_end()
     {
-        var text = Gen.OneOfConst("\\\\", "\\\"", "\\n", "{", "}", "[", "]", "a", "é", "sixteen letters.").Array[0, 12].Select(parts => $"\"{string.Concat(parts)}\"");
+        string[] pieces = ["\\\\", "\\\"", "\\n", "{", "}", "[", "]", "a", "é", "sixteen letters."];
+        var text = Gen.Int[0, pieces.Length - 1].Select(i => pieces[i]).Array[0, 12].Select(parts => $"\"{string.Concat(parts)}\"");
         var value = Gen.Recursive<string>((depth, inner) => depth > 4 ? text : Gen.OneOf(
             text,
             Gen.Const("-1.5"),

@@ -154,9 +154,9 @@ public sealed class PriorityLevelTests
         string Level(RequestInfo info, UserInfo user) => flows.Classify(info, user).Level.Name;
 
         Assert.Equal("exempt", Level(Info("get", "", "pods", "x"), new UserInfo("root", UserInfo.SystemMasters)));
-        Assert.Equal("node-high", Level(Info("update", "coordination.k8s.io", "leases", "kube-node-lease"), new UserInfo("system:node:a", UserInfo.NodesGroup)));
+        Assert.Equal("node-high/leases", Level(Info("update", "coordination.k8s.io", "leases", "kube-node-lease"), new UserInfo("system:node:a", UserInfo.NodesGroup)));
         Assert.Equal("system", Level(Info("get", "", "secrets", "x"), new UserInfo("system:node:a", UserInfo.NodesGroup)));
-        Assert.Equal("leader-election", Level(Info("update", "coordination.k8s.io", "leases", "kube-system"), new UserInfo("system:kube-scheduler", UserInfo.AllAuthenticated)));
+        Assert.Equal("leader-election/leases", Level(Info("update", "coordination.k8s.io", "leases", "kube-system"), new UserInfo("system:kube-scheduler", UserInfo.AllAuthenticated)));
         Assert.Equal("workload-high", Level(Info("list", "", "pods", ""), new UserInfo("system:kube-scheduler", UserInfo.AllAuthenticated)));
         Assert.Equal("workload-low", Level(Info("get", "", "pods", "x"), new UserInfo("system:serviceaccount:a:b", UserInfo.AllServiceAccounts, UserInfo.AllAuthenticated)));
         Assert.Equal("global-default", Level(Info("get", "", "pods", "x"), new UserInfo("bob", UserInfo.AllAuthenticated)));
