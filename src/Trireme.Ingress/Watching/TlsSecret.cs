@@ -18,6 +18,7 @@ internal sealed class TlsSecret
     private readonly NamespacedName _name;
     private readonly Followed<Secret> _watch;
     private volatile Reading _reading;
+    private volatile bool _wasRead;
 
     public TlsSecret(WatchContext context, NamespacedName name)
     {
@@ -30,13 +31,14 @@ internal sealed class TlsSecret
             Matters = (_, present) =>
             {
                 _reading = Read(present);
+                _wasRead = true;
                 return true;
             },
         }.Set(true);
     }
 
-    /// <summary>Whether the API has said what there is.</summary>
-    public bool IsKnown => _watch.IsKnown;
+    /// <summary>Whether the API has said what there is, and <see cref="Current"/> shows it: a Secret is listed a moment before it is read.</summary>
+    public bool IsKnown => _watch.IsKnown && (_wasRead || _watch.Get(_name.Namespace, _name.Name) is null);
 
     public Reading Current => _reading;
 

@@ -67,9 +67,9 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
 
     public void Remove(string podUid, IEnumerable<string> containerIds)
     {
-        Counts?.Forget(podUid);
         lock (_lock)
         {
+            Counts?.Forget(podUid);
             if (_pods.Remove(podUid, out var workers))
             {
                 foreach (var worker in workers.Values)
@@ -110,7 +110,15 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
     internal async Task<ProbeAttempt> AttemptAsync(ProbeType type, Probe probe, ProbeTarget target, CancellationToken cancellationToken)
     {
         var attempt = await prober.ProbeAsync(probe, target, cancellationToken);
-        Counts?.Count(type, target, attempt);
+        lock (_lock)
+        {
+            // What ends after its pod was removed would be counted for ever.
+            if (_pods.ContainsKey(target.Pod.Uid()))
+            {
+                Counts?.Count(type, target, attempt);
+            }
+        }
+
         return attempt;
     }
 
