@@ -1,4 +1,5 @@
 using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
 using Trireme.TestKit;
 
 namespace Trireme.Ingress.Tests;
@@ -74,6 +75,21 @@ public sealed class HostClaimTests : IAsyncLifetime
         await ClaimAsync(Owner, "i", ["*.shop.test", "www.blog.test"]);
         await Rig.BecomesAsync(Owner, () => _visitor.WhoAsync("pay.shop.test/"));
         Assert.Equal(Owner, await _visitor.WhoAsync("www.blog.test/"));
+    }
+
+    [Fact]
+    public async Task A_younger_wildcard_does_not_take_a_name_whose_record_is_late()
+    {
+        var (older, younger) = (Thief, Owner);
+        await RecordedAsync(older, "thief.test\n");
+        _rig.Api.Intercept = call => call.IsWrite && call.Key.Name == "trireme-ingress-hosts." + older ? new ApiUnavailableException("Not yet") : null;
+        await ClaimAsync(older, "i", ["pay.shop.test"]);
+        await ClaimAsync(younger, "i", ["*.shop.test", "mark.test"]);
+        await RecordedAsync(younger, "mark.test\n");
+
+        _rig.Api.Intercept = null;
+        await RecordedAsync(younger, "*.shop.test\nmark.test\n");
+        Assert.Equal([older, younger], await WhoAsync("pay.shop.test", "www.shop.test"));
     }
 
     [Fact]

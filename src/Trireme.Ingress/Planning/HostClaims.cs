@@ -23,6 +23,7 @@ internal sealed class HostClaims
     private readonly ILookup<(string Namespace, string Host), string> _shares;
     private readonly ILookup<string, string?> _seen;
     private readonly Dictionary<string, ConfigMap> _records;
+    private readonly HashSet<(string Namespace, string Host)> _recorded;
 
     /// <param name="ingresses">Ours, the oldest first.</param>
     /// <param name="view">Has the records.</param>
@@ -31,13 +32,13 @@ internal sealed class HostClaims
     {
         _seen = plan.SeenIngresses.ToLookup(i => i.Metadata.Namespace!, i => i.Metadata.ResourceVersion);
         _records = view.HostRecords.All.Where(IsRecord).ToDictionary(NamespaceOf);
-        var recorded = _records.SelectMany(r => TextOf(r.Value).Split('\n').Select(host => (r.Key, host))).ToHashSet();
+        _recorded = _records.SelectMany(r => TextOf(r.Value).Split('\n').Select(host => (r.Key, host))).ToHashSet();
         var claims = ingresses.SelectMany(HostsOf, (ingress, host) => (Ingress: ingress, Key: (ingress.Metadata.Namespace!, host))).ToList();
         _shares = claims.Select(c => (c.Key, With: c.Ingress.Metadata.Annotations?.GetValueOrDefault(SharedWith))).Where(c => c.With is not null).ToLookup(c => c.Key, c => c.With!);
-        foreach (var (ingress, (@namespace, host)) in claims.OrderByDescending(c => recorded.Contains(c.Key)))
+        foreach (var (ingress, (@namespace, host)) in claims.OrderByDescending(c => _recorded.Contains(c.Key)))
         {
             // A name under another's wildcard would be served with that one's certificate.
-            if (!_owners.ContainsKey(host) && (recorded.Contains((@namespace, host)) || (NamespaceOf(host) ?? @namespace) == @namespace) && _hosts.TryTake(@namespace, 1))
+            if (!_owners.ContainsKey(host) && (_recorded.Contains((@namespace, host)) || (NamespaceOf(host) ?? @namespace) == @namespace) && _hosts.TryTake(@namespace, 1))
             {
                 _owners[host] = ingress;
             }
@@ -62,7 +63,10 @@ internal sealed class HostClaims
     /// <summary>What is to be written so that the records say who has what.</summary>
     public IEnumerable<Chore> Chores()
     {
-        var owned = _owners.ToLookup(o => o.Value.Metadata.Namespace!, o => o.Key);
+        // A wildcard waits for the older claims of others under it: recorded first, it would take their names.
+        List<(string Namespace, string Host)> claims = [.. _owners.Select(o => (o.Value.Metadata.Namespace!, o.Key))];
+        var waiting = claims.Where(c => !_recorded.Contains(c) && NamespaceOf(WildcardOf(c.Host)) != c.Namespace).Select(c => WildcardOf(c.Host)).ToHashSet();
+        var owned = claims.Where(c => _recorded.Contains(c) || !waiting.Contains(c.Host)).ToLookup(c => c.Namespace, c => c.Host);
         foreach (var @namespace in owned.Select(o => o.Key).Union(_records.Keys))
         {
             var (present, text) = (_records.GetValueOrDefault(@namespace), string.Concat(owned[@namespace].Order(StringComparer.Ordinal).Select(host => host + "\n")));
