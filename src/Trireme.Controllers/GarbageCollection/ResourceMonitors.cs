@@ -41,7 +41,7 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
         }
     }
 
-    /// <summary>Starts monitors of new kinds and stops those of kinds that are gone.</summary>
+    /// <summary>Starts monitors of new kinds, stops those of kinds that are gone, and replaces those whose kind is now served in another version.</summary>
     /// <param name="onChange">Called for each object that comes or changes.</param>
     /// <param name="onDelete">Called for each object that goes.</param>
     /// <param name="cancellationToken">Ends discovery, and every monitor that it started.</param>
@@ -49,7 +49,9 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
     public async Task RefreshAsync(Action<ResourceInfo, ObjectMeta> onChange, Action<ObjectMeta> onDelete, CancellationToken cancellationToken)
     {
         var found = await discovery.DiscoverAsync(cancellationToken);
-        var stopped = new List<Monitor>();
+        var wanted = found.Resources.Where(r => r.Can("list", "watch", "delete") && !s_ignored.Contains((r.Info.Group, r.Info.Plural)))
+            .ToDictionary(r => (r.Info.Group, r.Info.Plural), r => r.Info);
+        List<KeyValuePair<(string Group, string Plural), Monitor>> outdated;
         lock (_lock)
         {
             var kinds = new Dictionary<(string, string), ResourceInfo>();
@@ -58,44 +60,47 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
                 kinds.TryAdd((resource.Info.Group, resource.Info.Kind), resource.Info);
             }
 
-            // A group whose server is down at the moment is still there.
-            bool Failed(string group) => found.FailedGroups.Any(f => f.StartsWith(group + "/", StringComparison.Ordinal));
-            foreach (var (key, info) in _kinds.Where(k => Failed(k.Key.Group)))
+            foreach (var (key, info) in _kinds.Where(k => Failed(k.Value)))
             {
                 kinds.TryAdd(key, info);
             }
 
             _kinds = kinds;
-            var wanted = found.Resources.Where(r => r.Can("list", "watch", "delete") && !s_ignored.Contains((r.Info.Group, r.Info.Plural)))
-                .ToDictionary(r => (r.Info.Group, r.Info.Plural), r => r.Info);
-            foreach (var (key, monitor) in _monitors.Where(m => !wanted.ContainsKey(m.Key) && !Failed(m.Key.Group)).ToList())
-            {
-                logger.LogDebug("No longer watching {Resource}", key.Plural);
-                monitor.Stop.Cancel();
-                _monitors.Remove(key);
-                stopped.Add(monitor);
-            }
+            outdated = [.. _monitors.Where(m => wanted.GetValueOrDefault(m.Key) != m.Value.Resource && !Failed(m.Value.Resource))];
+        }
 
+        // They end first: what one still had to tell would undo what its successor has told.
+        foreach (var (key, monitor) in outdated)
+        {
+            logger.LogDebug("No longer watching {Resource} in {Version}", key.Plural, monitor.Resource.ApiVersion);
+            await monitor.Stop.CancelAsync();
+            await monitor.Running;
+            monitor.Stop.Dispose();
+        }
+
+        var left = outdated.ToDictionary(m => m.Key, m => m.Value.Objects().ToList());
+        lock (_lock)
+        {
+            outdated.ForEach(m => _monitors.Remove(m.Key));
             foreach (var (key, info) in wanted.Where(w => !_monitors.ContainsKey(w.Key)))
             {
                 // Pods are the most, and the other controllers hold them already.
                 var own = key == ("", "pods") ? null : informers.ForMetadata(info);
+                var inherited = left.Remove(key, out var objects) ? objects : [];
                 _monitors.Add(key, own is null
-                    ? Start(informers.For<Pod>(), stop => Task.Delay(Timeout.InfiniteTimeSpan, time, stop), meta => onChange(info, meta), onDelete, cancellationToken)
-                    : Start(own.Informer, own.RunAsync, meta => onChange(info, meta), onDelete, cancellationToken));
+                    ? Start(info, informers.For<Pod>(), stop => Task.Delay(Timeout.InfiniteTimeSpan, time, stop), inherited, onChange, onDelete, cancellationToken)
+                    : Start(info, own.Informer, own.RunAsync, inherited, onChange, onDelete, cancellationToken));
             }
         }
 
-        foreach (var monitor in stopped)
+        // With the kind its objects are gone, but nobody watches any more who could tell.
+        foreach (var gone in left.Values.SelectMany(objects => objects))
         {
-            // With the kind its objects are gone, but nobody watches any more who could tell.
-            await monitor.Running;
-            monitor.Stop.Dispose();
-            foreach (var gone in monitor.Objects())
-            {
-                onDelete(gone.Metadata);
-            }
+            onDelete(gone);
         }
+
+        // A version whose server is down at the moment is still there.
+        bool Failed(ResourceInfo resource) => found.FailedGroups.Contains(resource.ApiVersion);
     }
 
     /// <summary>Waits for the monitors to end, after their token was cancelled.</summary>
@@ -112,11 +117,19 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
         monitors.ForEach(m => m.Stop.Dispose());
     }
 
-    private static Monitor Start<T>(ISharedInformer<T> informer, Func<CancellationToken, Task> run, Action<ObjectMeta> onChange, Action<ObjectMeta> onDelete, CancellationToken cancellationToken)
+    /// <remarks>What it inherits from the monitor of another version counts as there until the first list: an owner must not take its dependents for gone meanwhile.</remarks>
+    private static Monitor Start<T>(
+        ResourceInfo resource,
+        ISharedInformer<T> informer,
+        Func<CancellationToken, Task> run,
+        List<ObjectMeta> inherited,
+        Action<ResourceInfo, ObjectMeta> onChange,
+        Action<ObjectMeta> onDelete,
+        CancellationToken cancellationToken)
         where T : class, IKubernetesObject<T>
     {
         var handler = new ResourceEventHandler<T>(
-            obj => onChange(obj.Metadata),
+            obj => onChange(resource, obj.Metadata),
             (old, now) =>
             {
                 if (old.Metadata.Uid != now.Metadata.Uid)
@@ -125,22 +138,33 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
                     onDelete(old.Metadata);
                 }
 
-                onChange(now.Metadata);
+                onChange(resource, now.Metadata);
             },
             gone => onDelete(gone.Metadata));
         var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
 
         // Not under the caller's lock, which the handler needs.
         var listening = Task.Run(() => informer.AddEventHandler(handler), CancellationToken.None);
-        return new Monitor(() => listening.IsCompleted && informer.HasSynced, informer.Indexer.List, stop, FollowAsync());
+        return new Monitor(resource, () => listening.IsCompleted && informer.HasSynced, () => informer.Indexer.List().Select(o => o.Metadata).Concat(inherited), stop, FollowAsync());
 
         async Task FollowAsync()
         {
             await listening.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            await run(stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(run(stop.Token), DropInheritedAsync()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await Task.Run(() => informer.RemoveEventHandler(handler), CancellationToken.None);
+        }
+
+        async Task DropInheritedAsync()
+        {
+            await informer.WaitForSyncAsync(stop.Token);
+            foreach (var gone in inherited.Where(meta => informer.Indexer.Get(meta.Namespace, meta.Name ?? "")?.Metadata.Uid != meta.Uid))
+            {
+                onDelete(gone);
+            }
+
+            inherited = [];
         }
     }
 
-    private sealed record Monitor(Func<bool> HasSynced, Func<IEnumerable<IKubernetesObject>> Objects, CancellationTokenSource Stop, Task Running);
+    private sealed record Monitor(ResourceInfo Resource, Func<bool> HasSynced, Func<IEnumerable<ObjectMeta>> Objects, CancellationTokenSource Stop, Task Running);
 }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Apiextensions.V1;
 using Trireme.Api.Models.Apps.V1;
@@ -152,15 +153,48 @@ public sealed class GarbageCollectorTests
         await using var harness = await StartAsync();
         await harness.UntilAsync(() => harness.Api.Requests.Any(r => r is { Verb: "watch", Resource: "configmaps" }), TimeSpan.FromMilliseconds(1));
 
-        var widgets = ModelJson.Read<CustomResourceDefinition>("""
-            {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "widgets.example.com"},
-             "spec": {"group": "example.com", "scope": "Namespaced", "names": {"kind": "Widget", "plural": "widgets"},
-                      "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}}
-            """u8);
-        await harness.Api.CreateAsync(widgets, harness.Token);
+        await harness.Api.CreateAsync(Widgets(served: "v1"), harness.Token);
 
         // The harness gives up before so small steps add up to a round.
         await harness.UntilAsync(() => harness.Api.Requests.Any(r => r is { Verb: "watch", Resource: "widgets.example.com" }), TimeSpan.FromMilliseconds(5));
+    }
+
+    [Fact]
+    public async Task A_kind_is_followed_into_another_version_when_its_own_is_no_longer_served()
+    {
+        await using var harness = await StartAsync();
+        await harness.Api.CreateAsync(Widgets(served: "v1"), harness.Token);
+        await harness.UntilAsync(() => harness.Api.Requests.Any(r => r is { Verb: "watch", Resource: "widgets.example.com" }));
+        foreach (var name in (string[])["early", "late"])
+        {
+            var made = await SendAsync(HttpMethod.Post, "v1", null, $$$"""{"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "{{{name}}}"}}""");
+            var pod = Objects.Pod(name, node: null);
+            pod.Metadata.OwnerReferences = [new OwnerReference { ApiVersion = "example.com/v1", Kind = "Widget", Name = name, Uid = ModelJson.Read<PartialObjectMetadata>(made).Metadata.Uid }];
+            harness.Api.Seed(pod);
+        }
+
+        await harness.StaysAsync(() => harness.Api.PeekAll<Pod>().Count == 2, TimeSpan.FromSeconds(5));
+
+        // One owner goes while nobody watches: the old version is no longer served, and the new one cannot be listed yet.
+        harness.Api.Intercept = r => r is { Resource: "widgets.example.com", Verb: "list" or "watch" } ? new ApiUnavailableException("gone for now") : null;
+        var change = Patch.Merge(ModelJson.ToUtf8(Widgets(served: "v2")));
+        await harness.Api.PatchAsync<CustomResourceDefinition>(null, "widgets.example.com", change, null, harness.Token);
+        harness.Api.CloseWatches();
+        await harness.UntilAsync(() => harness.Api.Requests.Any(r => r.Resource == "apis/example.com/v2"), TimeSpan.FromMilliseconds(200));
+        await SendAsync(HttpMethod.Delete, "v2", "early", "{}");
+        harness.Api.Intercept = null;
+        await harness.UntilAsync(() => harness.Api.Peek<Pod>(Objects.Ns, "early") is null, TimeSpan.FromMilliseconds(200), "the owner is missed in the first list");
+        Assert.NotNull(harness.Api.Peek<Pod>(Objects.Ns, "late"));
+
+        await SendAsync(HttpMethod.Delete, "v2", "late", "{}");
+        await harness.UntilAsync(() => harness.Api.Peek<Pod>(Objects.Ns, "late") is null, because: "the new version is watched");
+
+        async Task<byte[]> SendAsync(HttpMethod method, string version, string? name, string body)
+        {
+            var path = new ResourceInfo("example.com", version, "Widget", "widgets", Namespaced: true).Path(Objects.Ns, name);
+            using var response = await harness.Api.SendAsync(method, path, Encoding.UTF8.GetBytes(body), "application/json", harness.Token);
+            return await response.EnsureSuccessStatusCode().Content.ReadAsByteArrayAsync(harness.Token);
+        }
     }
 
     [Theory]
@@ -288,6 +322,18 @@ public sealed class GarbageCollectorTests
     }
 
     private static ReplicaSet Ghost => new() { Metadata = new ObjectMeta { Name = "ghost", Uid = "no-such-uid" } };
+
+    private static CustomResourceDefinition Widgets(string served)
+    {
+        var widgets = ModelJson.Read<CustomResourceDefinition>("""
+            {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "widgets.example.com"},
+             "spec": {"group": "example.com", "scope": "Namespaced", "names": {"kind": "Widget", "plural": "widgets"},
+                      "versions": [{"name": "v1", "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}},
+                                   {"name": "v2", "storage": false, "schema": {"openAPIV3Schema": {"type": "object"}}}]}}
+            """u8);
+        widgets.Spec!.Versions!.ForEach(version => version.Served = version.Name == served);
+        return widgets;
+    }
 
     private static (Deployment, ReplicaSet, Pod) Family(ControllerHarness harness)
     {
