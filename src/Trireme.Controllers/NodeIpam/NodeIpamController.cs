@@ -54,7 +54,10 @@ internal sealed class NodeIpamController : Controller
         {
             try
             {
-                await WriteAsync(node, _assigned[node.Metadata.Uid!], cancellationToken);
+                if (!await TryWriteAsync(node, _assigned[node.Metadata.Uid!], cancellationToken))
+                {
+                    isDone = false;
+                }
             }
             catch (Exception e) when (e is ApiException or ApiUnavailableException)
             {
@@ -113,7 +116,8 @@ internal sealed class NodeIpamController : Controller
         return unwritten;
     }
 
-    private async Task WriteAsync(Node node, Assignment assignment, CancellationToken cancellationToken)
+    /// <returns>False when the write was accepted without the range.</returns>
+    private async Task<bool> TryWriteAsync(Node node, Assignment assignment, CancellationToken cancellationToken)
     {
         // The uid is in the body so that it is this very node; its version, so that no other manager has assigned meanwhile.
         var body = GuardedPatch.Of(node.Metadata, thisVersionOnly: true, beside: writer =>
@@ -125,9 +129,15 @@ internal sealed class NodeIpamController : Controller
             writer.WriteEndArray();
             writer.WriteEndObject();
         });
-        await Client.PatchAsync<Node>(null, node.Metadata.Name!, Patch.Merge(body), null, cancellationToken);
+        if (RangesOf(await Client.PatchAsync<Node>(null, node.Metadata.Name!, Patch.Merge(body), null, cancellationToken)).Count == 0)
+        {
+            Logger.LogWarning("Node {Node} has not got its pod range: a mutating webhook or policy has taken it out", node.Metadata.Name);
+            return false;
+        }
+
         assignment.IsWritten = true;
         Logger.LogInformation("Node {Node} gets pod range {Cidr}", node.Metadata.Name, string.Join(',', assignment.Cidrs));
+        return true;
     }
 
     /// <summary>Once a term: the ranges of all nodes as the API knows them now.</summary>

@@ -1,7 +1,9 @@
 using System.Net;
+using System.Text;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Controllers.NodeIpam;
+using Trireme.TestKit;
 
 namespace Trireme.Controllers.Tests.NodeIpam;
 
@@ -125,6 +127,41 @@ public sealed class NodeIpamTests
         Assert.Equal(["b", "c"], harness.Events.All.Select(e => e.Object));
     }
 
+    [Fact]
+    public async Task A_node_whose_range_admission_has_taken_out_of_the_write_is_tried_again()
+    {
+        await using var harness = new ControllerHarness();
+        harness.Add(c => new NodeIpamController(c));
+        await SendAsync(HttpMethod.Post, "mutatingadmissionpolicies", """
+            {"metadata": {"name": "strip"},
+             "spec": {"matchConstraints": {"resourceRules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["nodes"], "operations": ["CREATE", "UPDATE"]}]},
+                      "reinvocationPolicy": "Never", "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": "[JSONPatch{op: 'remove', path: '/spec'}]"}}]}}
+            """);
+        await SendAsync(HttpMethod.Post, "mutatingadmissionpolicybindings", """{"metadata": {"name": "strip"}, "spec": {"policyName": "strip"}}""");
+        await Eventually.HoldsAsync(async () =>
+        {
+            var probe = Objects.Node("probe");
+            probe.Spec!.PodCIDR = "10.201.9.0/24";
+            probe = await harness.Api.CreateAsync(probe, harness.Token);
+            harness.Api.Remove<Node>(null, "probe");
+            return string.IsNullOrEmpty(probe.Spec?.PodCIDR);
+        }, "the policy is in force");
+
+        harness.Api.Seed(Objects.Node("a"));
+        await harness.StartAsync();
+        await harness.UntilAsync(() => harness.Api.Writes.Count(w => w.Key.Name == "a") > 1, because: "it is written again");
+        Assert.Empty(Ranges(harness));
+
+        await SendAsync(HttpMethod.Delete, "mutatingadmissionpolicybindings/strip", "{}");
+        await harness.UntilAsync(() => Ranges(harness) is ["10.201.0.0/24"]);
+
+        async Task SendAsync(HttpMethod method, string path, string body)
+        {
+            using var response = await harness.Api.SendAsync(method, $"/apis/admissionregistration.k8s.io/v1/{path}", Encoding.UTF8.GetBytes(body), "application/json", harness.Token);
+            response.EnsureSuccessStatusCode();
+        }
+    }
+
     private static List<string> Ranges(ControllerHarness harness) =>
-        [.. harness.Api.PeekAll<Node>().Select(n => n.Spec!.PodCIDR).OfType<string>().Where(c => c.Length > 0)];
+        [.. harness.Api.PeekAll<Node>().Select(n => n.Spec?.PodCIDR).OfType<string>().Where(c => c.Length > 0)];
 }
