@@ -8,6 +8,9 @@ public static class ClusterDefaults
     /// <summary>Addresses of pods.</summary>
     public const string PodRange = "10.201.0.0/16";
 
+    /// <summary>Addresses of the pods of simulated nodes: no real pod network of ours uses them, and there is a range for each of 16,384 nodes.</summary>
+    public const string SimulatedPodRange = "100.64.0.0/10";
+
     /// <summary>Addresses of Services.</summary>
     public const string ServiceRange = "10.96.0.0/16";
 

@@ -156,7 +156,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         .. CommonArguments(lab, machine, images),
         "--virtual-ip", lab.Spec.Addresses.Virtual,
         "--load-balancer-addresses", string.Join(',', lab.Spec.OfCluster.Select(a => a.Balancers)),
-        "--pod-cidr", string.Join(',', lab.Spec.OfCluster.Select(a => a.PodRange)),
+        "--pod-cidr", lab.Spec.PodCidr,
         "--service-cidr", string.Join(',', lab.Spec.OfCluster.Select(a => a.ServiceRange)),
         secrets.Argument,
     ];

@@ -27,6 +27,14 @@ public sealed record LabSpec(string Name, int Index, bool Egress, bool Simulated
     [JsonIgnore]
     public IReadOnlyList<LabAddresses> OfMachines => Family == LabFamily.IPv6 && Egress ? [Addresses, new(Index)] : OfCluster;
 
+    /// <summary>The ranges of its pods, with a comma between those of two families.</summary>
+    [JsonIgnore]
+    public string PodCidr => Simulated ? ClusterDefaults.SimulatedPodRange : string.Join(',', OfCluster.Select(a => a.PodRange));
+
+    /// <summary>Where its API is, whichever server lives: the virtual address, or that of the one server of a simulated lab.</summary>
+    [JsonIgnore]
+    public string ApiAddress => Simulated ? Machines[0].Address : Addresses.Virtual;
+
     /// <summary>The machines that are nodes of the cluster.</summary>
     [JsonIgnore]
     public IEnumerable<LabMachine> Nodes => Machines.Where(m => !m.Witness);

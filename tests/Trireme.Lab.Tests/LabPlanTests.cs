@@ -22,6 +22,17 @@ public class LabPlanTests
     }
 
     [Theory]
+    [InlineData(false, null, "10.202.0.0/16", "10.99.2.100")]
+    [InlineData(true, null, "100.64.0.0/10", "127.99.2.1")]
+    [InlineData(true, 300, "100.64.0.0/10", "127.99.2.1")]
+    public void A_lab_names_the_addresses_that_its_pods_and_its_API_have(bool simulated, int? nodes, string pods, string api)
+    {
+        var lab = new LabPlan("x", Servers: 1, Workers: 2, Zones: 3, Egress: true, simulated) { SimulatedNodes = nodes }.Lay(2);
+
+        Assert.Equal((pods, api), (lab.PodCidr, lab.ApiAddress));
+    }
+
+    [Theory]
     [InlineData("Default", 3, 0, 3, "--name")]
     [InlineData("a-name-of-more-than-twenty", 3, 0, 3, "--name")]
     [InlineData("../etc", 3, 0, 3, "--name")]

@@ -104,7 +104,7 @@ internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informe
             new PodStatusInput(runtime, pod.Status, new Dictionary<string, WaitingReason>(), AlwaysReady.Instance, [nodes.AddressOf(pod.Spec!.NodeName!)], _ => null, now));
     }
 
-    /// <summary>Addresses out of 100.64.0.0/10, which no real pod network of ours uses.</summary>
+    /// <summary>Addresses out of <see cref="Api.ClusterDefaults.SimulatedPodRange"/>.</summary>
     private string NextAddress()
     {
         var number = (uint)(_inherited.Value + Interlocked.Increment(ref _given));

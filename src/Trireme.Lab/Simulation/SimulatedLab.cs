@@ -9,13 +9,14 @@ public sealed class SimulatedLab(LabStore store, LabSpec lab, string program)
 {
     private string Data => Path.Combine(store.FolderOf(lab.Name), "server");
 
-    private string Address => lab.Machines[0].Address;
-
     private BackgroundProgram Server => new(
-        store.FolderOf(lab.Name), "server", program, ["server", "--data-dir", Data, "--bind-address", Address, "--secure-port", $"{Ports.ApiServer}", .. ForCrowd]);
+        store.FolderOf(lab.Name),
+        "server",
+        program,
+        ["server", "--data-dir", Data, "--bind-address", lab.ApiAddress, "--secure-port", $"{Ports.ApiServer}", "--cluster-cidr", lab.PodCidr, .. ForCrowd]);
 
-    // Room for the ranges of all. They renew their Leases as seldom as Kubernetes' nodes do, and get the time that those had.
-    private string[] ForCrowd => lab.Crowd is null ? [] : ["--cluster-cidr", "100.64.0.0/10", "--node-monitor-grace-period", "40s"];
+    // They renew their Leases as seldom as Kubernetes' nodes do, and get the time that those had.
+    private string[] ForCrowd => lab.Crowd is null ? [] : ["--node-monitor-grace-period", "40s"];
 
     private BackgroundProgram Nodes => new(
         store.FolderOf(lab.Name),

@@ -138,8 +138,8 @@ internal static class LabCommand
         json.WriteString("name", lab.Spec.Name);
         json.WriteBoolean("egress", lab.Spec.Egress);
         json.WriteBoolean("simulated", lab.Spec.Simulated);
-        json.WriteString("virtualIP", lab.Spec.Addresses.Virtual);
-        json.WriteString("podCIDR", string.Join(',', lab.Spec.OfCluster.Select(a => a.PodRange)));
+        json.WriteString("virtualIP", lab.Spec.ApiAddress);
+        json.WriteString("podCIDR", lab.Spec.PodCidr);
         json.WriteString("serviceCIDR", string.Join(',', lab.Spec.OfCluster.Select(a => a.ServiceRange)));
         json.WriteString("kubeconfig", lab.Store.KubeconfigOf(lab.Spec.Name));
         json.WriteStartArray("machines");
