@@ -23,7 +23,7 @@ internal sealed class HealthPort(int port, Func<string?> whyNotReady, MetricsReg
         {
             try
             {
-                server = await WebServer.StartAsync(kestrel => kestrel.Listen(IPAddress.Loopback, port), withHttp3: false, AnswerAsync, loggers, cancellationToken);
+                server = await WebServer.StartAsync(kestrel => kestrel.Listen(IPAddress.Loopback, port), withHttp3: false, AnswerAsync, loggers, time, cancellationToken);
             }
             catch (IOException e)
             {

@@ -31,7 +31,7 @@ internal sealed class Echo(string name) : IAsyncDisposable
     {
         var echo = new Echo(name);
         var sockets = new WebSocketMiddleware(echo.AnswerAsync, Options.Create(new Microsoft.AspNetCore.Builder.WebSocketOptions()), NullLoggerFactory.Instance);
-        echo._server = await WebServer.StartAsync(Configure, false, sockets.Invoke, NullLoggerFactory.Instance, CancellationToken.None);
+        echo._server = await WebServer.StartAsync(Configure, false, sockets.Invoke, NullLoggerFactory.Instance, TimeProvider.System, CancellationToken.None);
         return echo;
 
         void Configure(KestrelServerOptions kestrel)

@@ -39,7 +39,7 @@ public sealed class WebhookTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        var builder = Listening.CreateBuilder(NullLoggerFactory.Instance);
+        var builder = Listening.CreateBuilder(NullLoggerFactory.Instance, TimeProvider.System);
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen => listen.UseHttps(TestCluster.CreateServingCertificate())));
         _webhooks = builder.Build();
         _webhooks.Run(async http =>

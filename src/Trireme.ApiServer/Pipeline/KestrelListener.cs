@@ -24,7 +24,7 @@ internal sealed class KestrelListener : IListener
     {
         _halts = new HaltWatch(time);
         _halted = new HaltedConnections(_halts);
-        var builder = Listening.CreateBuilder(loggers);
+        var builder = Listening.CreateBuilder(loggers, time);
         builder.Services.AddHttpForwarder();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
         builder.WebHost.ConfigureKestrel(kestrel => ServerListener.Configure(kestrel, options, certificate, _halted, time));

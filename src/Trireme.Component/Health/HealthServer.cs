@@ -53,7 +53,7 @@ public sealed class HealthServer : IAsyncDisposable
         TimeProvider time,
         CancellationToken cancellationToken)
     {
-        var builder = Listening.CreateBuilder(loggers);
+        var builder = Listening.CreateBuilder(loggers, time);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;

@@ -74,7 +74,7 @@ internal sealed class OpenDoors(IPAddress address, LocalPorts ports, RequestHand
             try
             {
                 opening.Server = await WebServer.StartAsync(
-                    kestrel => Configure(kestrel, opening), opening.HasHttp3, http => handler.HandleAsync(http, opening.Door, altSvc), loggers, cancellationToken);
+                    kestrel => Configure(kestrel, opening), opening.HasHttp3, http => handler.HandleAsync(http, opening.Door, altSvc), loggers, time, cancellationToken);
                 _logger.LogInformation("{Door} is served on port {Port}", door.Key, port);
                 return opening;
             }

@@ -8,6 +8,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Trireme.Component.Lifetime;
 
 namespace Trireme.Ingress.Serving;
 
@@ -25,14 +26,15 @@ internal sealed class WebServer : IHttpApplication<HttpContext>
 
     /// <exception cref="IOException">The port is taken.</exception>
     /// <exception cref="System.Net.Sockets.SocketException">The address is not the machine's.</exception>
-    public static async Task<WebServer> StartAsync(Action<KestrelServerOptions> configure, bool withHttp3, RequestDelegate answer, ILoggerFactory loggers, CancellationToken cancellationToken)
+    public static async Task<WebServer> StartAsync(
+        Action<KestrelServerOptions> configure, bool withHttp3, RequestDelegate answer, ILoggerFactory loggers, TimeProvider time, CancellationToken cancellationToken)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Services.AddSingleton(loggers);
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => kestrel.AddServerHeader = false).ConfigureKestrel(configure);
 
         // Strangers choose how many connections there are: each may have a sixteenth of Kestrel's megabyte unread.
-        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = 64 << 10);
+        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = 64 << 10).UsePausingSockets(loggers, time);
         if (withHttp3)
         {
             builder.WebHost.UseQuic();

@@ -41,7 +41,7 @@ internal sealed class KubeletServer : IAsyncDisposable
             log.LogWarning("No --client-ca-file: no certificate is let in at port {Port}, logs and exec do not work", options.Port);
         }
 
-        var builder = Listening.CreateBuilder(loggers);
+        var builder = Listening.CreateBuilder(loggers, time);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;
