@@ -340,7 +340,7 @@ internal sealed class ScheduleOne(
     /// <summary>(4)</summary>
     private async Task HandleNoFitAsync(QueuedPodInfo queued, PostFilterResult result, long start, CancellationToken cancellationToken)
     {
-        var pod = queued.Pod;
+        var (pod, attempt) = (queued.Pod, queued.Attempts);
         string message;
         if (Snapshot.Count == 0)
         {
@@ -369,15 +369,21 @@ internal sealed class ScheduleOne(
             return;
         }
 
-        await PreemptAsync(pod, victims, result.NominatedNodeName, cancellationToken);
+        var areEvicted = await TryPreemptAsync(pod, victims, result.NominatedNodeName, cancellationToken);
         await ReportFailureAsync(pod, PodReason.Unschedulable, message, result.NominatedNodeName, cancellationToken);
+
+        // An eviction that failed is a fault: without its back-off the pod would try it again and again.
+        if (areEvicted)
+        {
+            queue.AllowEarly(queued, attempt, victims.Select(victim => victim.Uid).Where(cache.Contains));
+        }
     }
 
-    private async Task PreemptAsync(PodInfo pod, IReadOnlyList<PodInfo> victims, string? nodeName, CancellationToken cancellationToken)
+    private async Task<bool> TryPreemptAsync(PodInfo pod, IReadOnlyList<PodInfo> victims, string? nodeName, CancellationToken cancellationToken)
     {
         if (victims.Count == 0)
         {
-            return;
+            return true;
         }
 
         metrics.Preempted(victims.Count);
@@ -395,9 +401,11 @@ internal sealed class ScheduleOne(
                 // Without the eviction nobody will tell the queue that there is room: forget the nomination and start over.
                 framework.Nominator.Remove(pod.Uid);
                 queue.MoveAllToActiveOrBackoffQueue(new ClusterChange(new ClusterEvent(EventResource.Any, EventAction.All)));
-                return;
+                return false;
             }
         }
+
+        return true;
     }
 
     /// <summary>Something failed that is no verdict on the pod: it comes back after its back-off, whatever happens in the cluster.</summary>

@@ -58,6 +58,12 @@ internal sealed class Simulation : IPodWriter, IDisposable
     /// <summary>Makes the next bindings fail.</summary>
     public Func<Pod, Exception?>? BindFailure { get; set; }
 
+    /// <summary>What becomes of an eviction; without it the victim is gone at once.</summary>
+    public Func<Pod, Task>? Eviction { get; set; }
+
+    /// <summary>The answer to writes of a pod's status.</summary>
+    public Task StatusWritten { get; set; } = Task.CompletedTask;
+
     /// <summary>Node by pod, of those that are bound.</summary>
     public IReadOnlyDictionary<string, string> Bound =>
         _pods.Values.Where(p => !string.IsNullOrEmpty(p.Spec!.NodeName)).ToDictionary(p => p.Metadata.Name!, p => p.Spec!.NodeName!);
@@ -124,10 +130,11 @@ internal sealed class Simulation : IPodWriter, IDisposable
 
     public Pod Pod(string name) => _pods[name];
 
-    /// <summary>Schedules until no pod is active.</summary>
-    public Simulation Run()
+    /// <summary>Schedules until the scheduler would have to wait.</summary>
+    /// <param name="early">False stops where it would take a pod out of its back-off, as a scheduler does that has other pods to attend to.</param>
+    public Simulation Run(bool early = true)
     {
-        while (Queue.TryPop() is { } queued)
+        while ((early || Queue.Counts.Active > 0) && Queue.TryPop() is { } queued)
         {
             // Everything that a binding waits for is done when it is called, so the task has always ended.
             ScheduleOne.ScheduleAsync(queued, CancellationToken.None).GetAwaiter().GetResult();
@@ -159,12 +166,17 @@ internal sealed class Simulation : IPodWriter, IDisposable
         var patched = _pods[pod.Metadata.Name!].Clone();
         patched.Status!.NominatedNodeName = nominatedNodeName ?? patched.Status.NominatedNodeName;
         Add(patched);
-        return Task.CompletedTask;
+        return StatusWritten;
     }
 
     public Task PreemptAsync(Pod victim, Pod preemptor, CancellationToken cancellationToken)
     {
         Preempted.Add(victim.Metadata.Name!);
+        if (Eviction is not null)
+        {
+            return Eviction(victim);
+        }
+
         Delete(victim.Metadata.Name!);
         return Task.CompletedTask;
     }

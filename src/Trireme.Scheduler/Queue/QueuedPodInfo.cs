@@ -23,6 +23,12 @@ internal sealed class QueuedPodInfo(PodInfo pod, long now)
 
     public long BackoffExpiry { get; set; }
 
+    /// <summary>Whether it need not wait out its back-off when no pod is active.</summary>
+    public bool MayGoEarly { get; set; }
+
+    /// <summary>How many of the pods that its last attempt evicted are still there.</summary>
+    public int VictimsLeft { get; set; }
+
     /// <summary>Plugins that refused it last time; only their events bring it back early. Empty after a fault.</summary>
     public IReadOnlySet<string> UnschedulablePlugins { get; set; } = System.Collections.Frozen.FrozenSet<string>.Empty;
 

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using System.Runtime.InteropServices;
 using Trireme.Scheduler.Framework;
 
 namespace Trireme.Scheduler.Queue;
@@ -21,13 +22,14 @@ internal sealed record SchedulingQueueOptions
 ///             │no                                               │
 ///             ▼                                                 │
 ///          Active ◄──────────────────────────────────────────---┤
-///             │ Pop                 ▲ back-off over             │
+///             │ Pop                 ▲ back-off over, or early   │
 ///             ▼                     │                           │
 ///         in flight ──fault──► Backoff ◄──event worth a try──┐  │
 ///             │                                  still backing off?
 ///             ├──refused──► Unschedulable ───────────────────┴──┘
 ///             ▼ Done
 /// </code>
+/// When no pod is active, one that was refused is taken out of Backoff early (KEP-5142). Only an event brings it there, so one that fits nowhere is not tried again and again.
 /// Thread-safe; one lock, under which queueing hints are asked. A pod is in at most one of Active, Backoff, Unschedulable and in flight.
 /// </remarks>
 internal sealed class SchedulingQueue : IDisposable
@@ -43,6 +45,7 @@ internal sealed class SchedulingQueue : IDisposable
     private readonly BackoffQueue _backoff;
     private readonly UnschedulablePods _unschedulable = new();
     private readonly Dictionary<string, ClusterEventWithHint[]> _hints = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, List<(QueuedPodInfo Pod, int Attempt)>> _preemptorsByVictim = new(StringComparer.Ordinal);
     private readonly ITimer _backoffTimer;
     private readonly ITimer _leftoverTimer;
     private TaskCompletionSource? _waiter;
@@ -56,7 +59,7 @@ internal sealed class SchedulingQueue : IDisposable
         _options = options;
         _time = time;
         _active = new ActiveQueue(framework.Compare);
-        _backoff = new BackoffQueue(options.InitialBackoff, options.MaxBackoff);
+        _backoff = new BackoffQueue(options.InitialBackoff, options.MaxBackoff, framework.Compare);
         foreach (var plugin in framework.Plugins.OfType<IEnqueueExtensions>())
         {
             _hints[plugin.Name] = [.. plugin.EventsToRegister];
@@ -73,7 +76,7 @@ internal sealed class SchedulingQueue : IDisposable
         {
             lock (_lock)
             {
-                return (_active.Heap.Count, _backoff.Heap.Count, _unschedulable.Count, _active.InFlightCount);
+                return (_active.Heap.Count, _backoff.Count, _unschedulable.Count, _active.InFlightCount);
             }
         }
     }
@@ -126,9 +129,10 @@ internal sealed class SchedulingQueue : IDisposable
                 queued.Pod = newPod;
                 _active.Heap.Fix(queued);
             }
-            else if (_backoff.Heap.TryGet(newPod.Uid, out queued))
+            else if ((queued = _backoff.Remove(newPod.Uid)) is not null)
             {
                 queued.Pod = newPod;
+                _backoff.Add(queued);
             }
             else if (_unschedulable.TryGet(newPod.Uid, out queued))
             {
@@ -203,7 +207,7 @@ internal sealed class SchedulingQueue : IDisposable
             queued.Pod = latest ?? queued.Pod;
             var worthIt = queued.UnschedulablePlugins.Count == 0 || _active.EventsSince(uid).Any(e => IsWorthRequeuing(queued, e));
             _active.Done(uid);
-            if (gone || _active.Heap.TryGet(uid, out _) || _backoff.Heap.TryGet(uid, out _) || _unschedulable.TryGet(uid, out _))
+            if (gone || _active.Heap.TryGet(uid, out _) || _backoff.TryGet(uid, out _) || _unschedulable.TryGet(uid, out _))
             {
                 _framework.Nominator.Remove(uid);
                 return false;
@@ -235,12 +239,45 @@ internal sealed class SchedulingQueue : IDisposable
         }
     }
 
+    /// <summary>All that a refusal had to write is written: the pod may be taken out of its back-off early, as soon as its victims are gone.</summary>
+    /// <remarks>Any sooner, the refusal might be written over its binding, or it might evict others for the room that is being made.</remarks>
+    /// <param name="queued">The pod, which has been given to <see cref="AddUnschedulable"/>.</param>
+    /// <param name="attempt">Its <see cref="QueuedPodInfo.Attempts"/> when it was refused; nothing happens if there has been another since.</param>
+    /// <param name="victims">Uids of its victims that are still there. Read under the lock, so that no deletion is missed.</param>
+    public void AllowEarly(QueuedPodInfo queued, int attempt, IEnumerable<string> victims)
+    {
+        lock (_lock)
+        {
+            if (queued.Attempts != attempt)
+            {
+                return;
+            }
+
+            foreach (var victim in victims)
+            {
+                (CollectionsMarshal.GetValueRefOrAddDefault(_preemptorsByVictim, victim, out _) ??= []).Add((queued, attempt));
+                queued.VictimsLeft++;
+            }
+
+            AllowEarlyLocked(queued);
+        }
+    }
+
     /// <summary>Something changed in the cluster: brings back the pods for which that may matter.</summary>
     public void MoveAllToActiveOrBackoffQueue(in ClusterChange change)
     {
         lock (_lock)
         {
             _active.Observe(change);
+            if (change is { Event: { Resource: EventResource.AssignedPod, Action: EventAction.Delete }, OldPod: { } gone } && _preemptorsByVictim.Remove(gone.Uid, out var preemptors))
+            {
+                foreach (var (preemptor, _) in preemptors.Where(p => p.Pod.Attempts == p.Attempt))
+                {
+                    preemptor.VictimsLeft--;
+                    AllowEarlyLocked(preemptor);
+                }
+            }
+
             HashSet<QueuedPodInfo>? moved = null;
             foreach (var (plugin, pods) in _unschedulable.ByPlugin)
             {
@@ -296,15 +333,30 @@ internal sealed class SchedulingQueue : IDisposable
 
     private QueuedPodInfo? TryPopLocked()
     {
+        while (_active.Heap.Count == 0 && _backoff.TakeEarly() is { } early)
+        {
+            MoveToActiveLocked(early);
+        }
+
         var queued = _active.Pop();
         if (queued is not null)
         {
             // The verdict of the last attempt is not that of this one, which may end without any.
             queued.UnschedulablePlugins = FrozenSet<string>.Empty;
+            (queued.MayGoEarly, queued.VictimsLeft) = (false, 0);
             queued.Attempts++;
         }
 
         return queued;
+    }
+
+    private void AllowEarlyLocked(QueuedPodInfo queued)
+    {
+        queued.MayGoEarly = queued.VictimsLeft == 0;
+        if (queued.MayGoEarly && _backoff.Remove(queued.Pod.Uid) is { } backingOff)
+        {
+            RequeueLocked(backingOff);
+        }
     }
 
     private bool IsWorthRequeuing(QueuedPodInfo queued, in ClusterChange change)
@@ -339,6 +391,10 @@ internal sealed class SchedulingQueue : IDisposable
         {
             _backoff.Add(queued);
             ArmBackoffTimerLocked();
+            if (queued.MayGoEarly)
+            {
+                WakeLocked();
+            }
         }
         else
         {
@@ -359,11 +415,16 @@ internal sealed class SchedulingQueue : IDisposable
 
         _unschedulable.Remove(queued.Pod.Uid);
         _active.Heap.Push(queued);
+        WakeLocked();
+    }
+
+    private void WakeLocked()
+    {
         _waiter?.TrySetResult();
         _waiter = null;
     }
 
-    private QueuedPodInfo? TakeLocked(string uid) => _active.Heap.Remove(uid) ?? _backoff.Heap.Remove(uid) ?? _unschedulable.Remove(uid);
+    private QueuedPodInfo? TakeLocked(string uid) => _active.Heap.Remove(uid) ?? _backoff.Remove(uid) ?? _unschedulable.Remove(uid);
 
     private void NominateLocked(PodInfo pod)
     {

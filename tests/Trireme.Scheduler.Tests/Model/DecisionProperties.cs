@@ -127,7 +127,7 @@ public sealed class DecisionProperties
 
             // The clock stands still: no pod that was refused gets past its back-off.
             _simulation.Preempted.Clear();
-            _simulation.Add(pod).Run();
+            _simulation.Add(pod).Run(early: false);
             if (best.Count > 0)
             {
                 Assert.Contains(_simulation.Pod(name).Spec!.NodeName, best);

@@ -30,7 +30,7 @@ public sealed class PreemptionTests
         simulation.Add(
             Pod("a-high", "2", priority: 50, node: "a"), Pod("a-low", "2", priority: 1, node: "a"),
             Pod("b-high", "2", priority: 50, node: "b"), Pod("b-mid", "2", priority: 20, node: "b"));
-        simulation.Add(Pod("urgent", "2", priority: 100)).Run();
+        simulation.Add(Pod("urgent", "2", priority: 100)).Run(early: false);
 
         Assert.Equal(["a-low"], simulation.Preempted);
         Assert.Contains(simulation.Events, e => e is { Pod: "a-low", Reason: "Preempted", Message: "Preempted by pod uid-urgent on node a" });
@@ -46,8 +46,8 @@ public sealed class PreemptionTests
     public void The_room_is_kept_from_less_important_pods()
     {
         using var simulation = new Simulation().Add(Node("a", cpu: "4"));
-        simulation.Add(Pod("low", "4", node: "a"), Pod("urgent", "4", priority: 100)).Run();
-        simulation.Add(Pod("late", "1")).Run();
+        simulation.Add(Pod("low", "4", node: "a"), Pod("urgent", "4", priority: 100)).Run(early: false);
+        simulation.Add(Pod("late", "1")).Run(early: false);
 
         Assert.Empty(simulation.Bound);
         simulation.Time.Advance(TimeSpan.FromSeconds(10));
@@ -126,7 +126,7 @@ public sealed class PreemptionTests
         ending.Status!.Conditions = [new() { Type = "DisruptionTarget", Status = "True", Reason = whyItEnds }];
         var urgent = Pod("urgent", "4", priority: 100);
         urgent.Status = new PodStatus { NominatedNodeName = "a" };
-        simulation.Add(ending, Pod("other", "2", node: "a"), urgent).Run();
+        simulation.Add(ending, Pod("other", "2", node: "a"), urgent).Run(early: false);
 
         Assert.Equal(waits, simulation.Preempted.Count == 0);
         Assert.Equal(waits, simulation.WhyPending("urgent")!.EndsWith("preemption: not eligible due to a terminating pod on the nominated node.", StringComparison.Ordinal));
