@@ -1,5 +1,6 @@
 using System.Net;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
@@ -77,7 +78,7 @@ internal static class EncryptionPhases
         var members = store is null ? [] : await store.ListAsync(cancellationToken);
         var nodes = (await ApiRetry.RunAsync(stop => context.Admin().ListAsync<Node>(null, null, stop), context.Time, cancellationToken)).Items;
         var voting = members.Where(m => nodes.Any(n => n.Metadata.Name == m.Describe())).SelectMany(m => m.PeerUrls).Select(u => IPAddress.Parse(u.IdnHost).ToString());
-        var others = nodes.Where(n => MemberlessServer.WordOf(n) is not null).Select(n => n.Status?.Addresses?.Find(a => a.Type == "InternalIP")?.Address).OfType<string>();
+        var others = nodes.Where(n => MemberlessServer.WordOf(n) is not null).Select(n => n.InternalAddress()?.ToString()).OfType<string>();
         return [.. voting.Union(others).Union([context.Config.AdvertiseAddress.ToString()])];
     }
 }

@@ -233,7 +233,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         node.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.Zone) ?? "",
         node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true,
         node.IsReady(),
-        node.Status?.Addresses?.FirstOrDefault(a => a.Type == "InternalIP")?.Address ?? "",
+        node.InternalAddress()?.ToString() ?? "",
         node.Status?.NodeInfo?.KubeletVersion ?? "",
         MemberlessServer.WordOf(node) == MemberlessServer.StandsBy);
 

@@ -17,14 +17,13 @@ internal static class UpgradeSurvey
     {
         var isServer = node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true;
         var member = members.FirstOrDefault(m => m.Describe() == node.Metadata.Name);
-        var address = node.Status?.Addresses?.FirstOrDefault(a => a.Type == "InternalIP")?.Address;
         return new UpgradeMachine(node.Metadata.Name!, isServer, UpgradeOrders.ReportOf(node))
         {
             LeadsStore = member?.Status?.IsLeader == true,
             Trouble = !node.IsReady() ? "its node is not ready"
                 : !isServer ? null
                 : member is not { IsHealthy: true } && MemberlessServer.WordOf(node) is null ? "its store member does not answer"
-                : !IPAddress.TryParse(address, out var server) || !isReady(server) ? "its API server is not ready"
+                : node.InternalAddress() is not { } server || !isReady(server) ? "its API server is not ready"
                 : null,
         };
     }).OrderBy(m => m.Name, StringComparer.Ordinal)];
