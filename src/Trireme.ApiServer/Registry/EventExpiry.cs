@@ -2,6 +2,7 @@ using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Documents;
 using Trireme.ApiServer.Requests;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry;
@@ -11,9 +12,6 @@ namespace Trireme.ApiServer.Registry;
 internal sealed class EventExpiry(
     IRevisionedStore store, IResourceReader reader, ResourceRegistryOptions options, TimeProvider time, ILogger<EventExpiry> logger)
 {
-    // Deletions that are under way at once: the store writes them together.
-    private const int Together = 64;
-
     private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
 
     // The first says of nearly all that they stay.
@@ -50,11 +48,8 @@ internal sealed class EventExpiry(
     internal async Task ExpireAsync(CancellationToken cancellationToken)
     {
         var now = time.GetUtcNow();
-        foreach (var batch in reader.List("", "events").Where(e => !IsRecent(e, now)).Chunk(Together))
-        {
-            await Task.WhenAll(batch.Select(expired =>
-                store.CommitAsync(Transaction.Delete($"{options.StoreRoot}events/{expired.Namespace}/{expired.Name}", new Revision(expired.ResourceVersion)), cancellationToken).AsTask()));
-        }
+        await Batches.ForEachAsync(reader.List("", "events").Where(e => !IsRecent(e, now)), expired =>
+            store.CommitAsync(Transaction.Delete($"{options.StoreRoot}events/{expired.Namespace}/{expired.Name}", new Revision(expired.ResourceVersion)), cancellationToken).AsTask());
     }
 
     /// <summary>Whether any of an event's times is near enough. They are its client's word: one far ahead is no clock that goes wrong, and would keep the event for ever.</summary>

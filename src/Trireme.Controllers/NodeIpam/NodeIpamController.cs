@@ -5,6 +5,7 @@ using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Controllers.Runtime;
+using Trireme.Primitives;
 
 namespace Trireme.Controllers.NodeIpam;
 

@@ -4,6 +4,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
 using Trireme.Controllers.Runtime;
+using Trireme.Primitives;
 
 namespace Trireme.Controllers.PodGc;
 

@@ -1,7 +1,7 @@
-namespace Trireme.Controllers.Runtime;
+namespace Trireme.Primitives;
 
 /// <summary>Requests that do not depend on each other.</summary>
-internal static class Batches
+public static class Batches
 {
     private const int Together = 64;
 
