@@ -22,7 +22,7 @@ internal sealed class HollowNodes(HollowOptions options, IApiClient client, ISha
     private readonly Dictionary<string, Machine> _machines = options.Nodes.DistinctBy(n => n.Name).Index().ToDictionary(n => n.Item.Name, n => new Machine(n.Index, n.Item.Zone));
 
     /// <summary>Whether a node is one of these, and has power.</summary>
-    public bool IsOn(string name) => _machines.ContainsKey(name) && !IsOff(informer.Indexer.Get(null, name));
+    public bool IsOn(string name) => _machines.ContainsKey(name) && informer.Indexer.Get(null, name)?.IsPoweredOff() != true;
 
     /// <summary>Addresses from 10.98.0.1 on.</summary>
     public string AddressOf(string name)
@@ -48,7 +48,7 @@ internal sealed class HollowNodes(HollowOptions options, IApiClient client, ISha
             {
                 queue.Add(node.Metadata.Name!);
             }
-            else if (!before.IsReady() || IsOff(before))
+            else if (!before.IsReady() || before.IsPoweredOff())
             {
                 back(node.Metadata.Name!);
             }
@@ -72,7 +72,7 @@ internal sealed class HollowNodes(HollowOptions options, IApiClient client, ISha
 
             await client.CreateAsync(new Node { Metadata = new ObjectMeta { Name = name, Labels = labels }, Status = StatusOf(name, null, time.GetUtcNow()) }, cancellationToken);
         }
-        else if (!IsOff(known) && (isNew || known?.IsReady() == false) && await client.FindAsync<Node>(null, name, cancellationToken) is { } node)
+        else if (known?.IsPoweredOff() != true && (isNew || known?.IsReady() == false) && await client.FindAsync<Node>(null, name, cancellationToken) is { } node)
         {
             node.Status = StatusOf(name, node.Status, time.GetUtcNow());
             await client.UpdateStatusAsync(node, cancellationToken);
@@ -110,8 +110,6 @@ internal sealed class HollowNodes(HollowOptions options, IApiClient client, ISha
             }
         }
     }
-
-    private static bool IsOff(Node? node) => node?.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.PoweredOff) == "true";
 
     private Api.Models.Core.V1.NodeStatus StatusOf(string name, Api.Models.Core.V1.NodeStatus? old, DateTimeOffset now)
     {

@@ -55,6 +55,6 @@ internal static class CrowdReadiness
         }
     }
 
-    private static bool IsDone(Node node) => node.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.PoweredOff) == "true"
+    private static bool IsDone(Node node) => node.IsPoweredOff()
         || (node.IsReady() && node.Spec is { PodCIDR.Length: > 0 } spec && spec.Taints?.Exists(t => t.Key == WellKnownTaints.NotReady) != true);
 }
