@@ -33,7 +33,9 @@ internal static class ControllerProjections
               initContainerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
             }
             """).Then<Pod>(DropOfPod),
-        [typeof(Lease)] = Projection.Parse($"metadata{{{Metadata} annotations}} spec"),
+
+        // No annotation is kept. They are named so that asking for one fails, and does not find none.
+        [typeof(Lease)] = Projection.Parse($"metadata{{{Metadata} annotations{{}}}} spec"),
     };
 
     private static void DropOfPod(Pod pod)
