@@ -49,6 +49,9 @@ public interface IIndexer<T>
 
     /// <summary>The objects to which the index gives <paramref name="key"/>.</summary>
     IReadOnlyCollection<T> ByIndex(string indexName, string key);
+
+    /// <summary>The same for a key that is no string.</summary>
+    IReadOnlyCollection<T> ByIndex(string indexName, ReadOnlySpan<char> key) => ByIndex(indexName, key.ToString());
 }
 
 /// <summary>What to do when an object comes, changes or goes. A missing callback ignores the event.</summary>

@@ -57,7 +57,9 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
         }
     }
 
-    public IReadOnlyCollection<T> ByIndex(string indexName, string key)
+    public IReadOnlyCollection<T> ByIndex(string indexName, string key) => ByIndex(indexName, key.AsSpan());
+
+    public IReadOnlyCollection<T> ByIndex(string indexName, ReadOnlySpan<char> key)
     {
         lock (_lock)
         {
@@ -158,9 +160,9 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
     {
         private readonly Dictionary<string, (HashSet<T> Objects, T[]? Array)> _entries = new(StringComparer.Ordinal);
 
-        public T[] List(string value)
+        public T[] List(ReadOnlySpan<char> value)
         {
-            if (!_entries.TryGetValue(value, out var entry))
+            if (!_entries.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(value, out var key, out var entry))
             {
                 return [];
             }
@@ -168,7 +170,7 @@ internal sealed class Indexer<T>(Action<string, T, Exception> failed) : IIndexer
             if (entry.Array is null)
             {
                 entry.Array = [.. entry.Objects];
-                _entries[value] = entry;
+                _entries[key] = entry;
             }
 
             return entry.Array;

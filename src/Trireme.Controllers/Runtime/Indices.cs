@@ -41,17 +41,31 @@ internal static class Indices
         // Many may be kept under one label, and are then all asked at each change of a pod.
         var selectors = new ConditionalWeakTable<T, LabelRequirements>();
         objects.AddIndex(BySelector, obj => selectorOf(obj) is { MatchesNothing: false } selector ? [DemandedKeys(NamespaceOf(obj), selector).FirstOrDefault(NamespaceOf(obj))] : []);
-        return other => objects.Count == 0 ? [] : LabelKeys(other).Append(NamespaceOf(other))
-            .SelectMany(key => objects.ByIndex(BySelector, key))
+        return other => objects.Count == 0 ? [] : KeptUnderLabelsOf(objects, other).Concat(objects.ByIndex(BySelector, NamespaceOf(other)))
             .Where(obj => selectors.GetOrAdd(obj, selectorOf).Matches(other.Metadata.Labels));
     }
 
-    private static IEnumerable<string> LabelKeys(IKubernetesObject obj) => obj.Metadata.Labels?.Select(label => Key(NamespaceOf(obj), label.Key, label.Value)) ?? [];
+    private static IEnumerable<T> KeptUnderLabelsOf<T>(IIndexer<T> objects, IKubernetesObject other)
+        where T : class, IKubernetesObject<T>
+    {
+        IEnumerable<T> found = [];
+        foreach (var (label, value) in other.Metadata.Labels ?? [])
+        {
+            var key = Key(NamespaceOf(other), label, value);
+            found = objects.ByIndex(BySelector, key.Text) is { Count: > 0 } some ? found.Concat(some) : found;
+            key.Clear();
+        }
+
+        return found;
+    }
+
+    private static IEnumerable<string> LabelKeys(IKubernetesObject obj) => obj.Metadata.Labels?.Select(label => Key(NamespaceOf(obj), label.Key, label.Value).ToStringAndClear()) ?? [];
 
     private static IEnumerable<string> DemandedKeys(string @namespace, LabelRequirements selector) =>
-        selector.Requirements.Where(r => r is { Operator: LabelOperator.In, Values.Count: 1 }).Select(r => Key(@namespace, r.Key, r.Values[0]));
+        selector.Requirements.Where(r => r is { Operator: LabelOperator.In, Values.Count: 1 }).Select(r => Key(@namespace, r.Key, r.Values[0]).ToStringAndClear());
 
-    private static string Key(string @namespace, string label, string value) => $"{@namespace}/{label}={value}";
+    /// <summary>In a borrowed buffer, which must be cleared: who only looks a key up needs no string.</summary>
+    private static DefaultInterpolatedStringHandler Key(string @namespace, string label, string value) => $"{@namespace}/{label}={value}";
 
     private static string NamespaceOf(IKubernetesObject obj) => obj.Metadata.Namespace ?? "";
 }

@@ -37,6 +37,22 @@ public sealed class IndicesTests
         }
     }
 
+    [Fact]
+    public async Task Asking_who_selects_an_object_allocates_nothing_for_each_of_its_labels()
+    {
+        const int Labels = 10_000;
+        await using var harness = new ControllerHarness();
+        var selecting = Indices.Selecting(harness.Informers.For<ConfigMap>().Indexer, SelectorOf);
+        harness.Api.Seed(new ConfigMap { Metadata = new ObjectMeta { Namespace = "default", Name = "o" }, Data = new() { ["selector"] = "l7=1" } });
+        await harness.StartAsync();
+        var pod = new Pod { Metadata = new ObjectMeta { Namespace = "default", Labels = Enumerable.Range(0, Labels).ToDictionary(i => $"l{i}", _ => "1") } };
+        Assert.Single(selecting(pod));
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        Assert.Single(selecting(pod));
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Labels);
+    }
+
     private static void Change(ControllerHarness harness, Random random)
     {
         var (@namespace, name) = (random.Next(2) == 0 ? "default" : "kube-system", $"o{random.Next(8)}");
