@@ -70,7 +70,9 @@ internal static class CustomResourceDefinitionValidation
 
     private static void Stored(Place stored, List<Place> versions)
     {
-        if (stored.InvalidIf(stored.IsEmpty, "must have at least one stored version"))
+        // Of a storage version without a name that has been said, and the rest would only follow from it.
+        var isNamed = !versions.Exists(version => version["storage"].IsTrue && version["name"].IsEmpty);
+        if (isNamed && stored.InvalidIf(stored.IsEmpty, "must have at least one stored version"))
         {
             foreach (var name in versions.Where(version => version["storage"].IsTrue).Select(version => version["name"].Text).Except(stored.Texts))
             {

@@ -66,6 +66,7 @@ internal static class MetadataValidation
         ("", "Namespace" or "Service") or ("apps", "StatefulSet") => NameRules.Dns1123Label(name),
         ("rbac.authorization.k8s.io" or "certificates.k8s.io" or "apiregistration.k8s.io" or "policy", _) or ("", "Event") => NameRules.PathSegmentName(name),
         ("batch", "CronJob") when name.Length > 52 => [NameRules.MaxLength(52)],
+        ("resource.k8s.io", "DeviceClass") when name.Length > NameRules.SubdomainMaxLength => [$"must be no more than {NameRules.SubdomainMaxLength} bytes"],
         ("networking.k8s.io", "IPAddress") =>
             !AddressRules.TryParse(name, out var address) ? [AddressRules.Complaint(name)!] : address.ToString() == name ? [] : [$"must be in canonical form (\"{address}\")"],
         _ => NameRules.Dns1123Subdomain(name),

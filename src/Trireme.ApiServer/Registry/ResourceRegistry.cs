@@ -106,6 +106,11 @@ public sealed partial class ResourceRegistry : IResourceRegistry
             throw new ApiStatusException(info.IsNamed ? ApiStatus.NotFoundPath() : ApiStatus.MethodNotAllowed());
         }
 
+        if (resource.Definition.IsCustom && ResourceScope.IsOutside(resource.Definition, info))
+        {
+            return PageNotFound.WriteAsync(http);
+        }
+
         if (resource.Definition.IsCustom && CustomResourceDefinitions.Deprecation(resource.Definition) is { } deprecation)
         {
             new Warnings(http).Add(deprecation);

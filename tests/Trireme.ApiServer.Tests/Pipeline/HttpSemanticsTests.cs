@@ -38,6 +38,18 @@ public sealed class HttpSemanticsTests : IAsyncLifetime
         }
     }
 
+    [Fact]
+    public async Task A_custom_resource_of_the_cluster_has_no_page_in_a_namespace()
+    {
+        using var definition = new StringContent(CustomResources.CustomResourceTests.Definition.Replace("Namespaced", "Cluster", StringComparison.Ordinal), Encoding.UTF8, "application/json");
+        using var created = await _admin.PostAsync("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition, Cancelled);
+        using var outside = await _admin.GetAsync("/apis/example.com/v1/widgets", Cancelled);
+        using var inside = await _admin.GetAsync("/apis/example.com/v1/namespaces/default/widgets", Cancelled);
+
+        Assert.Equal((HttpStatusCode.OK, HttpStatusCode.NotFound), (outside.StatusCode, inside.StatusCode));
+        Assert.Equal("404 page not found\n", await inside.Content.ReadAsStringAsync(Cancelled));
+    }
+
     [Theory]
     [InlineData("GET", "/api/v1/nope", 404)]
     [InlineData("GET", "/apis/apps/v9", 404)]

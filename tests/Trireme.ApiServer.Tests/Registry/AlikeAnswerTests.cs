@@ -23,6 +23,34 @@ public sealed class AlikeAnswerTests
         Assert.Contains("\n- \"Priority\": 0,\n+ \"Priority\": 5,\n", (await api.MergeAsync(Pods + "/p", """{"spec":{"priority":5}}""")).Demand(422).Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(
+        "/apis/batch/v1/namespaces/default/jobs",
+        "{metadata: {name: '-x'}, spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}}",
+        "metadata.name spec.template.labels")]
+    [InlineData(
+        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+        "{metadata: {name: as.ex.com}, spec: {group: ex.com, scope: Cluster, names: {plural: as, kind: A}, versions: [{served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}",
+        "spec.versions[0].name")]
+    public async Task A_wrong_name_is_not_blamed_on_what_the_server_makes_of_it(string path, string yaml, string fields)
+    {
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+
+        var refused = (await api.MakeAsync(path, yaml)).Demand(422);
+
+        Assert.Equal(fields.Split(' '), refused["details.causes"].EnumerateArray().Select(cause => cause.GetProperty("field").GetString()).Distinct().Order(StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public async Task The_name_of_a_class_of_devices_is_measured_in_bytes()
+    {
+        await using var api = new RegistryHarness();
+
+        var refused = (await api.MakeAsync("/apis/resource.k8s.io/v1/deviceclasses", $"{{metadata: {{name: {new string('a', 254)}}}, spec: {{}}}}")).Demand(422);
+
+        Assert.EndsWith("must be no more than 253 bytes", refused.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task The_older_field_of_a_pods_address_counts()
     {

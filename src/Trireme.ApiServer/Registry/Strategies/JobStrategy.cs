@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Documents;
 
 namespace Trireme.ApiServer.Registry.Strategies;
@@ -24,7 +25,9 @@ internal sealed class JobStrategy : ResourceStrategy
         labels.Set("controller-uid", uid);
         labels.Set(JobName, name);
         labels.Set("job-name", name);
-        obj.Metadata.Labels ??= labels.Clone();
+
+        // A name that is no label's value is refused in the template. The client gave the job no labels, and hears nothing of those.
+        obj.Metadata.Labels ??= NameRules.LabelValue(name).Count == 0 ? labels.Clone() : null;
         spec.GetOrAddObject("selector").GetOrAddObject("matchLabels").Set(ControllerUid, uid);
     }
 }
