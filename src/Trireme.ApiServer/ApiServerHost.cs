@@ -180,8 +180,9 @@ public sealed class ApiServerHost
 
         var issuer = _options.ServiceAccountIssuers[0];
         var address = PublicAddress(_options.SecurePort);
-        string[] paths =
-            [.. health.Paths, "/metrics", ServerHealth.IndicatorsPath, StatusPages.StatusPath, StatusPages.FlagsPath, "/version", OpenIdDocuments.ConfigurationPath, OpenIdDocuments.KeysPath];
+        var version = ServerVersion.Document(_options.EmulatedVersion);
+        string[] pages = _options.EmulatedVersion.Lacks("ComponentStatusz") ? [] : [StatusPages.StatusPath, StatusPages.FlagsPath];
+        string[] paths = [.. health.Paths, "/metrics", ServerHealth.IndicatorsPath, .. pages, "/version", OpenIdDocuments.ConfigurationPath, OpenIdDocuments.KeysPath];
         var dispatch = new DispatchStage(
             _registry,
             connect,
@@ -196,11 +197,12 @@ public sealed class ApiServerHost
             },
             health,
             _metrics,
+            version,
             () => OpenIdDocuments.Configuration(issuer, address, keys),
             keys.ToJsonWebKeySet,
-            Page?.Invoke((path, stop) => GetAsync(loopback, health, path, stop)))
+            Page?.Invoke((path, stop) => GetAsync(loopback, health, version, path, stop)))
         {
-            StatusPages = new(_options.Flags, paths, _time),
+            StatusPages = pages is [] ? null : new(_options.Flags, paths, _time),
         };
 
         // The pipeline, from its end.
@@ -264,11 +266,11 @@ public sealed class ApiServerHost
         await listener.StopAsync(grace.Token);
     }
 
-    private static async Task<(int Code, byte[] Body)> GetAsync(Loopback loopback, ServerHealth health, string path, CancellationToken cancellationToken)
+    private static async Task<(int Code, byte[] Body)> GetAsync(Loopback loopback, ServerHealth health, byte[] version, string path, CancellationToken cancellationToken)
     {
         var (code, body) = path switch
         {
-            "/version" => new(StatusCodes.Status200OK, ServerVersion.Document),
+            "/version" => new(StatusCodes.Status200OK, version),
             "/readyz/etcd" => new(health.IsReady ? StatusCodes.Status200OK : StatusCodes.Status500InternalServerError, []),
             _ when path.StartsWith("/api", StringComparison.Ordinal) => await loopback.SendAsync("GET", path, default, null, cancellationToken),
             _ => new LoopbackAnswer(StatusCodes.Status404NotFound, []),

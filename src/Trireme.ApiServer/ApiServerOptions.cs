@@ -80,6 +80,9 @@ public sealed record ApiServerOptions
     /// <summary>What is done besides that which Kubernetes does by default.</summary>
     public FeatureGates FeatureGates { get; init; }
 
+    /// <summary>The version of Kubernetes that the server behaves as. Only <c>trireme server</c> has a flag for it.</summary>
+    public EmulatedVersion EmulatedVersion { get; init; }
+
     /// <summary>Bytes that all objects of one namespace may take together, but for the cluster's own namespaces; 0 for no bound.</summary>
     public long NamespaceBytesMax { get; init; } = Registry.ResourceRegistryOptions.DefaultNamespaceBytesMax;
 

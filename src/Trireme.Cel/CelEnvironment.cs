@@ -19,6 +19,9 @@ public sealed record CelEnvironment(Library Library, params IReadOnlyList<(strin
     /// <summary>The dotted name in which names are looked for first.</summary>
     public string Container { get; init; } = "";
 
+    /// <summary>Functions and macros that are taken for unknown, by the last part of their names.</summary>
+    public IReadOnlyList<string> Absent { get; init; } = [];
+
     /// <summary>False leaves wrong names and types to the evaluation.</summary>
     public bool IsChecked { get; init; } = true;
 

@@ -82,6 +82,9 @@ public sealed record ControllerManagerOptions
     /// <summary>Workers per controller, by the middle of its flag: <c>deployment</c> for <c>--concurrent-deployment-syncs</c>.</summary>
     public IReadOnlyDictionary<string, int> ConcurrentSyncs { get; init; } = new Dictionary<string, int>();
 
+    /// <summary>The version that the API servers emulate; controllers of kinds that came later do not run.</summary>
+    public EmulatedVersion EmulatedVersion { get; init; }
+
     /// <summary>Seed of names and pauses that are chosen by chance, for tests; null draws one.</summary>
     public int? Seed { get; init; }
 

@@ -59,7 +59,7 @@ public static class ControllerTable
         ("persistentvolume-attach-detach-controller", c => new AttachDetachController(c)),
         ("persistentvolumeclaim-protection-controller", c => new ClaimProtectionController(c)),
         ("persistentvolume-protection-controller", c => new VolumeProtectionController(c)),
-        ("volumeattributesclass-protection-controller", c => new AttributesClassProtectionController(c)),
+        ("volumeattributesclass-protection-controller", c => c.Options.EmulatedVersion.Lacks("VolumeAttributesClass") ? null : new AttributesClassProtectionController(c)),
         ("ephemeral-volume-controller", c => new EphemeralVolumeController(c)),
         ("pod-garbage-collector-controller", c => new PodGcController(c)),
         ("certificatesigningrequest-signing-controller", c => c.Options is { ClusterSigningCertFile: not null, ClusterSigningKeyFile: not null } ? new CertificateSigningController(c) : null),

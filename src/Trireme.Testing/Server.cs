@@ -22,9 +22,12 @@ internal sealed class Server : IAsyncDisposable
     private Server(ApiServerOptions files, TestClusterOptions options, IRevisionedStore store, TimeProvider time, Func<RequestHandler, RequestHandler> interpose)
     {
         // This store is never away: a process that is busy, or stands in the debugger, must not be given old answers for it.
-        var resources = new ResourceRegistryOptions { OptionalResources = BuiltInResources.SwitchedOn(options.RuntimeConfig), StorePatience = TimeSpan.FromDays(1) };
+        var resources = new ResourceRegistryOptions
+        {
+            OptionalResources = BuiltInResources.SwitchedOn(options.RuntimeConfig), EmulatedVersion = options.Emulated, StorePatience = TimeSpan.FromDays(1),
+        };
         Registry = new ResourceRegistry(resources, store, time, options.LoggerFactory);
-        var host = new ApiServerHost(files, store, Registry, new MetricsRegistry(), options.LoggerFactory, time)
+        var host = new ApiServerHost(files with { EmulatedVersion = options.Emulated }, store, Registry, new MetricsRegistry(), options.LoggerFactory, time)
         {
             Listener = _desk,
             Interpose = next => interpose(Authorized = next),

@@ -173,6 +173,7 @@ public sealed class TestCluster : IAsyncDisposable
         try
         {
             BuiltInResources.SwitchedOn(options.RuntimeConfig);
+            _ = options.Emulated;
         }
         catch (FormatException e)
         {
@@ -233,6 +234,7 @@ public sealed class TestCluster : IAsyncDisposable
             var options = new ControllerManagerOptions
             {
                 LeaderElect = false, HealthPort = null, Controllers = _options.Controllers, RootCaFile = _credentials.AuthorityFile, WatchHalts = HaltWatch.ByClockAlone,
+                EmulatedVersion = _options.Emulated,
             };
             yield return stop => Task.Run(() => ControllerManager.RunAsync(options, _own.Value, loggers, Clock, stop), stop);
         }
@@ -240,7 +242,8 @@ public sealed class TestCluster : IAsyncDisposable
         if (nodes.Count > 0)
         {
             yield return stop => Task.Run(() => SchedulerHost.RunAsync(new SchedulerOptions { LeaderElect = false, SecurePort = null }, _own.Value, loggers, Clock, stop), stop);
-            yield return new HollowKubelet(new HollowOptions { Nodes = [.. nodes.Select(name => (name, default(string)))] }, _own.Value, loggers, Clock).RunAsync;
+            var hollow = new HollowOptions { Nodes = [.. nodes.Select(name => (name, default(string)))], EmulatedVersion = _options.Emulated };
+            yield return new HollowKubelet(hollow, _own.Value, loggers, Clock).RunAsync;
         }
     }
 

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api;
 
 namespace Trireme.Testing;
 
@@ -19,9 +20,15 @@ public sealed record TestClusterOptions
     /// <summary>How many API servers share the store, each with caches of its own. They take requests in turn, as behind a load balancer.</summary>
     public int Servers { get; init; } = 1;
 
+    /// <summary>The version of Kubernetes whose kinds, fields and rules are served, as in <c>--emulated-version</c>: <c>1.33</c>, <c>1.34</c>, <c>1.35</c>, or by default <c>1.36</c>.</summary>
+    public string KubernetesVersion { get; init; } = ProductVersion.KubernetesMinor;
+
     /// <summary>Beta kinds to serve, as in <c>--runtime-config</c>: <c>certificates.k8s.io/v1beta1=true</c>.</summary>
     public IReadOnlyList<string> RuntimeConfig { get; init; } = [];
 
     /// <summary>Where API servers and controllers log; nowhere by default.</summary>
     public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
+
+    /// <exception cref="FormatException"><see cref="KubernetesVersion"/> is none that is served.</exception>
+    internal EmulatedVersion Emulated => EmulatedVersion.Parse(KubernetesVersion);
 }

@@ -35,6 +35,9 @@ public sealed class AdmissionEnvironment(bool hasParameters, bool mutates)
     /// <summary>The same for <c>params</c>.</summary>
     public SchemaNode? ParameterSchema { get; init; }
 
+    /// <summary>The version whose functions there are.</summary>
+    public EmulatedVersion Version { get; init; }
+
     /// <summary>The policy's own, in their order.</summary>
     public IReadOnlyList<KeyValuePair<string, CelProgram>> Variables => _variables;
 
@@ -57,6 +60,7 @@ public sealed class AdmissionEnvironment(bool hasParameters, bool mutates)
         (hasParameters ? "params" : "", TypeOf(ParameterSchema)), ("variables", CelType.Object("kubernetes.variables", name => _variables.GetValueOrDefault(name)?.Type)),
         (isMessage ? "" : "authorizer", AccessCheck.Authorizer), (isMessage ? "" : "authorizer.requestResource", AccessCheck.OfResource))
     {
+        Absent = KubernetesLibrary.AbsentIn(Version),
         Objects = name => !mutates ? null : name == s_patch.Name ? s_patch : name.Split('.')[0] == "Object" ? CelType.Object(name, _ => CelType.Dyn) : null,
     }.Compile(expression);
 

@@ -15,6 +15,8 @@ public static class KubernetesLibrary
 
     private const int MaxMessageLength = 5 << 10;
 
+    private static readonly (int Minor, string Functions)[] s_later = [(33, "semver isSemver"), (34, "distinct flatten range reverse slice sort sortBy")];
+
     private static readonly CelType s_quantity = new("kubernetes.Quantity", ValueKind.Opaque);
     private static readonly CelType s_format = new("kubernetes.NamedFormat", ValueKind.Opaque);
 
@@ -36,6 +38,10 @@ public static class KubernetesLibrary
     };
 
     public static Library Functions { get; } = Create();
+
+    /// <summary>The functions that a version refuses in new expressions. It waits one version with each, so that a cluster can go back.</summary>
+    public static IReadOnlyList<string> AbsentIn(EmulatedVersion version) =>
+        [.. s_later.Where(library => library.Minor > version.MinCompatibilityMinor).SelectMany(library => library.Functions.Split(' '))];
 
     /// <summary>What a messageExpression has given; null when that is no line that could be shown.</summary>
     public static string? MessageOf(Value? value) =>

@@ -89,6 +89,7 @@ public static class BuiltInResources
                 : new Dictionary<string, string>(),
             Columns = BuiltInColumns.For(group, kind),
             IsComputed = Flag(facts, "computed"),
+            IntroducedMinor = EmulatedVersion.MinorIn(facts, "introduced"),
             AllowCreateOnUpdate = hasStrategy && Flag(strategy, "allowCreateOnUpdate"),
             AllowUnconditionalUpdate = hasStrategy && Flag(strategy, "allowUnconditionalUpdate"),
             TracksGeneration = hasStrategy && Flag(strategy, "generation"),

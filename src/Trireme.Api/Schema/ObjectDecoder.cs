@@ -28,7 +28,7 @@ public static class ObjectDecoder
     /// <summary>Decodes in place.</summary>
     /// <remarks>After an error the document is in an undefined state.</remarks>
     public static DecodeFindings Decode(ApiDocument document, ResourceDefinition resource) =>
-        Decode(document.Root, resource.Schema.Root, resource.Schema.IsCustom);
+        Decode(document.Root, resource.Schema.Root, resource.Schema.IsCustom, isPartial: false, resource.Emulated);
 
     /// <summary>Decodes an object of a given type in place.</summary>
     /// <param name="root">The object.</param>
@@ -47,9 +47,9 @@ public static class ObjectDecoder
         return value;
     }
 
-    private static DecodeFindings Decode(ApiObject root, SchemaNode schema, bool isCustom, bool isPartial)
+    private static DecodeFindings Decode(ApiObject root, SchemaNode schema, bool isCustom, bool isPartial, EmulatedVersion version = default)
     {
-        var run = new Run(isCustom, isPartial);
+        var run = new Run(isCustom, isPartial, version);
         try
         {
             run.DecodeObject(root, schema, schema);
@@ -66,7 +66,7 @@ public static class ObjectDecoder
         public string? OfConversion => ofConversion;
     }
 
-    private sealed class Run(bool isCustom, bool isPartial)
+    private sealed class Run(bool isCustom, bool isPartial, EmulatedVersion version)
     {
         /// <summary>Where the decoder is; indices and keys of maps are no fields.</summary>
         private readonly List<(string Text, SchemaField? Field)> _path = [];
@@ -131,7 +131,7 @@ public static class ObjectDecoder
                 {
                     value.Set(name, decoded);
                 }
-                else if (!isPartial && (field.IsOff || (hadSignal && decoded is ApiObject { Count: 0 })))
+                else if (!isPartial && (field.IsOff || (field.Gate is { } gate && version.Lacks(gate)) || (hadSignal && decoded is ApiObject { Count: 0 })))
                 {
                     // Hooks that were there only for a signal go with it.
                     Drop(value, new(name, decoded, IsEmpty: false, IsOwned: !IsLeftOut(decoded, field)));
@@ -149,6 +149,11 @@ public static class ObjectDecoder
             if (hasUnknown)
             {
                 value.RemoveAll(name => !schema.TryGetField(name, out _));
+            }
+
+            if (version.IsEarlier && schema.TypeName == "core.v1.PodSpec")
+            {
+                LaterPodParts.Drop(value, version);
             }
 
             if (schema.TypeName is not null)

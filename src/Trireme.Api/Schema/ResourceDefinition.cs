@@ -91,6 +91,12 @@ public sealed record ResourceDefinition
     /// <summary>Where replicas and selector stand, for the scale subresource of a custom resource.</summary>
     public ScaleDefinition? Scale { get; init; }
 
+    /// <summary>The version of Kubernetes as which objects are decoded and validated.</summary>
+    public EmulatedVersion Emulated { get; internal init; }
+
+    /// <summary>Minor of the first Kubernetes that has it; 0 when all have it that are emulated.</summary>
+    internal int IntroducedMinor { get; init; }
+
     /// <summary>The types of the objects; read from the facts on first use.</summary>
     public ResourceSchema Schema => _schema.Value;
 

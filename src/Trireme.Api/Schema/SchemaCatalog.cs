@@ -68,7 +68,7 @@ internal static class SchemaCatalog
             }
 
             var value = field.Value;
-            var omit = Text(value, "omit") ?? "";
+            var (omit, gate) = (Text(value, "omit") ?? "", Text(value, "gate"));
             var type = FieldType(value);
             if ((type.Items ?? type) is { Kind: SchemaKind.String } text)
             {
@@ -77,7 +77,8 @@ internal static class SchemaCatalog
 
             fields.Add(new SchemaField(field.Name, type)
             {
-                IsOff = IsOff(Text(value, "gate")),
+                Gate = gate,
+                IsOff = IsOff(gate),
                 Embedding = value.TryGetProperty("pbIn", out var steps) ? Embedding(facts, [.. steps.EnumerateArray()]) : "",
                 Order = fields.Count,
                 Required = Flag(value, "required"),

@@ -203,6 +203,9 @@ public sealed record SchemaField(string Name, SchemaNode Schema)
     /// <summary>Whether Kubernetes leaves the field out when it is a struct without content.</summary>
     public bool OmitZero { get; internal init; }
 
+    /// <summary>The feature gate that it is behind; null for none.</summary>
+    internal string? Gate { get; init; }
+
     /// <summary>Whether it is of a feature that is off, and so dropped from what is written.</summary>
     internal bool IsOff { get; init; }
 

@@ -86,7 +86,7 @@ internal static class AdmissionPolicyValidation
 
     private static AdmissionEnvironment Policy(Place spec, bool mutates)
     {
-        var environment = new AdmissionEnvironment(spec["paramKind"].IsSet, mutates);
+        var environment = new AdmissionEnvironment(spec["paramKind"].IsSet, mutates) { Version = spec.Version };
         spec["failurePolicy"].OneOf("Fail", "Ignore");
         if (spec["paramKind"] is { IsSet: true } kind)
         {

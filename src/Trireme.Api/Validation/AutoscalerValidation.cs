@@ -21,7 +21,7 @@ internal static class AutoscalerValidation
             var error = ObjectDecoder.Decode(copy, newer).Error;
             root["metadata"]["annotations"].InvalidIf(error is not null, error!);
             ObjectDefaults.Apply(copy, newer);
-            root = new(copy.Root, root.Path, newer.Schema.Root, root.Errors);
+            root = new(copy.Root, root.Path, newer.Schema.Root, root.Errors, root.Version);
         }
 
         var spec = root["spec"];

@@ -169,10 +169,16 @@ internal sealed class ContainerValidation(Place pod, Dictionary<string, Place> v
             return;
         }
 
+        var restartsAll = !container.Version.Lacks("RestartAllContainersOnContainerExits");
+        if (!rules.Forbid("restartPolicyRules are not allowed for init containers with restart policy Always", !restartsAll && isInit && policy.Text == "Always"))
+        {
+            return;
+        }
+
         rules.MaxItems(20);
         foreach (var rule in rules.Items)
         {
-            rule["action"].With(rule["action"].Text).OneOf("Restart", "RestartAllContainers");
+            rule["action"].With(rule["action"].Text).OneOf(restartsAll ? ["Restart", "RestartAllContainers"] : ["Restart"]);
             if (rule["exitCodes"] is var codes && codes.Require("must be specified"))
             {
                 codes["operator"].With(codes["operator"].Text).OneOf("In", "NotIn");

@@ -68,6 +68,6 @@ internal static class EventValidation
 
         var copy = root.Value!.AsObject()!.Clone();
         EventConversion.ToCore(copy);
-        return new(copy, root.Path, SchemaCatalog.Find("core.v1.Event"), root.Errors);
+        return new(copy, root.Path, SchemaCatalog.Find("core.v1.Event"), root.Errors, root.Version);
     }
 }

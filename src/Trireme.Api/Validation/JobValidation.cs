@@ -57,7 +57,8 @@ internal static partial class JobValidation
             completions.InvalidIf(completions.IsSet && completions.Differs(spec["parallelism"]), "can only be modified in tandem with spec.parallelism");
         }
 
-        if (!old["suspend"].IsTrue || status["active"].Number > 0 || (status["startTime"].IsSet && !StatusValidation.Holds(stored, "Suspended")))
+        var hasBegun = status["startTime"].IsSet && (job.Version.Lacks("MutableSchedulingDirectivesForSuspendedJobs") || !StatusValidation.Holds(stored, "Suspended"));
+        if (!old["suspend"].IsTrue || status["active"].Number > 0 || hasBegun)
         {
             spec.Keep(old, "template");
             return;
@@ -67,6 +68,12 @@ internal static partial class JobValidation
         var (undone, before) = (spec["template"]["spec"].Without(), old["template"]["spec"]);
         PodUpdateValidation.Undo(undone, before, "tolerations", "schedulingGates");
         PodUpdateValidation.UndoPlacement(undone, before);
+        if (job.Version.Lacks("MutablePodResourcesForSuspendedJobs"))
+        {
+            spec["template"].InvalidIf(undone.Differs(before), Checks.Immutable);
+            return;
+        }
+
         PodUpdateValidation.Pairs(undone, before).ToList().ForEach(pair => PodUpdateValidation.Undo(pair.Now, pair.Old, "resources"));
         spec["template"]["spec"].InvalidIf(undone.Differs(before), Checks.Immutable);
     }

@@ -63,7 +63,8 @@ internal static class MetadataValidation
 
     private static IReadOnlyList<string> NamesOf(ResourceDefinition resource, string name) => (resource.Group, resource.Kind) switch
     {
-        ("", "Namespace" or "Service") or ("apps", "StatefulSet") => NameRules.Dns1123Label(name),
+        ("", "Service") => ServiceValidation.NameRule(resource.Emulated)(name),
+        ("", "Namespace") or ("apps", "StatefulSet") => NameRules.Dns1123Label(name),
         ("rbac.authorization.k8s.io" or "certificates.k8s.io" or "apiregistration.k8s.io" or "policy", _) or ("", "Event") => NameRules.PathSegmentName(name),
         ("batch", "CronJob") when name.Length > 52 => [NameRules.MaxLength(52)],
         ("networking.k8s.io", "IPAddress") =>

@@ -108,7 +108,7 @@ internal static class NetworkValidation
         backend.Each(["resource"], Reference);
         if (backend["service"] is { IsSet: true } service && service["port"] is var port)
         {
-            service["name"].Require(NameRules.Dns1123Label);
+            service["name"].Require(ServiceValidation.NameRule(service.Version));
             _ = backend.With("").InvalidIf(port.Count > 1, "cannot set both port name & port number") && backend.RequiredIf(port.Count == 0, "port name or number is required")
                 && port["name"].CheckIfSet(NameRules.PortName) && port["number"].Port();
         }

@@ -74,7 +74,7 @@ public static class ObjectValidator
         return root.Errors;
     });
 
-    internal static Place Root(ApiDocument document, ResourceDefinition resource) => new(document.Root, FieldPath.Root, resource.Schema.Root, []);
+    internal static Place Root(ApiDocument document, ResourceDefinition resource) => new(document.Root, FieldPath.Root, resource.Schema.Root, [], resource.Emulated);
 
     private static ApiDocument AsToday(ApiDocument document, ResourceDefinition resource)
     {

@@ -116,7 +116,8 @@ public sealed class ObjectWarnings
             (spec["externalIPs"].IsSet, "externalIPs is deprecated and may no longer be implemented in some clusters"),
             (isName && spec["externalIPs"].IsSet, "externalIPs is ignored when spec.type is \"ExternalName\""),
             (!isName && spec["externalName"].IsSet, "externalName is ignored when spec.type is not \"ExternalName\""),
-            (spec["trafficDistribution"].Text == "PreferClose", "trafficDistribution: \"PreferClose\" is deprecated; use \"PreferSameZone\""),
+            (spec["trafficDistribution"].Text == "PreferClose" && !spec.Version.Lacks("PreferSameTrafficDistribution"),
+                "trafficDistribution: \"PreferClose\" is deprecated; use \"PreferSameZone\""),
         ];
         Array.ForEach(Array.FindAll(all, warning => warning.IsSo), warning => _warn("spec." + warning.Text));
     }

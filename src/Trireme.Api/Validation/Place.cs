@@ -24,11 +24,15 @@ internal readonly struct Place
     /// <summary>If not null, path and schema are those of the parent.</summary>
     private readonly string? _name;
 
-    public Place(ApiNode? value, FieldPath path, SchemaNode? schema, List<FieldError> errors, string? name = null) => (Value, _path, _schema, Errors, _name) = (value, path, schema, errors, name);
+    public Place(ApiNode? value, FieldPath path, SchemaNode? schema, List<FieldError> errors, EmulatedVersion version, string? name = null) =>
+        (Value, _path, _schema, Errors, Version, _name) = (value, path, schema, errors, version, name);
 
     public ApiNode? Value { get; init; }
 
     public List<FieldError> Errors { get; init; }
+
+    /// <summary>Whose rules apply.</summary>
+    public EmulatedVersion Version { get; }
 
     public FieldPath Path => _name is null ? _path : _path.Child(_name);
 
@@ -67,16 +71,16 @@ internal readonly struct Place
     public ApiNode Shown => PrintedValue.Show(WasEmpty ? PrintedValue.Empty(Schema) : Value, Schema, _name is not null && _schema?.TryGetField(_name, out var known) == true && known.IsPointer);
 
     public Place this[string field] => Value?[field] is var value && value is ApiObject or ApiArray
-        ? new(value, Path.Child(field), Schema?.Field(field), Errors)
-        : new(value, Path, Schema, Errors, field) { WasEmpty = Value?.AsObject()?.WasEmpty(field) == true };
+        ? new(value, Path.Child(field), Schema?.Field(field), Errors, Version)
+        : new(value, Path, Schema, Errors, Version, field) { WasEmpty = Value?.AsObject()?.WasEmpty(field) == true };
 
-    public Place Key(string key) => new(Value?[key], Path.Key(key), Schema?.Items, Errors);
+    public Place Key(string key) => new(Value?[key], Path.Key(key), Schema?.Items, Errors, Version);
 
     /// <summary>This value under another path: Kubernetes names some fields otherwise than they are written.</summary>
-    public Place At(Place other) => new(Value, other.Path, Schema, Errors) { WasEmpty = WasEmpty };
+    public Place At(Place other) => new(Value, other.Path, Schema, Errors, Version) { WasEmpty = WasEmpty };
 
     /// <summary>Another value, printed as it is, under this path.</summary>
-    public Place With(ApiNode? value) => new(value, _path, null, Errors, _name);
+    public Place With(ApiNode? value) => new(value, _path, null, Errors, Version, _name);
 
     /// <summary>Those of some fields that are there.</summary>
     public List<string> Given(params ReadOnlySpan<string> fields)
@@ -198,7 +202,7 @@ internal readonly struct Place
         var places = new List<Place>(items.Count);
         foreach (var item in items)
         {
-            places.Add(new(item, list.Path.Index(places.Count), list.Schema?.Items, list.Errors));
+            places.Add(new(item, list.Path.Index(places.Count), list.Schema?.Items, list.Errors, list.Version));
         }
 
         return places;
@@ -208,7 +212,7 @@ internal readonly struct Place
     {
         foreach (var (key, value) in entries)
         {
-            var place = new Place(value, map.Path.Key(key), map.Schema?.Items, map.Errors);
+            var place = new Place(value, map.Path.Key(key), map.Schema?.Items, map.Errors, map.Version);
             yield return (place.With(key), place);
         }
     }

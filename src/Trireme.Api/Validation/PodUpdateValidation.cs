@@ -86,6 +86,12 @@ internal static class PodUpdateValidation
             return;
         }
 
+        var isOfPod = pod.Version.Lacks("InPlacePodLevelResourcesVerticalScaling") && (spec["resources"].Count > 0 || old["resources"].Count > 0);
+        if (!pod.Forbid("resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled", isOfPod))
+        {
+            return;
+        }
+
         var running = stored["status"]["containerStatuses"].Items.Find(status => status["state"]["running"].IsSet);
         spec.Forbid("Pod running on node without support for resize", running.IsSet && !running["resources"].IsSet);
         if (!s_lists.All(list => spec[list].ForbiddenIf(spec[list].Count != old[list].Count, $"{list} may not be added or removed on resize") && spec[list].Items.Zip(old[list].Items)
@@ -94,6 +100,8 @@ internal static class PodUpdateValidation
             return;
         }
 
+        spec.Forbid("resources for non-sidecar init containers are immutable", pod.Version.Lacks("InPlacePodVerticalScalingInitContainers")
+            && spec["initContainers"].Items.Zip(old["initContainers"].Items).Any(pair => pair.First["restartPolicy"].Text != "Always" && pair.First.Differs(pair.Second)));
         foreach (var (now, before) in Pairs(spec, old).Prepend((spec, old)))
         {
             var isMore = now["resizePolicy"].Differs(before["resizePolicy"]) || now["resources"]["claims"].Differs(before["resources"]["claims"]);

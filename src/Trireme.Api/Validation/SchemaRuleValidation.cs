@@ -8,7 +8,7 @@ using Trireme.Cel.Values;
 namespace Trireme.Api.Validation;
 
 /// <summary>Whether a definition may have the CEL rules and the defaults of one schema: they compile, fit, and cannot cost too much.</summary>
-internal sealed class SchemaRuleValidation(List<FieldError> errors)
+internal sealed class SchemaRuleValidation(List<FieldError> errors, EmulatedVersion version)
 {
     private const double RuleLimit = 10_000_000;
     private const double SchemaLimit = 100_000_000;
@@ -36,7 +36,7 @@ internal sealed class SchemaRuleValidation(List<FieldError> errors)
     private void Walk(SchemaNode schema, FieldPath path, double? times, FieldPath? withoutPast)
     {
         var rules = SchemaRules.Of(schema);
-        foreach (var (index, (rule, program, message)) in rules.Own.Index())
+        foreach (var (index, (rule, program, message)) in (version.IsEarlier ? rules.Compile(KubernetesLibrary.AbsentIn(version)) : rules.Own).Index())
         {
             var at = path.Child("x-kubernetes-validations").Index(index);
             if ((WrongField(rule, rules, at) ?? WrongProgram(rule, program, message, at, withoutPast)) is { } error)

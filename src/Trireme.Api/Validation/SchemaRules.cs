@@ -25,12 +25,7 @@ internal sealed partial class SchemaRules
         (_schema, _shape) = (schema, DocumentShape.Of(schema));
         _fields = schema.TypeName is null ? [.. schema.Fields.Select(f => (f.Name, Rules: Of(f.Schema))).Where(f => !f.Rules.IsEmpty)] : [];
         _items = schema.Items is { } items && Of(items) is { IsEmpty: false } below ? below : null;
-        Own =
-        [
-            .. from rule in schema.Constraints?.Rules ?? []
-               let environment = new CelEnvironment(KubernetesLibrary.Functions, ("self", _shape.Type), ("oldSelf", rule.OptionalOldSelf ? CelType.Optional(_shape.Type) : _shape.Type))
-               select (rule, environment.Compile(rule.Rule), string.IsNullOrEmpty(rule.MessageExpression) ? null : environment.Compile(rule.MessageExpression)),
-        ];
+        Own = Compile([]);
     }
 
     /// <summary>Those of the node itself.</summary>
@@ -39,6 +34,15 @@ internal sealed partial class SchemaRules
     public bool IsEmpty => Own.Length == 0 && _fields.Length == 0 && _items is null;
 
     public static SchemaRules Of(SchemaNode schema) => s_compiled.GetValue(schema, static s => new(s));
+
+    /// <summary>Those of the node itself, as if some functions were not there.</summary>
+    public (ValidationRule Rule, CelProgram Program, CelProgram? Message)[] Compile(IReadOnlyList<string> absent) =>
+    [
+        .. from rule in _schema.Constraints?.Rules ?? []
+           let oldSelf = rule.OptionalOldSelf ? CelType.Optional(_shape.Type) : _shape.Type
+           let environment = new CelEnvironment(KubernetesLibrary.Functions, ("self", _shape.Type), ("oldSelf", oldSelf)) { Absent = absent }
+           select (rule, environment.Compile(rule.Rule), string.IsNullOrEmpty(rule.MessageExpression) ? null : environment.Compile(rule.MessageExpression)),
+    ];
 
     /// <summary>Adds what the rules refuse, unless the errors that are there would make them meaningless or too dear.</summary>
     public void Check(ApiNode value, ApiNode? old, FieldPath path, List<FieldError> errors, Action<string>? warn = null, CostBudget? budget = null)

@@ -30,7 +30,7 @@ internal static class SchemaValidation
 
         if (root.Errors.Count == 0)
         {
-            new SchemaRuleValidation(root.Errors).Validate(StructuralSchemaReader.ReadRoot(root.Value!.AsObject()!), root.Path);
+            new SchemaRuleValidation(root.Errors, root.Version).Validate(StructuralSchemaReader.ReadRoot(root.Value!.AsObject()!), root.Path);
         }
 
         schema.Errors.AddRange(root.Errors);

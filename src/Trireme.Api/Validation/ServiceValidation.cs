@@ -18,7 +18,7 @@ internal static class ServiceValidation
         }
 
         spec.Each(["type", "sessionAffinity", "ipFamilyPolicy", "internalTrafficPolicy"], choice => choice.OneOfSchema());
-        spec["trafficDistribution"].OneOf("PreferClose", "PreferSameZone", "PreferSameNode");
+        spec["trafficDistribution"].OneOf(spec.Version.Lacks("PreferSameTrafficDistribution") ? ["PreferClose"] : ["PreferClose", "PreferSameZone", "PreferSameNode"]);
         spec["selector"].Labels();
         timeout.InvalidIf(timeout.Number is <= 0 or > 86400, "must be greater than 0 and less than 86400");
         Ports(spec["ports"], type);
@@ -120,10 +120,13 @@ internal static class ServiceValidation
         ports.Repeated(port => (port["nodePort"].Number, port["protocol"].Text)).ForEach(port => port["nodePort"].DuplicateIf(port["nodePort"].IsSet));
     }
 
+    /// <summary>What a Service may be called (KEP-5311).</summary>
+    public static TextRule NameRule(EmulatedVersion version) => version.Lacks("RelaxedServiceNameValidation") ? NameRules.Dns1035Label : NameRules.Dns1123Label;
+
     private static void Addresses(Place spec, string type)
     {
         var (one, all) = (spec["clusterIP"], spec["clusterIPs"]);
-        var first = new Place(one.Value, all.Path.Index(0), null, spec.Errors);
+        var first = new Place(one.Value, all.Path.Index(0), null, spec.Errors, spec.Version);
         all.InvalidIf(one.IsSet && !all.IsEmpty && all.Items[0].Differs(one), "first value must match `clusterIP`");
         _ = one.Text == "None" ? first.InvalidIf(type is "LoadBalancer" or "NodePort", $"may not be set to 'None' for {type} services") : one.IsEmpty || first.Address();
         spec["ipFamilies"].Items.ForEach(family => family.OneOf("IPv4", "IPv6"));

@@ -97,7 +97,7 @@ internal static class StorageValidation
         static Place Source(Place spec)
         {
             var schema = SchemaCatalog.Find("core.v1.PersistentVolumeSource")!;
-            return new(spec.Without([.. spec.Schema!.Fields.Select(f => f.Name).Where(name => schema.Field(name) is null)]).Value, spec.Path, schema, spec.Errors);
+            return new(spec.Without([.. spec.Schema!.Fields.Select(f => f.Name).Where(name => schema.Field(name) is null)]).Value, spec.Path, schema, spec.Errors, spec.Version);
         }
     }
 
@@ -168,9 +168,10 @@ internal static class StorageValidation
     public static void UpdateDriversOfNode(Place root, Place stored)
     {
         var (drivers, before) = (root["spec"]["drivers"], stored["spec"]["drivers"].Items.ToLookup(driver => driver["name"].Text));
+        string[] mutable = root.Version.Lacks("MutableCSINodeAllocatableCount") ? [] : ["allocatable"];
         foreach (var driver in drivers.Items)
         {
-            driver.At(drivers).InvalidIf(before[driver["name"].Text].Any(old => driver.Without("allocatable").Differs(old.Without("allocatable"))), Checks.Immutable);
+            driver.At(drivers).InvalidIf(before[driver["name"].Text].Any(old => driver.Without(mutable).Differs(old.Without(mutable))), Checks.Immutable);
         }
     }
 

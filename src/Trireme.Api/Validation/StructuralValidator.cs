@@ -54,7 +54,7 @@ public static class StructuralValidator
 
         if (schema.EmbeddedResource && value is ApiObject)
         {
-            CheckEmbedded(new(value, path, schema, errors));
+            CheckEmbedded(new(value, path, schema, errors, version: default));
         }
 
         if (!IsOfType(value, schema.Kind))

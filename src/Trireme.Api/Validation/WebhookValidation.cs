@@ -30,7 +30,7 @@ internal static class WebhookValidation
             Matching(hook);
             Client(hook["clientConfig"]);
             ReviewVersions(hook["admissionReviewVersions"]);
-            Conditions(hook["matchConditions"], new AdmissionEnvironment(hasParameters: false, mutates: false));
+            Conditions(hook["matchConditions"], new AdmissionEnvironment(hasParameters: false, mutates: false) { Version = hook.Version });
         }
     }
 

@@ -14,7 +14,7 @@ internal sealed class PodTopologyLabels(ResourceLookup lookup) : IAdmissionPlugi
     public async ValueTask MutateAsync(AdmissionRequest request, CancellationToken cancellationToken)
     {
         if (request.Subresource != "binding" || request.Resource.Plural != "pods" || request.Object is not { } pod
-            || pod.Spec?.GetString("nodeName") is not { Length: > 0 } name)
+            || pod.Spec?.GetString("nodeName") is not { Length: > 0 } name || request.Resource.Emulated.Lacks("PodTopologyLabelsAdmission"))
         {
             return;
         }

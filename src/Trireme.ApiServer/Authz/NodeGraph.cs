@@ -42,12 +42,18 @@ public sealed class NodeGraph : IDisposable
             reader.Subscribe("", "persistentvolumeclaims", new Observer(this, (name, obj) => SetNode(new NeededObject("persistentvolumeclaims", name.Namespace, name.Name), SelectedNode(obj)))),
             reader.Subscribe(
                 "storage.k8s.io", "volumeattachments", new Observer(this, (name, obj) => SetNode(new NeededObject("volumeattachments", "", name.Name), obj?.Spec?.GetString("nodeName")))),
-            reader.Subscribe("resource.k8s.io", "resourceslices", new Observer(this, (name, obj) => SetNode(new NeededObject("resourceslices", "", name.Name), obj?.Spec?.GetString("nodeName")))),
         ];
+
+        // An earlier version has none.
+        if (reader.Has("resource.k8s.io", "resourceslices"))
+        {
+            _subscriptions.Add(reader.Subscribe(
+                "resource.k8s.io", "resourceslices", new Observer(this, (name, obj) => SetNode(new NeededObject("resourceslices", "", name.Name), obj?.Spec?.GetString("nodeName")))));
+        }
     }
 
     /// <summary>Whether everything that the graph is made of has been read once.</summary>
-    public bool HasSynced => Volatile.Read(ref _synced) == 5;
+    public bool HasSynced => Volatile.Read(ref _synced) == _subscriptions.Count;
 
     /// <summary>Whether the object is the node's own, or a pod of the node refers to it.</summary>
     public bool IsReferenced(string node, NeededObject reference)

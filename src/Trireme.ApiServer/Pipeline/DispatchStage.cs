@@ -25,6 +25,7 @@ internal sealed class DispatchStage(
     DiscoveryHandler discovery,
     ServerHealth health,
     MetricsRegistry metrics,
+    byte[] version,
     Func<byte[]> openIdConfiguration,
     Func<byte[]> openIdKeys,
     RequestDelegate? page = null)
@@ -116,7 +117,7 @@ internal sealed class DispatchStage(
         switch (path)
         {
             case "/version":
-                return JsonAnswer.WriteAsync(http, ServerVersion.Document);
+                return JsonAnswer.WriteAsync(http, version);
             case "/metrics":
                 return MetricsAsync(http, metrics);
             case ServerHealth.IndicatorsPath:

@@ -113,7 +113,7 @@ public sealed partial class ResourceRegistry : ICustomResourceHost
     }
 
     private void PublishDefinitions() =>
-        _definitions = [.. BuiltInResources.All, .. _options.OptionalResources, .. _custom.Values.SelectMany(r => r).Select(r => r.Definition)];
+        _definitions = [.. _builtIn, .. _custom.Values.SelectMany(r => r).Select(r => r.Definition)];
 
     private static bool IsSameCache(ResourceDefinition a, ResourceDefinition b) =>
         a.Group == b.Group && a.Plural == b.Plural && a.Kind == b.Kind && a.Namespaced == b.Namespaced

@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Schema;
+using Trireme.Api.Validation;
 using Trireme.ApiServer.Admission;
 using Trireme.ApiServer.Admission.Configured;
 using Trireme.ApiServer.Cacher;
@@ -24,6 +25,7 @@ namespace Trireme.ApiServer.Registry;
 public sealed partial class ResourceRegistry : IResourceRegistry
 {
     private readonly ConcurrentDictionary<(string Group, string Version, string Plural), RegisteredResource> _resources = new();
+    private readonly IReadOnlyList<ResourceDefinition> _builtIn;
     private volatile IReadOnlyList<ResourceDefinition> _definitions;
     private readonly IRevisionedStore _store;
     private readonly ResourceRegistryOptions _options;
@@ -49,7 +51,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
     public ResourceRegistry(ResourceRegistryOptions options, IRevisionedStore store, TimeProvider time, ILoggerFactory loggers)
     {
         _options = options;
-        _definitions = [.. BuiltInResources.All, .. options.OptionalResources];
+        _definitions = _builtIn = options.EmulatedVersion.Of([.. BuiltInResources.All, .. options.OptionalResources]);
         _store = store;
         _time = time;
         _loggers = loggers;
@@ -125,6 +127,12 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         if (!resource.Definition.Supports(info.Verb))
         {
             throw new ApiStatusException(ApiStatus.MethodNotAllowed());
+        }
+
+        if (_options.EmulatedVersion.Lacks("WatchList") && info.Verb == "watch" && http.Request.Query.ContainsKey("sendInitialEvents"))
+        {
+            throw new ApiStatusException(ApiStatus.InvalidOptions(
+                "ListOptions", FieldError.Forbidden(FieldPath.Of("sendInitialEvents"), "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled")));
         }
 
         return info.Verb switch

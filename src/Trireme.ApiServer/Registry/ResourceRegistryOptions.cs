@@ -27,6 +27,9 @@ public sealed record ResourceRegistryOptions
     /// <summary>Those of <see cref="BuiltInResources.Optional"/> that are served.</summary>
     public IReadOnlyList<ResourceDefinition> OptionalResources { get; init; } = [];
 
+    /// <summary>The version of Kubernetes whose kinds, fields and rules there are.</summary>
+    public EmulatedVersion EmulatedVersion { get; init; }
+
     /// <summary>Whether <see cref="FeatureGates.Shards"/> is on.</summary>
     public bool HasShards { get; init; }
 

@@ -40,6 +40,7 @@ internal sealed partial class Compiler(CelEnvironment environment)
                 Form.Name => Named(expr.Name) ?? throw Undeclared(expr),
                 Form.Field => (expr is { DottedName: { } name, IsOptional: false } ? Named(name) : null) ?? Field(expr, isTest: false),
                 Form.List or Form.Map => WellKnownMessage(expr) ?? Collection(expr),
+                _ when environment.Absent.Contains(expr.Name) => throw Undeclared(expr),
                 _ => Macro(expr) ?? Call(expr),
             };
             return compiled with { Type = environment.IsChecked ? Types.Resolve(compiled.Type) : CelType.Dyn };

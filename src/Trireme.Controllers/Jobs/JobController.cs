@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Trireme.Api;
 using Trireme.Api.Jobs;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Batch.V1;
@@ -34,11 +35,13 @@ internal sealed class JobController : Controller
     private readonly PodControl _podControl;
     private readonly JobPodTracking _tracking;
     private readonly IEventRecorder _events;
+    private readonly EmulatedVersion _version;
     private readonly ConcurrentDictionary<NamespacedName, JobMemory> _memories = new();
 
     public JobController(ControllerContext context)
         : base("job-controller", context, context.Options.Workers("job", 5))
     {
+        _version = context.Options.EmulatedVersion;
         _events = context.EventRecorder(Name);
         _expectations = new Expectations(context.TimeProvider);
         _refs = new ControllerRefManager(context.Client, JobPods.TrackingFinalizer);
@@ -132,7 +135,7 @@ internal sealed class JobController : Controller
         }
 
         // 3., even when acting failed.
-        var tally = new JobTally(plan, new JobDeeds(created, memory.Deleted, settled), now);
+        var tally = new JobTally(plan, new JobDeeds(created, memory.Deleted, settled), now, _version);
         job = await WriteAsync(job, tally, memory, cancellationToken);
         var results = await Task.WhenAll(tally.LetGo.Select(pod => UntrackAsync(pod, memory, cancellationToken)));
         tally.Settle(job.Status!, memory.LetGo);

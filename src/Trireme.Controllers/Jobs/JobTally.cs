@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Jobs;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Batch.V1;
@@ -30,7 +31,7 @@ internal sealed class JobTally
     private readonly DateTimeOffset _now;
     private readonly JobVerdict? _verdict;
 
-    public JobTally(JobPlan plan, JobDeeds deeds, DateTimeOffset now)
+    public JobTally(JobPlan plan, JobDeeds deeds, DateTimeOffset now, EmulatedVersion version)
     {
         (_plan, _deeds, _now) = (plan, deeds, now);
         Status = plan.Job.Status?.Clone() ?? new JobStatus();
@@ -46,7 +47,7 @@ internal sealed class JobTally
             Status.StartTime = Status.StartTime ?? (plan.IsSuspended ? null : now);
             if (deeds.IsSettled && plan.Job.Metadata.DeletionTimestamp is null)
             {
-                Suspend();
+                Suspend(version);
             }
         }
         else
@@ -176,11 +177,11 @@ internal sealed class JobTally
         null => _plan.IsFailed(pod),
     };
 
-    private void Suspend()
+    private void Suspend(EmulatedVersion version)
     {
         if (_plan.IsSuspended && Set(JobConditionType.Suspended, "True", "JobSuspended", "Job suspended"))
         {
-            Status.StartTime = null;
+            Status.StartTime = version.Lacks("MutableSchedulingDirectivesForSuspendedJobs") ? Status.StartTime : null;
             Events.Add(("Normal", "Suspended", "Job suspended"));
         }
         else if (!_plan.IsSuspended && Status.Conditions?.Exists(c => c.Type == JobConditionType.Suspended) == true

@@ -29,7 +29,7 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
     {
         var informers = new InformerFactory(client, loggers, time, projections: s_projections);
         var nodes = new HollowNodes(options, client, informers.For<Node>(), loggers, time);
-        var pods = new HollowPods(client, informers.For<Pod>(), nodes, time);
+        var pods = new HollowPods(client, informers.For<Pod>(), nodes, options.EmulatedVersion, time);
         return Loops.RunTogetherAsync(
             cancellationToken,
             stop => WorkAsync<string>(informers, queue => nodes.Follow(queue, pods.Wake), nodes.SyncAsync, stop),

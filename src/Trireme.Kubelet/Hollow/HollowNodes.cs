@@ -140,7 +140,7 @@ internal sealed class HollowNodes(HollowOptions options, IApiClient client, ISha
             NodeInfo = new NodeSystemInfo
             {
                 MachineID = name, SystemUUID = name, BootID = name, KernelVersion = "hollow", OsImage = "hollow", ContainerRuntimeVersion = "hollow://1.0.0",
-                KubeletVersion = ProductVersion.Full, KubeProxyVersion = "", OperatingSystem = "linux", Architecture = "amd64",
+                KubeletVersion = options.EmulatedVersion.Full, KubeProxyVersion = "", OperatingSystem = "linux", Architecture = "amd64",
             },
             Conditions =
             [

@@ -1,3 +1,5 @@
+using Trireme.Api;
+
 namespace Trireme.Kubelet.Hollow;
 
 /// <summary>Nodes to simulate.</summary>
@@ -5,6 +7,9 @@ public sealed record HollowOptions
 {
     /// <summary>Names and zones of the nodes; a null zone sets no label.</summary>
     public required IReadOnlyList<(string Name, string? Zone)> Nodes { get; init; }
+
+    /// <summary>The version that the API servers emulate, and the nodes say that they have.</summary>
+    public EmulatedVersion EmulatedVersion { get; init; }
 
     /// <summary>Cores that each node has.</summary>
     public int Cpu { get; init; } = 8;

@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
@@ -11,7 +12,7 @@ using Trireme.Primitives;
 namespace Trireme.Kubelet.Hollow;
 
 /// <summary>Says that the pods of simulated nodes run, and removes those that are deleted.</summary>
-internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informer, HollowNodes nodes, TimeProvider time)
+internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informer, HollowNodes nodes, EmulatedVersion version, TimeProvider time)
 {
     private const string ByNode = "node";
 
@@ -24,12 +25,14 @@ internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informe
     {
         _queue = queue;
         informer.Indexer.AddIndex(ByNode, static pod => pod.Spec?.NodeName is { Length: > 0 } node ? [node] : []);
-        informer.AddEventHandler(new ResourceEventHandler<Pod>(pod => Look(pod, wasReady: true), (before, pod) => Look(pod, before.IsReady())));
+        informer.AddEventHandler(new ResourceEventHandler<Pod>(pod => Look(pod, pod, wasReady: true), (before, pod) => Look(before, pod, before.IsReady())));
 
         // Pods of a node that was taken for lost may be marked not ready when it is back already.
-        void Look(Pod pod, bool wasReady)
+        void Look(Pod before, Pod pod, bool wasReady)
         {
-            if (pod.Spec?.NodeName is { } node && (NeedsWork(pod) || (wasReady && IsUnready(pod))) && nodes.IsOn(node))
+            // Where the status keeps no generation, every change would else look like one of the spec.
+            var observed = version.Lacks("PodObservedGenerationTracking") ? before.Metadata.Generation : pod.Status?.ObservedGeneration;
+            if (pod.Spec?.NodeName is { } node && (NeedsWork(pod, observed) || (wasReady && IsUnready(pod))) && nodes.IsOn(node))
             {
                 queue.Add(new(pod.Namespace(), pod.Name()));
             }
@@ -62,7 +65,7 @@ internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informe
 
             await client.DeleteAsync<Pod>(pod.Namespace(), pod.Name(), new DeleteRequest(0, PreconditionUid: pod.Uid()), cancellationToken);
         }
-        else if (NeedsWork(pod) || IsUnready(pod))
+        else if (NeedsWork(pod, pod.Status?.ObservedGeneration) || IsUnready(pod))
         {
             pod.Status = RunningStatus(pod);
             await client.UpdateStatusAsync(pod, cancellationToken);
@@ -71,8 +74,8 @@ internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informe
 
     private static bool IsUnready(Pod pod) => pod.Status?.Phase == PodPhase.Running && !pod.IsReady();
 
-    private static bool NeedsWork(Pod pod) => pod.Metadata.DeletionTimestamp is not null || pod.Status?.Phase is null or PodPhase.Pending
-        || (pod.Status.Phase == PodPhase.Running && pod.Status.ObservedGeneration != pod.Metadata.Generation);
+    private static bool NeedsWork(Pod pod, long? observed) => pod.Metadata.DeletionTimestamp is not null || pod.Status?.Phase is null or PodPhase.Pending
+        || (pod.Status.Phase == PodPhase.Running && observed != pod.Metadata.Generation);
 
     /// <summary>The status that a kubelet would compute if all containers ran: the same code on a made-up runtime.</summary>
     private PodStatus RunningStatus(Pod pod)

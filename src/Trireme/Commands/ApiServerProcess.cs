@@ -30,6 +30,7 @@ internal static class ApiServerProcess
             NodePortMax = max,
             AdmissionPlugins = options.EnabledAdmissionPlugins,
             OptionalResources = OfFlag(() => BuiltInResources.SwitchedOn(options.RuntimeConfig)),
+            EmulatedVersion = options.EmulatedVersion,
             HasShards = options.FeatureGates.HasFlag(FeatureGates.Shards),
             NamespaceBytesMax = options.NamespaceBytesMax,
             StoreSpace = space,
@@ -53,6 +54,10 @@ internal static class ApiServerProcess
     /// <summary>The gates that the values of that flag switch on.</summary>
     /// <exception cref="UsageException">One is not known.</exception>
     public static FeatureGates FeatureGatesOf(string[]? entries) => OfFlag(() => FeatureGateNames.SwitchedOn(entries ?? []));
+
+    /// <summary>The version that the value of <c>--emulated-version</c> names.</summary>
+    /// <exception cref="UsageException">It is none that is emulated.</exception>
+    public static EmulatedVersion EmulatedVersionOf(string text) => OfFlag(() => EmulatedVersion.Parse(text));
 
     private static T OfFlag<T>(Func<T> read)
     {

@@ -56,6 +56,13 @@ internal static class ServerCommand
 
     private static readonly Option<string[]> s_featureGates = ApiServerProcess.FeatureGatesFlag();
 
+    private static readonly Option<string> s_emulatedVersion = new("--emulated-version")
+    {
+        Description = $"Version of Kubernetes whose kinds, fields and rules are served: {string.Join(", ", EmulatedVersion.All)}",
+        HelpName = "VERSION",
+        DefaultValueFactory = _ => ProductVersion.KubernetesMinor,
+    };
+
     private static readonly Option<TimeSpan> s_nodeGrace = ControllerManagerCommand.NodeGraceFlag();
 
     private static readonly Option<bool> s_apiOnly = new("--api-only") { Description = "Run the API server alone, without controllers and scheduler" };
@@ -69,7 +76,7 @@ internal static class ServerCommand
             "Runs a whole control plane in one process over an embedded store. Exit codes: 0 stopped, 1 failed, 2 wrong usage, 3 address not available, 4 data directory not usable")
         {
             s_dataDirectory, s_store, s_bindAddresses, s_securePort, s_serviceRange, s_clusterRange, s_encryptionConfig, s_rotateEncryptionKey, s_runtimeConfig, s_featureGates,
-            s_nodeGrace, s_apiOnly, s_verbosity,
+            s_emulatedVersion, s_nodeGrace, s_apiOnly, s_verbosity,
         };
         return command.Runs(RunAsync);
     }
@@ -158,6 +165,7 @@ internal static class ServerCommand
         {
             LeaderElect = false,
             HealthPort = null,
+            EmulatedVersion = Emulated(result),
             ClusterCidr = result.GetValue(s_clusterRange)!,
             ServiceClusterIpRange = result.GetValue(s_serviceRange)!,
             NodeMonitorGracePeriod = result.GetValue(s_nodeGrace),
@@ -187,6 +195,7 @@ internal static class ServerCommand
         ServiceClusterIPRange = result.GetValue(s_serviceRange)!,
         RuntimeConfig = result.GetValue(s_runtimeConfig)!,
         FeatureGates = ApiServerProcess.FeatureGatesOf(result.GetValue(s_featureGates)),
+        EmulatedVersion = Emulated(result),
         KubeletClientCertificateFile = pki.PathOf(ServerCertificates.ApiServerKubeletClient + ".crt"),
         KubeletClientKeyFile = pki.PathOf(ServerCertificates.ApiServerKubeletClient + ".key"),
         KubeletCertificateAuthorityFile = pki.PathOf("ca.crt"),
@@ -196,6 +205,8 @@ internal static class ServerCommand
         ShutdownGrace = TimeSpan.FromSeconds(5),
         Flags = FlagValues.Of(result),
     };
+
+    private static EmulatedVersion Emulated(ParseResult result) => ApiServerProcess.EmulatedVersionOf(result.GetValue(s_emulatedVersion)!);
 
     private static PkiDirectory EnsurePki(string directory, IReadOnlyList<IPAddress> addresses, string serviceRange, TimeProvider time, ILoggerFactory loggers)
     {

@@ -70,6 +70,7 @@ internal sealed class InProcessServer : IAsyncDisposable
             new DiscoveryHandler(() => _registry.Definitions, "localhost", []),
             new ServerHealth(new StoreProbe(store, _metrics, _time, NullLogger<StoreProbe>.Instance), [], NullLogger<ServerHealth>.Instance),
             _metrics,
+            ServerVersion.Document(default),
             () => [],
             () => []);
         _connections = Accept();

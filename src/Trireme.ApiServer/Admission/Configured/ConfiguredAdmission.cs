@@ -32,7 +32,13 @@ internal sealed class ConfiguredAdmission : IAdmissionPlugin
         Configurations<T> Observe<T>(string resource, Func<ApiDocument, IEnumerable<T>> compile)
         {
             var configurations = new Configurations<T>(compile);
-            reader.Subscribe(Group, resource, configurations);
+
+            // An earlier version has no mutating policies.
+            if (reader.Has(Group, resource))
+            {
+                reader.Subscribe(Group, resource, configurations);
+            }
+
             return configurations;
         }
     }
