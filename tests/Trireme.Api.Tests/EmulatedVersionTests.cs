@@ -107,6 +107,16 @@ public sealed class EmulatedVersionTests
         Assert.All(users, user => AssertRefusedBefore(since, "undeclared reference", version => Errors(user.Kind, version, user.Yaml.Replace("#", expression))));
     }
 
+    [Theory]
+    [InlineData(34, "Service", "{spec: {trafficDistribution: PreferClose}}")]
+    [InlineData(35, "CSIDriver", "{spec: {tokenRequests: [{audience: a}]}}")]
+    public void No_warning_advises_what_came_later(int since, string kind, string yaml) => Assert.All(EmulatedVersion.All, version =>
+    {
+        var warnings = new List<string>();
+        ObjectWarnings.Report(Read(Resource(kind, version), YamlDocuments.Parse(yaml)), null, Resource(kind, version), warnings.Add);
+        Assert.Equal(version.Minor >= since, warnings.Count > 0);
+    });
+
     private static void AssertRefusedBefore(int since, string words, Func<EmulatedVersion, IReadOnlyList<FieldError>> errors)
     {
         Assert.All(EmulatedVersion.All.Where(version => version.Minor < since), version => Assert.Contains(words, Assert.Single(errors(version)).Body));

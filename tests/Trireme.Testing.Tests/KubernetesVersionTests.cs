@@ -75,7 +75,8 @@ public sealed class KubernetesVersionTests
         Assert.Equal(minor >= 35, pod.Spec.HostnameOverride is not null);
         Assert.Equal(minor >= 35, pod.GetLabel("topology.kubernetes.io/zone") is not null);
 
-        await core.PatchNamespacedPodAsync(Merge("""{"spec": {"containers": [{"name": "c", "image": "web:2"}]}}""", V1Patch.PatchType.StrategicMergePatch), pod.Name(), "shop", cancellationToken: Stop);
+        var image = new V1Patch("""{"spec": {"containers": [{"name": "c", "image": "web:2"}]}}""", V1Patch.PatchType.StrategicMergePatch);
+        await core.PatchNamespacedPodAsync(image, pod.Name(), "shop", cancellationToken: Stop);
         await UntilAsync("the node has seen the change", async () => (await core.ReadNamespacedPodAsync(pod.Name(), "shop", cancellationToken: Stop)).Status.ContainerStatuses[0].ImageID == "web:2");
 
         await core.DeleteNamespaceAsync("shop", cancellationToken: Stop);
@@ -111,7 +112,7 @@ public sealed class KubernetesVersionTests
         Assert.Contains("unless the WatchList feature gate is enabled", body);
     }
 
-    private static V1Patch Merge(string json, V1Patch.PatchType type = V1Patch.PatchType.MergePatch) => new(json, type);
+    private static V1Patch Merge(string json) => new(json, V1Patch.PatchType.MergePatch);
 
     private static async Task<(HttpStatusCode Code, string Body)> GetAsync(TestCluster cluster, string path)
     {

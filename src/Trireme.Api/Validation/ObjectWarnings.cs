@@ -87,7 +87,7 @@ public sealed class ObjectWarnings
             case "Ingress" when isNew && root["metadata"]["annotations"][WellKnownAnnotations.IngressClass].IsSet && !spec["ingressClassName"].IsSet:
                 _warn("annotation \"kubernetes.io/ingress.class\" is deprecated, please use 'spec.ingressClassName' instead");
                 break;
-            case "CSIDriver" when spec["tokenRequests"].IsSet && !spec["serviceAccountTokenInSecrets"].IsSet:
+            case "CSIDriver" when spec["tokenRequests"].IsSet && !spec["serviceAccountTokenInSecrets"].IsSet && !spec.Version.Lacks("CSIServiceAccountTokenSecrets"):
                 _warn("spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent possible logging of tokens in volume attributes");
                 break;
             case "CustomResourceDefinition":

@@ -95,6 +95,7 @@ internal static class ServerCommand
         using var loggers = ComponentFlags.CreateLoggers(result, s_verbosity, time);
         var directory = Path.GetFullPath(result.GetValue(s_dataDirectory)!);
         var addresses = Addresses(result);
+        _ = Emulated(result); // a wrong one makes no directory
         CreatePrivate(directory);
 
         // The store is opened first: its lock keeps a second server from touching the certificates of this one.
