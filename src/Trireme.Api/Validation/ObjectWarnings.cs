@@ -87,7 +87,7 @@ public sealed class ObjectWarnings
             case "Ingress" when isNew && root["metadata"]["annotations"][WellKnownAnnotations.IngressClass].IsSet && !spec["ingressClassName"].IsSet:
                 _warn("annotation \"kubernetes.io/ingress.class\" is deprecated, please use 'spec.ingressClassName' instead");
                 break;
-            case "CSIDriver" when spec["tokenRequests"].IsSet && !spec["serviceAccountTokenInSecrets"].IsSet:
+            case "CSIDriver" when spec["tokenRequests"].IsSet && !spec["serviceAccountTokenInSecrets"].IsSet && !spec.Version.Lacks("CSIServiceAccountTokenSecrets"):
                 _warn("spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent possible logging of tokens in volume attributes");
                 break;
             case "CustomResourceDefinition":
@@ -116,7 +116,8 @@ public sealed class ObjectWarnings
             (spec["externalIPs"].IsSet, "externalIPs is deprecated and may no longer be implemented in some clusters"),
             (isName && spec["externalIPs"].IsSet, "externalIPs is ignored when spec.type is \"ExternalName\""),
             (!isName && spec["externalName"].IsSet, "externalName is ignored when spec.type is not \"ExternalName\""),
-            (spec["trafficDistribution"].Text == "PreferClose", "trafficDistribution: \"PreferClose\" is deprecated; use \"PreferSameZone\""),
+            (spec["trafficDistribution"].Text == "PreferClose" && !spec.Version.Lacks("PreferSameTrafficDistribution"),
+                "trafficDistribution: \"PreferClose\" is deprecated; use \"PreferSameZone\""),
         ];
         Array.ForEach(Array.FindAll(all, warning => warning.IsSo), warning => _warn("spec." + warning.Text));
     }
