@@ -157,8 +157,9 @@ public sealed class WorkQueue<T> : IDisposable
             {
                 await work(key, cancellationToken);
             }
-            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+            catch (Exception) when (cancellationToken.IsCancellationRequested)
             {
+                // Also a request that has failed by itself in that moment: work that would try again does not catch it any more.
                 return;
             }
             finally

@@ -23,8 +23,10 @@ public sealed class WorkQueueTests
         Assert.Equal(0, queue.Count);
     }
 
-    [Fact]
-    public async Task A_worker_gives_its_key_back_when_it_is_stopped_in_the_middle()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_worker_gives_its_key_back_when_it_is_stopped_in_the_middle(bool failsByItself)
     {
         using var queue = new WorkQueue<string>(_time);
         using var term = new CancellationTokenSource();
@@ -35,7 +37,7 @@ public sealed class WorkQueueTests
                 queue.Add(key);
                 Assert.Equal(0, queue.Count);
                 await term.CancelAsync();
-                stop.ThrowIfCancellationRequested();
+                throw failsByItself ? new IOException() : new OperationCanceledException(stop);
             },
             term.Token);
 

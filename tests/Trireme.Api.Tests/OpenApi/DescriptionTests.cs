@@ -96,6 +96,7 @@ public sealed class DescriptionTests
     [InlineData("PodList", "metadata", "The revision at which the list was read")]
     [InlineData("PodSpec", "serviceAccount", "Deprecated: Old name")]
     [InlineData("Lifecycle", "stopSignal", "Its feature is off")]
+    [InlineData("VolumeProjection", "podCertificate", "Its feature is off")]
     public void A_field_has_its_own_words_or_those_of_a_like_type_and_what_the_facts_add(string type, string field, string words) => Assert.Contains(
         words, Schemas("/openapi/v3/api/v1").GetProperty("io.k8s.api.core.v1." + type).GetProperty("properties").GetProperty(field).GetProperty("description").GetString(), StringComparison.Ordinal);
 
