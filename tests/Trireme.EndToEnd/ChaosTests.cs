@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Trireme.EndToEnd.Pages;
 using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
@@ -29,6 +30,9 @@ public class ChaosTests
         var kept = Path.Combine(Repository.Root, "artifacts", "labs", Name, "report");
         await Shell.RunAsync("rm", ["-rf", kept]);
         await using var lab = await OwnLab.UpAsync(Name);
+        Assert.Contains("power-cut", await PageCommand.Of("docs/chaos.md", "trireme chaos faults").TypeAsync(folder.Path, lab.Kubeconfig));
+        Assert.Contains("Nothing has been done", await PageCommand.Of("docs/chaos.md", "trireme chaos plan").TypeAsync(folder.Path, lab.Kubeconfig));
+        Assert.Matches("(?s)etcd-killed.*disk-full", await PageCommand.Of("docs/chaos.md", "trireme chaos run '").With(" run ", " plan ").And("-o json").TypeAsync(folder.Path, lab.Kubeconfig));
         await File.WriteAllTextAsync(folder["plan.yaml"], Plan, TestContext.Current.CancellationToken);
 
         var said = await Shell.TryAsync(Repository.Program, ["chaos", "run", folder["plan.yaml"], "--name", Name, "--report", kept, "-o", "json"], timeout: TimeSpan.FromMinutes(10));

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
+using Trireme.EndToEnd.Pages;
 using Trireme.TestKit;
 using Trireme.TestKit.Containerd;
 
@@ -26,7 +27,8 @@ public class IpFamilyTests
     [InlineData("ipv6", new[] { AddressFamily.InterNetworkV6 })]
     public async Task Pods_services_and_names_work_in_each_family(string kind, AddressFamily[] families)
     {
-        await using var lab = await OwnLab.UpAsync("e2e-" + kind, "--servers", "1", "--workers", "1", "--ip-family", kind);
+        var shape = PageCommand.Of("docs/ip-families.md", "trireme up").With("dual", kind).Arguments[1..];
+        await using var lab = await OwnLab.UpAsync("e2e-" + kind, [.. shape, "--servers", "1", "--workers", "1"]);
         using var directory = new TempDirectory();
         BusyboxImage.Write(directory["image.tar"], Image, "sh");
         await lab.LabAsync("load", directory["image.tar"]);
@@ -57,6 +59,22 @@ public class IpFamilyTests
         {
             Assert.Equal(page, (await http.GetStringAsync(url, TestContext.Current.CancellationToken)).Trim());
         }
+
+        await InitAnewAsync(lab, families);
+    }
+
+    private static async Task InitAnewAsync(OwnLab lab, AddressFamily[] families)
+    {
+        var init = families.Length == 2
+            ? PageCommand.Of("docs/ip-families.md", "trireme init --pod-cidr 10.")
+            : PageCommand.Of("docs/ip-families.md", "trireme init --pod-cidr fd00:").With("2001:db8::11", lab.AddressOf("server-1"));
+        await lab.WipeAsync();
+        await lab.TypeAsync("server-1", init.And("--no-service --no-install"));
+        await LabFixture.EventuallyAsync("the node has a pod range of each family", TimeSpan.FromMinutes(2), async () =>
+        {
+            var ranges = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.PathOn("server-1", "admin.conf"), "get", "node", "server-1", "-o", "jsonpath={.spec.podCIDRs[*]}"]);
+            return (ranges.Output.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(range => IPNetwork.Parse(range).BaseAddress.AddressFamily).SequenceEqual(families), ranges.ToString());
+        });
     }
 
     private static List<IPAddress> Addresses(IEnumerable<JsonElement> texts) => [.. texts.Select(text => IPAddress.Parse(text.GetString()!))];

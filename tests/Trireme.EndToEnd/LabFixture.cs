@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Trireme.EndToEnd;
+using Trireme.EndToEnd.Pages;
 using Xunit.v3;
 
 [assembly: AssemblyFixture(typeof(LabFixture))]
@@ -24,7 +25,7 @@ public sealed class LabFixture : IAsyncLifetime, INotifyTestLifecycleAsync
     public async ValueTask InitializeAsync()
     {
         await TriremeAsync("down", "--name", Name);
-        UpOutput = await TriremeAsync("up", "--name", Name, "--no-egress");
+        UpOutput = await TriremeAsync([.. PageCommand.Of("README.md", "./trireme up").Arguments, "--name", Name, "--no-egress"]);
         Kubeconfig = (await TriremeAsync("kubeconfig", "--name", Name)).Trim();
         using var lab = await DescribeAsync();
         WebUrl = new Uri($"http://{lab.RootElement.GetProperty("virtualIP").GetString()}:30081/");
@@ -37,7 +38,8 @@ public sealed class LabFixture : IAsyncLifetime, INotifyTestLifecycleAsync
     /// <summary>A test that fails may leave the lab in pieces. Its logs are kept in <c>artifacts/failures</c>, and the next test gets a new one: one fault is one failure.</summary>
     public async ValueTask OnTestFinishedAsync(IXunitTest test)
     {
-        if (TestContext.Current.TestState!.Result != TestResult.Failed || test.TestCase.TestCollection.CollectionDefinition == typeof(OwnLabs))
+        var lane = test.TestCase.TestCollection.CollectionDefinition;
+        if (TestContext.Current.TestState!.Result != TestResult.Failed || lane == typeof(OwnLabs) || lane == typeof(WithoutMachines))
         {
             return;
         }

@@ -1,5 +1,7 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Trireme.EndToEnd.Pages;
+using Trireme.Lab;
 
 namespace Trireme.EndToEnd;
 
@@ -8,6 +10,8 @@ internal sealed class OwnLab(string name, string kubeconfig, Dictionary<string, 
 {
     /// <summary>Of whom <see cref="KubectlAsync"/> acts as.</summary>
     public string Kubeconfig { get; set; } = kubeconfig;
+
+    public LabAddresses Addresses => LabHost.Open(name, TimeProvider.System).Spec.Addresses;
 
     public static async Task<OwnLab> UpAsync(string name, params string[] shape)
     {
@@ -51,6 +55,10 @@ internal sealed class OwnLab(string name, string kubeconfig, Dictionary<string, 
     /// <summary>Runs the program on a machine; it must succeed.</summary>
     public async Task<string> RunAsync(string machine, params string[] arguments) => (await TryAsync(machine, arguments)).Succeeded($"{arguments[0]} on {machine}");
 
+    /// <summary>Types a command of a page into a shell on a machine; it must succeed.</summary>
+    public async Task<string> TypeAsync(string machine, PageCommand command) =>
+        (await ExecAsync(machine, "bash", "-c", $"trireme() {{ \"$0\" \"$@\" --data-dir {machines[machine].Data}; }}; {command.Text}", Repository.Program)).Succeeded(command.Text);
+
     /// <summary>Runs the program on a machine; it must fail, and say this.</summary>
     public async Task RefusedAsync(string saying, string machine, params string[] arguments)
     {
@@ -59,11 +67,14 @@ internal sealed class OwnLab(string name, string kubeconfig, Dictionary<string, 
     }
 
     /// <summary>Leaves the machines on, with nothing of Trireme on them.</summary>
-    public Task WipeAsync() => Task.WhenAll(machines.Keys.Select(machine =>
+    public Task WipeAsync() => Task.WhenAll(machines.Keys.Select(WipeAsync));
+
+    /// <summary>Leaves one machine on, with nothing of Trireme on it. The others are not told.</summary>
+    public Task WipeAsync(string machine)
     {
         File.Delete(PathOn(machine, "../set-up"));
         return RunAsync(machine, "reset", "--force", "--keep-membership");
-    }));
+    }
 
     /// <summary>Waits until server-1 sees so many voters, all of them well, so many API servers that are ready, and so many that stand by.</summary>
     /// <returns>Its status then.</returns>

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Trireme.EndToEnd.Pages;
 using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
@@ -16,7 +17,7 @@ public sealed class ReleaseFixture : IAsyncLifetime, IDisposable
     public async ValueTask InitializeAsync()
     {
         await Shell.RunAsync("bash", ["-c", "eng/release \"$0\"", Folder["release"]], Date, timeout: TimeSpan.FromMinutes(15));
-        await Shell.RunAsync("tar", ["-C", Directory.CreateDirectory(Folder["local"]).FullName, "--strip-components=1", "-xf", this["trireme-*-linux-*.tar.gz"]]);
+        await PageCommand.Of("docs/install.md", "tar").With("/usr/local", Directory.CreateDirectory(Folder["local"]).FullName).TypeAsync(Folder["release"]);
     }
 
     public ValueTask DisposeAsync()
@@ -113,6 +114,27 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
     }
 
     [Fact]
+    public async Task Podman_loads_the_image_checks_a_manifest_and_runs_a_server()
+    {
+        var image = release["*.oci.tar"];
+        File.CreateSymbolicLink(_scratch[Path.GetFileName(image)], image);
+        await File.WriteAllTextAsync(_scratch["deploy.yaml"], LonelyShop.Manifest, TestContext.Current.CancellationToken);
+        var script = $"""
+            cd "$0"
+            {PageCommand.Of("docs/install.md", "podman load").Text}
+            {PageCommand.Of("docs/install.md", "podman run --rm").Text} || [ $? = 5 ]
+            {PageCommand.Of("docs/install.md", "mkdir").Text}
+            {PageCommand.Of("docs/install.md", "podman run -d").Text}
+            until {PageCommand.Of("docs/install.md", "kubectl").Text} | grep kube-system; do sleep 0.5; done
+            """;
+
+        var said = await Shell.RunAsync(
+            Path.Combine(Repository.Root, "tests", "Trireme.EndToEnd", "Pages", "with-podman"), ["bash", "-ec", script, _scratch.Path], timeout: TimeSpan.FromMinutes(10));
+
+        Assert.Contains("single-replica", said, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_bill_of_materials_names_the_runtime_too()
     {
         var bill = await File.ReadAllTextAsync(release["*.cdx.json"], TestContext.Current.CancellationToken);
@@ -132,12 +154,26 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
     {
         foreach (var (typed, rest) in new[] { ("trireme lab powerof", "f"), ("trireme join --server https://a:1 --zo", "ne"), ("trireme version --output=cy", "clonedx") })
         {
-            string[] arguments = [release.Folder["local"], shell, .. s_tabKeys[shell], typed];
-            Assert.Equal(typed + rest, (await ScriptAsync("cd \"$1\"; shift; HOME=$0 TERM=vt100 PATH=$PWD/bin:$PATH \"$@\"", arguments)).Trim());
+            Assert.Equal(typed + rest, await CompleteAsync(shell, s_tabKeys[shell], typed));
         }
     }
 
+    [Theory]
+    [InlineData("bash")]
+    [InlineData("fish")]
+    public async Task A_shell_completes_without_an_installation(string shell)
+    {
+        var load = shell == "bash" ? PageCommand.Of("docs/install.md", "source <(") : PageCommand.Of("docs/install.md", "trireme completion fish");
+
+        // In the place of the script's first line, which reads the installed file.
+        var words = s_tabKeys[shell].Select(word => word.Split('\n', 2) is [_, var rest] ? $"{load.Text}\n{rest}" : word);
+        Assert.Equal("trireme lab poweroff", await CompleteAsync(shell, words, "trireme lab powerof"));
+    }
+
     public void Dispose() => _scratch.Dispose();
+
+    private async Task<string> CompleteAsync(string shell, IEnumerable<string> words, string typed) =>
+        (await ScriptAsync("cd \"$1\"; shift; HOME=$0 TERM=vt100 PATH=$PWD/bin:$PATH \"$@\"", [release.Folder["local"], shell, .. words, typed])).Trim();
 
     /// <summary>Runs lines of bash in the checkout, with the test's own folder as <c>$0</c>.</summary>
     private Task<string> ScriptAsync(string script, params string[] arguments) =>

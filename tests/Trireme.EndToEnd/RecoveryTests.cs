@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Trireme.EndToEnd.Pages;
 using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
@@ -16,7 +17,7 @@ public class RecoveryTests(LabFixture lab)
         await LabFixture.LabAsync("poweroff", "server-2");
         await LabFixture.LabAsync("poweroff", "server-3");
 
-        await LabFaults.RunOnAsync("server-1", "recover", "--from-survivor", "--others-are-gone");
+        await LabFaults.RunOnAsync("server-1", [.. PageCommand.Of("docs/operations.md", "trireme recover").Arguments, "--others-are-gone"]);
 
         // Writes go on, nothing is lost, and whoever watched from before has to list anew.
         await SaveAsync("after-recovery");
@@ -69,8 +70,8 @@ public class RecoveryTests(LabFixture lab)
         var machine = (await Attacks.LabMachineFiles.AllAsync()).Single(m => m.Name == "server-1");
         using var backups = new TempDirectory();
         await lab.AskAsync(["apply", "-f", "-"], """{"apiVersion":"v1","kind":"Secret","metadata":{"name":"precious"},"stringData":{"word":"trireme"}}""");
-        await LabFaults.RunOnAsync(machine.Name, "snapshot", "save", "--to", backups.Path);
-        var key = (await LabFaults.RunOnAsync(machine.Name, "snapshot", "key")).Trim();
+        await LabFaults.RunOnAsync(machine.Name, [.. PageCommand.Of("docs/operations.md", "trireme snapshot save").Arguments, "--to", backups.Path]);
+        var key = (await LabFaults.RunOnAsync(machine.Name, PageCommand.Of("docs/operations.md", "trireme snapshot key").Arguments)).Trim();
         foreach (var server in LabFaults.Servers)
         {
             await LabFixture.LabAsync("poweroff", server);
@@ -78,9 +79,9 @@ public class RecoveryTests(LabFixture lab)
 
         Directory.Delete(machine.DataDirectory, recursive: true);
         await LabFixture.LabAsync("poweron", machine.Name);
-        await LabFaults.RunOnAsync(
-            machine.Name, "restore", Directory.EnumerateFiles(backups.Path).Single(), "--recovery-key", key, "--name",
-            machine.Name, "--zone", "zone-a", "--advertise-address", $"{machine.Address}", "--others-are-gone");
+        var restore = PageCommand.Of("docs/operations.md", "trireme restore").With("192.0.2.11", $"{machine.Address}").With("KEY", key)
+            .With("restore FILE", $"restore {Directory.EnumerateFiles(backups.Path).Single()}");
+        await LabFaults.RunOnAsync(machine.Name, [.. restore.Arguments, "--zone", "zone-a", "--others-are-gone"]);
         Assert.Equal("dHJpcmVtZQ==", (await lab.AskAsync(["get", "secret", "precious", "-o", "jsonpath={.data.word}"])).Trim());
 
         await LabFixture.LabAsync("poweron", "server-2");

@@ -2,6 +2,8 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Trireme.EndToEnd.Pages;
+using Trireme.Lab;
 
 namespace Trireme.EndToEnd;
 
@@ -9,19 +11,21 @@ namespace Trireme.EndToEnd;
 [Collection<OwnLabs>]
 public class RunbookTests
 {
+    private const string Name = "e2e-runbook";
     private const string Server = "server-1";
     private const string Worker = "worker-1";
 
     [Fact]
     public async Task A_year_of_sleep_lost_rights_a_rotation_that_is_taken_back_snapshots_other_engines_and_a_wiped_first_server()
     {
-        await using var lab = await OwnLab.UpAsync("e2e-runbook", "--servers", "1", "--workers", "1");
+        await using var lab = await OwnLab.UpAsync(Name, "--servers", "1", "--workers", "1");
         await SleepAsync(lab);
         await LoseRightsAsync(lab);
         await AbortAsync(lab);
         await KeepSnapshotsAsync(lab);
         await ChangeEnginesAsync(lab);
         await WipeAsync(lab);
+        await BeginAnewAsync(lab);
     }
 
     [Fact]
@@ -148,7 +152,12 @@ public class RunbookTests
         // A file from before there was such a setting.
         var config = lab.PathOn(Server, "config.yaml");
         await File.WriteAllLinesAsync(config, (await File.ReadAllLinesAsync(config)).Where(line => !line.StartsWith("snapshotKeep:", StringComparison.Ordinal)));
-        Assert.Contains("snapshotKeep: \"28\"", await lab.RunAsync(Server, "config", "migrate", config));
+        Assert.Contains("snapshotKeep: \"28\"", await lab.TypeAsync(Server, PageCommand.Of("docs/operations.md", "trireme config migrate").With("old.yaml", config)));
+
+        var practice = PageCommand.Of("docs/operations.md", "trireme lab exec").With("--name N", $"--name {Name}").With("/usr/bin/trireme", Repository.Executable)
+            .With("/var/lib/trireme-labs/N", LabStore.Default(TimeProvider.System).FolderOf(Name));
+        await practice.TypeAsync(Repository.Root);
+        Assert.Contains(Server, await lab.TypeAsync(Server, PageCommand.Of("docs/operations.md", "trireme snapshot ls")));
 
         var place = lab.PathOn(Server, "../elsewhere");
         lab.Set(Server, "snapshotKeep", "1");
@@ -157,7 +166,7 @@ public class RunbookTests
         Assert.Contains("the earlier one", await lab.RunAsync(Server, "snapshot", "ls", "--from", place));
         await lab.RunAsync(Server, "snapshot", "prune", "--from", place);
         Assert.DoesNotContain("the earlier one", await lab.RunAsync(Server, "snapshot", "ls", "--from", place));
-        await lab.RunAsync(Server, "snapshot", "verify", "--restore", "--from", place);
+        await lab.TypeAsync(Server, PageCommand.Of("docs/operations.md", "trireme snapshot verify").And($"--from {place}"));
     }
 
     private static async Task ChangeEnginesAsync(OwnLab lab)
@@ -195,11 +204,43 @@ public class RunbookTests
     {
         var ways = Regex.Matches(await lab.RunAsync(Server, "token", "create", "--print-join-command"), @"--(server|ca-cert-hash) \S+").SelectMany(m => m.Value.Split(' '));
         var secrets = (await lab.RunAsync(Server, "phase", "upload-certs")).Trim().Split('\n')[^1].Split(' ');
-        await lab.RunAsync(Worker, ["join", "--control-plane", "--no-service", "--no-install", .. ways, .. secrets]);
-        File.Delete(lab.PathOn(Server, "../set-up"));
-        await lab.RunAsync(Server, "reset", "--force", "--keep-membership");
+        await JoinAsync(lab, PageCommand.Of("docs/operations.md", "trireme join --server").With("--zone b", "--zone zone-b"), [.. ways, .. secrets]);
+        await lab.WipeAsync(Server);
 
         await lab.RefusedAsync($"A store member at {lab.AddressOf(Worker)} calls for this machine", Server, "init", "--no-service", "--no-install", "--advertise-address", lab.AddressOf(Server));
+    }
+
+    /// <summary>Nobody calls for the first server any more: it makes a new cluster, which gets a pool of addresses, an Ingress and a witness.</summary>
+    private static async Task BeginAnewAsync(OwnLab lab)
+    {
+        await lab.WipeAsync(Worker);
+        var init = PageCommand.Of("docs/operations.md", "trireme init --advertise-address").With("192.0.2.11", lab.AddressOf(Server)).With("192.0.2.10", lab.Addresses.Virtual);
+        var printed = OwnLab.JoinIn(await lab.TypeAsync(Server, init.And("--no-service --no-install")));
+        lab.Kubeconfig = lab.PathOn(Server, "admin.conf");
+        await AwakeAsync(lab);
+
+        var address = lab.Addresses.Balancers.Split('-')[0];
+        using var certificate = Gateways.Certificate("shop.example.com");
+        (await CreateAsync(lab, $"{LonelyShop.Manifest}\n---\n{Gateways.Secret("shop-tls", certificate)}")).Succeeded("the shop");
+        await PageCommand.Of("docs/load-balancer.md", "kubectl").With("192.0.2.10-192.0.2.49", $"{address}-{address}").TypeAsync(Repository.Root, lab.Kubeconfig);
+        await PageCommand.Of("docs/ingress.md", "kubectl create").TypeAsync(Repository.Root, lab.Kubeconfig);
+        await LabFixture.EventuallyAsync("the shop answers at the address of the pool, which its Ingress shows", TimeSpan.FromMinutes(2), async () =>
+        {
+            var shown = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, .. PageCommand.Of("docs/ingress.md", "kubectl get").Arguments]);
+            var answer = await Shell.TryAsync("curl", ["-sSk", "--noproxy", "*", "--max-time", "2", "--resolve", $"shop.example.com:443:{address}", "https://shop.example.com/"]);
+            return (shown.Output.Contains(address, StringComparison.Ordinal) && answer.Output.StartsWith("Hello from shop-", StringComparison.Ordinal), $"{shown} {answer}");
+        });
+
+        await JoinAsync(lab, PageCommand.Of("docs/operations.md", "trireme join --witness"), printed);
+        await lab.AwaitAsync(voters: 2, servers: 1);
+    }
+
+    /// <summary>With the address and the secrets that a server has printed.</summary>
+    private static Task<string> JoinAsync(OwnLab lab, PageCommand join, string[] printed)
+    {
+        (string Flag, string Example)[] values = [("--server", "https://192.0.2.11:6443"), ("--token", "T"), ("--ca-cert-hash", "sha256:H"), ("--certificate-key", "K")];
+        var filled = values.Aggregate(join, (command, value) => command.With($"{value.Flag} {value.Example}", $"{value.Flag} {printed.SkipWhile(word => word != value.Flag).ElementAt(1)}"));
+        return lab.TypeAsync(Worker, filled.And("--no-service --no-install"));
     }
 
     /// <summary>Waits for the server, and for the virtual address, which comes a moment later.</summary>

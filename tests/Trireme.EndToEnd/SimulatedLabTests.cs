@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Trireme.EndToEnd.Pages;
 using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
@@ -15,10 +16,10 @@ public class SimulatedLabTests
         await Shell.RunAsync("chown", ["-R", "nobody", home.Path]);
         try
         {
-            (await TryAsync("up", "--simulate-nodes", "300")).Succeeded("up");
+            (await TryAsync(PageCommand.Of("docs/scale.md", "trireme up").With("10000", "300").Arguments)).Succeeded("up");
 
             // Whether times were kept is the machine's matter.
-            var run = await TryAsync("load", "run", home["scenario.yaml"], "-o", "json");
+            var run = await TryAsync([.. PageCommand.Of("docs/scale.md", "trireme load run").Arguments, home["scenario.yaml"], "-o", "json"]);
             Assert.True(run.Output.StartsWith('{'), run.ToString());
             var report = JsonElement.Parse(run.Output);
             Assert.Equal((300, null), (report.GetProperty("nodes").GetInt32(), report.GetProperty("brokenOff").GetString()));
@@ -26,9 +27,12 @@ public class SimulatedLabTests
             Assert.Equal(300, deploy.GetProperty("pods").GetInt32());
             Assert.True(deploy.GetProperty("memoryBytes").GetInt64() > 0);
 
-            await File.WriteAllTextAsync(home["300.json"], run.Output, TestContext.Current.CancellationToken);
-            await File.WriteAllTextAsync(home["30.json"], run.Output.Replace("\"nodes\": 300", "\"nodes\": 30", StringComparison.Ordinal), TestContext.Current.CancellationToken);
-            (await TryAsync("load", "draw", home["30.json"], home["300.json"], "--picture", home["curves.svg"])).Succeeded("draw");
+            foreach (var nodes in (int[])[100, 1000, 10000])
+            {
+                await File.WriteAllTextAsync(home[$"{nodes}.json"], run.Output.Replace("\"nodes\": 300", $"\"nodes\": {nodes}", StringComparison.Ordinal), TestContext.Current.CancellationToken);
+            }
+
+            (await TryAsync(PageCommand.Of("docs/scale.md", "trireme load draw").Arguments)).Succeeded("draw");
             Assert.Contains("<polyline", await File.ReadAllTextAsync(home["curves.svg"], TestContext.Current.CancellationToken));
 
             Assert.Contains("is there with", (await TryAsync("up", "--simulate-nodes", "301")).Errors);
@@ -38,7 +42,7 @@ public class SimulatedLabTests
         }
         finally
         {
-            (await TryAsync("down")).Succeeded("down");
+            (await TryAsync(PageCommand.Of("docs/scale.md", "trireme down").Arguments)).Succeeded("down");
         }
 
         Task<ShellResult> TryAsync(params string[] arguments) => Shell.TryAsync(

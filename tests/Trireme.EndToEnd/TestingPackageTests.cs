@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Reflection.Metadata;
 using System.Reflection.PortableExecutable;
+using Trireme.EndToEnd.Pages;
 using Trireme.EndToEnd.Tutorials;
 using Trireme.TestKit;
 
@@ -10,6 +11,9 @@ namespace Trireme.EndToEnd;
 [Collection<Alone>]
 public sealed class TestingPackageTests
 {
+    // Where the examples' pages look for the packages.
+    private const string Feed = "artifacts/package/release";
+
     // The kind of record in a portable PDB that holds a file's text.
     private static readonly Guid s_embeddedSource = new("0E8A571B-6926-466E-B4AD-8AB04611F5FE");
 
@@ -27,18 +31,20 @@ public sealed class TestingPackageTests
 
         foreach (var project in new[] { "src/Trireme.Testing", "src/Trireme.Testing.Aspire" })
         {
-            await DotnetAsync("pack", project, "-c", "Debug", "--no-build", "-p:BuildProjectReferences=false", "-o", folder["feed"]);
+            await DotnetAsync("pack", project, "-c", "Debug", "--no-build", "-p:BuildProjectReferences=false", "-o", folder[Feed]);
         }
 
-        Assert.All(Directory.GetFiles(folder["feed"]), AssertSymbolsWithSources);
+        Assert.All(Directory.GetFiles(folder[Feed]), AssertSymbolsWithSources);
 
         // NuGet takes a version that it has once seen for the same ever after: these go into a cache of the test's own.
         var cache = (await DotnetAsync("nuget", "locals", "global-packages", "--list", "--force-english-output")).Split(": ", 2)[1].Trim();
-        await DotnetAsync(
-            "build", folder["examples"], "--disable-build-servers", "-p:RestoreAdditionalProjectSources=" + folder["feed"], "-p:RestorePackagesPath=" + folder["packages"],
-            "-p:RestoreAdditionalProjectFallbackFolders=" + (Directory.GetDirectories(cache, "trireme.testing*").Length > 0 ? "" : cache));
+        var own = $"-p:RestorePackagesPath={folder["packages"]} -p:RestoreAdditionalProjectFallbackFolders={(Directory.GetDirectories(cache, "trireme.testing*").Length > 0 ? "" : cache)}";
+        await PageCommand.Of("examples/aspire/README.md", "dotnet build").And($"--disable-build-servers {own}").TypeAsync(folder.Path);
 
-        var (xunit, nunit, mstest, aspire) = (RunAsync("operator", "Operator"), RunAsync("nunit", "WithNUnit"), RunAsync("mstest", "WithMSTest"), RunAsync("aspire/Tests", "AppHostTests"));
+        // Nothing is built again while the others run it.
+        var xunit = PageCommand.Of("examples/operator/README.md", "dotnet run").And("--no-build").TypeAsync(folder.Path);
+        var aspire = PageCommand.Of("examples/aspire/README.md", "dotnet run --no-build --project examples/aspire/Tests").TypeAsync(folder.Path);
+        var (nunit, mstest) = (RunAsync("nunit", "WithNUnit"), RunAsync("mstest", "WithMSTest"));
         await Task.WhenAll(xunit, nunit, mstest, aspire);
         Assert.Contains("Total: 4, Errors: 0, Failed: 0", await xunit);
         Assert.Contains("succeeded: 1", await nunit);
@@ -72,7 +78,7 @@ public sealed class TestingPackageTests
 
     /// <summary>With the package that is made already: <c>eng/pack</c> would compile everything anew.</summary>
     private static Task<string> FollowTutorialAsync(TempDirectory folder, string cache) => Tutorial.Read("dotnet-operator.md")
-        .With("eng/pack linux-x64\n", "").With("$checkout/artifacts/package/release", folder["feed"]).With("~/websites", folder["websites"])
+        .With("eng/pack linux-x64\n", "").With("$checkout/artifacts/package/release", folder[Feed]).With("~/websites", folder["websites"])
         .FollowAsync($"""
             export NUGET_PACKAGES={folder["packages"]} NO_COLOR=1 MSBUILDDISABLENODEREUSE=1 UseSharedCompilation=false
             [ -d {cache}/trireme.testing ] || export NUGET_FALLBACK_PACKAGES={cache}

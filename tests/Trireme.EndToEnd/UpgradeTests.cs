@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text.Json;
+using Trireme.EndToEnd.Pages;
 using Trireme.EndToEnd.Traffic;
 
 namespace Trireme.EndToEnd;
@@ -23,7 +24,12 @@ public sealed class UpgradeTests(LabFixture lab, ITestOutputHelper output) : IDi
         await writer.AwaitWritesAsync(20);
         var moves = await MovesAsync();
 
-        output.WriteLine(await LabFaults.RunProgramOnAsync("server-1", _other, "upgrade", "apply"));
+        await LabFixture.EventuallyAsync("the plan names every machine", TimeSpan.FromMinutes(2), async () =>
+        {
+            var plan = await LabFaults.TryOnAsync("server-1", _other, PageCommand.Of("docs/operations.md", "./trireme-NEW upgrade plan").Arguments);
+            return (plan.ExitCode == 0 && LabFaults.Servers.All(plan.Output.Contains), plan.ToString());
+        });
+        output.WriteLine(await LabFaults.RunProgramOnAsync("server-1", _other, PageCommand.Of("docs/operations.md", "./trireme-NEW upgrade apply").Arguments));
         await AssertRunsAsync(Hash(_other));
         await writer.AwaitWritesAsync(20);
 

@@ -64,7 +64,8 @@ public partial class DocumentTests
         // Only the machines of the tutorial run systemd: there init runs that phase, and the service the supervisor.
         string[] elsewhere = ["phase service", "supervisor"];
         var tests = string.Join('\n', Checkout.Sources("tests/Trireme.EndToEnd").Select(File.ReadAllText));
-        var missing = Step().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs", "operations.md"))).Select(m => m.Groups[1].Value).Distinct().Except(elsewhere)
+        var ofPages = PageCommandTests.TakenByTests().Select(taken => Step().Match(taken.Command).Groups[1].Value);
+        var missing = Step().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs", "operations.md"))).Select(m => m.Groups[1].Value).Distinct().Except([.. elsewhere, .. ofPages])
             .Where(step => !tests.Contains($"\"{step.Replace(" ", "\", \"", StringComparison.Ordinal)}\"", StringComparison.Ordinal));
 
         Assert.Empty(missing);

@@ -1,5 +1,6 @@
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
+using Trireme.EndToEnd.Pages;
 using Trireme.Lab;
 using Trireme.TestKit;
 using Trireme.TestKit.Engines;
@@ -31,7 +32,7 @@ public class ThreeMachinesTests(ReleaseFixture release) : IClassFixture<ReleaseF
             var lab = new LabHost(store, await store.CreateAsync(new(Name, Servers: 3, Workers: 0, Zones: 3, Egress: false, Simulated: false), stop), Repository.Executable);
             await lab.Network.CreateAsync(stop);
 
-            var tutorial = Tutorial.Read("three-machines.md").With(LastStep, Tutorial.Read("from-k3s-or-kubeadm.md").Text + LastStep)
+            var tutorial = Tutorial.Read("three-machines.md").With(LastStep, Tutorial.Read("from-k3s-or-kubeadm.md").Text + CheckMachines() + LastStep).Then(InstallAgain())
                 .With("~/", home.Path + "/").With("eng/release\n", "").With("artifacts/release", Path.GetDirectoryName(package)!).With("192.0.2.10", lab.Spec.Addresses.Virtual);
             tutorial = lab.Spec.Machines.Index().Aggregate(tutorial, (text, m) => text.With($"192.0.2.1{m.Index + 1}", m.Item.Address));
             var said = await tutorial.FollowAsync($$"""
@@ -40,6 +41,7 @@ public class ThreeMachinesTests(ReleaseFixture release) : IClassFixture<ReleaseF
                 ssh() { command ssh $login "$@"; }
                 scp() { command scp $login "$@"; }
                 lab() { {{Repository.Executable}} lab "$1" "$2" --name {{Name}} "${@:3}"; }
+                trireme() { {{Repository.Executable}} "$@"; }
                 power_off() { lab poweroff $1; }
                 power_on() { lab poweron $1; lab exec $1 -- {{debian}} boot {{store.FolderOf(Name)}}/$1/debian {{EngineFolder.Default().Root}} {{home["key.pub"]}}; }
                 for machine in {{string.Join(' ', lab.Spec.Machines.Select(m => m.Name))}}; do power_on $machine; done
@@ -56,4 +58,16 @@ public class ThreeMachinesTests(ReleaseFixture release) : IClassFixture<ReleaseF
             await LabFixture.TriremeAsync("down", "--name", Name);
         }
     }
+
+    // Other pages' commands that need such machines.
+    private static string CheckMachines()
+    {
+        var survey = PageCommand.Of("docs/check.md", "ssh");
+        return Tutorial.Block(
+            survey.With("root@node-1", "$one").Text, survey.With("root@node-1", "$two").With("node-1", "node-2").Text,
+            PageCommand.Of("docs/check.md", "trireme check --machine").And("--fail-on never").Text);
+    }
+
+    // What the package needs is still there, so apt asks nothing.
+    private static string InstallAgain() => Tutorial.Block("scp \"$package\" $one:", $"ssh $one '{PageCommand.Of("docs/install.md", "apt install").Text}'", "ssh $one trireme --version");
 }

@@ -14,6 +14,12 @@ internal sealed partial record Tutorial(string Text)
 
     public static Tutorial Read(string page) => new(File.ReadAllText(Path.Combine(Repository.Root, "docs", "tutorials", page)));
 
+    /// <summary>The Markdown of lines to type.</summary>
+    public static string Block(params string[] commands) => $"\n```sh\n{string.Join('\n', commands)}\n```\n";
+
+    /// <summary>With more Markdown at its end.</summary>
+    public Tutorial Then(string text) => new(Text + text);
+
     /// <summary>With something else in the place of a text, which the page must have.</summary>
     public Tutorial With(string text, string other)
     {
