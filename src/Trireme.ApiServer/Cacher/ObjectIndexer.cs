@@ -40,11 +40,14 @@ public sealed class ObjectIndexer
         _internedBySpan = _interned.GetAlternateLookup<ReadOnlySpan<char>>();
     }
 
+    /// <summary>Whether objects and arrays that are of no interest are passed by their brackets, and not checked to be JSON: for what a server has just written.</summary>
+    public bool Leaps { get; init; }
+
     /// <summary>Reads a stored value. Not thread-safe: strings that repeat are shared between objects.</summary>
     /// <param name="key">Its key in the store.</param>
     /// <param name="namespace">Null for a cluster-scoped object.</param>
     /// <param name="name">Its name.</param>
-    /// <param name="value">What is stored. Only the way to labels and fields is checked to be JSON.</param>
+    /// <param name="value">What is stored.</param>
     /// <param name="revision">Becomes its resourceVersion.</param>
     /// <param name="previous">The version before, whose labels and fields are shared if they are the same.</param>
     /// <exception cref="JsonException">The value is no object of the API.</exception>
@@ -155,9 +158,13 @@ public sealed class ObjectIndexer
             {
                 SetField(ref reader, depth, below);
             }
-            else if (reader.TokenType is JsonTokenType.StartObject or JsonTokenType.StartArray)
+            else if (Leaps && reader.TokenType is JsonTokenType.StartObject or JsonTokenType.StartArray)
             {
                 Leap(ref reader, ref scan);
+            }
+            else
+            {
+                reader.Skip();
             }
         }
     }

@@ -53,7 +53,7 @@ public sealed class WatchCache
         _time = time;
         _logger = logger;
         _ring = new EventRing(time);
-        _indexer = new ObjectIndexer(resource.FieldPaths);
+        _indexer = new ObjectIndexer(resource.FieldPaths) { Leaps = true };
         Pace = new WatchPace(time, Environment.ProcessorCount);
     }
 

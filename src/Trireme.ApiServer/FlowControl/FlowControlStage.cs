@@ -32,8 +32,8 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
 
         var held = await AcquireAsync(http, context);
         context.ReleaseSlot = held.Release;
-        using var latest = context.Info.Verb == "watch"
-            ? time.CreateTimer(static slot => ((Slot)slot!).Release(), held, DeadlineStage.Longest, Timeout.InfiniteTimeSpan)
+        using var latest = (context.Info.Verb == "watch" ? DeadlineStage.Longest : held.LongestHold) is { } longest
+            ? time.CreateTimer(static slot => ((Slot)slot!).Release(), held, longest, Timeout.InfiniteTimeSpan)
             : null;
         try
         {
@@ -69,6 +69,8 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
     private sealed class Slot(PriorityLevel level, FlowKey flow)
     {
         private int _released;
+
+        public TimeSpan? LongestHold => level.LongestHold;
 
         public void Release()
         {

@@ -11,7 +11,9 @@ internal sealed class LevelSeats(string name)
 
     private readonly PriorityLevel _ordinary = new(name);
     private readonly PriorityLevel _leases = new($"{name}/leases");
-    private readonly PriorityLevel _events = new($"{name}/events");
+
+    // So few would be filled by anybody who withholds bodies, or by a slow webhook.
+    private readonly PriorityLevel _events = new($"{name}/events") { LongestHold = TimeSpan.FromSeconds(1) };
 
     /// <summary>All three.</summary>
     public PriorityLevel[] All => [_ordinary, _leases, _events];

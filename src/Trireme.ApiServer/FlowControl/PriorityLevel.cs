@@ -25,6 +25,9 @@ public sealed class PriorityLevel(string name)
 
     public string Name { get; } = name;
 
+    /// <summary>After so long a request gives its slot back, and runs on without; null for never.</summary>
+    public TimeSpan? LongestHold { get; init; }
+
     /// <summary>Whether nothing is limited.</summary>
     public bool IsExempt { get; private set; }
 

@@ -27,7 +27,7 @@ public interface IEventRecorder
 /// </remarks>
 public sealed class EventRecorder : IEventRecorder
 {
-    /// <summary>How many events may wait to be written, some 10 MB of them: those of a burst trail behind the work that they tell of. Further ones are dropped, which is logged.</summary>
+    /// <summary>How many events may wait to be written: those of a burst trail behind the work that they tell of. Further ones are dropped, which is logged.</summary>
     public const int MaxWaiting = 20_000;
 
     private const int MaxTracked = 4096;

@@ -9,7 +9,7 @@ namespace Trireme.ApiServer.Tests.Cacher;
 public sealed class ObjectIndexerTests
 {
     private static CacheEntry Read(string json, params string[] fields) =>
-        new ObjectIndexer(fields).Read("/registry/pods/ns/a", "ns", "a", Encoding.UTF8.GetBytes(json), new Revision(1234));
+        new ObjectIndexer(fields) { Leaps = true }.Read("/registry/pods/ns/a", "ns", "a", Encoding.UTF8.GetBytes(json), new Revision(1234));
 
     [Theory]
     [InlineData("""{"metadata":{}}""", """{"metadata":{"resourceVersion":"1234"}}""")]
@@ -54,6 +54,10 @@ public sealed class ObjectIndexerTests
             },
             iter: 3000);
     }
+
+    [Fact]
+    public void What_has_lain_on_a_disk_is_checked_between_the_brackets_too() =>
+        Assert.ThrowsAny<JsonException>(() => new ObjectIndexer(["spec.nodeName"]).Read("/a", null, "a", """{"metadata":{},"spec":{"containers":[{"name":x}]}}"""u8, new Revision(1)));
 
     [Fact]
     public void A_version_has_its_own_labels_and_fields_whatever_was_read_before_and_after()

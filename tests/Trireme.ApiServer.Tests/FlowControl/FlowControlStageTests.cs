@@ -8,6 +8,7 @@ using Trireme.ApiServer.FlowControl;
 using Trireme.ApiServer.Pipeline;
 using Trireme.ApiServer.Requests;
 using Trireme.Component.Metrics;
+using Trireme.TestKit;
 
 namespace Trireme.ApiServer.Tests.FlowControl;
 
@@ -81,6 +82,20 @@ public sealed class FlowControlStageTests
     }
 
     [Fact]
+    public async Task Events_whose_bodies_do_not_come_keep_others_waiting_for_a_second_only()
+    {
+        using var server = new StuckServer("system:masters");
+        var events = Enumerable.Range(0, 5).Select(_ => server.SendAsync("create", "", "events")).ToList();
+        Assert.Equal(4, server.Begun);
+
+        server.Time.Advance(TimeSpan.FromSeconds(1));
+
+        await Eventually.HoldsAsync(() => server.Begun == 5, "the fifth runs");
+        server.Store.SetResult();
+        await Task.WhenAll(events);
+    }
+
+    [Fact]
     public async Task An_operator_that_has_used_up_its_slots_still_renews_its_Lease()
     {
         using var server = new StuckServer("system:serviceaccounts");
@@ -106,12 +121,14 @@ public sealed class FlowControlStageTests
         public StuckServer(string userGroup)
         {
             _user = new UserInfo("somebody", userGroup, UserInfo.AllAuthenticated);
-            _stage = new FlowControlStage(_flows, new MetricsRegistry(), new FakeTimeProvider(), (_, _) =>
+            _stage = new FlowControlStage(_flows, new MetricsRegistry(), Time, (_, _) =>
             {
                 Interlocked.Increment(ref _begun);
                 return Store.Task;
             });
         }
+
+        public FakeTimeProvider Time { get; } = new();
 
         public TaskCompletionSource Store { get; } = new();
 
