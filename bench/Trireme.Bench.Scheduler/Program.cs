@@ -30,7 +30,7 @@ switch (args)
         return 0;
 
     case ["alone", ..] when known:
-        foreach (var name in names)
+        foreach (var name in names.Where(name => shapes.All.Single(s => s.Name == name).Beside is null))
         {
             await Alone.RunAsync(few, few.All.Single(s => s.Name == name), TextWriter.Null);
             await Alone.RunAsync(shapes, shapes.All.Single(s => s.Name == name), Console.Out);

@@ -1,4 +1,6 @@
+using System.Text;
 using Trireme.Api;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
@@ -12,7 +14,25 @@ namespace Trireme.Bench.Scheduler;
 /// <param name="Measured">How many pods come.</param>
 /// <param name="MeasuredPod">Makes them, by number.</param>
 /// <param name="Waiting">How many pods that fit nowhere come first; their refusal is measured too.</param>
-internal sealed record Shape(string Name, int Present, Func<int, Pod> PresentPod, int Measured, Func<int, Pod> MeasuredPod, int Waiting = 0);
+internal sealed record Shape(string Name, int Present, Func<int, Pod> PresentPod, int Measured, Func<int, Pod> MeasuredPod, int Waiting = 0)
+{
+    /// <summary>How many pods wait behind a scheduling gate all the while.</summary>
+    public int Gated { get; init; }
+
+    /// <summary>What else happens meanwhile, and is not counted: so often, and the requests of each turn. Only through an API, where time passes.</summary>
+    public (TimeSpan Every, Func<int, IEnumerable<Call>> Calls)? Beside { get; init; }
+}
+
+/// <summary>A request to the API.</summary>
+internal sealed record Call(HttpMethod Method, string Path, string? Body = null)
+{
+    public static string Pods(string space) => $"/api/v1/namespaces/{space}/pods";
+
+    public static Call Create<T>(string collection, T model)
+        where T : class, IModel<T> => new(HttpMethod.Post, collection, Encoding.UTF8.GetString(ModelJson.ToUtf8(model)));
+
+    public static Call Create(Pod pod) => Create(Pods(pod.Metadata.Namespace!), pod);
+}
 
 /// <summary>Workloads after those of Kubernetes' scheduler_perf, with its nodes (4 cores, 32 GiB, 110 pods) and its pods (0.1 cores, 500 MiB).</summary>
 /// <param name="nodes">The numbers of pods are for 5,000, and in proportion for others.</param>
@@ -22,6 +42,10 @@ internal sealed class Shapes(int nodes, int percent)
     public const string Before = "sched-0";
     public const string Space = "sched-1";
     public const string HighPriority = "bench-high";
+    public const string Services = $"/api/v1/namespaces/{Before}/services";
+
+    /// <summary>The label of nodes that belong to one shape.</summary>
+    public const string Passing = "passing";
 
     public IEnumerable<Shape> All => new Shape[]
     {
@@ -36,10 +60,12 @@ internal sealed class Shapes(int nodes, int percent)
         new("preferred-spread", 5000, Plain, 5000, _ => Spread("ScheduleAnyway")),
         new("deployment", 5000, Plain, 10_000, _ => Owned("large")),
         new("small-deployments", 50_000, i => Owned($"old-{i / 5}"), 5000, i => Owned($"new-{i / 5}")),
+        new("preemption-async", 20_000, Filler, 5000, Plain) { Beside = (TimeSpan.FromMilliseconds(200), i => [Call.Create(Named(Urgent(i), Before, $"urgent-{i}"))]) },
         new("preemption", 20_000, Filler, 5000, Urgent),
-        new("some-preemption", 20_000, Filler, 5000, i => i % 100 == 0 ? Urgent(i) : Plain(i)),
+        new("mixed-churn", 0, Plain, 10_000, Plain) { Beside = (TimeSpan.FromSeconds(1), ComeAndGo) },
+        new("gated", 20_000, Plain, 20_000, Plain) { Gated = 10_000, Beside = (TimeSpan.FromMilliseconds(20), i => [new(HttpMethod.Delete, $"{Call.Pods(Before)}/present-{i}")]) },
         new("unschedulable", 1000, Plain, 10_000, Plain, Waiting: 5000),
-    }.Select(s => s with { Present = Scaled(s.Present, 100), Measured = Scaled(s.Measured, percent), Waiting = Scaled(s.Waiting, percent) });
+    }.Select(s => s with { Present = Scaled(s.Present, 100), Measured = Scaled(s.Measured, percent), Waiting = Scaled(s.Waiting, percent), Gated = Scaled(s.Gated, 100) });
 
     public IEnumerable<Node> Nodes => Enumerable.Range(0, nodes).Select(i => new Node
     {
@@ -60,6 +86,9 @@ internal sealed class Shapes(int nodes, int percent)
     });
 
     public static IEnumerable<Pod> Waiting(Shape shape) => Enumerable.Range(0, shape.Waiting).Select(i => Named(Asking("9"), Space, $"waiting-{i}"));
+
+    public static IEnumerable<Pod> Gated(Shape shape) =>
+        Enumerable.Range(0, shape.Gated).Select(i => Named(Asking("100m", s => s.SchedulingGates = [new() { Name = "example.com/hold" }]), Before, $"gated-{i}"));
 
     public static IEnumerable<Pod> Measured(Shape shape) => Enumerable.Range(0, shape.Measured).Select(i => Named(shape.MeasuredPod(i), Space, $"measured-{i}"));
 
@@ -108,6 +137,19 @@ internal sealed class Shapes(int nodes, int percent)
 
     /// <summary>Takes the room of three of those.</summary>
     private static Pod Urgent(int _) => Asking("3", s => (s.PriorityClassName, s.Priority) = (HighPriority, 10));
+
+    /// <summary>A node without room, an important pod that fits nowhere, and a Service take the places of those of the turn before.</summary>
+    private static IEnumerable<Call> ComeAndGo(int turn)
+    {
+        var name = $"churn-{turn}";
+        Call[] made =
+        [
+            Call.Create("/api/v1/nodes", new Node { Metadata = new() { Name = name, Labels = new() { [Passing] = "" } } }),
+            Call.Create(Named(Asking("9", s => (s.PriorityClassName, s.Priority) = (HighPriority, 10)), Before, name)),
+            Call.Create(Services, new Service { Metadata = new() { Name = name }, Spec = new() { Selector = new() { ["app"] = "none" }, Ports = [new() { Port = 8080 }] } }),
+        ];
+        return turn == 0 ? made : made.Select(call => new Call(HttpMethod.Delete, $"{call.Path}/churn-{turn - 1}")).Concat(made);
+    }
 
     private static Pod Blue(Action<PodSpec> change)
     {

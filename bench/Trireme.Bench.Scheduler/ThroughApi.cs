@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using System.Text;
-using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Bench.Macro;
 
@@ -33,7 +31,7 @@ internal sealed class ThroughApi(ClusterUnderTest cluster, SchedulerProcess? own
 
         await Parallel.ForEachAsync(shapes.Nodes, s_callers, async (node, _) =>
         {
-            await cluster.SendAsync(HttpMethod.Post, "/api/v1/nodes", Json(node));
+            await SendAsync(Call.Create("/api/v1/nodes", node));
 
             // Admission taints a new node as not ready, and leaves the rest to a controller.
             await cluster.SendAsync(HttpMethod.Patch, $"/api/v1/nodes/{node.Metadata.Name}", """{"spec":{"taints":null}}""");
@@ -42,29 +40,34 @@ internal sealed class ThroughApi(ClusterUnderTest cluster, SchedulerProcess? own
 
     public async Task RunAsync(Shapes shapes, Shape shape, TextWriter output)
     {
-        await Parallel.ForEachAsync(Shapes.Owners(shape), s_callers, async (owner, _) => await cluster.SendAsync(HttpMethod.Post, ReplicaSets, Json(owner)));
-        await CreateAsync(shapes.Present(shape).Select(Request));
+        await SendAsync(Shapes.Owners(shape).Select(owner => Call.Create(ReplicaSets, owner)));
+        await SendAsync(shapes.Present(shape).Concat(Shapes.Gated(shape)).Select(Call.Create));
         if (shape.Waiting > 0)
         {
             output.WriteLine(await MeasureAsync($"{shape.Name}: refusal", Shapes.Waiting(shape), "spec.nodeName%3D", "\"Unschedulable\""u8.ToArray()));
         }
 
-        output.WriteLine(await MeasureAsync(shape.Name, Shapes.Measured(shape), "spec.nodeName!%3D", "\"type\":\"ADDED\""u8.ToArray()));
+        var measuring = MeasureAsync(shape.Name, Shapes.Measured(shape), "spec.nodeName!%3D", "\"type\":\"ADDED\""u8.ToArray());
+        if (shape.Beside is var (every, calls))
+        {
+            using var timer = new PeriodicTimer(every);
+            for (var turn = 0; !measuring.IsCompleted; turn++)
+            {
+                await SendAsync(calls(turn));
+                await timer.WaitForNextTickAsync();
+            }
+        }
+
+        output.WriteLine(await measuring);
 
         // Those that wait go first: room that is freed would have them all tried again.
-        await cluster.SendAsync(HttpMethod.Delete, $"{Pods(Shapes.Space)}?fieldSelector=spec.nodeName%3D", null);
-        foreach (var path in new[] { Pods(Shapes.Space), Pods(Shapes.Before), ReplicaSets })
+        string[] pods = [Call.Pods(Shapes.Space), Call.Pods(Shapes.Before)];
+        string[] paths = [.. pods.Select(path => $"{path}?fieldSelector=spec.nodeName%3D"), .. pods, ReplicaSets, Shapes.Services, $"/api/v1/nodes?labelSelector={Shapes.Passing}"];
+        foreach (var path in paths)
         {
             await cluster.SendAsync(HttpMethod.Delete, path, null);
         }
     }
-
-    private static string Pods(string space) => $"/api/v1/namespaces/{space}/pods";
-
-    private static string Json<T>(T model)
-        where T : class, IModel<T> => Encoding.UTF8.GetString(ModelJson.ToUtf8(model));
-
-    private static (string Path, string Body) Request(Pod pod) => (Pods(pod.Metadata.Namespace!), Json(pod));
 
     /// <summary>It shares the processors with what is measured, and so looks at no more than the bytes of the sign.</summary>
     private static async Task CountAsync(Stream watch, byte[] sign, int wanted)
@@ -82,21 +85,22 @@ internal sealed class ThroughApi(ClusterUnderTest cluster, SchedulerProcess? own
 
     private async Task<Figures> MeasureAsync(string name, IEnumerable<Pod> pods, string fieldSelector, byte[] sign)
     {
-        var requests = pods.Select(Request).ToList();
-        var list = await cluster.Http.GetByteArrayAsync($"{Pods(Shapes.Space)}?limit=1");
+        var requests = pods.Select(Call.Create).ToList();
+        var list = await cluster.Http.GetByteArrayAsync($"{Call.Pods(Shapes.Space)}?limit=1");
         var now = System.Text.Json.Nodes.JsonNode.Parse(list)!["metadata"]!["resourceVersion"];
-        await using var watch = await cluster.Http.GetStreamAsync($"{Pods(Shapes.Space)}?watch=true&resourceVersion={now}&fieldSelector={fieldSelector}");
+        await using var watch = await cluster.Http.GetStreamAsync($"{Call.Pods(Shapes.Space)}?watch=true&resourceVersion={now}&fieldSelector={fieldSelector}");
 
         var (start, before, allocated) = (Stopwatch.GetTimestamp(), ProcessorTimes(), own?.Allocated());
-        await Task.WhenAll(CountAsync(watch, sign, requests.Count), CreateAsync(requests));
+        await Task.WhenAll(CountAsync(watch, sign, requests.Count), SendAsync(requests));
         return new Figures(
             name, requests.Count, Stopwatch.GetElapsedTime(start), [.. ProcessorTimes().Select((time, i) => (processes[i].Name, time - before[i]))], own?.Allocated() - allocated);
     }
 
     private List<TimeSpan> ProcessorTimes() => [.. processes.Select(p => p.Process.TotalProcessorTime)];
 
-    private Task CreateAsync(IEnumerable<(string Path, string Body)> requests) =>
-        Parallel.ForEachAsync(requests, s_callers, async (request, _) => await cluster.SendAsync(HttpMethod.Post, request.Path, request.Body));
+    private Task SendAsync(Call call) => cluster.SendAsync(call.Method, call.Path, call.Body);
+
+    private Task SendAsync(IEnumerable<Call> calls) => Parallel.ForEachAsync(calls, s_callers, async (call, _) => await SendAsync(call));
 
     private async Task EnsureAsync(string collection, string name, string rest)
     {

@@ -175,7 +175,7 @@ internal sealed class ScheduleOne(
             return Task.CompletedTask;
         }
 
-        framework.Nominator.Remove(pod.Uid);
+        queue.EndNomination(pod.Uid, nodeName);
         var reserved = framework.RunReserve(state, pod, nodeName);
         if (!reserved.IsSuccess)
         {
@@ -360,22 +360,33 @@ internal sealed class ScheduleOne(
             // The room is the pod's from now on, even before the victims are gone. Less important pods that waited for the node look elsewhere.
             foreach (var other in framework.Nominator.PodsFor(nominated).Where(p => p.Priority < pod.Priority))
             {
-                framework.Nominator.Remove(other.Uid);
+                queue.EndNomination(other.Uid);
             }
         }
 
-        if (!queue.AddUnschedulable(queued, result.NominatedNodeName))
+        if (!queue.BeginRefusal(pod, result.NominatedNodeName))
         {
             return;
         }
 
-        var areEvicted = await TryPreemptAsync(pod, victims, result.NominatedNodeName, cancellationToken);
-        await ReportFailureAsync(pod, PodReason.Unschedulable, message, result.NominatedNodeName, cancellationToken);
-
-        // An eviction that failed is a fault: without its back-off the pod would try it again and again.
-        if (areEvicted)
+        var areEvicted = false;
+        try
         {
-            queue.AllowEarly(queued, attempt, victims.Select(victim => victim.Uid).Where(cache.Contains));
+            areEvicted = await TryPreemptAsync(pod, victims, result.NominatedNodeName, cancellationToken);
+            await ReportFailureAsync(pod, PodReason.Unschedulable, message, areEvicted ? result.NominatedNodeName : "", cancellationToken);
+        }
+        finally
+        {
+            if (!areEvicted)
+            {
+                // A fault: nobody will tell the queue that there is room, and without its back-off the pod would try it again and again.
+                queued.UnschedulablePlugins = new HashSet<string>();
+                queue.AddUnschedulable(queued, "");
+            }
+            else if (queue.AddUnschedulable(queued, result.NominatedNodeName))
+            {
+                queue.AllowEarly(queued, attempt, victims.Select(victim => victim.Uid).Where(cache.Contains));
+            }
         }
     }
 
@@ -397,10 +408,6 @@ internal sealed class ScheduleOne(
             catch (Exception exception) when (exception is not OperationCanceledException)
             {
                 logger.LogWarning(exception, "Pod {Victim} was not evicted in favor of pod {Pod}", victim.ToString(), pod.ToString());
-
-                // Without the eviction nobody will tell the queue that there is room: forget the nomination and start over.
-                framework.Nominator.Remove(pod.Uid);
-                queue.MoveAllToActiveOrBackoffQueue(new ClusterChange(new ClusterEvent(EventResource.Any, EventAction.All)));
                 return false;
             }
         }
@@ -414,9 +421,10 @@ internal sealed class ScheduleOne(
         metrics.Failed();
         logger.LogWarning(cause, "Pod {Pod} could not be scheduled and will be tried again: {Reason}", queued.Pod.ToString(), message);
         queued.UnschedulablePlugins = new HashSet<string>();
-        if (queue.AddUnschedulable(queued))
+        if (queue.BeginRefusal(queued.Pod, null))
         {
             await ReportFailureAsync(queued.Pod, PodReason.SchedulerError, message, null, cancellationToken);
+            queue.AddUnschedulable(queued);
         }
     }
 

@@ -30,11 +30,8 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
             return;
         }
 
-        var held = await AcquireAsync(http, context);
+        var held = await AcquireAsync(http, context, context.Info.Verb == "watch" ? DeadlineStage.Longest : null);
         context.ReleaseSlot = held.Release;
-        using var latest = (context.Info.Verb == "watch" ? DeadlineStage.Longest : held.LongestHold) is { } longest
-            ? time.CreateTimer(static slot => ((Slot)slot!).Release(), held, longest, Timeout.InfiniteTimeSpan)
-            : null;
         try
         {
             await next(http, context);
@@ -48,9 +45,9 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
     /// <summary>Takes a slot of the request's present user for work that comes before this stage.</summary>
     /// <returns>Gives it back.</returns>
     /// <exception cref="ApiStatusException">429: there is none.</exception>
-    public async ValueTask<Action> HoldAsync(HttpContext http, RequestContext context) => (await AcquireAsync(http, context)).Release;
+    public async ValueTask<Action> HoldAsync(HttpContext http, RequestContext context) => (await AcquireAsync(http, context, null)).Release;
 
-    private async ValueTask<Slot> AcquireAsync(HttpContext http, RequestContext context)
+    private async ValueTask<Slot> AcquireAsync(HttpContext http, RequestContext context, TimeSpan? longest)
     {
         var (schema, level, flow) = controller.Classify(context.Info, context.User);
         http.Response.Headers["X-Kubernetes-PF-FlowSchema-UID"] = schema;
@@ -62,21 +59,29 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
         }
 
         _dispatched.With(schema, level.Name).Increment();
-        return new Slot(level, flow);
+        return new Slot(level, flow, longest ?? level.LongestHold, time);
     }
 
-    /// <summary>A slot that is given back once, by whoever is first.</summary>
-    private sealed class Slot(PriorityLevel level, FlowKey flow)
+    /// <summary>A slot that is given back once, by whoever is first: its holder, or the end of the time for which it may be held.</summary>
+    private sealed class Slot
     {
+        private readonly PriorityLevel _level;
+        private readonly FlowKey _flow;
+        private readonly ITimer? _latest;
         private int _released;
 
-        public TimeSpan? LongestHold => level.LongestHold;
+        public Slot(PriorityLevel level, FlowKey flow, TimeSpan? longest, TimeProvider time)
+        {
+            (_level, _flow) = (level, flow);
+            _latest = longest is { } due ? time.CreateTimer(static slot => ((Slot)slot!).Release(), this, due, Timeout.InfiniteTimeSpan) : null;
+        }
 
         public void Release()
         {
             if (Interlocked.Exchange(ref _released, 1) == 0)
             {
-                level.Release(flow);
+                _latest?.Dispose();
+                _level.Release(_flow);
             }
         }
     }

@@ -30,7 +30,7 @@ public sealed class EventRecorder : IEventRecorder
     /// <summary>How many events may wait to be written: those of a burst trail behind the work that they tell of. Further ones are dropped, which is logged.</summary>
     public const int MaxWaiting = 20_000;
 
-    private const int MaxTracked = 4096;
+    private const int MaxTracked = 8192;
     private const int MaxSimilar = 10;
     private static readonly TimeSpan s_similarWindow = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan s_complaintInterval = TimeSpan.FromMinutes(1);
@@ -42,10 +42,10 @@ public sealed class EventRecorder : IEventRecorder
     private readonly Channel<Occurrence> _queue;
     private int _dropped;
 
-    // All below belong to the one loop of RunAsync.
-    private readonly Dictionary<EventKey, Written> _written = [];
-    private readonly Dictionary<(string Object, string Type, string Reason), Similar> _similar = [];
-    private readonly Dictionary<string, RateLimiter> _limits = [];
+    // All below belong to the one loop of RunAsync. Forgetting costs no more than one more Event object.
+    private readonly RecentlyUsed<EventKey, Written> _written = new(MaxTracked);
+    private readonly RecentlyUsed<(string Object, string Type, string Reason), Similar> _similar = new(MaxTracked);
+    private readonly RecentlyUsed<string, RateLimiter> _limits = new(MaxTracked);
     private long _serial;
     private long? _complainedAt;
 
@@ -109,11 +109,10 @@ public sealed class EventRecorder : IEventRecorder
 
     private async Task WriteAsync(Occurrence occurrence, CancellationToken cancellationToken)
     {
-        Trim();
         var about = $"{occurrence.About.Kind}/{occurrence.About.Namespace}/{occurrence.About.Name}/{occurrence.About.Uid}/{occurrence.About.FieldPath}";
-        if (!_limits.TryGetValue(about, out var limit))
+        if (!_limits.TryGet(about, out var limit))
         {
-            _limits[about] = limit = new RateLimiter(1.0 / 300, 25, _time);
+            _limits.Set(about, limit = new RateLimiter(1.0 / 300, 25, _time));
         }
 
         if (!limit.TryAcquire())
@@ -125,13 +124,13 @@ public sealed class EventRecorder : IEventRecorder
         var key = new EventKey(about, occurrence.Type, occurrence.Reason, message);
         try
         {
-            if (_written.TryGetValue(key, out var written) && await TryCountUpAsync(key, written, occurrence, cancellationToken))
+            if (_written.TryGet(key, out var written) && await TryCountUpAsync(key, written, occurrence, cancellationToken))
             {
                 return;
             }
 
             var created = await _client.CreateAsync(NewEvent(occurrence, message), cancellationToken);
-            _written[key] = new Written(created.Metadata.Namespace, created.Metadata.Name!, 1);
+            _written.Set(key, new Written(created.Metadata.Namespace, created.Metadata.Name!, 1));
         }
         catch (Exception e) when (e is ApiException or ApiUnavailableException or JsonException)
         {
@@ -153,7 +152,7 @@ public sealed class EventRecorder : IEventRecorder
             return false;
         }
 
-        _written[key] = written with { Count = count };
+        _written.Set(key, written with { Count = count });
         return true;
     }
 
@@ -161,9 +160,9 @@ public sealed class EventRecorder : IEventRecorder
     private string Combine(string about, Occurrence occurrence)
     {
         var key = (about, occurrence.Type, occurrence.Reason);
-        if (!_similar.TryGetValue(key, out var similar) || occurrence.At - similar.Last > s_similarWindow)
+        if (!_similar.TryGet(key, out var similar) || occurrence.At - similar.Last > s_similarWindow)
         {
-            _similar[key] = similar = new Similar();
+            _similar.Set(key, similar = new Similar());
         }
 
         similar.Last = occurrence.At;
@@ -199,17 +198,6 @@ public sealed class EventRecorder : IEventRecorder
             ReportingComponent = _source.Component,
             ReportingInstance = _source.Host,
         };
-    }
-
-    private void Trim()
-    {
-        // Forgetting costs no more than one more Event object.
-        if (_written.Count > MaxTracked || _limits.Count > MaxTracked || _similar.Count > MaxTracked)
-        {
-            _written.Clear();
-            _limits.Clear();
-            _similar.Clear();
-        }
     }
 
     private sealed record Occurrence(ObjectReference About, string Type, string Reason, string Message, DateTimeOffset At);

@@ -119,16 +119,24 @@ internal sealed class ComponentUnit
         }
     }
 
-    /// <summary>Ends the component and starts it again with the newest command line.</summary>
+    /// <summary>Ends the component and starts it again with the newest command line, unless it is told to stop meanwhile.</summary>
     public async Task RestartAsync(CancellationToken cancellationToken)
     {
+        Task changed;
         lock (_lock)
         {
             _killed = true; // a restart on demand is no failure: no back-off
+            changed = _changed.Task;
         }
 
         await EndAsync(cancellationToken);
-        Start();
+        lock (_lock)
+        {
+            if (_wanted || !changed.IsCompleted)
+            {
+                Start();
+            }
+        }
     }
 
     /// <summary>Keeps the component as wanted until cancelled.</summary>

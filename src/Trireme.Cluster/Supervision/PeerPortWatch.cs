@@ -43,7 +43,8 @@ internal sealed class PeerPortWatch(Func<CancellationToken, Task> restart, TimeP
         using var http = new HttpClient(handler) { Timeout = patience };
         try
         {
-            using var answer = await http.GetAsync(new Uri(url, "version"), cancellationToken);
+            // A path that is not served: from etcd 3.6 on /version waits for the database, which a defragmentation holds.
+            using var answer = await http.GetAsync(url, cancellationToken);
             return false;
         }
         catch (HttpRequestException)

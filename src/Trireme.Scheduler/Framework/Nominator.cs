@@ -1,5 +1,8 @@
 namespace Trireme.Scheduler.Framework;
 
+/// <summary>A pod, and the node that is being cleared for it.</summary>
+internal sealed record Nomination(PodInfo Pod, string NodeName);
+
 /// <summary>Which pods wait for which node to be cleared, so that nobody of lower priority takes the room meanwhile. Thread-safe.</summary>
 internal sealed class Nominator
 {
@@ -8,28 +11,31 @@ internal sealed class Nominator
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, PodInfo[]> _podsOfNode = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, string> _nodeOfPod = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Nomination> _byPod = new(StringComparer.Ordinal);
     private readonly HashSet<string> _changedNodes = new(StringComparer.Ordinal);
 
     // That of the snapshot when it was last updated.
     private long _orderGeneration;
 
     /// <summary>Nominates the pod for a node, instead of any other.</summary>
-    public void AddOrUpdate(PodInfo pod, string nodeName)
+    /// <returns>The nomination that it had; null for none.</returns>
+    public Nomination? AddOrUpdate(PodInfo pod, string nodeName)
     {
         lock (_lock)
         {
-            RemoveLocked(pod.Uid);
-            _nodeOfPod[pod.Uid] = nodeName;
+            var before = RemoveLocked(pod.Uid);
+            _byPod[pod.Uid] = new Nomination(pod, nodeName);
             SetLocked(nodeName, [.. PodsForLocked(nodeName), pod]);
+            return before;
         }
     }
 
-    public void Remove(string uid)
+    /// <returns>The nomination that the pod had; null for none.</returns>
+    public Nomination? Remove(string uid)
     {
         lock (_lock)
         {
-            RemoveLocked(uid);
+            return RemoveLocked(uid);
         }
     }
 
@@ -38,7 +44,7 @@ internal sealed class Nominator
     {
         lock (_lock)
         {
-            return _nodeOfPod.GetValueOrDefault(uid);
+            return _byPod.GetValueOrDefault(uid)?.NodeName;
         }
     }
 
@@ -77,12 +83,14 @@ internal sealed class Nominator
 
     private PodInfo[] PodsForLocked(string nodeName) => _podsOfNode.TryGetValue(nodeName, out var pods) ? pods : [];
 
-    private void RemoveLocked(string uid)
+    private Nomination? RemoveLocked(string uid)
     {
-        if (_nodeOfPod.Remove(uid, out var node))
+        if (_byPod.Remove(uid, out var nomination))
         {
-            SetLocked(node, Array.FindAll(_podsOfNode[node], p => p.Uid != uid));
+            SetLocked(nomination.NodeName, Array.FindAll(_podsOfNode[nomination.NodeName], p => p.Uid != uid));
         }
+
+        return nomination;
     }
 
     private void SetLocked(string nodeName, PodInfo[] pods)

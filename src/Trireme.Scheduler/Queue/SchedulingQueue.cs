@@ -109,7 +109,7 @@ internal sealed class SchedulingQueue : IDisposable
         {
             if (oldPod.NominatedNodeName is not null && newPod.NominatedNodeName is null)
             {
-                _framework.Nominator.Remove(newPod.Uid);
+                EndNomination(newPod.Uid);
             }
 
             var change = new ClusterChange(new ClusterEvent(EventResource.PendingPod, actions), OldPod: oldPod, NewPod: newPod);
@@ -161,9 +161,37 @@ internal sealed class SchedulingQueue : IDisposable
         {
             TakeLocked(uid);
             _active.SetGone(uid);
-            _framework.Nominator.Remove(uid);
+            EndNomination(uid);
         }
     }
+
+    /// <summary>The pod in flight is refused, and stays in flight until that is written: another attempt meanwhile would evict others, or be overwritten.</summary>
+    /// <param name="pod">The pod.</param>
+    /// <param name="nominatedNodeName">The node whose room is the pod's from now on; null or empty for no new one.</param>
+    /// <returns>False when it was deleted or seen bound meanwhile. It is done then.</returns>
+    public bool BeginRefusal(PodInfo pod, string? nominatedNodeName)
+    {
+        lock (_lock)
+        {
+            if (_active.Fate(pod.Uid).Gone)
+            {
+                _active.Done(pod.Uid);
+                return false;
+            }
+
+            if (nominatedNodeName is { Length: > 0 })
+            {
+                Release(_framework.Nominator.AddOrUpdate(pod, nominatedNodeName), nominatedNodeName);
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>No room is kept for the pod any more.</summary>
+    /// <param name="uid">The pod's.</param>
+    /// <param name="takenOn">The node on which it takes room instead; null for none.</param>
+    public void EndNomination(string uid, string? takenOn = null) => Release(_framework.Nominator.Remove(uid), takenOn);
 
     /// <summary>Waits for the most important pod and takes it out; it is in flight until <see cref="Done"/> or <see cref="AddUnschedulable"/>.</summary>
     public async ValueTask<QueuedPodInfo> PopAsync(CancellationToken cancellationToken)
@@ -209,7 +237,7 @@ internal sealed class SchedulingQueue : IDisposable
             _active.Done(uid);
             if (gone || _active.Heap.TryGet(uid, out _) || _backoff.TryGet(uid, out _) || _unschedulable.TryGet(uid, out _))
             {
-                _framework.Nominator.Remove(uid);
+                EndNomination(uid);
                 return false;
             }
 
@@ -228,19 +256,18 @@ internal sealed class SchedulingQueue : IDisposable
             // Decided here and not by the pod's status, which may still name the node of a nomination that was taken back.
             if (nominatedNodeName is { Length: > 0 })
             {
-                _framework.Nominator.AddOrUpdate(queued.Pod, nominatedNodeName);
+                Release(_framework.Nominator.AddOrUpdate(queued.Pod, nominatedNodeName), nominatedNodeName);
             }
             else if (nominatedNodeName is not null)
             {
-                _framework.Nominator.Remove(uid);
+                EndNomination(uid);
             }
 
             return true;
         }
     }
 
-    /// <summary>All that a refusal had to write is written: the pod may be taken out of its back-off early, as soon as its victims are gone.</summary>
-    /// <remarks>Any sooner, the refusal might be written over its binding, or it might evict others for the room that is being made.</remarks>
+    /// <summary>The pod may be taken out of its back-off early, as soon as its victims are gone: any sooner, it might evict others for the room that is being made.</summary>
     /// <param name="queued">The pod, which has been given to <see cref="AddUnschedulable"/>.</param>
     /// <param name="attempt">Its <see cref="QueuedPodInfo.Attempts"/> when it was refused; nothing happens if there has been another since.</param>
     /// <param name="victims">Uids of its victims that are still there. Read under the lock, so that no deletion is missed.</param>
@@ -331,6 +358,15 @@ internal sealed class SchedulingQueue : IDisposable
         }
     }
 
+    /// <summary>A nominated pod counts as if it were on its node: to those who were refused for its sake it is one that goes.</summary>
+    private void Release(Nomination? ended, string? keptOn)
+    {
+        if (ended is not null && ended.NodeName != keptOn)
+        {
+            MoveAllToActiveOrBackoffQueue(new ClusterChange(new ClusterEvent(EventResource.AssignedPod, EventAction.Delete), OldPod: ended.Pod));
+        }
+    }
+
     private QueuedPodInfo? TryPopLocked()
     {
         while (_active.Heap.Count == 0 && _backoff.TakeEarly() is { } early)
@@ -378,11 +414,15 @@ internal sealed class SchedulingQueue : IDisposable
     private ClusterEventWithHint[] HintsOf(string plugin) => _hints.GetValueOrDefault(plugin, s_anything);
 
     private static bool SaysQueue(QueueingHintFunction? hint, QueuedPodInfo queued, in ClusterChange change) =>
-        !IsOfAnotherPendingPod(queued, change) && (hint is null || hint(queued.Pod, change) == QueueingHint.Queue);
+        Concerns(queued, change) && (hint is null || hint(queued.Pod, change) == QueueingHint.Queue);
 
-    /// <summary>What a waiting pod changes about itself matters to itself only.</summary>
-    private static bool IsOfAnotherPendingPod(QueuedPodInfo queued, in ClusterChange change) =>
-        change.Event.Resource == EventResource.PendingPod && change.NewPod is not null && change.NewPod.Uid != queued.Pod.Uid;
+    /// <summary>What a waiting pod changes about itself matters to itself only, and the room that it gives up to the others only.</summary>
+    private static bool Concerns(QueuedPodInfo queued, in ClusterChange change) => change.Event switch
+    {
+        { Resource: EventResource.PendingPod } => change.NewPod is null || change.NewPod.Uid == queued.Pod.Uid,
+        { Resource: EventResource.AssignedPod, Action: EventAction.Delete } => change.OldPod?.Uid != queued.Pod.Uid,
+        _ => true,
+    };
 
     private void RequeueLocked(QueuedPodInfo queued)
     {

@@ -96,6 +96,18 @@ public sealed class FlowControlStageTests
     }
 
     [Fact]
+    public async Task A_slot_for_events_that_is_held_for_a_question_about_impersonation_is_given_back_after_a_second()
+    {
+        using var server = new StuckServer("system:masters");
+        var held = Enumerable.Range(0, 5).Select(_ => server.HoldAsync("create", "", "events")).ToList();
+        Assert.False(held[^1].IsCompleted);
+
+        server.Time.Advance(TimeSpan.FromSeconds(1));
+
+        await Eventually.HoldsAsync(() => held[^1].IsCompletedSuccessfully, "the fifth has a slot");
+    }
+
+    [Fact]
     public async Task An_operator_that_has_used_up_its_slots_still_renews_its_Lease()
     {
         using var server = new StuckServer("system:serviceaccounts");
@@ -134,16 +146,20 @@ public sealed class FlowControlStageTests
 
         public int Begun => _begun;
 
-        public Task SendAsync(string verb, string group, string resource) => _stage.InvokeAsync(new DefaultHttpContext(), new RequestContext
+        public Task SendAsync(string verb, string group, string resource) => _stage.InvokeAsync(new DefaultHttpContext(), Context(verb, group, resource));
+
+        public Task<Action> HoldAsync(string verb, string group, string resource) => _stage.HoldAsync(new DefaultHttpContext(), Context(verb, group, resource)).AsTask();
+
+        public void Dispose() => _flows.Dispose();
+
+        private RequestContext Context(string verb, string group, string resource) => new()
         {
             Info = new RequestInfo { IsResourceRequest = true, Path = "", Verb = verb, Group = group, Version = "v1", Resource = resource, Namespace = "shop" },
             User = _user,
             Authorizer = new UnionAuthorizer([]),
             Draining = CancellationToken.None,
             AuditId = "",
-        });
-
-        public void Dispose() => _flows.Dispose();
+        };
     }
 
     private sealed class SlowAuthorizer : IAuthorizer

@@ -54,6 +54,19 @@ public sealed class EventRecorderTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_flood_stays_cut_off_among_the_events_of_thousands_of_others()
+    {
+        for (var i = 0; i < 5000; i++)
+        {
+            _recorder.Event(Pod("noisy"), "Normal", $"Reason{i}", "x");
+            _recorder.Event(Pod($"other-{i}"), "Normal", "Started", "x");
+        }
+
+        await UntilAsync(() => _api.PeekAll<Event>().Any(e => e.InvolvedObject!.Name == "other-4999"));
+        Assert.Equal(25, _api.PeekAll<Event>().Count(e => e.InvolvedObject!.Name == "noisy"));
+    }
+
+    [Fact]
     public async Task Many_alike_events_end_up_in_a_combined_one()
     {
         for (var i = 0; i < 15; i++)

@@ -154,6 +154,20 @@ public sealed class ComponentUnitTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_stop_that_comes_during_a_restart_is_not_undone_by_it()
+    {
+        var unit = Run(new ComponentSpec("slow", "/bin/sh", ["-c", "trap '' TERM; exec sleep 3600"]) { StopTimeout = Timeout.InfiniteTimeSpan });
+        await Until(() => unit.Status().Pid is { } pid && CommandLine(pid).StartsWith("sleep", StringComparison.Ordinal));
+        var both = Task.WhenAll(unit.RestartAsync(TestContext.Current.CancellationToken), unit.StopAsync(TestContext.Current.CancellationToken));
+
+        unit.Send(Signal.Kill);
+        await both;
+
+        await Until(() => unit.Status().State == ComponentStatus.Stopped);
+        Assert.Equal(0, unit.Status().Restarts);
+    }
+
+    [Fact]
     public async Task Output_goes_to_the_log_and_survives_the_supervisor()
     {
         var unit = Run(new ComponentSpec("talker", "/bin/sh", ["-c", "echo out; echo err >&2; exec sleep 3600"]));

@@ -57,6 +57,44 @@ public sealed class PreemptionTests
     }
 
     [Fact]
+    public void A_pod_whose_eviction_takes_longer_than_its_backoff_evicts_no_others()
+    {
+        using var simulation = new Simulation().Add(Node("a", cpu: "4"), Node("b", cpu: "4"));
+        var answer = new TaskCompletionSource();
+        simulation.Eviction = _ => answer.Task;
+        simulation.Add(Pod("low-a", "3", node: "a"), Pod("low-b", "3", node: "b"), Pod("small", "1", priority: 200, node: "b"), Pod("urgent", "3", priority: 100)).Run();
+
+        simulation.Delete("small");
+        simulation.Time.Advance(TimeSpan.FromSeconds(10));
+
+        Assert.Single(simulation.Run().Preempted);
+    }
+
+    [Fact]
+    public void The_room_that_was_kept_for_a_pod_that_is_deleted_goes_to_those_who_wait()
+    {
+        using var simulation = new Simulation().Add(Node("a", cpu: "4"));
+        simulation.Eviction = _ => Task.CompletedTask;
+        simulation.Add(Pod("slow", "2", node: "a"), Pod("urgent", "4", priority: 100)).Run().Add(Pod("late", "1")).Run();
+        Assert.DoesNotContain("late", simulation.Bound.Keys);
+
+        simulation.Delete("urgent");
+
+        Assert.Equal("a", simulation.Run().Bound["late"]);
+    }
+
+    [Fact]
+    public void No_room_is_kept_for_a_pod_whose_victim_cannot_be_evicted()
+    {
+        using var simulation = new Simulation().Add(Node("a", cpu: "4"));
+        simulation.Eviction = _ => Task.FromException(new InvalidOperationException("a webhook said no"));
+        simulation.Add(Pod("guarded", "2", node: "a"), Pod("urgent", "4", priority: 100)).Run();
+
+        Assert.Empty(simulation.Pod("urgent").Status!.NominatedNodeName!);
+        Assert.Equal("a", simulation.Add(Pod("late", "1")).Run().Bound["late"]);
+    }
+
+    [Fact]
     public void Equals_are_not_preempted()
     {
         using var simulation = new Simulation().Add(Node("a", cpu: "4"));

@@ -1,5 +1,6 @@
 using Trireme.Component.Metrics;
 using Trireme.Dns.Wire;
+using Trireme.Primitives;
 
 namespace Trireme.Dns.Plugins.Cache;
 
@@ -35,10 +36,7 @@ internal sealed class CachePlugin : IDnsPlugin
     private readonly Counter _misses;
     private readonly Counter _stale;
     private readonly Lock _lock = new();
-
-    // Two generations: what is found in the older one moves up, so that what nobody asks for falls out when they change places.
-    private Dictionary<byte[], Entry> _young = new(KeyComparer.Instance);
-    private Dictionary<byte[], Entry> _old = new(KeyComparer.Instance);
+    private readonly RecentlyUsed<byte[], Entry> _entries;
 
     /// <param name="options">How much is kept.</param>
     /// <param name="metrics">Counts hits and misses.</param>
@@ -47,6 +45,7 @@ internal sealed class CachePlugin : IDnsPlugin
     public CachePlugin(CacheOptions options, MetricsRegistry metrics, TimeProvider time, Func<bool> allAreDown)
     {
         (_options, _time, _allAreDown) = (options, time, allAreDown);
+        _entries = new(options.Capacity, KeyComparer.Instance);
         _hits = metrics.Counter("coredns_cache_hits_total", "Answers from the cache.").With();
         _misses = metrics.Counter("coredns_cache_misses_total", "Answers that were not in the cache.").With();
         _stale = metrics.Counter("coredns_cache_served_stale_total", "Answers given after their time because no upstream answered.").With();
@@ -196,12 +195,7 @@ internal sealed class CachePlugin : IDnsPlugin
         var entry = new Entry(message, now, now + kept, ttl);
         lock (_lock)
         {
-            _young[key] = entry;
-            if (_young.Count > _options.Capacity / 2)
-            {
-                (_young, _old) = (_old, _young);
-                _young.Clear();
-            }
+            _entries.Set(key, entry);
         }
     }
 
@@ -209,18 +203,7 @@ internal sealed class CachePlugin : IDnsPlugin
     {
         lock (_lock)
         {
-            if (_young.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var entry))
-            {
-                return entry;
-            }
-
-            if (!_old.GetAlternateLookup<ReadOnlySpan<byte>>().Remove(key, out var actualKey, out entry))
-            {
-                return null;
-            }
-
-            _young[actualKey] = entry;
-            return entry;
+            return _entries.TryGetBy(key, out var entry) ? entry : null;
         }
     }
 
