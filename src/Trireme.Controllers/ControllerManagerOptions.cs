@@ -91,6 +91,10 @@ public sealed record ControllerManagerOptions
     /// <summary>Makes what tells that this process stood still.</summary>
     public Func<TimeProvider, HaltWatch> WatchHalts { get; init; } = static time => new HaltWatch(time);
 
+    /// <summary>By name of each node that this process simulates: since when it has no power, as a timestamp, or null while it has. Other nodes are judged by their Leases.</summary>
+    /// <remarks>Asked before each look at the nodes. Null in real clusters, where nobody knows that.</remarks>
+    public Func<CancellationToken, Task<IReadOnlyDictionary<string, long?>>>? NodeOutages { get; init; }
+
     /// <summary>Workers of a controller.</summary>
     public int Workers(string controller, int fallback) => ConcurrentSyncs.TryGetValue(controller, out var workers) && workers > 0 ? workers : fallback;
 }

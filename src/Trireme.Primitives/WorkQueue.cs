@@ -16,6 +16,8 @@ public sealed class WorkQueue<T> : IDisposable
     // Timers take 49 days at most; keys may wait for years.
     private static readonly TimeSpan s_longestTimer = TimeSpan.FromDays(30);
 
+    private static readonly TimeSpan s_leap = TimeSpan.FromSeconds(1);
+
     private readonly TimeProvider _time;
     private readonly TimeSpan _baseDelay;
     private readonly TimeSpan _maxDelay;
@@ -71,17 +73,20 @@ public sealed class WorkQueue<T> : IDisposable
     }
 
     /// <summary>Adds a key after a while; of several such wishes for one key the earliest counts.</summary>
-    public void AddAfter(T key, TimeSpan delay)
+    public void AddAfter(T key, TimeSpan delay) => AddAfter(key, delay, _time.GetTimestamp());
+
+    /// <summary>The same, for a while that began at a timestamp of the queue's clock: what has passed since, or passes during the call, is not waited for again.</summary>
+    public void AddAfter(T key, TimeSpan delay, long since)
     {
         lock (_lock)
         {
-            if (delay <= TimeSpan.Zero)
+            if (delay <= _time.GetElapsedTime(since))
             {
                 AddLocked(key);
                 return;
             }
 
-            var due = _time.GetTimestamp() + (long)(delay.TotalSeconds * _time.TimestampFrequency);
+            var due = since + (long)(delay.TotalSeconds * _time.TimestampFrequency);
             if (_shutDown || (_delayed.TryGetValue(key, out var earlier) && earlier <= due))
             {
                 return;
@@ -243,9 +248,14 @@ public sealed class WorkQueue<T> : IDisposable
         }
 
         _wakeAt = due;
-        var now = _time.GetTimestamp();
-        // Timers count in milliseconds: rounding down would wake too early, and again.
-        var delay = due <= now ? TimeSpan.Zero : TimeSpan.FromMilliseconds(Math.Ceiling(_time.GetElapsedTime(now, due).TotalMilliseconds));
-        _timer.Change(delay < s_longestTimer ? delay : s_longestTimer, Timeout.InfiniteTimeSpan);
+        long now;
+        do
+        {
+            now = _time.GetTimestamp();
+            // Timers count in milliseconds: rounding down would wake too early, and again.
+            var delay = due <= now ? TimeSpan.Zero : TimeSpan.FromMilliseconds(Math.Ceiling(_time.GetElapsedTime(now, due).TotalMilliseconds));
+            _timer.Change(delay < s_longestTimer ? delay : s_longestTimer, Timeout.InfiniteTimeSpan);
+        }
+        while (_time.GetElapsedTime(now) > s_leap); // a timer takes no moment but a span, which a leap of the clock in between has made too long
     }
 }

@@ -13,6 +13,8 @@ internal sealed class Manifests(IApiClient client, Func<IReadOnlyList<Server>> s
     private const string Definitions = "CustomResourceDefinition";
     private const string Manager = "trireme-testing";
 
+    private static readonly string[] s_kustomizations = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
     // Admission first: its webhooks may be asked about a change of a definition, but never about one of their own configuration.
     private static readonly (string Group, string Plural)[] s_withWebhooks =
     [
@@ -21,12 +23,12 @@ internal sealed class Manifests(IApiClient client, Func<IReadOnlyList<Server>> s
         (CustomResourceDefinitions.Group, CustomResourceDefinitions.Plural),
     ];
 
-    /// <summary>The objects of files, and of those in folders in the order of their names. Kinds and namespaces come before what may need them.</summary>
+    /// <summary>The objects of files, and of those in folders in the order of their names or of the folder's kustomization. Kinds and namespaces come before what may need them.</summary>
     /// <exception cref="TestClusterException">One cannot be read.</exception>
-    public static List<ApiDocument> Read(IEnumerable<string> paths) =>
+    public static List<(string File, ApiDocument Object)> Read(IEnumerable<string> paths) =>
     [
-        .. paths.SelectMany(FilesOf).SelectMany(file => Parse(File.ReadAllText(file), file)).Where(o => o.Kind != "Kustomization").Select(WithServicesPlaced)
-            .OrderBy(o => o.Kind is not (Definitions or "Namespace")),
+        .. paths.SelectMany(path => FilesOf(path, [])).SelectMany(file => Parse(File.ReadAllText(file), file).Select(o => (File: file, Object: WithServicesPlaced(o))))
+            .Where(o => o.Object.Kind != "Kustomization").OrderBy(o => o.Object.Kind is not (Definitions or "Namespace")),
     ];
 
     /// <exception cref="TestClusterException">It is no YAML of objects.</exception>
@@ -42,11 +44,32 @@ internal sealed class Manifests(IApiClient client, Func<IReadOnlyList<Server>> s
         }
     }
 
+    /// <exception cref="TestClusterException">One is refused, and its file is named; those before it stay.</exception>
+    public async Task ApplyOfFilesAsync(IEnumerable<(string File, ApiDocument Object)> objects, CancellationToken cancellationToken)
+    {
+        foreach (var (file, obj) in objects)
+        {
+            try
+            {
+                await ApplyAsync([obj], cancellationToken);
+            }
+            catch (TestClusterException e)
+            {
+                throw new TestClusterException($"{file}: {e.Message}", e.InnerException);
+            }
+        }
+    }
+
     /// <exception cref="TestClusterException">One is refused; those before it stay.</exception>
     public async Task ApplyAsync(IEnumerable<ApiDocument> objects, CancellationToken cancellationToken)
     {
         foreach (var obj in objects)
         {
+            if (string.IsNullOrEmpty(obj.Kind))
+            {
+                throw new TestClusterException("A document has no kind: give it one, or leave it out if it is no object of Kubernetes");
+            }
+
             var what = $"{obj.Kind} \"{obj.Metadata.Name}\"";
             var kind = (servers() is [var first, ..] ? first : throw new TestClusterException("No API server runs")).Registry.Definitions
                 .FirstOrDefault(d => d.Kind == obj.Kind && d.ApiVersion == obj.ApiVersion)
@@ -138,7 +161,26 @@ internal sealed class Manifests(IApiClient client, Func<IReadOnlyList<Server>> s
         }
     }
 
-    private static IEnumerable<string> FilesOf(string path) => File.Exists(path) ? [path]
-        : Directory.Exists(path) && Directory.GetFiles(path).Where(f => Path.GetExtension(f) is ".yaml" or ".yml" or ".json").Order(StringComparer.Ordinal).ToList() is [_, ..] files ? files
-        : throw new TestClusterException($"{Path.GetFullPath(path)} is no file, and no folder with files of YAML or JSON");
+    /// <param name="path">A file or a folder.</param>
+    /// <param name="above">The kustomizations that have led to it.</param>
+    private static IEnumerable<string> FilesOf(string path, string[] above)
+    {
+        // Beside a kustomization lie its settings and patches, which are no objects: it alone knows which files are.
+        var kustomization = s_kustomizations.Contains(Path.GetFileName(path)) ? path : s_kustomizations.Select(name => Path.Combine(path, name)).FirstOrDefault(File.Exists);
+        if (File.Exists(kustomization))
+        {
+            return ResourcesOf(Path.GetFullPath(kustomization), above);
+        }
+
+        return File.Exists(path) ? [path]
+            : Directory.Exists(path) && Directory.GetFiles(path).Where(f => Path.GetExtension(f) is ".yaml" or ".yml" or ".json").Order(StringComparer.Ordinal).ToList() is [_, ..] files ? files
+            : throw new TestClusterException($"{Path.GetFullPath(path)} is no file, and no folder with files of YAML or JSON");
+    }
+
+    private static IEnumerable<string> ResourcesOf(string kustomization, string[] above) => above.Contains(kustomization)
+        ? throw new TestClusterException($"{kustomization} is among its own resources")
+        : Parse(File.ReadAllText(kustomization), kustomization).SelectMany(o => (o.Root.GetArray("resources")?.Strings ?? []).Concat(o.Root.GetArray("bases")?.Strings ?? []))
+            .SelectMany(resource => Path.Combine(Path.GetDirectoryName(kustomization)!, resource) is var path && Path.Exists(path)
+                ? FilesOf(path, [.. above, kustomization])
+                : throw new TestClusterException($"{kustomization} names \"{resource}\", which is no file or folder here. Nothing is downloaded: use what `kustomize build` writes"));
 }

@@ -214,7 +214,7 @@ public sealed class TestCluster : IAsyncDisposable
             "the nodes and the default ServiceAccount are there",
             () => _components.IsFaulted || (nodes.TrueForAll(IsThere) && (!hasAccounts || _servers.All(s => s!.Registry.Get("", "serviceaccounts", "default", "default") is not null))),
             cancellationToken);
-        await (_components.IsFaulted ? _components : objects.Count > 0 ? Manifests.ApplyAsync(objects, cancellationToken) : Task.CompletedTask);
+        await (_components.IsFaulted ? _components : objects.Count > 0 ? Manifests.ApplyOfFilesAsync(objects, cancellationToken) : Task.CompletedTask);
 
         async Task OpenAsync()
         {
@@ -230,11 +230,11 @@ public sealed class TestCluster : IAsyncDisposable
         var loggers = _options.LoggerFactory;
         if (_options.Controllers.Count > 0)
         {
-            // To the controller of nodes a leap of the clock is a halt, after which it blames no node for its silence.
+            // To the controller of nodes a leap of the clock is a halt, after which it blames no node for its silence. So it is told which have power.
             var options = new ControllerManagerOptions
             {
                 LeaderElect = false, HealthPort = null, Controllers = _options.Controllers, RootCaFile = _credentials.AuthorityFile, WatchHalts = HaltWatch.ByClockAlone,
-                EmulatedVersion = _options.Emulated,
+                EmulatedVersion = _options.Emulated, NodeOutages = nodes.Count > 0 ? new NodePower(_own.Value, nodes, Clock).OutagesAsync : null,
             };
             yield return stop => Task.Run(() => ControllerManager.RunAsync(options, _own.Value, loggers, Clock, stop), stop);
         }
@@ -253,6 +253,7 @@ public sealed class TestCluster : IAsyncDisposable
         AccessToken = token,
         Namespace = @namespace,
         SslCaCerts = PemCertificates.Read("ca.crt", Credentials.Authority),
+        FirstMessageHandlerSetup = static handler => handler.UseProxy = false, // .NET would ask HTTPS_PROXY for 127.0.0.1 too
     };
 
     private Task ChangeAsync(int index, Func<Task> change)

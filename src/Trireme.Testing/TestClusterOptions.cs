@@ -8,6 +8,7 @@ namespace Trireme.Testing;
 public sealed record TestClusterOptions
 {
     /// <summary>Files of YAML or JSON, and folders of such, that are applied before the cluster is handed out; CustomResourceDefinitions above all.</summary>
+    /// <remarks>Of a folder with a <c>kustomization.yaml</c> the <c>resources</c> are applied, as they are: without its patches, prefixes and generators.</remarks>
     public IReadOnlyList<string> Manifests { get; init; } = [];
 
     /// <summary>Which controllers run, as in <c>--controllers</c>: <c>*</c>, names such as <c>garbage-collector</c>, and <c>-name</c> to leave one out. All by default.</summary>

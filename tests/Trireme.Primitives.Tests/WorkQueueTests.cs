@@ -74,6 +74,22 @@ public sealed class WorkQueueTests
         Assert.Equal(1, queue.Count);
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void A_leap_of_the_clock_after_any_look_at_it_is_not_waited_for_again(int look)
+    {
+        var time = new LeapingClock(look, TimeSpan.FromMinutes(59));
+        using var queue = new WorkQueue<string>(time);
+
+        queue.AddAfter("a", TimeSpan.FromHours(1), time.GetTimestamp());
+
+        Assert.Equal(0, queue.Count);
+        time.Advance(TimeSpan.FromMinutes(1));
+        Assert.Equal(1, queue.Count);
+    }
+
     [Fact]
     public void A_key_may_wait_longer_than_a_timer_can()
     {
@@ -211,6 +227,22 @@ public sealed class WorkQueueTests
             }
 
             _time.Advance(TimeSpan.FromSeconds(0.5));
+        }
+    }
+
+    private sealed class LeapingClock(int look, TimeSpan leap) : FakeTimeProvider
+    {
+        private int _looks;
+
+        public override long GetTimestamp()
+        {
+            var now = base.GetTimestamp();
+            if (++_looks == look)
+            {
+                Advance(leap);
+            }
+
+            return now;
         }
     }
 }

@@ -44,18 +44,21 @@ public partial class DocumentTests
         Assert.Empty(missing);
     }
 
-    /// <summary>The examples are built from the packages by an end-to-end test.</summary>
+    /// <summary>The examples are built from the packages by an end-to-end test. A block may leave out what stands between its paragraphs, and be indented otherwise.</summary>
     [Theory]
+    [InlineData("README.md", "## Kubernetes for .NET tests")]
     [InlineData("src/Trireme.Testing/README.md", "## Fixtures")]
     [InlineData("src/Trireme.Testing.Aspire/README.md", "# Trireme.Testing.Aspire")]
     public void Code_of_a_section_stands_in_an_example(string document, string heading)
     {
-        var examples = Checkout.Sources("examples").Select(File.ReadAllText).ToList();
+        var examples = Checkout.Sources("examples").Select(file => Unindented(File.ReadAllText(file))).ToList();
         var section = File.ReadAllText(Path.Combine(Checkout.Root, document)).Split(heading)[1].Split("\n## ")[0];
-        var snippets = section.Split("```csharp\n")[1..].Select(code => code.Split("```")[0].Split("// ...")[0].TrimEnd()).ToList();
+        var snippets = section.Split("```csharp\n")[1..].Select(code => Unindented(code.Split("```")[0].Split("// ...")[0]).TrimEnd()).ToList();
 
         Assert.NotEmpty(snippets);
-        Assert.All(snippets, snippet => Assert.Contains(examples, example => example.Contains(snippet, StringComparison.Ordinal)));
+        Assert.All(snippets, snippet => Assert.Contains(examples, example => snippet.Split("\n\n").All(paragraph => example.Contains(paragraph, StringComparison.Ordinal))));
+
+        static string Unindented(string code) => string.Join('\n', code.Split('\n').Select(line => line.TrimStart()));
     }
 
     [Fact]

@@ -31,6 +31,28 @@ public sealed class TestClusterTests
     }
 
     [Fact]
+    public async Task Its_clients_go_past_the_proxy_of_the_process()
+    {
+        await using var cluster = await TestCluster.StartAsync(ApiOnly, Stop);
+        await cluster.ApplyAsync("{apiVersion: v1, kind: ServiceAccount, metadata: {name: nobody}}", Stop);
+        var before = HttpClient.DefaultProxy;
+        HttpClient.DefaultProxy = new DeadProxy(cluster.Address);
+        try
+        {
+            using var own = new Kubernetes(cluster.Configuration);
+            using var nobody = new Kubernetes(await cluster.ConfigurationOfAsync("default", "nobody", Stop));
+            foreach (var client in (IKubernetes[])[cluster.Client, own, nobody])
+            {
+                Assert.Equal("1", (await client.Version.GetCodeAsync(Stop)).Major);
+            }
+        }
+        finally
+        {
+            HttpClient.DefaultProxy = before;
+        }
+    }
+
+    [Fact]
     public async Task Fifty_run_at_once_and_each_is_alone()
     {
         var clusters = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => TestCluster.StartAsync(cancellationToken: Stop)));
@@ -81,6 +103,39 @@ public sealed class TestClusterTests
         Assert.Contains("is not established", await WhyNotAsync(Widgets.Replace("widgets", "others", StringComparison.Ordinal)));
 
         async Task<string> WhyNotAsync(string yaml) => (await Assert.ThrowsAsync<TestClusterException>(() => cluster.ApplyAsync(yaml, Stop))).Message;
+    }
+
+    [Theory]
+    [InlineData("crd")]
+    [InlineData("crd/kustomization.yaml")]
+    [InlineData("default")]
+    public async Task Of_the_folders_of_kubebuilder_the_resources_are_applied(string path)
+    {
+        using var folder = FolderOf(
+            ("default/kustomization.yaml", "resources: [../crd]"),
+            ("crd/kustomization.yaml", "{resources: [bases/widgets.yaml], patches: [{path: patches/webhook.yaml}], configurations: [kustomizeconfig.yaml]}"),
+            ("crd/kustomizeconfig.yaml", "nameReference: [{kind: Service, version: v1}]"),
+            ("crd/patches/webhook.yaml", "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: widgets.example.org}}"),
+            ("crd/bases/widgets.yaml", Widgets));
+
+        await using var cluster = await TestCluster.StartAsync(ApiOnly with { Manifests = [folder[path]] }, Stop);
+
+        await cluster.ApplyAsync("{apiVersion: example.org/v1, kind: Widget, metadata: {name: w}}", Stop);
+    }
+
+    [Theory]
+    [InlineData("values.yaml", "replicas: 3", "has no kind")]
+    [InlineData("map.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}, colour: red}", "colour")]
+    [InlineData("kustomization.yaml", "resources: ['https://example.org/crds']", "Nothing is downloaded")]
+    [InlineData("kustomization.yaml", "resources: [.]", "among its own resources")]
+    public async Task A_manifest_that_is_refused_is_named_by_its_file(string name, string text, string why)
+    {
+        using var folder = FolderOf((name, text));
+
+        var refusal = await Assert.ThrowsAsync<TestClusterException>(() => TestCluster.StartAsync(ApiOnly with { Manifests = [folder.Path] }, Stop));
+
+        Assert.StartsWith(folder[name], refusal.Message);
+        Assert.Contains(why, refusal.Message);
     }
 
     [Fact]
@@ -187,12 +242,7 @@ public sealed class TestClusterTests
         cluster.Clock.Advance(TimeSpan.FromHours(5));
 
         IList<V1Job> jobs = [];
-        await UntilAsync("there is a Job", async () =>
-        {
-            // For a wait that was about to begin in the moment of the leap.
-            cluster.Clock.Advance(TimeSpan.FromMinutes(1));
-            return (jobs = (await cluster.Client.BatchV1.ListNamespacedJobAsync("default", cancellationToken: Stop)).Items).Count > 0;
-        });
+        await UntilAsync("there is a Job", async () => (jobs = (await cluster.Client.BatchV1.ListNamespacedJobAsync("default", cancellationToken: Stop)).Items).Count > 0);
         Assert.True(jobs[0].Metadata.CreationTimestamp >= due.UtcDateTime.AddSeconds(-1));
     }
 
@@ -219,5 +269,27 @@ public sealed class TestClusterTests
 
         await Task.WhenAll(Enumerable.Range(0, 3).Select(cluster.StopServerAsync));
         await Assert.ThrowsAsync<HttpRequestException>(() => cluster.Client.ValueAsync("a"));
+    }
+
+    private static TempDirectory FolderOf(params (string Name, string Text)[] files)
+    {
+        var folder = new TempDirectory();
+        foreach (var (name, text) in files)
+        {
+            Directory.CreateDirectory(Path.GetDirectoryName(folder[name])!);
+            File.WriteAllText(folder[name], text);
+        }
+
+        return folder;
+    }
+
+    /// <summary>For one address only: other tests run in the same process.</summary>
+    private sealed class DeadProxy(Uri target) : IWebProxy
+    {
+        public ICredentials? Credentials { get; set; }
+
+        public Uri GetProxy(Uri destination) => new("http://127.0.0.1:1");
+
+        public bool IsBypassed(Uri host) => host.Port != target.Port;
     }
 }

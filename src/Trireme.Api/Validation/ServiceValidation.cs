@@ -128,6 +128,7 @@ internal static class ServiceValidation
         var (one, all) = (spec["clusterIP"], spec["clusterIPs"]);
         var first = new Place(one.Value, all.Path.Index(0), null, spec.Errors, spec.Version);
         all.InvalidIf(one.IsSet && !all.IsEmpty && all.Items[0].Differs(one), "first value must match `clusterIP`");
+        all.InvalidIf(one.IsEmpty && !all.IsEmpty && type != "ExternalName", "must be empty when `clusterIP` is not specified");
         _ = one.Text == "None" ? first.InvalidIf(type is "LoadBalancer" or "NodePort", $"may not be set to 'None' for {type} services") : one.IsEmpty || first.Address();
         spec["ipFamilies"].Items.ForEach(family => family.OneOf("IPv4", "IPv6"));
         spec["ipFamilies"].RequireUnique();

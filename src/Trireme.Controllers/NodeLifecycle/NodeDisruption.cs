@@ -30,13 +30,17 @@ internal sealed class NodeDisruption
     private long _calmSince;
 
     /// <summary>When the last mass failure ended, as a timestamp; 0 when there was none in this term.</summary>
-    internal long CalmSince => Volatile.Read(ref _calmSince);
+    private long CalmSince => Volatile.Read(ref _calmSince);
 
     internal static string ZoneOf(Node node)
     {
         var labels = node.Metadata.Labels ?? [];
         return $"{labels.GetValueOrDefault(WellKnownLabels.Region)}/{labels.GetValueOrDefault(WellKnownLabels.Zone)}";
     }
+
+    /// <summary>From when a taint for a node's health counts, as a timestamp: from its first sight, unless the node is known to have been lost before.</summary>
+    /// <remarks>While no node was well no time passed.</remarks>
+    internal long CountsFrom(string node, long firstSeen) => Math.Max(Math.Min(firstSeen, _verdicts?.LostAt.GetValueOrDefault(node, firstSeen) ?? firstSeen), CalmSince);
 
     /// <summary>Somebody will judge: until then nothing is done. Without a judge every taint is taken for what it says.</summary>
     internal void AwaitJudge() => _hasJudge = true;

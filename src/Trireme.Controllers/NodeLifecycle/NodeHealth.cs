@@ -26,6 +26,9 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
     private readonly Dictionary<string, ZoneState> _zones = new(StringComparer.Ordinal);
     private bool _isMassFailure;
 
+    /// <summary>What <see cref="ControllerManagerOptions.NodeOutages"/> said last. It is certain, so it counts instead of signs of life, and no grace is given anew.</summary>
+    public IReadOnlyDictionary<string, long?> Outages { get; set; } = new Dictionary<string, long?>();
+
     /// <summary>Notes a node's newest sign of life; a changed one counts from now.</summary>
     /// <param name="node">Name of the node.</param>
     /// <param name="zone">Where it stands; nodes without a zone share one.</param>
@@ -33,8 +36,8 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
     /// <param name="isReady">False when the node itself says that it is not.</param>
     public void Observe(string node, string zone, SignOfLife sign, bool isReady)
     {
-        _nodes[node] = _nodes.TryGetValue(node, out var seen) && seen.Sign == sign
-            ? seen with { Zone = zone, IsReady = isReady }
+        _nodes[node] = Outages.TryGetValue(node, out var since) ? new Seen(sign, since, zone, isReady, GivenGrace: false)
+            : _nodes.TryGetValue(node, out var seen) && seen.Sign == sign ? seen with { Zone = zone, IsReady = isReady }
             : new Seen(sign, time.GetTimestamp(), zone, isReady, GivenGrace: false);
     }
 
@@ -64,7 +67,7 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
         var mass = zones.Count > 0 && zones.Values.All(z => z == ZoneState.Lost);
 
         // 2. Where it gets better, those who have not reported yet get time to.
-        foreach (var (node, seen) in _nodes.Where(n => IsSuspicious(n.Value)).ToList())
+        foreach (var (node, seen) in _nodes.Where(n => IsSuspicious(n.Value) && !Outages.ContainsKey(n.Key)).ToList())
         {
             var better = zones[seen.Zone] < _zones.GetValueOrDefault(seen.Zone);
 
@@ -85,8 +88,9 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
         return new NodeVerdicts(
             mass,
             _nodes.Count,
-            _nodes.Where(n => time.GetElapsedTime(n.Value.At) > grace).Select(n => n.Key).ToHashSet(StringComparer.Ordinal),
-            zones.Where(z => z.Value == ZoneState.Disrupted).Select(z => z.Key).ToHashSet(StringComparer.Ordinal));
+            _nodes.Where(n => SilenceOf(n.Value) > grace).Select(n => n.Key).ToHashSet(StringComparer.Ordinal),
+            zones.Where(z => z.Value == ZoneState.Disrupted).Select(z => z.Key).ToHashSet(StringComparer.Ordinal),
+            Outages.Where(n => n.Value is not null).ToDictionary(n => n.Key, n => n.Value!.Value + (long)(grace.TotalSeconds * time.TimestampFrequency)));
     }
 
     private static ZoneState StateOf(int impaired, int all) =>
@@ -94,7 +98,9 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
         : impaired > UndisruptedNodes && (double)impaired / all >= DisruptedShare ? ZoneState.Disrupted
         : ZoneState.Normal;
 
-    private bool IsSuspicious(Seen node) => time.GetElapsedTime(node.At) > _suspiciousAfter;
+    private TimeSpan SilenceOf(Seen node) => node.At is { } at ? time.GetElapsedTime(at) : TimeSpan.Zero;
+
+    private bool IsSuspicious(Seen node) => SilenceOf(node) > _suspiciousAfter;
 
     private bool IsImpaired(Seen node) => !node.IsReady || IsSuspicious(node);
 
@@ -105,7 +111,8 @@ internal sealed class NodeHealth(TimeSpan grace, TimeProvider time)
         Lost,
     }
 
-    private readonly record struct Seen(SignOfLife Sign, long At, string Zone, bool IsReady, bool GivenGrace);
+    // At is null for a node that is known to live.
+    private readonly record struct Seen(SignOfLife Sign, long? At, string Zone, bool IsReady, bool GivenGrace);
 }
 
 /// <summary>What a node has last said. Its times are only compared with those that it said before.</summary>
@@ -119,4 +126,5 @@ internal readonly record struct SignOfLife(string? Uid, DateTimeOffset? Renewed 
 /// <param name="Nodes">How many there are.</param>
 /// <param name="Silent">Those that have given no sign of life for the grace period.</param>
 /// <param name="DisruptedZones">Zones of which most nodes, but not all, are impaired.</param>
-internal sealed record NodeVerdicts(bool IsMassFailure, int Nodes, IReadOnlySet<string> Silent, IReadOnlySet<string> DisruptedZones);
+/// <param name="LostAt">For nodes whose outage is known: when their grace period ends, as a timestamp.</param>
+internal sealed record NodeVerdicts(bool IsMassFailure, int Nodes, IReadOnlySet<string> Silent, IReadOnlySet<string> DisruptedZones, IReadOnlyDictionary<string, long> LostAt);

@@ -102,8 +102,13 @@ internal sealed class NodeLifecycleController : Controller
         var halts = 0;
         await EveryAsync(
             Context.Options.NodeMonitorPeriod,
-            stop =>
+            async stop =>
             {
+                if (Context.Options.NodeOutages is { } outages)
+                {
+                    _health.Outages = await outages(stop);
+                }
+
                 if (watch.Halts is var now && now != halts)
                 {
                     // A process that stood still saw nothing; what did not reach it is no silence of the nodes'.
@@ -111,7 +116,7 @@ internal sealed class NodeLifecycleController : Controller
                     _health.Clear();
                 }
 
-                return MonitorAsync(stop);
+                await MonitorAsync(stop);
             },
             cancellationToken);
 

@@ -96,9 +96,8 @@ internal sealed class TaintEvictionController : Controller
                 granted = TimeSpan.Zero;
             }
 
-            // While no node was well no time passed.
             var since = FirstSeen(node.Metadata.Name!, taint.Key!);
-            since = NodeTaints.IsHealth(taint) ? Math.Max(since, _disruption.CalmSince) : since;
+            since = NodeTaints.IsHealth(taint) ? _disruption.CountsFrom(node.Metadata.Name!, since) : since;
             var left = granted.Value - Time.GetElapsedTime(since);
             shortest = shortest is { } other && other < left ? other : left;
         }

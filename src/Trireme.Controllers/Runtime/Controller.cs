@@ -111,7 +111,8 @@ internal abstract class Controller : IController
             if (result.RequeueAfter is { } delay)
             {
                 // It was reckoned from a time before the work. That matters when the process has stood still meanwhile, or the clock has leapt.
-                Queue.AddAfter(key, Time.GetElapsedTime(started) is { TotalSeconds: > 2 } lost ? delay - lost : delay);
+                var ended = Time.GetTimestamp();
+                Queue.AddAfter(key, delay, Time.GetElapsedTime(started, ended).TotalSeconds > 2 ? started : ended);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

@@ -21,7 +21,8 @@ public sealed class HollowKubelet(HollowOptions options, IApiClient client, ILog
     private static readonly Dictionary<Type, Projection> s_projections = new()
     {
         [typeof(Node)] = Projection.Parse($"metadata{{name uid resourceVersion annotations{{{WellKnownAnnotations.PoweredOff}}}}} status{{conditions[]{{type status}}}}"),
-        [typeof(Pod)] = Projection.Parse("metadata{name namespace uid resourceVersion generation deletionTimestamp} spec{nodeName} status{phase podIP observedGeneration conditions[]{type status}}"),
+        [typeof(Pod)] = Projection.Parse(
+            "metadata{name namespace uid resourceVersion generation deletionTimestamp} spec{nodeName readinessGates} status{phase podIP observedGeneration conditions[]{type status}}"),
     };
 
     /// <summary>Simulates the nodes until cancelled.</summary>

@@ -25,14 +25,13 @@ internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informe
     {
         _queue = queue;
         informer.Indexer.AddIndex(ByNode, static pod => pod.Spec?.NodeName is { Length: > 0 } node ? [node] : []);
-        informer.AddEventHandler(new ResourceEventHandler<Pod>(pod => Look(pod, pod, wasReady: true), (before, pod) => Look(before, pod, before.IsReady())));
+        informer.AddEventHandler(new ResourceEventHandler<Pod>(pod => Look(pod, pod), Look));
 
-        // Pods of a node that was taken for lost may be marked not ready when it is back already.
-        void Look(Pod before, Pod pod, bool wasReady)
+        void Look(Pod before, Pod pod)
         {
             // Where the status keeps no generation, every change would else look like one of the spec.
             var observed = version.Lacks("PodObservedGenerationTracking") ? before.Metadata.Generation : pod.Status?.ObservedGeneration;
-            if (pod.Spec?.NodeName is { } node && (NeedsWork(pod, observed) || (wasReady && IsUnready(pod))) && nodes.IsOn(node))
+            if (pod.Spec?.NodeName is { } node && NeedsWork(pod, observed) && nodes.IsOn(node))
             {
                 queue.Add(new(pod.Namespace(), pod.Name()));
             }
@@ -65,23 +64,22 @@ internal sealed class HollowPods(IApiClient client, ISharedInformer<Pod> informe
 
             await client.DeleteAsync<Pod>(pod.Namespace(), pod.Name(), new DeleteRequest(0, PreconditionUid: pod.Uid()), cancellationToken);
         }
-        else if (NeedsWork(pod, pod.Status?.ObservedGeneration) || IsUnready(pod))
+        else if (NeedsWork(pod, pod.Status?.ObservedGeneration))
         {
             pod.Status = RunningStatus(pod);
             await client.UpdateStatusAsync(pod, cancellationToken);
         }
     }
 
-    private static bool IsUnready(Pod pod) => pod.Status?.Phase == PodPhase.Running && !pod.IsReady();
-
+    // Readiness is wrong when a gate has changed, or when the pod was marked not ready for a node that is back already.
     private static bool NeedsWork(Pod pod, long? observed) => pod.Metadata.DeletionTimestamp is not null || pod.Status?.Phase is null or PodPhase.Pending
-        || (pod.Status.Phase == PodPhase.Running && observed != pod.Metadata.Generation);
+        || (pod.Status.Phase == PodPhase.Running && (observed != pod.Metadata.Generation || pod.IsReady() == PodConditions.ClosedGates(pod).Any()));
 
     /// <summary>The status that a kubelet would compute if all containers ran: the same code on a made-up runtime.</summary>
     private PodStatus RunningStatus(Pod pod)
     {
         var now = time.GetUtcNow();
-        var nanoseconds = Cri.CriTime.ToNanoseconds(now);
+        var nanoseconds = Cri.CriTime.ToNanoseconds(pod.Status?.StartTime ?? now); // a new status is no new start
         var sandbox = new Cri.V1.PodSandboxStatus
         {
             Id = "hollow-" + pod.Uid(),

@@ -24,6 +24,10 @@ internal static class PodConditions
     public static bool IsOurs(PodCondition condition) =>
         IsOwned(condition.Type) || condition is { Type: PodConditionType.DisruptionTarget, Reason: TerminationByKubelet };
 
+    /// <summary>The readiness gates whose conditions are not true. Others set these, in the API: the status that this kubelet made last knows nothing of it.</summary>
+    public static IEnumerable<string?> ClosedGates(Pod pod) =>
+        pod.Spec?.ReadinessGates?.Select(g => g.ConditionType).Where(gate => pod.Status?.Conditions?.FirstOrDefault(c => c.Type == gate)?.Status != ConditionStatus.True) ?? [];
+
     public static List<PodCondition> Of(Pod pod, PodStatus status, PodStatusInput input)
     {
         var containers = ContainersReady(pod, status);
@@ -151,9 +155,7 @@ internal static class PodConditions
             };
         }
 
-        // Others set these, in the API: the status that this kubelet made last knows nothing of it.
-        var missing = (pod.Spec?.ReadinessGates ?? []).Select(g => g.ConditionType)
-            .Where(gate => pod.Status?.Conditions?.FirstOrDefault(c => c.Type == gate)?.Status != ConditionStatus.True).ToList();
+        var missing = ClosedGates(pod).ToList();
         return missing.Count == 0
             ? new PodCondition { Type = PodConditionType.Ready, Status = ConditionStatus.True }
             : new PodCondition

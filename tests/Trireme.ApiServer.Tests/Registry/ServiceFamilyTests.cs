@@ -9,7 +9,7 @@ public sealed class ServiceFamilyTests
     private const string Four = "10.96.0.0/16";
     private const string Six = "fd00:96::/64";
     private const string Dual = Four + "," + Six;
-    private const string Both = "ipFamilyPolicy: RequireDualStack, clusterIPs: [10.96.0.7, 'fd00:96::7']";
+    private const string Both = "ipFamilyPolicy: RequireDualStack, clusterIP: 10.96.0.7, clusterIPs: [10.96.0.7, 'fd00:96::7']";
 
     [Theory]
     [InlineData(Dual, "", "SingleStack IPv4")]
@@ -54,15 +54,17 @@ public sealed class ServiceFamilyTests
     [InlineData(Four, "ipFamilyPolicy: RequireDualStack", "this cluster is not configured for dual-stack services")]
     [InlineData(Six, "ipFamilies: [IPv4]", "spec.ipFamilies[0]: Invalid value: \"IPv4\": not configured on this cluster")]
     [InlineData(Dual, "ipFamilies: [IPv4, IPv6]", "when multiple IP families are specified")]
-    [InlineData(Dual, "clusterIPs: [10.96.0.7, 'fd00:96::7']", "when multiple cluster IPs are specified")]
+    [InlineData(Dual, "clusterIP: 10.96.0.7, clusterIPs: [10.96.0.7, 'fd00:96::7']", "when multiple cluster IPs are specified")]
     [InlineData(Dual, "ipFamilies: [IPv6], clusterIP: 10.96.0.7", "expected an IPv6 value as indicated by `ipFamilies[0]`")]
     [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, ipFamilies: [IPv4, IPv4]", "Duplicate value")]
-    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIPs: [10.96.0.7, 10.96.0.8]", "no more than one IP for each IP family")]
-    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIPs: [10.96.0.7, 'fd00:96::7', 'fd00:96::8']", "may only hold up to 2 values")]
-    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIPs: [None, 'fd00:96::7']", "'None' must be the first and only value")]
-    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIPs: [10.96.0.7, '../x']", "spec.clusterIPs[1]: Invalid value: \"../x\": must be a valid IP address")]
-    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIPs: [10.96.0.7, 'fd00:97::7']", "The range of valid IPs is fd00:96::/64")]
+    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIP: 10.96.0.7, clusterIPs: [10.96.0.7, 10.96.0.8]", "no more than one IP for each IP family")]
+    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIP: 10.96.0.7, clusterIPs: [10.96.0.7, 'fd00:96::7', 'fd00:96::8']", "may only hold up to 2 values")]
+    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIP: None, clusterIPs: [None, 'fd00:96::7']", "'None' must be the first and only value")]
+    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIP: 10.96.0.7, clusterIPs: [10.96.0.7, '../x']", "spec.clusterIPs[1]: Invalid value: \"../x\": must be a valid IP address")]
+    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIP: 10.96.0.7, clusterIPs: [10.96.0.7, 'fd00:97::7']", "The range of valid IPs is fd00:96::/64")]
     [InlineData(Dual, "clusterIP: 10.96.0.7, clusterIPs: [10.96.0.8]", "first value must match `clusterIP`")]
+    [InlineData(Four, "clusterIPs: [10.96.0.7]", "spec.clusterIPs: Invalid value: [\"10.96.0.7\"]: must be empty when `clusterIP` is not specified")]
+    [InlineData(Dual, "ipFamilyPolicy: PreferDualStack, clusterIPs: [None]", "must be empty when `clusterIP` is not specified")]
     public async Task What_does_not_go_together_is_refused(string ranges, string spec, string complaint)
     {
         await using var api = await ClusterAsync(ranges);
@@ -108,6 +110,20 @@ public sealed class ServiceFamilyTests
         (await api.MakeAsync(Services, Service("a", Both))).Demand(201);
 
         Assert.Contains(complaint, (await api.MergeAsync(Services + "/a", $$"""{"spec":{{spec}} }""")).Demand(422).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_update_may_name_the_list_alone_only_where_it_begins_with_the_address_that_there_is()
+    {
+        await using var api = await ClusterAsync(Four);
+        (await api.MakeAsync(Services, Service("a", "clusterIP: 10.96.0.7"))).Demand(201);
+        (await api.MakeAsync(Services, Service("b", "type: ExternalName, externalName: example.org"))).Demand(201);
+
+        Assert.Equal("10.96.0.7", (await ReplaceAsync("a", "10.96.0.7")).Demand(200).Text("spec.clusterIP"));
+        Assert.Contains("first value must match `clusterIP`", (await ReplaceAsync("a", "10.96.0.8")).Demand(422).Message, StringComparison.Ordinal);
+        Assert.Contains("must be empty when `clusterIP` is not specified", (await ReplaceAsync("b", "10.96.0.8")).Demand(422).Message, StringComparison.Ordinal);
+
+        Task<Answer> ReplaceAsync(string name, string address) => api.SendAsync("PUT", $"{Services}/{name}", Service(name, $"clusterIPs: [{address}]"), "application/yaml");
     }
 
     [Fact]

@@ -31,6 +31,11 @@ internal sealed class ServiceAddresses(AddressRanges ranges)
     {
         var (old, (ips, families, policy)) = (Fields.Of(stored), Fields.Of(spec));
         var said = spec.GetString("clusterIP") is { Length: > 0 } given ? given : null;
+        if (said is null && old.IPs.Count == 0 && spec.GetArray("clusterIPs") is { Count: > 0 })
+        {
+            return false; // the one address is never taken from the list: the rules of the kind refuse this
+        }
+
         if (ips.Count == 0 || (spec.GetArray("clusterIPs") is not { Count: > 0 } && said == old.IPs.FirstOrDefault()))
         {
             ips = [.. old.IPs];
@@ -57,7 +62,7 @@ internal sealed class ServiceAddresses(AddressRanges ranges)
             AddAddresses(now, pick);
         }
 
-        spec.SetOrRemove("clusterIP", said ?? ips.FirstOrDefault());
+        spec.SetOrRemove("clusterIP", said ?? old.IPs.FirstOrDefault() ?? ips.FirstOrDefault());
         spec.Set("clusterIPs", ApiArray.OfStrings(ips));
         spec.Set("ipFamilies", ApiArray.OfStrings(families));
         spec.Set("ipFamilyPolicy", policy);
