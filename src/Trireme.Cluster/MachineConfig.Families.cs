@@ -46,6 +46,14 @@ public sealed partial record MachineConfig
         };
     }
 
+    /// <summary>Whether <see cref="VirtualIP"/> is in a network of the interface that has <see cref="AdvertiseAddress"/>.</summary>
+    /// <param name="present">What the machine has.</param>
+    internal bool HasVirtualIPOnLink(IReadOnlyList<InterfaceAddress> present)
+    {
+        var device = present.FirstOrDefault(a => a.Address.Equals(AdvertiseAddress))?.Device;
+        return VirtualIP is { } address && present.Any(a => a.Device == device && new IPNetwork(a.Address, a.PrefixLength).Contains(address));
+    }
+
     private string?[] RangeContradictions()
     {
         var (pods, services) = (PodRanges, ServiceRanges);

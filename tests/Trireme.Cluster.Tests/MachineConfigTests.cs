@@ -139,8 +139,18 @@ public sealed class MachineConfigTests
         (Config with { CreatedCluster = true, ControlPlaneEndpoint = "api.example.org:6443" }).Save(directory);
         var again = MachineSetup.ForInit(directory, Config with { VirtualIP = null });
         Assert.Equal((Config.VirtualIP, "api.example.org:6443"), (again.VirtualIP, again.ControlPlaneEndpoint));
-        var moved = MachineSetup.ForInit(directory, Config with { VirtualIP = IPAddress.Parse("10.0.0.101") });
-        Assert.Equal(IPAddress.Parse("10.0.0.101"), moved.VirtualIP);
+        Assert.Equal(Config.VirtualIP, MachineSetup.ForInit(directory, Config).VirtualIP);
+    }
+
+    [Theory]
+    [InlineData("10.0.0.101", "the virtual address 10.0.0.101")]
+    [InlineData(null, "no virtual address")]
+    public void An_init_that_is_given_again_with_another_virtual_address_is_refused(string? former, string said)
+    {
+        using var temporary = new TempDirectory();
+        var directory = new MachineDirectory(temporary.Path);
+        (Config with { CreatedCluster = true, VirtualIP = former is null ? null : IPAddress.Parse(former) }).Save(directory);
+        Assert.Matches($"{said}.*'trireme reset'", Assert.Throws<PhaseException>(() => MachineSetup.ForInit(directory, Config)).Message);
     }
 
     [Fact]

@@ -80,9 +80,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
     [Fact]
     public async Task The_package_brings_the_program_and_refuses_to_go_while_the_machine_is_in_a_cluster()
     {
-        string[] dpkg = ["--root", _scratch.Path, "--log", "/dev/null", "--force-depends,bad-path,script-chrootless,unsafe-io"];
-        Directory.CreateDirectory(_scratch["var/lib/dpkg"]);
-        await Shell.RunAsync("dpkg", [.. dpkg, "--install", release["trireme_*_*.deb"]]);
+        var dpkg = await InstallAsync();
         Assert.Equal(await Shell.RunAsync(Repository.Program, ["--version"]), await Shell.RunAsync(_scratch["usr/bin/trireme"], ["--version"]));
         Assert.Contains("ExecStart=\"/usr/lib/trireme/trireme\" \"supervisor\"", await ScriptAsync("cat \"$0/usr/lib/systemd/system/trireme.service\""), StringComparison.Ordinal);
 
@@ -93,6 +91,53 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         File.Delete(_scratch["var/lib/trireme/config.yaml"]);
         await Shell.RunAsync("dpkg", [.. dpkg, "--remove", "trireme"]);
         Assert.False(File.Exists(_scratch["usr/lib/trireme/trireme"]));
+    }
+
+    [Fact]
+    public async Task The_package_asks_for_what_a_server_needs_and_keeps_needrestart_from_its_services()
+    {
+        var dpkg = await InstallAsync();
+
+        var status = await Shell.RunAsync("dpkg", [.. dpkg, "--status", "trireme"]);
+        Assert.All(["keepalived", "ca-certificates", "tzdata"], package => Assert.Matches($"(?m)^Depends: .*, {package}(,|$)", status));
+        Assert.Contains("Conffiles:\n /etc/needrestart/conf.d/trireme.conf ", status, StringComparison.Ordinal);
+
+        // As needrestart reads it.
+        Assert.Equal("trireme.service=0 trireme-srv-a.service=0 ", await Shell.RunAsync("perl", ["-e", """
+            do shift or $@ and die $@;
+            for $unit (@ARGV) { print "$unit=$nrconf{override_rc}{$_} " for grep { $unit =~ $_ } keys %{$nrconf{override_rc}} }
+            """, _scratch["etc/needrestart/conf.d/trireme.conf"], "trireme.service", "trireme-srv-a.service", "ssh.service"]));
+    }
+
+    [Theory]
+    [InlineData("var/lib/trireme/snapshots/last", false)]
+    [InlineData("var/lib/trireme/config.yaml", true)]
+    [InlineData("etc/systemd/system/trireme-srv-a.service", true)]
+    [InlineData("var/lib/trireme-labs/a/server-1/data/config.yaml", true)]
+    public async Task A_purge_removes_the_engines_unless_a_machine_is_set_up_and_nothing_else(string file, bool enginesStay)
+    {
+        var dpkg = await InstallAsync();
+        await ScriptAsync("install -D /dev/null \"$0/var/lib/trireme-engines/sets/a/bin/etcd\"");
+        await Shell.RunAsync("dpkg", [.. dpkg, "--remove", "trireme"]);
+        await ScriptAsync("install -D /dev/null \"$0/$1\"", file);
+        Assert.True(Directory.Exists(_scratch["var/lib/trireme-engines"]));
+
+        await Shell.RunAsync("dpkg", [.. dpkg, "--purge", "trireme"]);
+
+        Assert.Equal((enginesStay, true), (Directory.Exists(_scratch["var/lib/trireme-engines"]), File.Exists(_scratch[file])));
+    }
+
+    [Fact]
+    public void The_installed_documents_lead_to_each_other()
+    {
+        var root = release.Folder["local/share/doc/trireme"];
+        var linked = Directory.EnumerateFiles(root, "*.md", SearchOption.AllDirectories)
+            .SelectMany(page => File.ReadAllText(page).Split("](")[1..].Select(link => Path.GetRelativePath(root, Path.Combine(Path.GetDirectoryName(page)!, link.Split(')', '#')[0]))))
+            .Where(file => file.StartsWith("docs/", StringComparison.Ordinal) || file == "README.md")
+            .Where(file => !file.Contains(':', StringComparison.Ordinal)).ToList();
+
+        Assert.Contains("docs/README.md", linked);
+        Assert.All(linked, file => Assert.True(Path.Exists(Path.Combine(root, file)), file));
     }
 
     [Fact]
@@ -171,6 +216,16 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
     }
 
     public void Dispose() => _scratch.Dispose();
+
+    /// <summary>Installs the package with the test's own folder as the root.</summary>
+    /// <returns>The flags by which dpkg works there.</returns>
+    private async Task<string[]> InstallAsync()
+    {
+        string[] dpkg = ["--root", _scratch.Path, "--log", "/dev/null", "--force-depends,bad-path,script-chrootless,unsafe-io"];
+        Directory.CreateDirectory(_scratch["var/lib/dpkg"]);
+        await Shell.RunAsync("dpkg", [.. dpkg, "--install", release["trireme_*_*.deb"]]);
+        return dpkg;
+    }
 
     private async Task<string> CompleteAsync(string shell, IEnumerable<string> words, string typed) =>
         (await ScriptAsync("cd \"$1\"; shift; HOME=$0 TERM=vt100 PATH=$PWD/bin:$PATH \"$@\"", [release.Folder["local"], shell, .. words, typed])).Trim();

@@ -1,5 +1,6 @@
 using Microsoft.Playwright;
 using Trireme.Cluster.Engines;
+using Trireme.TestKit;
 using static Microsoft.Playwright.Assertions;
 
 namespace Trireme.EndToEnd;
@@ -45,5 +46,33 @@ public class SiteTests
         await page.Locator(".VPLocalSearchBox a.result[href$='operations.html#fencing']").ClickAsync();
         await Expect(page.Locator("main")).ToContainTextAsync("fenceProgram");
         Assert.Empty(errors);
+    }
+
+    [Fact]
+    public async Task A_tag_gets_a_site_of_its_own_pages_and_the_versions_lead_to_each_other()
+    {
+        // Three pages are built in seconds; the generator that has been fetched is shared.
+        using var checkout = new TempDirectory();
+        await Shell.RunAsync("nice", ["-n", "19", "bash", "-ec", """
+            mkdir -p artifacts/tools "$0"/{artifacts,docs}
+            ln -s "$PWD/artifacts/tools" "$0/artifacts/"
+            cp -r eng "$0/"
+            cd "$0"
+            printf '# Contents\n\n## All\n\n- [Oars](oars.md)\n' > docs/README.md
+            echo '# Trireme' > README.md
+            echo '# Two banks' > docs/oars.md
+            export GIT_CONFIG_GLOBAL=/dev/null
+            git init -q
+            git add README.md docs
+            git -c user.name=Nobody -c user.email=nobody@example.org commit -qm First
+            git tag v0.1.0
+            echo '# Three banks' > docs/oars.md
+            eng/site
+            """, checkout.Path], timeout: TimeSpan.FromMinutes(15));
+
+        var present = await File.ReadAllTextAsync(checkout["artifacts/site/docs/oars.html"], TestContext.Current.CancellationToken);
+        var tagged = await File.ReadAllTextAsync(checkout["artifacts/site/v0.1.0/docs/oars.html"], TestContext.Current.CancellationToken);
+        Assert.All(["Three banks", "href=\"/v0.1.0/\""], text => Assert.Contains(text, present, StringComparison.Ordinal));
+        Assert.All(["Two banks", "href=\"/v0.1.0/../\"", "src=\"/v0.1.0/assets/"], text => Assert.Contains(text, tagged, StringComparison.Ordinal));
     }
 }

@@ -20,6 +20,29 @@ public sealed class IngressTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _rig.DisposeAsync();
 
     [Fact]
+    public async Task Annotations_of_other_controllers_get_a_warning_and_those_of_other_tools_none()
+    {
+        string[] foreign =
+        [
+            "nginx.ingress.kubernetes.io/auth-type", "nginx.org/basic-auth-secret", "nginx.com/jwt-key", "haproxy.org/auth-type", "haproxy-ingress.github.io/auth-secret",
+            "konghq.com/plugins", "ingress.pomerium.io/policy", "kubernetes.io/ingress.allow-http",
+        ];
+        const string Harmless = "kubernetes.io/ingress.class: trireme, cert-manager.io/issuer: x, meta.helm.sh/release-name: x";
+        await _rig.ServiceAsync("default", "a");
+        foreach (var (number, annotation) in foreign.Index())
+        {
+            await _rig.ApplyAsync("Ingress", "default", $"i{number}", $"spec: {{defaultBackend: {To("a")}}}", $"annotations: {{{Harmless}, {annotation}: x}}");
+        }
+
+        _rig.Start("one");
+
+        // A warning names the first that it finds.
+        await Eventually.HoldsAsync(
+            () => foreign.All(annotation => _rig.Api.PeekAll<Event>("default").Any(e => e.Reason == "AnnotationIgnored" && e.Message!.Contains(annotation, StringComparison.Ordinal))),
+            "each is named");
+    }
+
+    [Fact]
     public async Task Requests_go_by_host_and_path_and_a_host_belongs_to_one_namespace()
     {
         var (ns, other) = (await _rig.NewNamespaceAsync(), await _rig.NewNamespaceAsync());

@@ -58,7 +58,7 @@ public sealed class EngineInstaller(EngineFolder folder, TimeProvider time, Acti
     {
         using var held = await LockAsync(cancellationToken);
         var archive = await OpenAsync(cancellationToken);
-        var fetched = await FetchAsync(archive, await NewestAsync(archive, cancellationToken), cancellationToken);
+        var fetched = await FetchAsync(archive, await NewestAsync(archive.FindAsync, cancellationToken), cancellationToken);
         Directory.CreateDirectory(target);
         var sums = new List<string>();
         foreach (var package in Directory.EnumerateFiles(fetched, "*.deb").Order(StringComparer.Ordinal))
@@ -73,7 +73,7 @@ public sealed class EngineInstaller(EngineFolder folder, TimeProvider time, Acti
     private async Task<bool> InstallNewestAsync(CancellationToken cancellationToken)
     {
         var archive = await OpenAsync(cancellationToken);
-        var wanted = await NewestAsync(archive, cancellationToken);
+        var wanted = await NewestAsync(archive.FindAsync, cancellationToken);
         if (folder.Installed() is { } present && wanted.All(w => present.Packages.Any(p => p.Name == w.Name && p.Version == w.Version)) && folder.Damaged(present).Count == 0)
         {
             say("the newest engines are installed already");
@@ -97,13 +97,17 @@ public sealed class EngineInstaller(EngineFolder folder, TimeProvider time, Acti
         return archive;
     }
 
-    private static async Task<List<ArchivePackage>> NewestAsync(DebianArchive archive, CancellationToken cancellationToken)
+    /// <summary>The package of each engine.</summary>
+    /// <exception cref="PhaseException">The suite has moved on from the versions that will do.</exception>
+    internal async Task<List<ArchivePackage>> NewestAsync(Func<Engine, CancellationToken, Task<ArchivePackage?>> find, CancellationToken cancellationToken)
     {
         var newest = new List<ArchivePackage>();
         foreach (var engine in Engine.All)
         {
-            newest.Add(await archive.FindAsync(engine, cancellationToken)
-                ?? throw new PhaseException($"Debian {DebianArchive.Suite} has no {engine.Package} from version {engine.Minimum} to below {engine.Below}: is there a newer Trireme?"));
+            newest.Add(await find(engine, cancellationToken) ?? throw new PhaseException(
+                $"Debian {DebianArchive.Suite} has no {engine.Package} from version {engine.Minimum} to below {engine.Below}. Take a newer Trireme, or copy {folder.Root} with its links "
+                + $"from a machine that has it. A new cluster can run on the system's engines: 'apt-get install {string.Join(' ', Engine.All.Select(e => e.Package))} iptables', "
+                + $"then give --engines {EngineChoice.OfSystem}"));
         }
 
         return newest;

@@ -6,24 +6,27 @@ using Trireme.Cluster.Images;
 
 namespace Trireme.Cluster.Packaging;
 
-/// <summary>The image of Trireme that is handed to others: the one that clusters make for themselves, named by its version, with the papers of the system's libraries in it.</summary>
+/// <summary>The image of Trireme that is handed to others: the one that clusters make for themselves, named by its version, with time zones and the papers of the system's packages.</summary>
 public static class ReleaseImage
 {
     /// <summary>Its name.</summary>
     public const string Reference = "localhost/trireme:" + ProductVersion.Trireme;
+
+    private const string TimeZones = "tzdata";
+    private const string ZoneFolder = "/usr/share/zoneinfo/";
 
     /// <summary>Writes its archive. The same program and the same Debian packages give the same bytes.</summary>
     /// <param name="path">Where the archive goes.</param>
     /// <param name="program">The trireme executable; libraries beside it go along.</param>
     /// <param name="cancellationToken">Ends the work.</param>
     /// <exception cref="IOException">A file cannot be read or the archive not be written.</exception>
-    /// <exception cref="PhaseException">A library is of no Debian package.</exception>
+    /// <exception cref="PhaseException">A library is of no Debian package, or tzdata is not installed.</exception>
     public static async Task WriteAsync(string path, string program, CancellationToken cancellationToken)
     {
         var image = await TriremeImages.ContentOfAsync(program, cancellationToken);
-        var files = image.Files.ToList();
+        List<ImageFile> files = [.. image.Files, .. await ZonesAsync(cancellationToken)];
         List<string> papers = ["/etc/os-release", .. Directory.EnumerateFiles("/usr/share/common-licenses").Order(StringComparer.Ordinal)];
-        foreach (var package in await PackagesOfAsync(image, cancellationToken))
+        foreach (var package in (await PackagesOfAsync(image, cancellationToken)).Append(TimeZones))
         {
             // Where scanners look in an image that has no dpkg.
             var name = package.Split(':')[0];
@@ -38,6 +41,22 @@ public static class ReleaseImage
 
         await using var archive = File.Create(path);
         ImageArchive.Write(archive, RuntimeInformation.ProcessArchitecture, image with { Reference = Reference, Files = files });
+    }
+
+    // For the timeZone of CronJobs. Left out: the two further copies of all zones, and the link to this machine's own.
+    private static async Task<List<ImageFile>> ZonesAsync(CancellationToken cancellationToken)
+    {
+        var listed = await SystemTool.RunAsync("dpkg-query", ["--listfiles", TimeZones], cancellationToken);
+        var zones = new List<ImageFile>();
+        foreach (var path in listed.Split('\n').Where(p => p.StartsWith(ZoneFolder, StringComparison.Ordinal) && File.Exists(p)).Order(StringComparer.Ordinal))
+        {
+            if (path[ZoneFolder.Length..].Split('/')[0] is not ("posix" or "right" or "localtime"))
+            {
+                zones.Add(new FileInfo(path).LinkTarget is { } target ? new(path[1..], null, LinkTarget: target) : new(path[1..], await File.ReadAllBytesAsync(path, cancellationToken)));
+            }
+        }
+
+        return zones;
     }
 
     // dpkg knows a library below /lib or below /usr/lib, and the loader may have found it by the other way.

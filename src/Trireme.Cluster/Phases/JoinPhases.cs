@@ -54,6 +54,12 @@ internal static class JoinPhases
                 throw new PhaseException(families);
             }
 
+            // Preflight did not know yet whether the cluster has a virtual address.
+            if (PreflightPhase.MissingPackages(merged, context.FindProgram) is { } missing)
+            {
+                throw new PhaseException(missing);
+            }
+
             if (merged is { IsServer: true, ExternalEtcd.IsUsed: true })
             {
                 await ExternalEtcdPhase.HoldsClusterAsync(merged.ExternalEtcd, context.Time, cancellationToken);

@@ -6,20 +6,27 @@ namespace Trireme.Cluster.Phases;
 public static class MachineSetup
 {
     /// <summary>The configuration that init works on.</summary>
-    /// <exception cref="PhaseException">The machine belongs to a cluster that another machine made, or bears another name.</exception>
+    /// <exception cref="PhaseException">The machine belongs to a cluster that another machine made, bears another name, or has begun with another virtual address.</exception>
     public static MachineConfig ForInit(MachineDirectory directory, MachineConfig wanted)
     {
         if (MachineConfig.TryLoad(directory) is { } present)
         {
             EnsureSameName(directory, present, wanted);
-            return present.CreatedCluster
-                ? Continue(present, wanted) with
-                {
-                    // What is not said again stays: the other machines know the cluster by it.
-                    VirtualIP = wanted.VirtualIP ?? present.VirtualIP,
-                    ControlPlaneEndpoint = wanted.ControlPlaneEndpoint ?? present.ControlPlaneEndpoint,
-                }
-                : throw new PhaseException($"This machine has joined a cluster ({directory.Root}): a second one is not made over it. Run 'trireme reset' first");
+            if (!present.CreatedCluster)
+            {
+                throw new PhaseException($"This machine has joined a cluster ({directory.Root}): a second one is not made over it. Run 'trireme reset' first");
+            }
+
+            // A supervisor that runs, and every other machine, would go on with the former one.
+            if (wanted.VirtualIP is { } other && !other.Equals(present.VirtualIP))
+            {
+                throw new PhaseException(
+                    $"This cluster was made with {(present.VirtualIP is { } former ? $"the virtual address {former}" : "no virtual address")}, which init does not change. "
+                    + $"'trireme reset' deletes the cluster, and init then takes {other}; to keep what it holds, restore a snapshot on a bare machine with --virtual-ip {other}");
+            }
+
+            // What is not said again stays: the other machines know the cluster by it.
+            return Continue(present, wanted) with { ControlPlaneEndpoint = wanted.ControlPlaneEndpoint ?? present.ControlPlaneEndpoint };
         }
 
         // Data without a configuration: somebody removed the file, and the store behind it may be the only one there is.

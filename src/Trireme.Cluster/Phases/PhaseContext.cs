@@ -70,6 +70,9 @@ public sealed class PhaseContext : IDisposable
     /// <summary>Whether a service may be installed that starts the machine after a reboot.</summary>
     public bool MayInstallService { get; init; } = true;
 
+    /// <summary>Finds a program of the system; another one for tests.</summary>
+    internal Func<string, string?> FindProgram { get; init; } = EngineChoice.FindOnPath;
+
     /// <summary>The engines that the machine uses.</summary>
     public EngineChoice Engines => new(Config.Engines, EngineFolder.Of(Config));
 

@@ -6,7 +6,6 @@ using System.Text;
 using System.Text.RegularExpressions;
 using Trireme.Api;
 using Trireme.Cluster.Balancing;
-using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Supervision;
 using Trireme.Primitives;
@@ -20,6 +19,11 @@ internal static partial class PreflightPhase
     private static readonly DateTimeOffset s_earliest = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     private static readonly Version s_oldestKernel = new(5, 6);
+
+    // The first that knows the option noswap of tmpfs, which the kubelet asks for.
+    private static readonly Version s_keepsFromSwap = new(6, 4);
+
+    private const string Swaps = "/proc/swaps";
 
     private const string Etcd = "etcd";
 
@@ -51,6 +55,12 @@ internal static partial class PreflightPhase
         if (HasSupervisor(context.Directory) && MachineConfig.TryLoad(context.Directory) is { } present && present.Role != context.Config.Role)
         {
             await ComponentPhases.BeforeRoleChangeAsync(context, cancellationToken);
+        }
+
+        var swaps = File.Exists(Swaps) ? await File.ReadAllLinesAsync(Swaps, cancellationToken) : [];
+        foreach (var warning in Warnings(context.Config, InterfaceAddress.All(), Environment.OSVersion.Version, swaps))
+        {
+            context.Say($"[preflight] {warning}");
         }
 
         if (!context.Provision().WillInstall)
@@ -114,9 +124,9 @@ internal static partial class PreflightPhase
             yield return $"Linux {Environment.OSVersion.Version.ToString(2)} is too old: the kubelet keeps pods to their volumes by openat2, which Linux {s_oldestKernel} has";
         }
 
-        if (MissingPackages(config) is { Count: > 0 } missing)
+        if (MissingPackages(config, context.FindProgram) is { } missing)
         {
-            yield return $"Missing: {string.Join(", ", missing.Select(m => m.Program))}. Install with: apt-get install {string.Join(' ', missing.Select(m => m.Package).Distinct())}";
+            yield return missing;
         }
 
         if (context.Provision().Missing().ToList() is { Count: > 0 } engines)
@@ -157,7 +167,29 @@ internal static partial class PreflightPhase
         }
     }
 
-    private static List<(string Program, string Package)> MissingPackages(MachineConfig config)
+    /// <summary>What may be meant so, and more often is a mistake.</summary>
+    /// <param name="config">The machine's.</param>
+    /// <param name="present">The addresses that it has.</param>
+    /// <param name="kernel">Its version of Linux.</param>
+    /// <param name="swaps">The lines of <c>/proc/swaps</c>.</param>
+    internal static IEnumerable<string> Warnings(MachineConfig config, IReadOnlyList<InterfaceAddress> present, Version kernel, IEnumerable<string> swaps)
+    {
+        // No refusal: a link may carry a second network in which the machines have no address, and some hosters give each a /32.
+        if (config.SpeaksVrrp && !config.HasVirtualIPOnLink(present))
+        {
+            yield return $"the virtual address {config.VirtualIP} is in no network of the interface of {config.AdvertiseAddress}: nobody reaches it unless a router looks for it on that link. "
+                + "If it is wrong: 'trireme reset', and begin again with another --virtual-ip";
+        }
+
+        // The first line is a heading; zram is memory.
+        if (config.IsNode && kernel < s_keepsFromSwap && swaps.Skip(1).Any(line => !line.StartsWith("/dev/zram", StringComparison.Ordinal)))
+        {
+            yield return $"swap is on, and Linux before {s_keepsFromSwap} may write the Secrets that pods mount to it: 'swapoff -a' and take it out of /etc/fstab, or encrypt it";
+        }
+    }
+
+    /// <summary>The programs that a machine with these settings lacks, with the remedy; null when it has all.</summary>
+    internal static string? MissingPackages(MachineConfig config, Func<string, string?> find)
     {
         List<(string Program, string Package)> needed = config.IsNode ? [("nft", "nftables"), ("ip", "iproute2"), ("mount", "mount")] : [("ss", "iproute2")];
         if (config.SpeaksVrrp)
@@ -170,7 +202,9 @@ internal static partial class PreflightPhase
             needed.Add(("bird", "bird2"));
         }
 
-        return [.. needed.Where(n => EngineChoice.FindOnPath(n.Program) is null)];
+        return needed.FindAll(n => find(n.Program) is null) is { Count: > 0 } missing
+            ? $"Missing: {string.Join(", ", missing.Select(m => m.Program))}. Install with: apt-get install {string.Join(' ', missing.Select(m => m.Package).Distinct())}"
+            : null;
     }
 
     /// <summary>What an earlier try leaves that was killed before the machine had its identity, and what a new disk brings.</summary>

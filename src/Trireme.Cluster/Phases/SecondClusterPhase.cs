@@ -31,7 +31,8 @@ internal static class SecondClusterPhase
 
             using var listening = new CancellationTokenSource(s_listening, context.Time);
             var (rival, peer) = (RivalAsync(context, listening.Token), CallingPeerAsync(context.Config, listening.Token));
-            await Task.WhenAll(RefuseWhoAnswersAsync(context, cancellationToken), rival, peer);
+            var taken = IsVirtualIPTakenAsync(context, cancellationToken);
+            await Task.WhenAll(RefuseWhoAnswersAsync(context, cancellationToken), rival, peer, taken);
             if (await rival is { } founder)
             {
                 throw new PhaseException($"{founder} is making a cluster with the same address right now: wait for the command that it prints, and let this machine join by it");
@@ -42,7 +43,39 @@ internal static class SecondClusterPhase
                 throw new PhaseException(
                     $"A store member at {member} calls for this machine, which was a server of its cluster: let it join that again ({HowToJoin}). For a new cluster give it up there first ('trireme replace')");
             }
+
+            if (await taken)
+            {
+                throw new PhaseException($"A device answers at {context.Config.VirtualIP} already: give a --virtual-ip that nobody has, and that DHCP gives to nobody");
+            }
         });
+
+    // A connection that is taken or refused proves a device. An answer to ARP would not: proxies and virtual switches give it for addresses that nobody has.
+    // Beyond the link a firewall on the way may refuse in anybody's name.
+    private static async Task<bool> IsVirtualIPTakenAsync(PhaseContext context, CancellationToken cancellationToken)
+    {
+        if (context.Config is not { SpeaksVrrp: true, VirtualIP: { } address } || !context.Config.HasVirtualIPOnLink(InterfaceAddress.All()))
+        {
+            return false;
+        }
+
+        using var timeout = new CancellationTokenSource(s_patience, context.Time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        using var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await socket.ConnectAsync(address, Ports.ApiServer, either.Token);
+            return true;
+        }
+        catch (SocketException e)
+        {
+            return e.SocketErrorCode == SocketError.ConnectionRefused;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
 
     private static async Task RefuseWhoAnswersAsync(PhaseContext context, CancellationToken cancellationToken)
     {

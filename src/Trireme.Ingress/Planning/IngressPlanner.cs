@@ -19,6 +19,13 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
 {
     private const int MaxNotices = 5;
 
+    // What the names of other controllers' annotations hold. Not every unknown one is warned of: Helm, cert-manager and people leave theirs on Ingresses too.
+    private static readonly string[] s_otherControllers =
+    [
+        "ingress.", "nginx.", "haproxy", "traefik.", "konghq.com/", "projectcontour.io/", "apisix.apache.org/", "getambassador.io/", "zalando.org/", "higress.io/",
+        "networking.gke.io/", "f5.com/", "ako.vmware.com/", "ngrok.com/", "tailscale.com/",
+    ];
+
     private readonly HostClaims _claims = new(ingresses, view, plan);
     private readonly List<(string Namespace, RouteMatch Match)> _hostless = [];
     private readonly Dictionary<string, IngressObject> _owners = [];
@@ -92,6 +99,9 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
 
     private static string AddressesOf(IngressObject ingress) => string.Join(',', (ingress.Status?.LoadBalancer?.Ingress ?? []).Select(a => a.Ip ?? a.Hostname));
 
+    private static bool IsForAnotherController(string annotation) =>
+        annotation != WellKnownAnnotations.IngressClass && s_otherControllers.Any(word => annotation.Contains(word, StringComparison.Ordinal));
+
     private void AddRules(IngressObject ingress)
     {
         var rules = ingress.Spec?.Rules ?? [];
@@ -101,7 +111,7 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
             return;
         }
 
-        if (ingress.Metadata.Annotations?.Keys.FirstOrDefault(k => k.Contains("ingress.kubernetes.io/", StringComparison.Ordinal)) is { } foreign)
+        if (ingress.Metadata.Annotations?.Keys.FirstOrDefault(IsForAnotherController) is { } foreign)
         {
             Say(ingress, "AnnotationIgnored", $"Annotations for other controllers, such as {foreign}, are not acted on: an HTTPRoute says such things");
         }

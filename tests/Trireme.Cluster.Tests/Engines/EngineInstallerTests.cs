@@ -76,6 +76,13 @@ public sealed class EngineInstallerTests : IDisposable
     }
 
     [Fact]
+    public async Task A_suite_that_has_moved_on_is_named_with_other_ways_to_engines()
+    {
+        var refusal = await Assert.ThrowsAsync<PhaseException>(() => Installer().NewestAsync((_, _) => Task.FromResult<ArchivePackage?>(null), CancellationToken.None));
+        Assert.All(["has no etcd-server", $"copy {Folder.Root}", "--engines system"], words => Assert.Contains(words, refusal.Message));
+    }
+
+    [Fact]
     public async Task A_directory_of_the_users_comes_first()
     {
         await Installer().InstallFromAsync(Packages("3.5.26"), CancellationToken.None);

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Cluster.Phases;
+using Trireme.Primitives;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Phases;
@@ -60,6 +61,32 @@ public sealed class PreflightPhaseTests
         using var temporary = new TempDirectory();
         using var context = new PhaseContext(new MachineDirectory(temporary["machine"]), Config with { VirtualIP = Config.AdvertiseAddress }, NullLoggerFactory.Instance, TimeProvider.System);
         Assert.Contains(PreflightPhase.Problems(context), p => p.StartsWith("--virtual-ip 10.0.0.1 is this machine's own address", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("10.0.0.100", false, false)]
+    [InlineData("10.0.1.100", false, false)] // the interface's second network
+    [InlineData("10.0.2.100", false, true)] // that of another interface
+    [InlineData("192.0.2.10", false, true)]
+    [InlineData("192.0.2.10", true, false)]
+    public void A_virtual_address_outside_the_networks_of_the_link_is_warned_of(string address, bool routed, bool warned)
+    {
+        InterfaceAddress[] present =
+            [new("eth0", Config.AdvertiseAddress, 24), new("eth0", IPAddress.Parse("fd00::1"), 64), new("eth0", IPAddress.Parse("10.0.1.1"), 24), new("eth1", IPAddress.Parse("10.0.2.1"), 24)];
+        var warnings = PreflightPhase.Warnings(Config with { VirtualIP = IPAddress.Parse(address), VirtualIPIsRouted = routed }, present, new(6, 1), []);
+        Assert.Equal(warned, warnings.Any(w => w.Contains("--virtual-ip", StringComparison.Ordinal)));
+    }
+
+    [Theory]
+    [InlineData("6.1.0.28", "/dev/sda5 partition 998396 0 -2", true)]
+    [InlineData("6.4.0.0", "/dev/sda5 partition 998396 0 -2", false)]
+    [InlineData("6.1.0.28", "/dev/zram0 partition 998396 0 100", false)]
+    [InlineData("6.1.0.28", null, false)]
+    public void Swap_that_Secrets_can_reach_is_warned_of(string kernel, string? swap, bool warned)
+    {
+        const string Heading = "Filename Type Size Used Priority";
+        var warnings = PreflightPhase.Warnings(Config with { Role = MachineRole.Worker }, [], Version.Parse(kernel), swap is null ? [Heading] : [Heading, swap]);
+        Assert.Equal(warned, warnings.Any(w => w.Contains("swapoff", StringComparison.Ordinal)));
     }
 
     [Fact]

@@ -35,6 +35,23 @@ public class SecondClusterPhaseTests
     }
 
     [Theory]
+    [InlineData("198.51.100.2", false, true)]
+    [InlineData("198.51.100.2", true, false)]
+    [InlineData("198.51.100.3", false, false)]
+    public async Task A_virtual_address_that_a_device_of_the_link_has_is_refused(string address, bool routed, bool refused)
+    {
+        using NetworkNamespace machine = new(), printer = new();
+        machine.Connect("198.51.100.1/24", printer, "198.51.100.2/24");
+        using var temporary = new TempDirectory();
+        var config = new MachineConfig { Name = "server-1", AdvertiseAddress = IPAddress.Parse("198.51.100.1"), VirtualIP = IPAddress.Parse(address), VirtualIPIsRouted = routed };
+        using var context = new PhaseContext(new MachineDirectory(temporary["machine"]), config, NullLoggerFactory.Instance, TimeProvider.System);
+
+        var refusal = await Record.ExceptionAsync(() => machine.Within(() => SecondClusterPhase.Create().Run(context, TestContext.Current.CancellationToken)));
+
+        Assert.Equal(refused ? $"A device answers at {address} already" : null, refusal?.Message.Split(':')[0]);
+    }
+
+    [Theory]
     [InlineData("api.example.org:6443", "10.9.0.1")]
     [InlineData("another.example.org:6443", null)]
     public async Task Of_two_that_make_the_same_cluster_at_once_the_lower_address_goes_on_and_who_comes_late_stands_back(string entrance, string? winner)
