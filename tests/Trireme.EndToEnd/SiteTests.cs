@@ -51,11 +51,11 @@ public class SiteTests
     [Fact]
     public async Task A_tag_gets_a_site_of_its_own_pages_and_the_versions_lead_to_each_other()
     {
-        // Three pages are built in seconds; the generator that has been fetched is shared.
+        // Three pages are built in seconds; the generator that has been fetched is shared, by a mount since it does not work through a link.
         using var checkout = new TempDirectory();
-        await Shell.RunAsync("nice", ["-n", "19", "bash", "-ec", """
-            mkdir -p artifacts/tools "$0"/{artifacts,docs}
-            ln -s "$PWD/artifacts/tools" "$0/artifacts/"
+        await Shell.RunAsync("nice", ["-n", "19", "unshare", "--mount", "bash", "-ec", """
+            mkdir -p artifacts/tools "$0"/{artifacts/tools,docs}
+            mount --bind artifacts/tools "$0/artifacts/tools"
             cp -r eng "$0/"
             cd "$0"
             printf '# Contents\n\n## All\n\n- [Oars](oars.md)\n' > docs/README.md
