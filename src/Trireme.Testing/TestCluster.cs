@@ -41,7 +41,7 @@ public sealed class TestCluster : IAsyncDisposable
     {
         (_options, _store, _servers, Clock) = (options, store, new Server?[options.Servers], new TestClock(ahead));
         _own = new(() => ApiClient.Create(
-            new ApiClientOptions { Servers = [Address], CertificateAuthority = PemSource.FromText(Credentials.Authority), Token = _credentials.OwnToken },
+            new ApiClientOptions { Servers = [Address], CertificateAuthority = PemSource.FromText(Credentials.Authority), Token = _credentials.OwnToken, Pings = false },
             options.LoggerFactory, Clock.Calendar, ProductVersion.UserAgent("testing")));
         _client = new(() => new Kubernetes(Configuration));
         _kubeconfig = new(() => _credentials.WriteKubeconfig(Address));

@@ -37,6 +37,9 @@ public sealed record ApiClientOptions
     /// </summary>
     public TimeSpan? ConnectTimeout { get; init; }
 
+    /// <summary>Whether a connection is given up whose server answers no ping. Not for a server in the same process, which is silent when both stand still, as at a breakpoint.</summary>
+    public bool Pings { get; init; } = true;
+
     /// <summary>Makes what carries the requests; null for the network.</summary>
     internal Func<HttpMessageHandler>? Connections { get; init; }
 }

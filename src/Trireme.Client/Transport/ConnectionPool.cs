@@ -178,7 +178,7 @@ internal sealed class ConnectionPool : IDisposable
             EnableMultipleHttp2Connections = true,
             InitialHttp2StreamWindowSize = 1 << 20,
             ConnectTimeout = _options.ConnectTimeout ?? TimeSpan.FromSeconds(_options.Servers.Count > 1 ? 1 : 3),
-            KeepAlivePingDelay = s_pingDelay,
+            KeepAlivePingDelay = _options.Pings ? s_pingDelay : Timeout.InfiniteTimeSpan,
             KeepAlivePingTimeout = s_pingTimeout,
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.Always,
             PooledConnectionIdleTimeout = TimeSpan.FromMinutes(2),

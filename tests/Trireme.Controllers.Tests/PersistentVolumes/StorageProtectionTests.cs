@@ -99,13 +99,15 @@ public sealed class StorageProtectionTests
         Assert.True(VolumeClaims.IsMadeFor(claim, pod));
         Assert.Equal(("2Gi", "x"), (claim.Spec!.Resources!.Requests!["storage"].ToString(), claim.Metadata.Labels!["app"]));
 
-        // Its kubelet is done with the pod, which waits for what it owns.
+        // Its kubelet is done with the pod, which waits for what it owns. A controller that saw either late would make the claim anew.
+        await harness.UntilAsync(() => harness.IsCurrent(harness.Informers.For<PersistentVolumeClaim>().Indexer));
         var ended = harness.Api.Peek<Pod>(Objects.Ns, "p")!;
         ended.Spec!.NodeName = "n1";
         ended.Metadata.Finalizers = ["foregroundDeletion"];
         ended.Metadata.DeletionTimestamp = harness.Time.GetUtcNow();
         ended.Metadata.DeletionGracePeriodSeconds = 0;
         harness.Api.Seed(ended);
+        await harness.UntilAsync(() => harness.IsCurrent(harness.Informers.For<Pod>().Indexer));
         await harness.Api.DeleteAsync<PersistentVolumeClaim>(Objects.Ns, "p-scratch", null, harness.Token);
         await harness.UntilAsync(() => Claim(harness, "p-scratch") is null);
     }
