@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
-using System.Runtime;
 using Trireme.Commands;
 using Trireme.Component.Lifetime;
 using Trireme.Output;
@@ -16,9 +15,6 @@ try
     }
 
     MachineClock.ObeyLab();
-
-    // Else the runtime stops everything to close the gaps in its heap: for a second and more in a large cluster. The trimmer does that when nobody waits.
-    GCSettings.LatencyMode = GCLatencyMode.SustainedLowLatency;
 
     // Most commands end before it looks for the first time; components live for months.
     _ = new HeapTrimmer(TimeProvider.System).RunAsync(signals.Token);
