@@ -117,7 +117,7 @@ public class GatewayTests(ServingRig rig) : IClassFixture<ServingRig>
 
         await rig.DeleteAsync("ReferenceGrant", other, "grant");
         await Rig.BecomesAsync("500", () => plain.WhoAsync("/"));
-        Assert.Equal("refused", await secure.HandshakeAsync("example.com"));
+        await Rig.BecomesAsync("refused", () => secure.HandshakeAsync("example.com"));
 
         Task GrantAsync(string kind, string to) => rig.ApplyAsync("ReferenceGrant", other, "grant", $$"""
             spec:

@@ -1,8 +1,6 @@
-using System.Runtime;
-
 namespace Trireme.Component.Lifetime;
 
-/// <summary>Gives back to the machine what a burst of work left behind, once the process is quiet, and keeps the runtime from doing so while it is busy.</summary>
+/// <summary>Gives back to the machine what a burst of work left behind, once the process is quiet.</summary>
 /// <remarks>
 /// The runtime collects when much is new. A process that was busy and has little to do since then may keep many times what it needs for hours.
 /// </remarks>
@@ -23,16 +21,9 @@ public sealed class HeapTrimmer(TimeProvider time)
     private const long RestingBytes = 4 << 20;
     private const long WorthAtRestBytes = 6 << 20;
 
-    // The runtime's thread for background collections ends after 20 s without one, and the collection that starts it anew stops the process
-    // if the thread is late (dotnet/runtime#13238, not mended in .NET 10): one in six did. So it gets work after so many intervals.
-    private const int IntervalsPerBackgroundCollection = 3;
-
     /// <summary>Watches over the process until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        // No effect where collections in the background are switched off.
-        GCSettings.LatencyMode = GCLatencyMode.SustainedLowLatency;
-        var intervals = 0L;
         var trimmed = Environment.WorkingSet;
         var allocated = GC.GetTotalAllocatedBytes();
         var burst = false;
@@ -48,8 +39,7 @@ public sealed class HeapTrimmer(TimeProvider time)
                 var rests = allocated - before < RestingBytes;
                 var worth = !rests ? WorthBytes + (trimmed / 4) : burst ? trimmed / 32 : WorthAtRestBytes + (trimmed / 8);
                 burst = !rests && (burst || allocated - before > WorthBytes);
-                var isLarge = GC.GetTotalMemory(forceFullCollection: false) >= LargeHeapBytes;
-                if ((rests || (allocated - before < QuietBytes && !isLarge)) && now - trimmed > worth)
+                if ((rests || (allocated - before < QuietBytes && GC.GetTotalMemory(forceFullCollection: false) < LargeHeapBytes)) && now - trimmed > worth)
                 {
                     GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
                     trimmed = Environment.WorkingSet;
@@ -58,10 +48,6 @@ public sealed class HeapTrimmer(TimeProvider time)
                 {
                     // The trickle uses the same pages again, instead of as many new ones as the processor's cache has.
                     GC.Collect(0);
-                }
-                else if (isLarge && ++intervals % IntervalsPerBackgroundCollection == 0 && GCSettings.LatencyMode == GCLatencyMode.SustainedLowLatency)
-                {
-                    GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
                 }
             }
         }
