@@ -44,19 +44,26 @@ public partial class DocumentTests
         Assert.Empty(missing);
     }
 
-    /// <summary>The examples are built from the packages by an end-to-end test. A block may leave out what stands between its paragraphs, and be indented otherwise.</summary>
+    /// <summary>The examples are built from the packages by an end-to-end test.</summary>
     [Theory]
-    [InlineData("README.md", "## Kubernetes for .NET tests")]
     [InlineData("src/Trireme.Testing/README.md", "## Fixtures")]
     [InlineData("src/Trireme.Testing.Aspire/README.md", "# Trireme.Testing.Aspire")]
     public void Code_of_a_section_stands_in_an_example(string document, string heading)
     {
-        var examples = Checkout.Sources("examples").Select(file => Unindented(File.ReadAllText(file))).ToList();
-        var section = File.ReadAllText(Path.Combine(Checkout.Root, document)).Split(heading)[1].Split("\n## ")[0];
-        var snippets = section.Split("```csharp\n")[1..].Select(code => Unindented(code.Split("```")[0].Split("// ...")[0]).TrimEnd()).ToList();
+        var examples = Checkout.Sources("examples").Select(File.ReadAllText).ToList();
 
-        Assert.NotEmpty(snippets);
-        Assert.All(snippets, snippet => Assert.Contains(examples, example => snippet.Split("\n\n").All(paragraph => example.Contains(paragraph, StringComparison.Ordinal))));
+        Assert.All(CodeOf(document, heading), snippet => Assert.Contains(examples, example => example.Contains(snippet, StringComparison.Ordinal)));
+    }
+
+    /// <summary>It shows excerpts: a block leaves out what stands between its paragraphs, and is indented otherwise.</summary>
+    [Fact]
+    public void Each_paragraph_of_the_operator_in_the_README_stands_in_an_example()
+    {
+        var examples = Checkout.Sources("examples").Select(file => Unindented(File.ReadAllText(file))).ToList();
+
+        Assert.All(
+            CodeOf("README.md", "## Kubernetes for .NET tests").Select(Unindented),
+            snippet => Assert.Contains(examples, example => snippet.Split("\n\n").All(paragraph => example.Contains(paragraph, StringComparison.Ordinal))));
 
         static string Unindented(string code) => string.Join('\n', code.Split('\n').Select(line => line.TrimStart()));
     }
@@ -72,6 +79,15 @@ public partial class DocumentTests
             .Where(step => !tests.Contains($"\"{step.Replace(" ", "\", \"", StringComparison.Ordinal)}\"", StringComparison.Ordinal));
 
         Assert.Empty(missing);
+    }
+
+    /// <summary>The blocks of C# in a section, each up to where it breaks off; there must be one.</summary>
+    private static List<string> CodeOf(string document, string heading)
+    {
+        var section = File.ReadAllText(Path.Combine(Checkout.Root, document)).Split(heading)[1].Split("\n## ")[0];
+        var snippets = section.Split("```csharp\n")[1..].Select(code => code.Split("```")[0].Split("// ...")[0].TrimEnd()).ToList();
+        Assert.NotEmpty(snippets);
+        return snippets;
     }
 
     [GeneratedRegex(@"trireme(?:-NEW)? (?:lab )?((?:(?:phase|engines|snapshot|certs|config|token|upgrade) )?[a-z][a-z-]+)")]

@@ -42,7 +42,7 @@ public sealed class EventRecorder : IEventRecorder
     private readonly Channel<Occurrence> _queue;
     private int _dropped;
 
-    // All below belong to the one loop of RunAsync. Forgetting costs no more than one more Event object.
+    // All below belong to the one loop of RunAsync. What falls out is counted and limited anew.
     private readonly RecentlyUsed<EventKey, Written> _written = new(MaxTracked);
     private readonly RecentlyUsed<(string Object, string Type, string Reason), Similar> _similar = new(MaxTracked);
     private readonly RecentlyUsed<string, RateLimiter> _limits = new(MaxTracked);
