@@ -35,7 +35,10 @@ public class ReferenceGraphTests
         ["Cluster.Objects"] = ["Cluster.Etcd"],
         ["Cluster.Backup"] = ["Cluster.Objects"],
         ["Cluster.Rollouts"] = ["Cluster.Objects"],
-        ["Cluster.Supervisor"] = ["Cluster.Backup", "Cluster.Rollouts"],
+        ["Ceph"] = ["Primitives"],
+        ["Volumes"] = ["Ceph", "Client", "Component"],
+        ["Cluster.Ceph"] = ["Cluster.Backup", "Ceph"],
+        ["Cluster.Supervisor"] = ["Cluster.Ceph", "Cluster.Rollouts"],
         ["Cluster.Setup"] = ["Cluster.Supervisor"],
         ["Lab"] = ["Cluster.Setup", "Client", "Api", "Primitives"],
     };

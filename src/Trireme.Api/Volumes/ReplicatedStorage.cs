@@ -1,0 +1,16 @@
+namespace Trireme.Api.Volumes;
+
+/// <summary>The API names of the built-in storage on Ceph.</summary>
+public static class ReplicatedStorage
+{
+    public const string StorageClass = "replicated";
+
+    /// <summary>The CSI driver and provisioner, for both RBD and CephFS volumes.</summary>
+    public const string Driver = "replicated.trireme.dev";
+
+    /// <summary>The ConfigMap in kube-system that exists once storage is enabled.</summary>
+    public const string SettingsConfigMap = "trireme-storage";
+
+    /// <summary>The ConfigMap in kube-system with Ceph's last reported health.</summary>
+    public const string StatusConfigMap = "trireme-storage-status";
+}
