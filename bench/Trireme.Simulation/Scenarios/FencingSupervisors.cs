@@ -32,7 +32,8 @@ internal sealed class FencingSupervisors(World world, ControlPlane plane)
             process.Clock
         );
         var informers = new InformerFactory(client, process.Logs, process.Clock, new Random(world.Random.Next()));
-        var loop = new TakeoverLoop(takeover, informers, process.Clock, process.Logs.CreateLogger(""));
+        var gated = new GatedPods(client.Impatient(s_attemptTimeout), process.Clock);
+        var loop = new TakeoverLoop(takeover, gated, informers, process.Clock, process.Logs.CreateLogger(""));
         return loop.RunAsync(process.Stopping);
     }
 

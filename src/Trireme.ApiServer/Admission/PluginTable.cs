@@ -30,6 +30,7 @@ internal static class PluginTable
             new DefaultTolerationSeconds(),
             new RuntimeClassAdmission(lookup),
             new PodTopologyLabels(lookup),
+            new FencingGateAdmission(lookup),
             new DefaultClasses(lookup),
             new StorageObjectInUseProtection(),
             new PersistentVolumeClaimResize(lookup),

@@ -2,6 +2,8 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Coordination.V1;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Client.Informers;
 using Trireme.Component.Lifetime;
@@ -9,8 +11,14 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Fencing;
 
-/// <summary>Watches the fencing Leases and reconciles each on its own, so that no node delays another.</summary>
-internal sealed class TakeoverLoop(PodTakeover takeover, InformerFactory informers, TimeProvider time, ILogger logger)
+/// <summary>Watches fencing Leases and gated pods. Each node is reconciled on its own, and delays no other.</summary>
+internal sealed class TakeoverLoop(
+    PodTakeover takeover,
+    GatedPods gated,
+    InformerFactory informers,
+    TimeProvider time,
+    ILogger logger
+)
 {
     private static readonly TimeSpan s_period = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan s_retry = TimeSpan.FromSeconds(1);
@@ -19,6 +27,10 @@ internal sealed class TakeoverLoop(PodTakeover takeover, InformerFactory informe
     private readonly ISharedInformer<Lease> _leases = informers.Filtered<Lease>(
         FencingLeases.Namespace,
         new ListOptions { LabelSelector = FencingLeases.Label }
+    );
+    private readonly ISharedInformer<Pod> _gatedPods = informers.Filtered<Pod>(
+        null,
+        new ListOptions { LabelSelector = FencingGate.Label }
     );
     private readonly Dictionary<string, Task> _running = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, string> _errors = new(StringComparer.Ordinal);
@@ -39,21 +51,41 @@ internal sealed class TakeoverLoop(PodTakeover takeover, InformerFactory informe
             await finished;
         }
 
-        foreach (var lease in _leases.Indexer.List().Where(lease => !_running.ContainsKey(lease.Metadata.Name!)))
+        foreach (var lease in _leases.Indexer.List())
         {
-            _running[lease.Metadata.Name!] = ReconcileAsync(lease, cancellationToken);
+            Start($"take over the pods of Lease {lease.Metadata.Name}", stop => takeover.ReconcileAsync(lease, stop));
+        }
+
+        foreach (var pods in _gatedPods.Indexer.List().GroupBy(pod => pod.Spec?.NodeName))
+        {
+            if (pods.Key is { Length: > 0 } node)
+            {
+                var lease = _leases.Indexer.Get(FencingLeases.Namespace, FencingLeases.NameOf(node));
+                Start($"update the gated pods of node {node}", stop => gated.ReconcileAsync(node, pods, lease, stop));
+            }
+        }
+
+        void Start(string action, Func<CancellationToken, Task> step)
+        {
+            if (!_running.ContainsKey(action))
+            {
+                _running[action] = AttemptAsync(action, step, cancellationToken);
+            }
         }
     }
 
-    private async Task ReconcileAsync(Lease lease, CancellationToken cancellationToken)
+    private async Task AttemptAsync(
+        string action,
+        Func<CancellationToken, Task> step,
+        CancellationToken cancellationToken
+    )
     {
-        var name = lease.Metadata.Name!;
         using var timeout = new CancellationTokenSource(s_timeout, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         try
         {
-            await takeover.ReconcileAsync(lease, either.Token);
-            _errors.TryRemove(name, out _);
+            await step(either.Token);
+            _errors.TryRemove(action, out _);
         }
         catch (ApiException e) when (e.IsConflict)
         {
@@ -62,13 +94,9 @@ internal sealed class TakeoverLoop(PodTakeover takeover, InformerFactory informe
         catch (Exception e) when (e is OperationCanceledException || ExpectedFailure.Is(e))
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (_errors.TryAdd(name, e.Message))
+            if (_errors.TryAdd(action, e.Message))
             {
-                logger.LogWarning(
-                    "Failed to take over the pods of Lease {Lease}, will retry: {Error}",
-                    name,
-                    e.Message
-                );
+                logger.LogWarning("Failed to {Action}, will retry: {Error}", action, e.Message);
             }
 
             await Task.Delay(s_retry, time, cancellationToken);

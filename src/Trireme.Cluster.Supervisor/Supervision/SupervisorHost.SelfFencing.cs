@@ -160,6 +160,7 @@ public sealed partial class SupervisorHost
 
         // Other loops already report an unreachable API.
         var informers = new InformerFactory(client, NullLoggerFactory.Instance, _time);
-        await new TakeoverLoop(takeover, informers, _time, _logger).RunAsync(cancellationToken);
+        var gated = new GatedPods(client.Impatient(s_fencingAttempt), _time) { IsPaused = takeover.IsPaused };
+        await new TakeoverLoop(takeover, gated, informers, _time, _logger).RunAsync(cancellationToken);
     }
 }

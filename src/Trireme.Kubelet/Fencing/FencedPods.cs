@@ -113,12 +113,18 @@ internal sealed class FencedPods(
 
     // Pods that belong to their node cannot run elsewhere, so stopping them would gain nothing.
     private bool OptsIn(Pod pod) =>
-        PodFailover.IsFenced(pod.Metadata, findNamespace(pod.Namespace()))
-        && !pod.IsStatic()
-        && pod.Metadata.OwnerReferences?.Exists(owner => owner is { Controller: true, Kind: "DaemonSet" }) != true;
+        PodFailover.NeedsPermit(pod.Metadata, findNamespace(pod.Namespace())) && !pod.IsStatic();
 
-    private bool MustWait(Pod pod) =>
-        (OptsIn(pod) || (state is not null && IsMarked(pod.Uid()))) && state?.Guard?.Covers(pod.Uid(), clock()) != true;
+    private bool MustWait(Pod pod)
+    {
+        if (state is null)
+        {
+            return OptsIn(pod);
+        }
+
+        var needsPermit = OptsIn(pod) || IsMarked(pod.Uid());
+        return FencingGate.Holds(pod) || (needsPermit && state.Guard?.Covers(pod.Uid(), clock()) != true);
+    }
 
     /// <summary>Whether the guard may be responsible for the pod.</summary>
     public bool IsMarked(string uid)

@@ -85,6 +85,7 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
             Images = images ?? old?.Images,
             VolumesAttached = old?.VolumesAttached,
             Config = old?.Config,
+            DeclaredFeatures = options.FencingDirectory is null ? null : [FencingGate.NodeFeature],
         };
         status.Conditions =
         [

@@ -49,6 +49,21 @@ public sealed class FencedPodsTests : IDisposable
         Assert.NotNull(kubelet.Check(_pod));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_gated_pod_waits_even_with_a_permit_or_an_unknown_namespace(bool knowsNamespace)
+    {
+        _namespace = knowsNamespace ? _namespace : null;
+        _state.Guard = s_guarded;
+        _pod.Metadata.Labels = new() { [FencingGate.Label] = "closed" };
+        var kubelet = Start(_state);
+        Assert.NotNull(kubelet.Check(_pod));
+
+        _pod.Metadata.Labels = null;
+        Assert.Null(kubelet.Check(_pod));
+    }
+
     [Fact]
     public void After_a_reboot_a_pod_waits_although_its_namespace_is_unknown()
     {
