@@ -1,0 +1,36 @@
+namespace Trireme.Cluster.Daemons;
+
+/// <summary>The layout of <c>DATA-DIR/ceph</c>.</summary>
+public sealed record CephDirectory(MachineDirectory Machine)
+{
+    public const string AdminEntity = "client.admin";
+
+    public string Root => Path.Combine(Machine.Root, "ceph");
+
+    /// <summary>Names the monitors and the keyring of each entity.</summary>
+    public string Config => Path.Combine(Root, "ceph.conf");
+
+    /// <summary>On servers only.</summary>
+    public string AdminKeyring => Path.Combine(Root, "admin.keyring");
+
+    /// <summary>The key of <see cref="ClientEntity"/>.</summary>
+    public string ClientKeyring => Path.Combine(Root, "client.keyring");
+
+    /// <summary>On servers and on machines with a monitor.</summary>
+    public string MonitorKeyring => Path.Combine(Root, "mon.keyring");
+
+    /// <summary>The cluster's ID and monitors. Exists once this machine belongs to a Ceph cluster.</summary>
+    public string Cluster => Path.Combine(Root, "cluster.json");
+
+    /// <summary>This machine's disks, and every disk request that it has seen.</summary>
+    public string Disks => Path.Combine(Root, "disks.json");
+
+    /// <summary>The cephx entity with which a node mounts volumes.</summary>
+    public static string ClientEntity(string node) => $"client.node.{node}";
+
+    /// <summary>The data directory of a daemon.</summary>
+    public string DataOf(string type, string id) => Path.Combine(Root, type, id);
+
+    /// <summary>The default place of an OSD's file.</summary>
+    public string FileOf(Guid disk) => Path.Combine(Root, "files", $"{disk}.img");
+}
