@@ -1,0 +1,76 @@
+using System.Numerics;
+
+namespace Trireme.Ceph;
+
+/// <summary>Blocking operations on the objects of an open pool.</summary>
+internal readonly struct RadosPool(nint pool)
+{
+    // An attribute can be compared atomically, and can still be changed when the pool is full.
+    private const string Attribute = "record";
+    private const int MaxRecordBytes = 64 * 1024;
+    private const byte CompareEqual = 1;
+    private const int WordsPerListItem = 6;
+
+    /// <summary>Returns null if the object does not exist.</summary>
+    public byte[]? Read(string name)
+    {
+        var buffer = new byte[MaxRecordBytes];
+        var result = Librados.GetAttribute(pool, name, Attribute, buffer, MaxRecordBytes);
+        return result == -CephException.NotFound ? null : buffer[..RadosConnection.Check(result, $"read {name}")];
+    }
+
+    /// <summary>Returns false if the record is no longer what <see cref="Read"/> returned.</summary>
+    public bool CompareAndSwap(string name, byte[]? expected, byte[] value)
+    {
+        var write = Librados.CreateWrite();
+        if (expected is null)
+        {
+            Librados.CreateObject(write, exclusive: 1, category: 0);
+        }
+        else
+        {
+            Librados.CompareAttribute(write, Attribute, CompareEqual, expected, (nuint)expected.Length);
+        }
+
+        Librados.SetAttribute(write, Attribute, value, (nuint)value.Length);
+        var result = Librados.Operate(write, pool, name, modified: 0, flags: 0);
+        Librados.ReleaseWrite(write);
+        var isConflict = -result is CephException.Canceled or CephException.AlreadyExists;
+        return !isConflict && RadosConnection.Check(result, $"write {name}") >= 0;
+    }
+
+    /// <summary>Returns whether the object existed.</summary>
+    public bool Remove(string name)
+    {
+        var result = Librados.Remove(pool, name);
+        return result != -CephException.NotFound && RadosConnection.Check(result, $"remove {name}") >= 0;
+    }
+
+    /// <summary>Lists one object of each placement group, and returns the number of requests.</summary>
+    /// <remarks>A placement group answers only once its OSD map is as new as this client's.</remarks>
+    public uint VisitPlacementGroups(uint count)
+    {
+        var slices = BitOperations.RoundUpToPowerOf2(count);
+        var (begin, end) = (Librados.ListBegin(pool), Librados.ListEnd(pool));
+        var (first, last, next) = (Librados.ListBegin(pool), Librados.ListBegin(pool), Librados.ListBegin(pool));
+        try
+        {
+            var item = new nint[WordsPerListItem];
+            for (uint slice = 0; slice < slices; slice++)
+            {
+                Librados.Slice(pool, begin, end, slice, slices, ref first, ref last);
+                var found = Librados.List(pool, first, last, 1, 0, 0, item, ref next);
+                Librados.FreeList((nuint)RadosConnection.Check(found, "reach every placement group"), item);
+            }
+
+            return slices;
+        }
+        finally
+        {
+            foreach (var cursor in new[] { begin, end, first, last, next })
+            {
+                Librados.FreeCursor(pool, cursor);
+            }
+        }
+    }
+}
