@@ -117,6 +117,8 @@ internal sealed class EvictionHandler(ResourceStore store, IResourceReader reade
             return (null, []);
         }
 
+        StorageDrainGuard.Check(reader, pod.Root.GetObject("spec")?.GetString("nodeName"), time.GetUtcNow());
+
         // Each time: after a conflict the budget is another one.
         await reader.WaitUntilCurrentAsync("policy", "poddisruptionbudgets", cancellationToken);
         var labels = (pod.Metadata.Labels ?? []).ToDictionary(l => l.Key, l => l.Value.AsString() ?? "", StringComparer.Ordinal);
