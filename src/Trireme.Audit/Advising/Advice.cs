@@ -18,6 +18,9 @@ public sealed record Choice(Shape Shape, Downtime ControlPlane, Downtime Workloa
     internal double LongOutages => ControlPlane.LongOutages + Workloads.LongOutages;
 }
 
+/// <summary>Downtime by StorageClass. <c>Replicated</c> is null with fewer than three nodes.</summary>
+public sealed record VolumeDowntime(Downtime Local, Downtime? Replicated);
+
 /// <summary>An <see cref="Assumption"/> as it was used, and where its value is from.</summary>
 public sealed record UsedAssumption(string Name, double Value, string Source, string Meaning);
 
@@ -30,6 +33,9 @@ public sealed record Advice(Shape Recommended, IReadOnlyList<string> Verdict, IR
 {
     private const double BorderlineMargin = 0.25;
 
+    /// <summary>For a single replica with a volume, in the recommended topology.</summary>
+    public VolumeDowntime? Volumes { get; init; }
+
     /// <summary>Weighs one server, two with a witness, three and five: in one zone, and over those that there are.</summary>
     public static Advice For(Situation situation)
     {
@@ -40,9 +46,20 @@ public sealed record Advice(Shape Recommended, IReadOnlyList<string> Verdict, IR
         var best = Choose(choices, situation[Assumption.Tolerance]);
         var verdict = Explain(best, choices, situation).ToList();
         verdict.InsertRange(1, Borderline(best, choices, situation[Assumption.Tolerance]));
+        var model = new AvailabilityModel(best.Shape, situation);
+        var volumes = new VolumeDowntime(model.OnLocalVolume(), model.OnReplicatedVolume());
+        if (volumes.Replicated is { } replicated)
+        {
+            verdict.Add($"A single replica with a volume is down {volumes.Local.Hours:0.0#} h a year on 'local' storage, and {replicated.Hours:0.0#} h on 'replicated', "
+                + "which can lose one of its three copies.");
+        }
+
         return new Advice(
             best.Shape, verdict, choices,
-            [.. Assumption.All.Select(a => new UsedAssumption(a.Name, situation[a], situation.Given.GetValueOrDefault(a).Source ?? "default", a.Meaning))]);
+            [.. Assumption.All.Select(a => new UsedAssumption(a.Name, situation[a], situation.Given.GetValueOrDefault(a).Source ?? "default", a.Meaning))])
+        {
+            Volumes = volumes,
+        };
     }
 
     /// <summary>Indented.</summary>

@@ -1,4 +1,5 @@
 using System.Numerics;
+using Trireme.Audit.Model;
 
 namespace Trireme.Audit.Advising;
 
@@ -39,6 +40,7 @@ internal sealed class AvailabilityModel
     // Sets of machines are bits: servers first, then the witness, then two workers.
     private readonly uint _voters;
     private readonly uint _replicas;
+    private readonly uint[] _nodes;
 
     public AvailabilityModel(Shape shape, Situation situation)
     {
@@ -48,6 +50,7 @@ internal sealed class AvailabilityModel
         // Two replicas, on workers as far as there are any, and in different zones.
         var workers = Math.Clamp(situation.Machines - shape.Servers, 0, 2);
         _replicas = (((1u << workers) - 1) << shape.Voters) | ((1u << Math.Min(2 - workers, shape.Servers)) - 1);
+        _nodes = [.. Enumerable.Range(0, shape.Servers).Concat(Enumerable.Range(shape.Voters, workers)).Select(machine => 1u << machine)];
         var zones = new uint[shape.Zones];
         for (var machine = 0; machine < shape.Voters + workers; machine++)
         {
@@ -68,17 +71,34 @@ internal sealed class AvailabilityModel
 
     public Downtime Workload() => Weigh(Serves, _replicas, _situation[Assumption.EndpointSeconds], _situation.WorkloadOutage);
 
+    /// <summary>One replica whose data is on its node's disk.</summary>
+    public Downtime OnLocalVolume() => Weigh(down => (down & _nodes[^1]) == 0, _nodes[^1], 0, _situation.WorkloadOutage);
+
+    /// <summary>One replica whose data has copies on three nodes; null with fewer nodes.</summary>
+    public Downtime? OnReplicatedVolume()
+    {
+        if (_nodes.Length < 3)
+        {
+            return null;
+        }
+
+        // Volumes need two copies. Only moving the pod needs the control plane.
+        var (copies, home) = (_nodes[0] | _nodes[1] | _nodes[2], _nodes[^1]);
+        bool Works(uint down) => BitOperations.PopCount(copies & ~down) >= 2 && ((down & home) == 0 || HasQuorum(down));
+        return Weigh(Works, home, StorageModel.FailoverTime.TotalSeconds, _situation.WorkloadOutage, canMove: true);
+    }
+
     // Without peer probes, only the control plane takes a dead replica out of its Service.
     private bool Serves(uint down) => _situation[Assumption.PeerProbes] > 0 || HasQuorum(down) ? (_replicas & ~down) != 0 : (_replicas & down) == 0;
 
     private bool HasQuorum(uint down) => BitOperations.PopCount(_voters & ~down) * 2 > BitOperations.PopCount(_voters);
 
-    private Downtime Weigh(Func<uint, bool> works, uint machines, double gapSeconds, TimeSpan limit)
+    private Downtime Weigh(Func<uint, bool> works, uint machines, double gapSeconds, TimeSpan limit, bool canMove = false)
     {
         var (hours, longOutages) = (0.0, 0.0);
         if (BitOperations.PopCount(machines) == 1)
         {
-            Interrupt(_situation[Assumption.Reboots], _situation[Assumption.RebootMinutes] / 60);
+            Interrupt(_situation[Assumption.Reboots], canMove ? gapSeconds / 3600 : _situation[Assumption.RebootMinutes] / 60);
         }
 
         Visit(0, [], 1);

@@ -70,6 +70,8 @@ internal sealed class ClusterModel(Inventory inventory)
 
     public FailoverModel Failover => field ??= new(this);
 
+    public StorageModel Storage => field ??= new(this);
+
     public Health Health => field ??= new(this);
 
     public Placement Placement => field ??= new(this);

@@ -49,6 +49,11 @@ internal sealed class FailoverModel(ClusterModel cluster)
             return FailoverTimings.Fenced;
         }
 
+        if (cluster.Storage.FailsOver(workload))
+        {
+            return StorageModel.FailoverTime;
+        }
+
         if (workload.Kind is "Pod" or "DaemonSet" || (workload.Kind == "StatefulSet" && !cluster.ControlPlane.IsFenced))
         {
             return null;
@@ -86,6 +91,7 @@ internal sealed class FailoverModel(ClusterModel cluster)
         && cluster.Knows<PersistentVolumeClaim>()
         && workload is { IsScaled: true, Least: 1, HostData: null, Serving: [var pod] }
         && Is(workload, FailoverClass.SingleWriter)
+        && !cluster.Storage.FailsOver(workload)
         && cluster.Placement.Eligible(workload, pod).Skip(1).Any();
 
     private static bool HasOwnToleration(Workload workload) =>

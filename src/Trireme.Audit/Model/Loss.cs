@@ -15,6 +15,13 @@ internal sealed class Loss
 
         // An agent that nobody calls is missed by its own machine only.
         Down = [.. pods.GroupBy(p => p.Workload).Where(g => g.Count() == g.Key.Serving.Count && (g.Key.Kind != "DaemonSet" || cluster.ServicesOf(g.Key).Any())).Select(g => g.Key)];
+        StorageImpact = cluster.Storage.ImpactOf(domain);
+        foreach (var workload in StorageImpact is null ? [] : cluster.Storage.Users.Where(w => w.Serving.Count > 0))
+        {
+            Down.Add(workload);
+            Stuck[workload] = StorageImpact!;
+        }
+
         StopsDns = AreDown(cluster.Dns);
         Backends = [.. cluster.Backends.Where(b => b.IsNeeded && AreDown(b.Workloads))];
         var homeless = cluster.Placement.Homeless(pods.Where(p => p.Workload.Kind is not ("DaemonSet" or "Pod")), domain).ToList();
@@ -47,6 +54,9 @@ internal sealed class Loss
     public bool StopsApi { get; }
 
     public bool StopsDns { get; }
+
+    /// <summary>Why replicated volumes would block; null if they would not.</summary>
+    public string? StorageImpact { get; }
 
     /// <summary>Ways to the API that would lead nowhere.</summary>
     public IReadOnlyList<Entrance> Entrances { get; }

@@ -88,12 +88,15 @@ public sealed record Picture(
         var (name, plane) = (loss.Domain.Name, cluster.ControlPlane);
         var node = cluster.Find<Node>(null, name);
         var member = plane.Members.FirstOrDefault(m => m.Machine == name);
+        var storage = cluster.Storage.Report is { Error: null } report ? report : null;
         string?[] duties =
         [
             member switch { null or { IsHealthy: false } => null, { IsLeader: true } => "etcd leader", { IsLearner: true } => "etcd learner", _ => "etcd member" },
             plane.ApiServers.Contains(name) ? "API server" : null,
             Leads("kube-controller-manager") ? "controller leader" : null,
             Leads("kube-scheduler") ? "scheduler leader" : null,
+            storage?.Monitors.Any(m => m.Node == name && m.InQuorum) == true ? "Ceph monitor" : null,
+            storage?.Disks.Any(d => d.Node == name && d.Up) == true ? "storage disk" : null,
 
             // A machine that has died cannot take its word back.
             plane.ApiServers.Contains(name) && plane.VirtualAddresses.Any(v => v.Machine == name && v.Address.IsHeld) ? "virtual IP" : null,

@@ -1,4 +1,5 @@
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Model;
 using Trireme.Audit.Reading;
@@ -29,11 +30,16 @@ internal sealed class Verdicts(ClusterModel cluster)
 
         var losses = cluster.Losses.Where(l => l.Domain.IsMachine).ToList();
         var fatal = losses.Where(l => l.IsFatal).Select(l => l.Domain.Name).ToList();
-        var stopsWorkloads = losses.Exists(l => l.Down.Count > 0);
+        var stopsWorkloads = losses.Exists(l => !l.Down.All(FailsOverWithData) || l.StorageImpact is not null);
         string[] reasons = [.. Unknowns, .. Counts()];
         if (Plane.IsSingleProcess)
         {
             return new(Level.Warning, "The control plane is a single process with no failover", reasons);
+        }
+
+        if (cluster.Storage is { Report.State: StorageState.Unavailable, Users.Count: > 0 })
+        {
+            return new(Level.Critical, "Replicated volumes are blocked", reasons);
         }
 
         if (fatal.Count > 0)
@@ -74,7 +80,13 @@ internal sealed class Verdicts(ClusterModel cluster)
             _ when isDown => new(Level.Critical, "down", []),
             _ when IsReadOnly => new(Level.Critical, "no failover", ["pods cannot be rescheduled while writes fail"]),
             { IsFatal: true } => new(Level.Critical, "single point of failure", ImpactOf(loss)),
+            { Down.Count: > 0 } when loss.Down.All(FailsOverWithData) => new(
+                Level.Warning,
+                $"loss interrupts {Workloads(loss.Down.Count)}",
+                ImpactOf(loss)
+            ),
             { Down.Count: > 0 } => new(Level.Warning, $"loss stops {Workloads(loss.Down.Count)}", ImpactOf(loss)),
+            { StorageImpact: { } impact } => new(Level.Warning, "loss stops replicated storage", [impact]),
             _ when hasFailedMember => new(Level.Warning, "etcd member down", []),
             _ when nodes.Exists(n => !n.IsUp) => new(Level.Warning, "node not ready", []),
             _ when Unknowns.Count > 0 => new(Level.Info, "impact of loss unknown", Unknowns),
@@ -94,6 +106,11 @@ internal sealed class Verdicts(ClusterModel cluster)
                 ["cannot list pods"]
             ),
             0 => new(Level.Critical, "down", reasons),
+            1 when FailsOverWithData(workload) => new(
+                Level.Warning,
+                $"fails over with its data in about {FailoverModel.Format(cluster.RecoveryOf(workload)!.Value)}",
+                reasons
+            ),
             1 => new(Level.Warning, "depends on one node", reasons),
             _ when cluster.Holding(workload.Serving) is { } domain => new(
                 Level.Warning,
@@ -105,6 +122,14 @@ internal sealed class Verdicts(ClusterModel cluster)
             _ => new(null, "on several nodes", reasons),
         };
     }
+
+    private bool FailsOverWithData(Workload workload) =>
+        cluster.Storage.Report is { Error: null }
+        && cluster.Storage.FailsOver(workload)
+        && cluster.RecoveryOf(workload) is not null
+        && !cluster.Losses.Any(l =>
+            l.Domain.IsMachine && (l.Stuck.ContainsKey(workload) || l.Waits.ContainsKey(workload))
+        );
 
     private static string Workloads(int count) => count == 1 ? "1 workload" : $"{count} workloads";
 
@@ -141,6 +166,11 @@ internal sealed class Verdicts(ClusterModel cluster)
             yield return "no API server found on any node";
         }
 
+        if (cluster.Storage.Report is { Error: not null } storage)
+        {
+            yield return $"replicated storage {storage.Summary}";
+        }
+
         var unread = AuditedKind.All.Where(kind => !cluster.Inventory.Complete.Contains(kind.Type)).ToList();
         if (unread.Count > 0)
         {
@@ -159,6 +189,11 @@ internal sealed class Verdicts(ClusterModel cluster)
         if (cluster.Knows<Node>())
         {
             yield return $"{cluster.Nodes.Count(n => n.IsUp)} of {cluster.Nodes.Count} nodes ready";
+        }
+
+        if (cluster.Storage.Report is { Error: null } storage)
+        {
+            yield return $"replicated storage {storage.Summary}";
         }
 
         var down = cluster.Workloads.Count(w => w.Replicas > 0 && w.Serving.Count == 0);

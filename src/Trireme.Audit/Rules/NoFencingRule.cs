@@ -9,7 +9,7 @@ internal sealed class NoFencingRule() : Rule(
     "A StatefulSet's pod is not replaced while an unreachable node might still run it. Fencing confirms that the node is off.")
 {
     internal override IEnumerable<Finding> Check(ClusterModel cluster) =>
-        from sets in cluster.Workloads.Where(w => w.Kind == "StatefulSet" && w.Replicas > 0 && !cluster.Failover.IsSelfFenced(w)).GroupBy(w => w.Kind)
+        from sets in cluster.Workloads.Where(w => w.Kind == "StatefulSet" && w.Replicas > 0 && !cluster.Failover.IsSelfFenced(w) && !cluster.Storage.FailsOver(w)).GroupBy(w => w.Kind)
         where cluster.Nodes.Count > 1 && !cluster.ControlPlane.IsFenced
         select new Finding(
             Level.Info, Subject.Of("the nodes"), "no fencing of unreachable nodes was found", $"a replica of {sets.Listed()}", UntilSomebodyActs,

@@ -40,6 +40,7 @@ internal sealed class SlowEvictionRule() : Rule(
         var failover when failover.AwaitsToleration(workload) => new($"Stop tolerating {WellKnownTaints.Unreachable}, so that fast failover applies"),
         var failover when failover.CouldSelfFence(workload) => Mend.SelfFence(workload),
         { IsSupported: true } when cluster.RecoveryOf(workload) <= FailoverTimings.Fenced => Mend.Double(cluster, workload),
+        _ when cluster.Storage.FailsOver(workload) => Mend.Double(cluster, workload),
         _ when workload.Kind == "StatefulSet" && !cluster.ControlPlane.IsFenced => new("Set up node fencing, or use the application's own replication"),
         _ => new($"Tolerate {WellKnownTaints.Unreachable} and {WellKnownTaints.NotReady} with tolerationSeconds: 10, before any other toleration"),
     };
