@@ -32,7 +32,11 @@ public sealed record StorageDisk(int Osd, string Node, bool Up, bool In, long By
 public sealed record StorageCopySet(IReadOnlyList<string> Nodes, int Wanted, int Needed, bool Active);
 
 /// <summary>A volume in Ceph without a PersistentVolume. The claim is its former NAMESPACE/NAME, if known.</summary>
-public sealed record OrphanedVolume(string Handle, long Bytes, string? Claim = null, bool Block = false);
+public sealed record OrphanedVolume(string Handle, long Bytes, string? Claim = null, bool Block = false)
+{
+    /// <summary>The directory of a CephFS volume.</summary>
+    public string? Path { get; init; }
+}
 
 /// <summary>Usable space, after replication.</summary>
 /// <param name="UsedBytes">Data in volumes and snapshots.</param>

@@ -207,7 +207,7 @@ internal sealed class DisruptionGate(string machine, Func<GateConnection> connec
     }
 
     private static EtcdMember? NextLeader(DisruptionRequest request, ClusterView view) =>
-        request.Kind is DisruptionKind.MoveLeader or DisruptionKind.Upgrade
+        request.Kind is DisruptionKind.MoveLeader or DisruptionKind.Upgrade or DisruptionKind.Storage
             ? null
             : MembershipPlanner.HeirOf(request.FindTarget(view.Members), [.. view.Members.Where(view.IsAvailable)]);
 

@@ -22,6 +22,11 @@ internal static class DisruptionPolicy
             return Verdict.Wait(VerdictReason.Locked, message);
         }
 
+        if (request.Kind == DisruptionKind.Storage)
+        {
+            return ForStorage(view);
+        }
+
         var target = request.FindTarget(view.Members);
         if (request.OnlyIfDown && target is { IsHealthy: true })
         {
@@ -37,6 +42,15 @@ internal static class DisruptionPolicy
             ? WithQuorum(request.Kind, target, view)
             : WithoutQuorum(request.Kind, isAutomatic, target);
     }
+
+    // Ceph's checks only hold if nobody else acts meanwhile, so this kind never runs without the lock.
+    private static Verdict ForStorage(ClusterView view) =>
+        view switch
+        {
+            { IsReadable: false } => Verdict.Wait(VerdictReason.NoQuorum, "etcd has no quorum"),
+            { RejectsWrites: true } => Verdict.Wait(VerdictReason.WritesRejected, "etcd rejects writes"),
+            _ => s_safe,
+        };
 
     private static Verdict DuringAlarm(DisruptionKind kind, bool isAutomatic, EtcdMember? target, ClusterView view)
     {

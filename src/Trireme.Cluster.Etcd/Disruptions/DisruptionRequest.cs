@@ -2,7 +2,7 @@ using Trireme.Cluster.Membership;
 
 namespace Trireme.Cluster.Disruptions;
 
-/// <summary>The actions that can take an etcd member or a server's control plane out of service.</summary>
+/// <summary>The actions that can take an etcd member, a control plane or a Ceph daemon out of service.</summary>
 internal enum DisruptionKind
 {
     Restart,
@@ -16,6 +16,9 @@ internal enum DisruptionKind
 
     /// <summary>Restarts etcd so that it reads a new CA bundle.</summary>
     Rotate,
+
+    /// <summary>Stops or removes Ceph daemons, and leaves etcd alone. The action asks Ceph under the lock.</summary>
+    Storage,
 }
 
 /// <summary>An action that a loop or a command wants to run.</summary>
@@ -29,6 +32,13 @@ internal sealed record DisruptionRequest(DisruptionKind Kind, MachineRecord Targ
 
     /// <summary>The evidence for the action is that the target is down, so its return cancels the action.</summary>
     public bool OnlyIfDown { get; init; }
+
+    /// <summary>A request to stop or remove Ceph daemons of any node. It does not wait: its loop asks again.</summary>
+    public static DisruptionRequest ForStorage(string node, string cause) =>
+        new(DisruptionKind.Storage, new MachineRecord("", new UriBuilder("node", node).Uri), cause)
+        {
+            Timeout = TimeSpan.Zero,
+        };
 
     public EtcdMember? FindTarget(IReadOnlyList<EtcdMember> members)
     {

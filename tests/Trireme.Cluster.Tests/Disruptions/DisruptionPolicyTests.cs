@@ -59,7 +59,7 @@ public sealed class DisruptionPolicyTests
 
         var allowed = (
             from cluster in clusters
-            from kind in Enum.GetValues<DisruptionKind>().Except([DisruptionKind.MoveLeader])
+            from kind in Enum.GetValues<DisruptionKind>().Except([DisruptionKind.MoveLeader, DisruptionKind.Storage])
             where DisruptionPolicy.Decide(Request(kind), true, View(cluster)).IsAllowed
             select (Others: cluster[1..], Voters: kind == DisruptionKind.Remove ? size - 1 : size)
         ).ToList();
