@@ -60,7 +60,42 @@ public class IpFamilyTests
             Assert.Equal(page, (await http.GetStringAsync(url, TestContext.Current.CancellationToken)).Trim());
         }
 
+        if (families.Length == 2)
+        {
+            await BrokenPodRouteIsAvoidedAsync(lab);
+        }
+
         await InitAnewAsync(lab, families);
+    }
+
+    /// <summary>The worker loses its IPv6 route back to the server's pods, and nothing else.</summary>
+    private static async Task BrokenPodRouteIsAvoidedAsync(OwnLab lab)
+    {
+        const string Verdicts = "/run/trireme-dns/verdicts";
+        var cidrs = await lab.KubectlAsync(
+            "get", "node", "server-1", "worker-1", "-o", "jsonpath={.items[*].spec.podCIDRs[1]}");
+        var networks = cidrs.Trim().Split(' ').Select(cidr => IPNetwork.Parse(cidr)).ToList();
+        var (server, worker) = (networks[0], networks[1]);
+        await AwaitFileAsync(
+            lab.PathOn("server-1", "proxy/probed-peers"),
+            text => text.Contains($"{worker}=Reachable={server.BaseAddress}1", StringComparison.Ordinal));
+
+        await ChangeRouteAsync("add");
+        await AwaitFileAsync(Verdicts, text => text == $"{worker}=Unreachable");
+
+        await ChangeRouteAsync("del");
+        await AwaitFileAsync(Verdicts, text => text.Length == 0);
+
+        async Task ChangeRouteAsync(string verb) =>
+            (await lab.ExecAsync("worker-1", "ip", "-6", "route", verb, "blackhole", $"{server}", "metric", "1"))
+                .Succeeded($"ip route {verb}");
+
+        Task AwaitFileAsync(string path, Func<string, bool> holds) =>
+            LabFixture.EventuallyAsync($"{path} shows the state of {worker}", TimeSpan.FromMinutes(1), async () =>
+            {
+                var result = await lab.ExecAsync("server-1", "cat", path);
+                return (holds(result.Output.Trim()), result.ToString());
+            });
     }
 
     private static async Task InitAnewAsync(OwnLab lab, AddressFamily[] families)

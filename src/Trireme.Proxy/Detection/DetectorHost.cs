@@ -28,7 +28,7 @@ internal sealed class DetectorHost : IDisposable
     private readonly ISharedInformer<EndpointSlice> _slices;
     private readonly ProbeSockets _sockets;
     private readonly PeerReporter _reporter;
-    private readonly Channel<(Peer, Verdict)> _verdicts = Channel.CreateUnbounded<(Peer, Verdict)>();
+    private readonly Channel<Change> _verdicts = Channel.CreateUnbounded<Change>();
     private readonly string? _savedPath;
 
     public DetectorHost(
@@ -48,7 +48,8 @@ internal sealed class DetectorHost : IDisposable
             time
         );
         var detector = new FailureDetector(options.NodeName, ReadSaved(), _sockets);
-        detector.VerdictChanged += (peer, verdict) => _verdicts.Writer.TryWrite((peer, verdict));
+        detector.VerdictChanged += (peer, verdict) => _verdicts.Writer.TryWrite(new(peer, verdict, null));
+        detector.PathVerdictChanged += (peer, path) => _verdicts.Writer.TryWrite(new(peer, path.Verdict, path.Network));
         Detector = new DetectorThread(detector, _sockets, time);
         _reporter = new PeerReporter(options.NodeName, asNode, _nodes, () => Detector.View.Reported, time, logger);
         Detector.Changed += _reporter.Wake;
@@ -78,6 +79,7 @@ internal sealed class DetectorHost : IDisposable
         {
             { Verdict: Verdict.Unreachable } => "unreachable",
             { Verdict: Verdict.Recovering } => "recovering",
+            { IsAvoided: true } => "partial",
             { IsCovered: false } => "unknown",
             { AnswersProbes: false } => "kubelet_only",
             _ => "reachable",
@@ -184,26 +186,37 @@ internal sealed class DetectorHost : IDisposable
         metrics.OnScrape(() =>
         {
             var byState = Detector.View.Peers.ToLookup(StateOf);
-            foreach (var state in (string[])["reachable", "kubelet_only", "unknown", "recovering", "unreachable"])
+            string[] states = ["reachable", "kubelet_only", "unknown", "partial", "recovering", "unreachable"];
+            foreach (var state in states)
             {
                 peers.With(state).Set(byState[state].Count());
             }
         });
-        await foreach (var (peer, verdict) in _verdicts.Reader.ReadAllAsync(cancellationToken))
+        await foreach (var (peer, verdict, path) in _verdicts.Reader.ReadAllAsync(cancellationToken))
         {
+            var subject = path is null ? peer.Name : $"{peer.Name} ({path})";
             switch (verdict)
             {
+                case Verdict.Unreachable when path is not null:
+                    _logger.LogWarning(
+                        "Peer {Node} answers, but {Network} is unreachable: avoiding the endpoints there",
+                        peer.Name,
+                        path
+                    );
+                    break;
                 case Verdict.Unreachable:
                     unreachable.Increment();
                     _logger.LogWarning("Peer {Node} is unreachable: avoiding its endpoints", peer.Name);
                     break;
                 case Verdict.Recovering:
-                    _logger.LogInformation("Peer {Node} answers again", peer.Name);
+                    _logger.LogInformation("Peer {Node} answers again", subject);
                     break;
                 default:
-                    _logger.LogInformation("Peer {Node} has recovered: using its endpoints", peer.Name);
+                    _logger.LogInformation("Peer {Node} has recovered: using its endpoints", subject);
                     break;
             }
         }
     }
+
+    private sealed record Change(Peer Peer, Verdict Verdict, IPNetwork? Path);
 }

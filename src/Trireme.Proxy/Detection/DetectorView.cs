@@ -8,7 +8,12 @@ namespace Trireme.Proxy.Detection;
 internal sealed record DetectorView(IReadOnlyList<PeerStatus> Peers, IReadOnlyList<string> Reported)
 {
     public AddressVerdicts Addresses { get; } =
-        new(Peers.SelectMany(status => status.Peer.Networks, (status, network) => (network, status.Verdict)));
+        new(
+            Peers.SelectMany(
+                status => status.Peer.Networks,
+                (status, network) => (network, status.TrafficVerdict(network))
+            )
+        );
 
     /// <summary>Whether this node seems to be the one that is cut off.</summary>
     /// <param name="isReady">Whether a node is Ready. The silence of any other is that node's own fault.</param>

@@ -43,6 +43,8 @@ internal sealed class FailureDetector
 
     public event Action<Peer, Verdict>? VerdictChanged;
 
+    public event Action<Peer, PathStatus>? PathVerdictChanged;
+
     /// <summary>Whether the endpoints that the API lists for this node are known to exist.</summary>
     public bool AreOwnEndpointsCurrent { get; set; }
 
@@ -115,7 +117,7 @@ internal sealed class FailureDetector
     {
         var tracker = Find(peer)
             ?? new(new PeerStatus(peer, Verdict.Reachable, IsCovered: false, AnswersProbes: false), _network);
-        tracker.Peer = peer;
+        tracker.Update(peer);
         return tracker;
     }
 
@@ -168,7 +170,11 @@ internal sealed class FailureDetector
             }
         }
 
-        _rounds.RemoveWhere(tracker => !tracker.IsInRound);
+        _rounds.RemoveWhere(tracker => !tracker.IsInRound && !tracker.IsCheckingPaths);
+        foreach (var tracker in _rounds.Where(tracker => !tracker.IsInRound).ToArray())
+        {
+            Probe(tracker);
+        }
     }
 
     /// <summary>Returns whether most of the largest possible set of monitored peers is unreachable.</summary>
@@ -210,7 +216,7 @@ internal sealed class FailureDetector
 
     private void RememberIfAvoided(PeerTracker tracker)
     {
-        if (tracker.Verdict != Verdict.Reachable && _inAvoided.Add(tracker))
+        if (tracker.Status.IsAvoided && _inAvoided.Add(tracker))
         {
             _avoided.Enqueue(tracker);
         }
@@ -226,15 +232,44 @@ internal sealed class FailureDetector
 
     private void Probe(PeerTracker tracker)
     {
+        var before = tracker.Status;
         if (tracker.Probe(_now))
         {
             _rounds.Add(tracker);
+        }
+
+        NoteChange(tracker, before);
+        if (tracker.TakePathHint() && IsMonitored(tracker))
+        {
+            SendHints(tracker);
+
+            // The fault may be at this end, and then no hints come about the other peers.
+            Sweep(_ring.Length);
+        }
+    }
+
+    private void NotePathChanges(PeerTracker tracker, PeerStatus before)
+    {
+        RememberIfAvoided(tracker);
+        foreach (var path in tracker.Status.Paths.Where(path => path.Verdict != before.PathVerdict(path.Network)))
+        {
+            PathVerdictChanged?.Invoke(tracker.Peer, path);
         }
     }
 
     private void NoteChange(PeerTracker tracker, PeerStatus before)
     {
-        _view = tracker.Status == before ? _view : null;
+        if (tracker.Status == before)
+        {
+            return;
+        }
+
+        _view = null;
+        if (!ReferenceEquals(tracker.Status.Paths, before.Paths))
+        {
+            NotePathChanges(tracker, before);
+        }
+
         if (tracker.Verdict != before.Verdict)
         {
             RememberIfAvoided(tracker);

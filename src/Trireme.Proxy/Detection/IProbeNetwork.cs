@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace Trireme.Proxy.Detection;
 
 /// <summary>Evidence about a peer that does not come from its proxy.</summary>
@@ -23,6 +25,9 @@ internal enum Opinion
 internal interface IProbeNetwork
 {
     void Send(Peer peer, ProbePacket packet);
+
+    /// <summary>False if the source is not local or there is no route. A null source is left to the kernel.</summary>
+    bool TrySend(IPAddress? source, IPAddress target, ProbePacket packet);
 
     /// <summary>Starts a check that later yields any number of <see cref="Opinion"/> values.</summary>
     void AskSecondOpinion(Peer peer);

@@ -20,6 +20,20 @@ internal sealed record Peer(string Name, IPAddress Address, IReadOnlyList<IPNetw
     /// <summary>Its name in packets and its place on the ring. A hash mixes the zones along the ring.</summary>
     public ulong Id { get; } = IdOf(Name);
 
+    /// <summary>This node's addresses on its pod bridge. Empty until the API has answered.</summary>
+    public IReadOnlyList<IPAddress> LocalGateways { get; init; } = [];
+
+    /// <summary>The networks whose traffic takes another path than that to <see cref="Address"/>.</summary>
+    public IEnumerable<IPNetwork> OtherNetworks =>
+        Networks.Where(network => !network.Contains(Address) && AddressRules.IsGlobalUnicast(AddressIn(network)));
+
+    /// <summary>A node's own address in one of its networks. In a pod CIDR that is the gateway.</summary>
+    public static IPAddress AddressIn(IPNetwork network) => IsHost(network) ? network.BaseAddress : network.At(1);
+
+    /// <summary>Null for a node's address, because traffic from pods to it is masqueraded.</summary>
+    public IPAddress? SourceFor(IPNetwork network) =>
+        IsHost(network) ? null : LocalGateways.FirstOrDefault(gateway => gateway.AddressFamily == network.Family());
+
     public static ulong IdOf(string name) =>
         BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
 
@@ -27,9 +41,9 @@ internal sealed record Peer(string Name, IPAddress Address, IReadOnlyList<IPNetw
     public static List<Peer> Among(IReadOnlyCollection<Node> nodes, string ownName, AddressRanges clusterCidr)
     {
         var machines = nodes.Where(IsMachine).ToList();
-        var podCidrs = PodRanges
-            .Of(machines, ownName, clusterCidr)
-            .Others.ToLookup(o => o.Node.Metadata.Name, o => o.Range);
+        var ranges = PodRanges.Of(machines, ownName, clusterCidr);
+        var podCidrs = ranges.Others.ToLookup(o => o.Node.Metadata.Name, o => o.Range);
+        var gateways = ranges.Own?.All.Select(AddressIn).ToList() ?? [];
         var claims = machines.SelectMany(InternalAddresses).CountBy(address => address).ToDictionary();
         var peers = new List<Peer>();
         foreach (var node in machines.Where(node => node.Metadata.Name != ownName))
@@ -40,7 +54,12 @@ internal sealed record Peer(string Name, IPAddress Address, IReadOnlyList<IPNetw
                 var hosts = InternalAddresses(node)
                     .Where(own => claims[own] == 1 && !clusterCidr.Contains(own))
                     .Select(own => new IPNetwork(own, own.GetAddressBytes().Length * 8));
-                peers.Add(new Peer(node.Metadata.Name!, address, [.. hosts, .. podCidrs[node.Metadata.Name]]));
+                peers.Add(
+                    new Peer(node.Metadata.Name!, address, [.. hosts, .. podCidrs[node.Metadata.Name]])
+                    {
+                        LocalGateways = gateways,
+                    }
+                );
             }
         }
 
@@ -54,6 +73,8 @@ internal sealed record Peer(string Name, IPAddress Address, IReadOnlyList<IPNetw
         IsMachine(before) != IsMachine(after)
         || before.Spec?.PodCIDR != after.Spec?.PodCIDR
         || !InternalAddresses(before).SequenceEqual(InternalAddresses(after));
+
+    private static bool IsHost(IPNetwork network) => network.PrefixLength == network.Family().Bits();
 
     private static IEnumerable<IPAddress> InternalAddresses(Node node) =>
         (node.Status?.Addresses ?? [])

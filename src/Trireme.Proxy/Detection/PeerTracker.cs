@@ -17,9 +17,9 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
     private const int KubeletOnlyInterval = 400;
     private const int SilentOpinionInterval = 1000;
     private const int CoverageInterval = 30_000;
-    private const int MinHoldDown = 1000;
-    private const int MaxHoldDown = 16_000;
-    private const int FlapMemory = 60_000;
+
+    // Verdicts on paths outlast a restart of the peer's proxy, but not a rollback to a version that never replies.
+    private const int PathVerdictLifetime = 30_000;
 
     // For a peer that cannot say whether its kubelet has updated its pods since a reboot.
     private const int PodUpdateTime = 10_000;
@@ -38,16 +38,24 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
     private long _hintedAt = LongAgo;
     private long _returnedAt = LongAgo;
     private long _podsCurrentAt = Never;
-    private int _holdDown = MinHoldDown;
+    private int _holdDown = HoldDown.Min;
     private bool _kernelAccepted;
+    private long _repliedAt;
+    private bool _isPathHintDue;
+    private PathTracker[] _paths = initial.Peer.Networks.Count == 0 ? [] : TrackPaths(initial, [], network);
+    private IReadOnlyList<PathStatus> _pathStatuses = initial.Paths;
 
-    public Peer Peer { get; set; } = initial.Peer;
+    public Peer Peer { get; private set; } = initial.Peer;
 
     public Verdict Verdict { get; private set; } = initial.Verdict;
 
     public bool IsInRound { get; private set; }
 
-    public PeerStatus Status => new(Peer, Verdict, IsCovered, AnswersProbes);
+    public PeerStatus Status => new(Peer, Verdict, IsCovered, AnswersProbes) { Paths = _pathStatuses };
+
+    /// <summary>Whether more rounds are needed to judge a path.</summary>
+    public bool IsCheckingPaths =>
+        IsExpectedToAnswer && AnswersProbes && Array.Exists(_paths, path => path.IsAwaitingReply);
 
     private bool IsCovered => _kubeletMisses < MaxMisses;
 
@@ -57,6 +65,14 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
 
     public bool IsResponsive(long now) => IsExpectedToAnswer && !IsSilentFor(SuspectAfter, now);
 
+    /// <summary>Takes a newer description of the same peer.</summary>
+    public void Update(Peer peer)
+    {
+        Peer = peer;
+        _paths = TrackPaths(Status, _paths, network);
+        PublishPaths();
+    }
+
     /// <summary>Sends a probe, unless one is outstanding or recent. Returns whether that started a round.</summary>
     public bool Probe(long now)
     {
@@ -65,6 +81,7 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
             return false;
         }
 
+        ProbePaths(now);
         (_probedAt, _kernelAccepted, IsInRound) = (now, false, IsExpectedToAnswer);
         SendProbe();
         if (!IsInRound || !AnswersProbes)
@@ -105,14 +122,28 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
         return isDue;
     }
 
+    /// <summary>Whether the other nodes should now be told to probe this peer's paths.</summary>
+    public bool TakePathHint()
+    {
+        var isDue = _isPathHintDue;
+        _isPathHintDue = false;
+        return isDue;
+    }
+
     public void OnReply(ProbePacket reply, long now)
     {
         if (_nonce == 0 || reply.Nonce != _nonce)
         {
+            foreach (var path in _paths)
+            {
+                path.OnReply(reply, now);
+            }
+
+            PublishPaths();
             return;
         }
 
-        (_nonce, _proxyMisses) = (0, 0);
+        (_nonce, _proxyMisses, _repliedAt) = (0, 0, now);
         _podsCurrentAt = reply.Kind == PacketKind.Reply ? now : Never;
         OnAlive(now);
 
@@ -152,6 +183,47 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
         }
     }
 
+    private static PathTracker[] TrackPaths(PeerStatus status, PathTracker[] known, IProbeNetwork network) =>
+        [
+            .. status.Peer.OtherNetworks.Select(other =>
+                Array.Find(known, path => path.Destination == other)
+                ?? new PathTracker(other, status.Paths.FirstOrDefault(path => path.Network == other), network)
+            ),
+        ];
+
+    private void ProbePaths(long now)
+    {
+        var wasLastProbeAnswered = _nonce == 0;
+        foreach (var path in _paths)
+        {
+            if (wasLastProbeAnswered)
+            {
+                _isPathHintDue |= path.Probe(Peer, now);
+            }
+            else if (!AnswersProbes && now - _repliedAt >= PathVerdictLifetime)
+            {
+                path.Withdraw();
+            }
+        }
+
+        PublishPaths();
+    }
+
+    private void PublishPaths()
+    {
+        // This runs for every probe, so it allocates only after a change.
+        var (count, isSame) = (0, true);
+        foreach (var path in _paths)
+        {
+            isSame &= path.Status is null || path.Status == _pathStatuses.ElementAtOrDefault(count++);
+        }
+
+        if (!isSame || count != _pathStatuses.Count)
+        {
+            _pathStatuses = [.. _paths.Select(path => path.Status).OfType<PathStatus>()];
+        }
+    }
+
     private bool IsSilentFor(int duration, long now) => IsInRound && now - _probedAt >= duration;
 
     private void TimeOut(long now)
@@ -164,8 +236,7 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
             return;
         }
 
-        var isFlapping = now - _returnedAt < FlapMemory;
-        _holdDown = isFlapping ? Math.Min(_holdDown * 2, MaxHoldDown) : MinHoldDown;
+        _holdDown = HoldDown.AfterFailure(_holdDown, now - _returnedAt);
         (Verdict, _podsCurrentAt) = (Verdict.Unreachable, Never);
     }
 

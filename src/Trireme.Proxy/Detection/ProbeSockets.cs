@@ -59,6 +59,9 @@ internal sealed class ProbeSockets(
 
     public void Send(Peer peer, ProbePacket packet) => SendTo(locate(peer).Probes, packet);
 
+    public bool TrySend(IPAddress? source, IPAddress target, ProbePacket packet) =>
+        SourcedDatagram.TrySend(_socket!, source, new IPEndPoint(target, listen.Port), packet.ToBytes());
+
     public void AskSecondOpinion(Peer peer)
     {
         var (probes, kubelet) = locate(peer);

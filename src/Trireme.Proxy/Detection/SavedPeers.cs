@@ -1,6 +1,7 @@
 using System.Net;
 using Trireme.Api.Validation;
 using Trireme.Component.Reachability;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Detection;
 
@@ -11,7 +12,8 @@ internal static class SavedPeers
         string.Concat(
             peers.Select(status =>
                 $"{status.Peer.Name} {status.Peer.Address} {status.Verdict} {status.IsCovered} "
-                + $"{status.AnswersProbes} {string.Join(',', status.Peer.Networks)}\n"
+                + $"{status.AnswersProbes} {string.Join(',', status.Peer.Networks)} "
+                + $"{string.Join(',', status.Paths.Select(path => $"{path.Network}={path.Verdict}={path.Source}"))}\n"
             )
         );
 
@@ -23,7 +25,7 @@ internal static class SavedPeers
     {
         if (
             line.TrimEnd('\r').Split(' ')
-                is not [var name, var ip, var verdictName, var covered, var answers, var cidrs, ..]
+                is not [var name, var ip, var verdictName, var covered, var answers, var cidrs, .. var rest]
             || !AddressRules.TryParse(ip, out var address)
             || !Enum.TryParse<Verdict>(verdictName, out var verdict)
             || !Enum.IsDefined(verdict)
@@ -41,6 +43,20 @@ internal static class SavedPeers
             verdict,
             covered == bool.TrueString,
             answers == bool.TrueString
-        );
+        )
+        {
+            Paths = [.. rest.Take(1).SelectMany(paths => paths.Split(',')).Select(ParsePath).OfType<PathStatus>()],
+        };
     }
+
+    private static PathStatus? ParsePath(string text) =>
+        text.Split('=') is [var cidr, var verdictName, var source]
+        && IPNetwork.TryParse(cidr, out var network)
+        && Enum.TryParse<Verdict>(verdictName, out var verdict)
+        && Enum.IsDefined(verdict)
+            ? new PathStatus(network, verdict, ParseSource(source, network))
+            : null;
+
+    private static IPAddress? ParseSource(string text, IPNetwork network) =>
+        AddressRules.TryParse(text, out var source) && source.AddressFamily == network.Family() ? source : null;
 }

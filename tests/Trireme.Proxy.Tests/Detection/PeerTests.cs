@@ -40,10 +40,32 @@ public sealed class PeerTests
     public void A_saved_peer_is_read_whole_or_not_at_all()
     {
         var peer = Assert.Single(Peer.Among([Node(2, "fd00::2")], "n1", s_options.ClusterCidr));
-        var text = SavedPeers.Format([new PeerStatus(peer, Verdict.Unreachable, true, false)]);
+        var path = new PathStatus(peer.Networks[1], Verdict.Recovering, IPAddress.Parse("10.201.1.1"));
+        var text = SavedPeers.Format([new PeerStatus(peer, Verdict.Unreachable, true, false) { Paths = [path] }]);
 
         Assert.Equal(text, SavedPeers.Format(SavedPeers.Parse("\0\0\n\n" + text.ReplaceLineEndings("\r\n"))));
         Assert.All(Enumerable.Range(0, text.Length), length => Assert.Empty(SavedPeers.Parse(text[..length])));
+    }
+
+    [Fact]
+    public void A_peer_that_was_saved_without_paths_is_read()
+    {
+        var status = Assert.Single(SavedPeers.Parse("n2 10.99.1.2 Unreachable True True 10.99.1.2/32,10.201.2.0/24\n"));
+
+        Assert.Equal((Verdict.Unreachable, 2, 0), (status.Verdict, status.Peer.Networks.Count, status.Paths.Count));
+    }
+
+    [Theory]
+    [InlineData("fd00::2", ">fd00::2 10.201.1.1>10.201.2.1")]
+    [InlineData("ff02::1", "10.201.1.1>10.201.2.1")]
+    public void Paths_lead_to_the_second_address_and_from_bridge_to_bridge(string second, string expected)
+    {
+        Node[] nodes = [Node(1, "10.99.1.1"), Node(2, "10.99.1.2", second)];
+        var peer = Assert.Single(Peer.Among(nodes, "n1", s_options.ClusterCidr));
+
+        var paths = peer.OtherNetworks.Select(network => $"{peer.SourceFor(network)}>{Peer.AddressIn(network)}");
+
+        Assert.Equal(expected, string.Join(' ', paths));
     }
 
     [Theory]

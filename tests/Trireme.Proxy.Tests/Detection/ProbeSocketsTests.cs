@@ -83,6 +83,26 @@ public sealed class ProbeSocketsTests : IDisposable
         Assert.Equal(probe, ProbePacket.Parse((await _proxy.ReceiveAsync(deadline.Token)).Buffer));
     }
 
+    [Theory]
+    [InlineData("127.0.0.1", "127.0.0.2", "192.0.2.1")]
+    [InlineData("127.0.0.1", null, "192.0.2.1")]
+    [InlineData("::1", "::1", "2001:db8::1")]
+    [InlineData("::1", null, "2001:db8::1")]
+    public async Task A_datagram_leaves_from_the_chosen_address_if_that_is_local(string to, string? from, string absent)
+    {
+        using var receiver = new UdpClient(new IPEndPoint(IPAddress.Parse(to), 0));
+        using var sender = new Socket(SocketType.Dgram, ProtocolType.Udp);
+        using var deadline = Eventually.Deadline();
+        var target = (IPEndPoint)receiver.Client.LocalEndPoint!;
+
+        Assert.False(SourcedDatagram.TrySend(sender, IPAddress.Parse(absent), target, [1]));
+        Assert.True(SourcedDatagram.TrySend(sender, from is null ? null : IPAddress.Parse(from), target, [2]));
+
+        var received = await receiver.ReceiveAsync(deadline.Token);
+        Assert.Equal(2, Assert.Single(received.Buffer));
+        Assert.Equal(from ?? to, received.RemoteEndPoint.Address.ToString());
+    }
+
     [Fact]
     public async Task The_thread_finds_a_hung_peer_and_its_return_and_answers_probes_among_garbage()
     {

@@ -21,16 +21,20 @@ internal sealed class SimulatedCluster
     private readonly Queue<(Machine Asker, Peer Subject, Opinion Opinion)> _opinions = new();
     private int _now;
 
-    public SimulatedCluster(int size, int seed = 1, bool haveMet = true)
+    public SimulatedCluster(int size, int seed = 1, bool haveMet = true, bool hasPaths = false)
     {
         _random = new Random(seed);
         var peers = Enumerable
             .Range(0, size)
-            .Select(i => new Peer($"node-{seed}-{i}", IPAddress.Loopback, []))
+            .Select(i => new Peer($"node-{seed}-{i}", IPAddress.Loopback, hasPaths ? NetworksOf(i) : []))
             .ToList();
         var saved = peers.ConvertAll(peer => new PeerStatus(peer, Verdict.Reachable, haveMet, haveMet));
         Machines = peers.ConvertAll(peer => new Machine(this, peer, saved));
         _byId = Machines.ToDictionary(machine => machine.Peer.Id);
+        foreach (var machine in Machines.Where(_ => hasPaths))
+        {
+            machine.Detector.SetPeers(peers.Select(peer => peer with { LocalGateways = [machine.Gateway] }));
+        }
     }
 
     public List<Machine> Machines { get; }
@@ -38,6 +42,8 @@ internal sealed class SimulatedCluster
     public double Loss { get; set; }
 
     public int UnreachableVerdicts { get; private set; }
+
+    public int PathVerdicts { get; private set; }
 
     public Machine this[int index] => Machines[index];
 
@@ -64,6 +70,9 @@ internal sealed class SimulatedCluster
             }
         }
     }
+
+    private static IPNetwork[] NetworksOf(int index) =>
+        [IPNetwork.Parse($"10.201.{index}.0/24"), IPNetwork.Parse($"fd00::1:{index}/128")];
 
     private bool Passes() => Loss == 0 || _random.NextDouble() >= Loss;
 
@@ -98,6 +107,13 @@ internal sealed class SimulatedCluster
         /// <summary>Datagrams and connections.</summary>
         public int Sent { get; set; }
 
+        public IPAddress Gateway => Peer.AddressIn(Peer.Networks[0]);
+
+        public bool HasBridge { get; set; } = true;
+
+        /// <summary>The machine loses the packets from and to these addresses.</summary>
+        public HashSet<IPAddress?> Blocked { get; } = [];
+
         public void PowerOff() => (Side, Proxy, Kubelet) = (-1, Daemon.Stopped, Daemon.Stopped);
 
         public void RestartProxy() => Detector = Start(SavedPeers.Parse(SavedPeers.Format(Detector.View.Peers)));
@@ -113,6 +129,23 @@ internal sealed class SimulatedCluster
             {
                 _cluster._packets.Enqueue((this, to, packet));
             }
+        }
+
+        public bool TrySend(IPAddress? source, IPAddress target, ProbePacket packet)
+        {
+            if (source is not null && !HasBridge)
+            {
+                return false;
+            }
+
+            var to = _cluster._byId[packet.Subject];
+            var exists = to.HasBridge || !target.Equals(to.Gateway);
+            if (exists && !Blocked.Overlaps([source, target]) && !to.Blocked.Overlaps([source, target]))
+            {
+                Send(to.Peer, packet);
+            }
+
+            return true;
         }
 
         public void AskSecondOpinion(Peer peer)
@@ -154,6 +187,8 @@ internal sealed class SimulatedCluster
             var detector = new FailureDetector(Peer.Name, saved, this) { AreOwnEndpointsCurrent = true };
             detector.VerdictChanged += (_, verdict) =>
                 _cluster.UnreachableVerdicts += verdict == Verdict.Unreachable ? 1 : 0;
+            detector.PathVerdictChanged += (_, path) =>
+                _cluster.PathVerdicts += path.Verdict == Verdict.Unreachable ? 1 : 0;
             return detector;
         }
     }
