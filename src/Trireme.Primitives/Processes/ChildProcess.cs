@@ -18,6 +18,12 @@ public sealed class ChildProcess(string program, IEnumerable<string> arguments, 
     /// <summary>Text for standard input, which is closed afterwards.</summary>
     public string? Input { get; init; }
 
+    /// <summary>Streams standard input, instead of <see cref="Input"/>. If it throws, the program is killed.</summary>
+    public Func<CancellationToken, IAsyncEnumerable<byte[]>>? InputBlocks { get; init; }
+
+    /// <summary>Reads standard output, which is then not captured. If it throws, the program is killed.</summary>
+    public Func<Stream, CancellationToken, Task>? ReadOutput { get; init; }
+
     /// <summary>Null for that of this process.</summary>
     public string? WorkingDirectory { get; init; }
 
@@ -52,15 +58,16 @@ public sealed class ChildProcess(string program, IEnumerable<string> arguments, 
 
         using var closePipes = new CancellationTokenSource();
         var output = ChildPipes.ReadAsync(
-            start.RedirectStandardOutput ? process.StandardOutput : null,
+            start.RedirectStandardOutput && ReadOutput is null ? process.StandardOutput : null,
             closePipes.Token
         );
         var errors = ChildPipes.ReadAsync(start.RedirectStandardError ? process.StandardError : null, closePipes.Token);
         var input = ChildPipes.WriteAsync(
-            start.RedirectStandardInput ? process.StandardInput : null,
+            start.RedirectStandardInput && InputBlocks is null ? process.StandardInput : null,
             Input,
             closePipes.Token
         );
+        var streaming = Task.WhenAll(StreamInputAsync(process, stop), StreamOutputAsync(process, stop));
         var exited = await WaitForExitAsync(process, stop.Token);
         if (!exited)
         {
@@ -69,6 +76,15 @@ public sealed class ChildProcess(string program, IEnumerable<string> arguments, 
 
         closePipes.CancelAfter(s_pipeTimeout);
         await Task.WhenAll(input, output, errors);
+        try
+        {
+            await streaming;
+        }
+        catch (OperationCanceledException) when (deadline.IsCancellationRequested)
+        {
+            exited = false;
+        }
+
         cancellationToken.ThrowIfCancellationRequested();
         return exited
             ? new(ProcessOutcome.Exited, process.ExitCode, await output, (await errors).Trim())
@@ -78,6 +94,56 @@ public sealed class ChildProcess(string program, IEnumerable<string> arguments, 
                 await output,
                 $"{program} timed out after {timeout.TotalSeconds:0.###} s"
             );
+    }
+
+    private async Task StreamInputAsync(Process process, CancellationTokenSource stop)
+    {
+        if (InputBlocks is null)
+        {
+            return;
+        }
+
+        await using var pipe = process.StandardInput.BaseStream;
+        try
+        {
+            await foreach (var block in InputBlocks(stop.Token))
+            {
+                try
+                {
+                    await pipe.WriteAsync(block, stop.Token);
+                }
+                catch (IOException)
+                {
+                    return; // The child stopped reading. Its exit code and standard error say why.
+                }
+            }
+        }
+        catch
+        {
+            // Before the pipe closes, so that the child cannot take partial input for all of it.
+            await KillAsync(process);
+            await stop.CancelAsync();
+            throw;
+        }
+    }
+
+    private async Task StreamOutputAsync(Process process, CancellationTokenSource stop)
+    {
+        if (ReadOutput is null)
+        {
+            return;
+        }
+
+        await using var pipe = process.StandardOutput.BaseStream;
+        try
+        {
+            await ReadOutput(pipe, stop.Token);
+        }
+        catch
+        {
+            await stop.CancelAsync();
+            throw;
+        }
     }
 
     private ProcessStartInfo CreateStartInfo()
