@@ -50,6 +50,9 @@ public sealed record KubeletPaths(string Root, string PodLogs)
     /// <summary>Where drivers mount the volumes of a pod.</summary>
     public string DriverVolumes(string uid) => Path.Combine(Volumes(uid), "kubernetes.io~csi");
 
+    /// <summary>Holds a mount point for each of the pod's NFS volumes.</summary>
+    public string NfsVolumes(string uid) => Path.Combine(Volumes(uid), "kubernetes.io~nfs");
+
     /// <summary>Volumes of a pod that may hold secrets.</summary>
     public string SecretVolumes(string uid) => Path.Combine(Memory, "volumes", uid);
 

@@ -95,7 +95,15 @@ internal sealed class RuntimeConfigFactory(
         config.Command.AddRange((container.Command ?? []).Select(Expand));
         config.Args.AddRange((container.Args ?? []).Select(Expand));
         config.Envs.AddRange(variables.Select(v => new KeyValue { Key = v.Key, Value = v.Value }));
-        AddMounts(config, pod, container, parts, Expand);
+        if (container.VolumeMounts?.Exists(m => m is { SubPath.Length: > 0 } or { SubPathExpr.Length: > 0 }) == true)
+        {
+            await BlockingCall.RunAsync(() => AddMounts(config, pod, container, parts, Expand));
+        }
+        else
+        {
+            AddMounts(config, pod, container, parts, Expand);
+        }
+
         config.Devices.AddRange((container.VolumeDevices ?? []).Select(device => DeviceOf(pod, container, device, parts)));
         MapUsers(config, users.Find(pod.Uid()));
         AddIdentity(config.Labels, pod);
@@ -190,7 +198,7 @@ internal sealed class RuntimeConfigFactory(
 
     /// <summary>What the kubelet writes itself, and what was claimed for reading, is not written by containers.</summary>
     private static bool IsReadOnly(Volume? volume) =>
-        volume is not null && (VolumePayload.Handles(volume) || volume.PersistentVolumeClaim?.ReadOnly == true || volume.Csi?.ReadOnly == true);
+        volume is not null && (VolumePayload.Handles(volume) || volume.PersistentVolumeClaim?.ReadOnly == true || volume.Csi?.ReadOnly == true || volume.Nfs?.ReadOnly == true);
 
     /// <summary>Only a claim stands for a device: with the path of any other volume the runtime would hand out all devices below it.</summary>
     private static Device DeviceOf(Pod pod, Container container, VolumeDevice device, ContainerParts parts) =>
@@ -209,7 +217,7 @@ internal sealed class RuntimeConfigFactory(
         {
             return _subPaths.Bind(pod.Uid(), container.Name!, index, volume, subPath, shared: propagation == MountPropagationMode.Bidirectional, make: !isImage);
         }
-        catch (VolumeException e)
+        catch (Exception e) when (e is VolumeException or UnauthorizedAccessException) // NFS may refuse root.
         {
             throw new ContainerConfigException(e.Message);
         }

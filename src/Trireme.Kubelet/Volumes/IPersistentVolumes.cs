@@ -21,6 +21,9 @@ internal readonly record struct HostVolume(string Path, string? Type, bool IsMan
     /// <summary>The volume, if it has no place until a CSI driver gives it one.</summary>
     public PersistentVolume? OfDriver { get; init; }
 
+    /// <summary>The export, if it has no place until it is mounted for a pod.</summary>
+    public NfsExport? Nfs { get; init; }
+
     /// <summary>Whether its claim is for a device rather than a file system.</summary>
     public bool IsBlock { get; init; }
 }
@@ -42,7 +45,7 @@ internal interface IPersistentVolumes
     void Release(string podUid);
 }
 
-/// <summary>Claims bound to <c>hostPath</c>, <c>local</c> and <c>csi</c> volumes.</summary>
+/// <summary>Claims bound to <c>hostPath</c>, <c>local</c>, <c>nfs</c> and <c>csi</c> volumes.</summary>
 /// <remarks>
 /// A bound claim stays bound to its volume, whose source is immutable: found once, it needs no API again. It is kept on disk, so that the pod also starts
 /// after a restart while no API server can be reached.
@@ -73,7 +76,7 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
     }
 
     public IEnumerable<HostVolume> Found(string? podUid = null) =>
-        _found.Where(f => (podUid is null || f.Key.Uid == podUid) && f.Value is { OfDriver: null, IsBlock: false }).Select(f => f.Value);
+        _found.Where(f => (podUid is null || f.Key.Uid == podUid) && f.Value is { OfDriver: null, Nfs: null, IsBlock: false }).Select(f => f.Value);
 
     public void Release(string podUid)
     {
@@ -95,6 +98,7 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
         volume.Spec?.HostPath is { Path: { } path } host ? new HostVolume(path, host.Type, IsManaged: false)
         : volume.Spec?.Local is { Path: { } local } ? new HostVolume(local, HostPathType.Directory, IsManaged: true, volume.Spec.Capacity?.GetValueOrDefault("storage").LongValue ?? 0)
         : volume.Spec?.Csi is not null ? new HostVolume("", null, IsManaged: false) { OfDriver = volume }
+        : NfsExport.Of(volume) is { } export ? new HostVolume("", null, IsManaged: false) { Nfs = export }
         : throw new VolumeException($"persistentvolume \"{volume.Metadata.Name}\" needs a driver that is not installed");
 
     private PersistentVolume? Recall(string checkpoint)

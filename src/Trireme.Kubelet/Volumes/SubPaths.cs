@@ -40,6 +40,10 @@ public sealed class SubPaths(KubeletPaths paths)
         return place;
     }
 
+    /// <summary>Like <see cref="Release"/>, without blocking the thread pool on a volume that hangs.</summary>
+    public Task<bool> ReleaseAsync(string podUid) =>
+        Directory.Exists(paths.SubPaths(podUid)) ? BlockingCall.RunAsync(() => Release(podUid)) : Task.FromResult(true);
+
     /// <summary>Takes down what was bound for a pod; false when something had to stay.</summary>
     public bool Release(string podUid)
     {

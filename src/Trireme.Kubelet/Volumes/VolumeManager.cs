@@ -28,6 +28,8 @@ internal sealed class VolumeManager(
     /// <summary>Brings the volumes of CSI drivers; without it there are none.</summary>
     public CsiVolumes? Drivers { get; init; }
 
+    public NfsVolumes Nfs { get; init; } = new(paths, time);
+
     /// <summary>Makes every volume ready and returns where each lies on the machine.</summary>
     /// <remarks>
     /// Images (KEP-4639) are the runtime's, which mounts them into containers itself. Files that were written once stay when they
@@ -71,16 +73,17 @@ internal sealed class VolumeManager(
     /// <param name="podUid">Uid of the pod.</param>
     /// <param name="wholePod">Whether its termination messages and /etc/hosts go too.</param>
     /// <param name="cancellationToken">Ends waiting for drivers.</param>
-    /// <exception cref="VolumeException">A volume of a driver had to stay; nothing was removed then.</exception>
+    /// <exception cref="VolumeException">A CSI or NFS volume had to stay; nothing was removed then.</exception>
     public async Task TearDownAsync(string podUid, bool wholePod, CancellationToken cancellationToken)
     {
         // First: these may show volumes that outlive the pod.
-        var isUnbound = new SubPaths(paths).Release(podUid);
+        var isUnbound = await new SubPaths(paths).ReleaseAsync(podUid);
         if (Drivers is not null)
         {
             await (isUnbound || !Drivers.Holds(podUid) ? Drivers.TearDownAsync(podUid, cancellationToken) : throw new VolumeException("subPaths of the pod's volumes are still mounted"));
         }
 
+        await Nfs.TearDownAsync(podUid, cancellationToken);
         if (wholePod)
         {
             claims.Release(podUid);
@@ -132,6 +135,11 @@ internal sealed class VolumeManager(
             return await Drivers.SetUpAsync(PodVolume.Inline(pod, volume.Name!, inline), cancellationToken);
         }
 
+        if (volume.Nfs is { } nfs)
+        {
+            return await Nfs.SetUpAsync(pod.Uid(), volume.Name!, NfsExport.Of(nfs), cancellationToken);
+        }
+
         if (volume.EmptyDir is { } empty)
         {
             return SetUpEmptyDir(pod, volume.Name!, empty);
@@ -150,6 +158,12 @@ internal sealed class VolumeManager(
             if (source.OfDriver is { } driven)
             {
                 return await (Drivers ?? throw new VolumeException("no volume plugin matched")).SetUpAsync(PodVolume.Claimed(pod, claim, driven), cancellationToken);
+            }
+
+            if (source.Nfs is { } export)
+            {
+                var readOnly = export.ReadOnly || volume.PersistentVolumeClaim?.ReadOnly == true;
+                return await Nfs.SetUpAsync(pod.Uid(), volume.Name!, export with { ReadOnly = readOnly }, cancellationToken);
             }
 
             HostPaths.Ensure(source.Path, source.IsBlock ? HostPathType.BlockDevice : source.Type);
