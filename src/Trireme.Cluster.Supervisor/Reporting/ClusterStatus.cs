@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Trireme.Api.Volumes;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Snapshots;
 
@@ -27,6 +28,10 @@ public sealed record ClusterStatus
 
     /// <summary>Running, waiting and recent actions; null without a machine's data directory.</summary>
     public AutomationStatus? Automation { get; init; }
+
+    /// <summary>Replicated storage; absent unless it is enabled.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public StorageReport? Storage { get; init; }
 
     /// <summary>What a person should do something about.</summary>
     public IReadOnlyList<string> Warnings { get; init; } = [];

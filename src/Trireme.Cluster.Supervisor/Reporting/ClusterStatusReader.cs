@@ -5,11 +5,13 @@ using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Pods;
+using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Health;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
@@ -46,6 +48,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var upgradeTask = TryAsync(async stop => (await new UpgradeOrders(client).ReadAsync(stop)).Order, "Upgrades", warnings, cancellationToken);
         var membersTask = TryAsync(stop => MembersAsync(directory, time, stop), "etcd members", warnings, cancellationToken);
         var supervisorTask = TryAsync(SupervisorAsync, "This machine's supervisor", warnings, cancellationToken);
+        var storageTask = TryAsync(stop => StorageHealth.ReadAsync(client, time, stop), "Replicated storage", [], cancellationToken);
         var automationTask = AutomationAsync(warnings, cancellationToken);
         var nodes = (await nodesTask ?? []).Select(Read).OrderBy(n => n.Name, StringComparer.Ordinal).ToList();
         var members = await membersTask;
@@ -86,6 +89,13 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             warnings.Add($"automation has been paused since {pause.Since:u} ({pause.Reason}): etcd is not repaired until you run 'trireme automation resume'");
         }
 
+        var storage = await storageTask;
+        if (storage is { State: not StorageState.Healthy })
+        {
+            warnings.Add($"replicated storage is {storage.Summary}; see 'trireme storage status'");
+        }
+
+        warnings.AddRange(storage?.Warnings.Select(warning => $"replicated storage: {warning}") ?? []);
         return new ClusterStatus
         {
             Quorum = quorum is { } q ? new QuorumStatus(q.Voters, q.Healthy, q.Needed, q.Margin, Summary(q)) : null,
@@ -96,6 +106,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             Zones = zones,
             Snapshot = snapshot,
             Automation = automation,
+            Storage = storage,
             Warnings = warnings,
         };
     }

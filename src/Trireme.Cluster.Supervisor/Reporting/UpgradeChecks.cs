@@ -1,4 +1,5 @@
 using System.Globalization;
+using Trireme.Api.Volumes;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Upgrades;
@@ -30,6 +31,8 @@ internal sealed record UpgradeCircumstances
     /// <summary>See <see cref="UpgradeRouteChecks"/>.</summary>
     public IReadOnlyList<UpgradeCheck> Routes { get; init; } = [];
 
+    public StorageReport? Storage { get; init; }
+
     public required DateTimeOffset Now { get; init; }
 }
 
@@ -40,7 +43,7 @@ internal static class UpgradeChecks
     public static readonly TimeSpan SnapshotAge = TimeSpan.FromHours(1);
 
     public static IReadOnlyList<UpgradeCheck> Of(UpgradeCircumstances seen) =>
-        [Order(seen), Versions(seen), Servers(seen), Workers(seen), Store(seen), Snapshot(seen), Room(seen), .. Witnesses(seen), .. Blockers(seen), .. seen.Routes];
+        [Order(seen), Versions(seen), Servers(seen), Workers(seen), Store(seen), Snapshot(seen), Room(seen), .. Witnesses(seen), .. Blockers(seen), .. Volumes(seen), .. seen.Routes];
 
     /// <summary>Whether there is a young snapshot, proved by a restore.</summary>
     public static bool IsSaved(SnapshotRecord? last, DateTimeOffset now) => last is { Proved: { } proved } && now - last.Taken < SnapshotAge && now - proved < SnapshotAge;
@@ -66,6 +69,16 @@ internal static class UpgradeChecks
         if (seen.IsPaused)
         {
             yield return new("automation", result, "automation is paused, so no machine would upgrade: run 'trireme automation resume'");
+        }
+    }
+
+    // An upgrade restarts no Ceph daemon, and may be the fix, so Ceph's health never blocks it.
+    private static IEnumerable<UpgradeCheck> Volumes(UpgradeCircumstances seen)
+    {
+        if (seen.Storage is { } storage)
+        {
+            var result = storage.State == StorageState.Healthy ? CheckResult.Passed : CheckResult.Noted;
+            yield return new("storage", result, $"Ceph and mounted volumes keep running; replicated storage is {storage.Summary}");
         }
     }
 

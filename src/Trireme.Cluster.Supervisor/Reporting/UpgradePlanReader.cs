@@ -49,6 +49,7 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
                 IsRotatingCa = await IsRotatingCaAsync(cancellationToken),
                 IsPaused = status.Automation?.Paused is not null,
                 Routes = config.ServesIngress ? await UpgradeRouteChecks.ReadAsync(client, cancellationToken) : [],
+                Storage = status.Storage,
                 Now = time.GetUtcNow(),
             }),
         };

@@ -1,0 +1,136 @@
+using System.Globalization;
+using System.Text.Json;
+using Trireme.Api.Volumes;
+using Trireme.Ceph;
+
+namespace Trireme.Cluster.Health;
+
+/// <summary>Ceph's answers to the status commands, and the report that follows from them.</summary>
+internal sealed record CephState(
+    JsonElement Quorum,
+    JsonElement OsdMap,
+    JsonElement OsdTree,
+    JsonElement Groups,
+    JsonElement Space,
+    JsonElement Health
+)
+{
+    private static readonly string[] s_pools =
+    [
+        CephNames.VolumePool,
+        CephNames.FileSystemDataPool,
+        CephNames.FileSystemMetadataPool,
+    ];
+
+    private JsonElement Checks => Health.GetProperty("checks");
+
+    public static async Task<CephState> ReadAsync(CephClient ceph, CancellationToken cancellationToken)
+    {
+        var groups = await ceph.QueryAsync(new("pg ls"), cancellationToken);
+        var tree = await ceph.QueryAsync(new("osd df") { ["output_method"] = "tree" }, cancellationToken);
+        var space = await ceph.QueryAsync(new("df"), cancellationToken);
+        var health = await ceph.QueryAsync(new("health"), cancellationToken);
+
+        // These say what is up, so they are read last.
+        var quorum = await ceph.QueryAsync(new("quorum_status"), cancellationToken);
+        var map = await ceph.QueryAsync(new("osd dump"), cancellationToken);
+        return new CephState(quorum, map, tree, groups, space, health);
+    }
+
+    public StorageReport ToReport(DateTimeOffset now)
+    {
+        var disks = Disks();
+        var inQuorum = Items(Quorum, "quorum_names").Select(name => name.GetString()).ToHashSet();
+        var monitors = Items(Quorum.GetProperty("monmap"), "mons").Select(monitor => Text(monitor, "name"));
+        var groups = (
+            from pool in Items(OsdMap, "pools")
+            where s_pools.Contains(Text(pool, "pool_name"))
+            join placement in Items(Groups, "pg_stats")
+                on Text(pool, "pool") equals Text(placement, "pgid").Split('.')[0]
+            select (Pool: pool, Group: placement)
+        ).ToList();
+        var isSettling =
+            !Groups.GetProperty("pg_ready").GetBoolean() || groups.Exists(g => Text(g.Group, "state") == "unknown");
+        var sets = groups
+            .Select(g => CopySetOf(g.Pool, g.Group, disks))
+            .DistinctBy(set => (string.Join(' ', set.Nodes), set.Wanted, set.Needed, set.Active));
+        return new StorageReport(now)
+        {
+            Error = isSettling && disks.Exists(disk => disk.Up) ? "Ceph is still collecting its disks' status" : null,
+            Monitors = [.. monitors.Select(name => new StorageMonitor(name, inQuorum.Contains(name)))],
+            Disks = disks,
+            CopySets = disks.Count == 0 ? [] : [.. sets],
+            Usage = UsageOf(disks),
+            Warnings =
+            [
+                .. Checks
+                    .EnumerateObject()
+                    .Select(check => $"{Text(check.Value.GetProperty("summary"), "message")} ({check.Name})"),
+            ],
+        };
+    }
+
+    private static StorageCopySet CopySetOf(JsonElement pool, JsonElement group, List<StorageDisk> disks)
+    {
+        // An OSD that has just returned is in the acting set before it has caught up.
+        var states = Text(group, "state").Split('+').ToHashSet(StringComparer.Ordinal);
+        var complete = Items(group, states.Contains("degraded") ? "avail_no_missing" : "acting")
+            .Select(osd => int.Parse(osd.ToString(), CultureInfo.InvariantCulture))
+            .ToHashSet();
+        var nodes = disks.Where(disk => disk.Up && complete.Contains(disk.Osd)).Select(disk => disk.Node);
+        var needed = pool.GetProperty("min_size").GetInt32();
+        var serving = Items(group, "acting").Count(osd => disks.Exists(disk => disk.Up && disk.Osd == osd.GetInt32()));
+        return new StorageCopySet(
+            [.. nodes.Order(StringComparer.Ordinal)],
+            pool.GetProperty("size").GetInt32(),
+            needed,
+            Active: states.Contains("active") && serving >= needed
+        );
+    }
+
+    private List<StorageDisk> Disks() =>
+        [
+            .. from host in Items(OsdTree, "nodes")
+            where Text(host, "type") == "host"
+            from id in Items(host, "children").Select(child => child.GetInt32())
+            join space in Items(OsdTree, "nodes") on id equals space.GetProperty("id").GetInt32()
+            join osd in Items(OsdMap, "osds") on id equals osd.GetProperty("osd").GetInt32()
+            orderby id
+            select new StorageDisk(
+                id,
+                Text(host, "name"),
+                Number(osd, "up") == 1,
+                Number(osd, "in") == 1,
+                Number(space, "kb") * 1024,
+                Number(space, "kb_used") * 1024
+            ),
+        ];
+
+    private StorageUsage UsageOf(List<StorageDisk> disks)
+    {
+        var pools = Items(Space, "pools")
+            .Where(pool => s_pools.Contains(Text(pool, "name")))
+            .Select(pool => pool.GetProperty("stats"))
+            .ToList();
+        var limit = (int)Math.Round(OsdMap.GetProperty("full_ratio").GetDouble() * 100);
+        var fullest = disks
+            .Where(disk => disk is { Up: true, In: true, Bytes: > 0 })
+            .Select(disk => (int)(disk.UsedBytes * 100 / disk.Bytes))
+            .DefaultIfEmpty()
+            .Max();
+        return new StorageUsage(
+            pools.Sum(pool => Number(pool, "stored")),
+            pools.Select(pool => Number(pool, "max_avail")).DefaultIfEmpty().Min(),
+            Checks.TryGetProperty("OSD_FULL", out _) ? Math.Max(fullest, limit) : fullest,
+            limit
+        );
+    }
+
+    // Ceph leaves out some empty lists.
+    private static JsonElement[] Items(JsonElement parent, string name) =>
+        parent.TryGetProperty(name, out var list) ? [.. list.EnumerateArray()] : [];
+
+    private static string Text(JsonElement parent, string name) => parent.GetProperty(name).ToString();
+
+    private static long Number(JsonElement parent, string name) => parent.GetProperty(name).GetInt64();
+}
