@@ -40,6 +40,7 @@ internal static class CommandTable
             SecretsEncryptCommand.Create(),
             AutomationCommand.Create(),
             FailoverCommand.Create(),
+            StorageCommand.Create(),
             EnginesCommand.Create(),
         ]),
         new("Backup and repair",

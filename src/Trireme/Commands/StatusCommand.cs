@@ -117,6 +117,11 @@ internal static class StatusCommand
 
         WriteRows(console, zones);
         WriteRows(console, AutomationTable.Create(status.Automation));
+        if (status.Storage is { } storage)
+        {
+            StorageText.WriteSummary(console, storage);
+        }
+
         if (status.Snapshot is { } last)
         {
             var proof = last.Proved is { } proved ? $"; last test restore {MachineOptions.Format(proved)}" : "";

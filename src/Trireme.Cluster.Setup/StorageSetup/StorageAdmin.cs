@@ -1,0 +1,309 @@
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Storage.V1;
+using Trireme.Api.Pods;
+using Trireme.Api.Volumes;
+using Trireme.Client;
+using Trireme.Cluster.Health;
+using Trireme.Cluster.Members;
+
+namespace Trireme.Cluster.StorageSetup;
+
+/// <summary>Stores an operator's requests in the API, and waits for the storage agents to carry them out.</summary>
+/// <remarks>Refusals and timeouts are a <see cref="PhaseException"/>. A request outlives a timeout.</remarks>
+public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<string> say)
+{
+    public static readonly TimeSpan DefaultTimeout = TimeSpan.FromMinutes(10);
+
+    private static readonly TimeSpan s_agentTimeout = TimeSpan.FromSeconds(90);
+
+    /// <summary>How long to wait for each step.</summary>
+    public TimeSpan Timeout { get; init; } = DefaultTimeout;
+
+    /// <summary>Whether the space of files stays unallocated, as in labs.</summary>
+    public bool Sparse { get; init; }
+
+    private StorageWait Wait => new(time, say, Timeout);
+
+    /// <summary>Enables storage. With a size, it also adds a file on each suitable node that has no disk.</summary>
+    public async Task EnableAsync(long? fileBytes, bool force, CancellationToken cancellationToken)
+    {
+        var nodes = await PreflightAsync(force, cancellationToken);
+        var settings = await StorageRecords.UpdateAsync(client, current => current, cancellationToken);
+        foreach (var node in nodes)
+        {
+            await Wait.UntilAsync(() => PendingClientAsync(node, cancellationToken), cancellationToken);
+        }
+
+        if (fileBytes is not { } bytes)
+        {
+            return;
+        }
+
+        List<DiskRequest> requests = [];
+        foreach (var node in nodes)
+        {
+            var report = await AgentAsync(node, cancellationToken);
+            var hasDisk = report.Disks.Any(disk => disk.State is DiskState.Ready or DiskState.Preparing);
+            if (!hasDisk && !settings.Disks.Any(disk => disk.Node == node))
+            {
+                requests.Add(await RequestAsync(node, disk => disk with { SizeBytes = bytes }, cancellationToken));
+            }
+        }
+
+        foreach (var request in requests)
+        {
+            await Wait.UntilAsync(() => PendingDiskAsync(request, cancellationToken), cancellationToken);
+        }
+
+        await Wait.UntilAsync(() => PendingHealthAsync(cancellationToken), cancellationToken);
+    }
+
+    /// <summary>Adds the disk that <paramref name="describe"/> puts in the request, and waits until it is up.</summary>
+    public async Task AddAsync(
+        string node,
+        Func<DiskRequest, DiskRequest> describe,
+        bool force,
+        CancellationToken cancellationToken
+    )
+    {
+        await ReportAsync(cancellationToken);
+        await AwaitAgentsAsync([node], cancellationToken);
+        var found = await NodeAsync(node, cancellationToken);
+        if (StoragePreflight.ObstacleOf(found, force) is { } obstacle)
+        {
+            throw new PhaseException($"Cannot add a disk: {obstacle}");
+        }
+
+        var request = await RequestAsync(node, describe, cancellationToken);
+        await Wait.UntilAsync(() => PendingDiskAsync(request, cancellationToken), cancellationToken);
+    }
+
+    /// <summary>Removes one disk, named by its path or as osd.N, or else all of a node's daemons.</summary>
+    public async Task RemoveAsync(string node, string? disk, bool force, CancellationToken cancellationToken)
+    {
+        var health = await ReportAsync(cancellationToken);
+        var found = await client.FindAsync<Node>(null, node, cancellationToken);
+        if (found is null && !health.Nodes().Contains(node))
+        {
+            throw new PhaseException($"Node {node} is not part of replicated storage: see 'trireme storage status'");
+        }
+
+        var removal = RemovalOf(node, found) with { Force = force, Disk = disk is null ? null : DiskOf(found, disk) };
+        await StorageRecords.UpdateAsync(client, settings => settings.With(removal), cancellationToken);
+        await Wait.UntilAsync(() => PendingRemovalAsync(removal, cancellationToken), cancellationToken);
+    }
+
+    /// <summary>Withdraws a node's unfinished removals.</summary>
+    public async Task CancelRemovalAsync(string node, CancellationToken cancellationToken)
+    {
+        if ((await StorageRecords.ReadAsync(client, cancellationToken))?.Removals.Any(IsPending) != true)
+        {
+            throw new PhaseException($"No removal is in progress on {node}");
+        }
+
+        await WithdrawAsync(IsPending, cancellationToken);
+
+        bool IsPending(StorageRemoval removal) => removal.Node == node && !removal.IsDone;
+    }
+
+    /// <summary>Releases the space reserve for some time; zero ends that.</summary>
+    public async Task UnblockAsync(TimeSpan duration, CancellationToken cancellationToken)
+    {
+        await ReportAsync(cancellationToken);
+        var isReleased = duration > TimeSpan.Zero;
+        await SpaceReserve.ReleaseAsync(client, isReleased ? time.GetUtcNow() + duration : default, cancellationToken);
+        await Wait.UntilAsync(
+            async () =>
+                (await ReportAsync(cancellationToken)).Usage?.LimitPercent == SpaceReserve.LimitPercent(isReleased)
+                    ? null
+                    : "Ceph has not applied the new limit",
+            cancellationToken
+        );
+    }
+
+    /// <summary>The health report, with the problems and pending requests of the agents among its warnings.</summary>
+    public async Task<StorageReport> StatusAsync(CancellationToken cancellationToken)
+    {
+        var report = await ReportAsync(cancellationToken);
+        var nodes = (await client.ListAsync<Node>(null, null, cancellationToken)).Items;
+        var settings = await StorageRecords.ReadAsync(client, cancellationToken) ?? StorageSettings.Empty;
+        string?[] warnings =
+        [
+            .. report.Warnings,
+            settings.Message,
+            .. settings.Disks.Select(disk => $"adding a disk on {disk.Node}"),
+            .. settings
+                .Removals.Where(removal => !removal.IsDone)
+                .Select(removal => $"removing storage from {removal.Node}: {removal.Message ?? "not started"}"),
+            .. nodes.SelectMany(ProblemsOf),
+            .. StoragePreflight.SupportWarnings(nodes, time.GetUtcNow()),
+        ];
+        return report with { Warnings = [.. warnings.OfType<string>()] };
+    }
+
+    /// <summary>The health report of a cluster that has storage enabled.</summary>
+    public async Task<StorageReport> ReportAsync(CancellationToken cancellationToken) =>
+        await StorageHealth.ReadAsync(client, time, cancellationToken)
+        ?? throw new PhaseException("Replicated storage is not enabled: run 'trireme storage enable'");
+
+    internal static StorageRemoval RemovalOf(string name, Node? node) =>
+        new(name, node is null ? "" : StorageRecords.ReportOf(node)?.MachineId ?? "");
+
+    private static IEnumerable<string?> ProblemsOf(Node node)
+    {
+        var report = StorageRecords.ReportOf(node);
+        yield return StoragePreflight.ObstacleOf(node, force: true);
+        yield return report?.Error is { } error ? $"{node.Metadata.Name}: {error}" : null;
+        foreach (var disk in report?.Disks.Where(disk => disk.State == DiskState.Missing) ?? [])
+        {
+            yield return $"{node.Metadata.Name}: {disk.Path} is missing or was overwritten; add another disk";
+        }
+    }
+
+    private static Guid DiskOf(Node? node, string name)
+    {
+        var disks = (node is null ? null : StorageRecords.ReportOf(node))?.Disks ?? [];
+        var matches = disks
+            .Where(disk => disk.State != DiskState.Rejected && (disk.Path == name || $"osd.{disk.Osd}" == name))
+            .ToList();
+        return matches is [var only]
+            ? only.Id
+            : throw new PhaseException($"'{name}' does not identify a disk of this node: see 'trireme storage status'");
+    }
+
+    /// <returns>The nodes that can take a disk.</returns>
+    private async Task<List<string>> PreflightAsync(bool force, CancellationToken cancellationToken)
+    {
+        var nodes = (await client.ListAsync<Node>(null, null, cancellationToken)).Items;
+        var ready = nodes.Where(node => node.IsReady()).Select(node => node.Metadata.Name!).ToList();
+        var asked = ready.Count < StoragePreflight.MinimumNodes ? [] : ready;
+        await Task.WhenAll(asked.Select(node => StorageRecords.SetAgentAsync(client, node, true, cancellationToken)));
+        await AwaitAgentsAsync(asked, cancellationToken);
+
+        nodes = (await client.ListAsync<Node>(null, null, cancellationToken)).Items;
+        var preflight = StoragePreflight.Of(nodes, force, time.GetUtcNow());
+        preflight.Warnings.ForEach(warning => say($"Warning: {warning}"));
+        if (preflight.Errors.Count == 0)
+        {
+            return
+            [
+                .. nodes
+                    .Where(node => StoragePreflight.ObstacleOf(node, force) is null)
+                    .Select(node => node.Metadata.Name!),
+            ];
+        }
+
+        if (await StorageHealth.ReadAsync(client, time, cancellationToken) is null)
+        {
+            await Task.WhenAll(
+                asked.Select(node => StorageRecords.SetAgentAsync(client, node, false, cancellationToken))
+            );
+        }
+
+        throw new PhaseException($"Cannot enable replicated storage: {string.Join("; ", preflight.Errors)}");
+    }
+
+    private async Task AwaitAgentsAsync(List<string> names, CancellationToken cancellationToken)
+    {
+        var wait = new StorageWait(time, say, Timeout < s_agentTimeout ? Timeout : s_agentTimeout);
+        await wait.TryUntilAsync(
+            async () =>
+            {
+                var nodes = await Task.WhenAll(names.Select(name => NodeAsync(name, cancellationToken)));
+                return nodes.Any(node => StorageRecords.ReportOf(node) is null) ? "storage agents are starting" : null;
+            },
+            cancellationToken
+        );
+    }
+
+    private async Task<DiskRequest> RequestAsync(
+        string node,
+        Func<DiskRequest, DiskRequest> describe,
+        CancellationToken cancellationToken
+    )
+    {
+        var agent = await AgentAsync(node, cancellationToken);
+        var request = describe(new DiskRequest(Guid.NewGuid(), node, agent.Token) { Sparse = Sparse });
+        await StorageRecords.UpdateAsync(client, settings => settings.With(request), cancellationToken);
+        return request;
+    }
+
+    private async Task<string?> PendingClientAsync(string node, CancellationToken cancellationToken)
+    {
+        var agent = await AgentAsync(node, cancellationToken);
+        return agent.IsClient ? null : await DelayOfAsync(agent, cancellationToken) ?? "Ceph's monitors are starting";
+    }
+
+    private async Task<string?> PendingDiskAsync(DiskRequest request, CancellationToken cancellationToken)
+    {
+        var agent = await AgentAsync(request.Node, cancellationToken);
+        switch (Array.Find(agent.Disks, disk => disk.Id == request.Id))
+        {
+            case { State: DiskState.Rejected or DiskState.Missing } failed:
+                throw new PhaseException(
+                    $"Cannot add the disk on {request.Node}: {failed.Error ?? "it has disappeared"}"
+                );
+            case null when agent.Token != request.Token:
+                throw new PhaseException($"{request.Node} has restarted, which may rename devices: run this again");
+            case { State: DiskState.Ready } ready:
+                var health = await ReportAsync(cancellationToken);
+                if (!health.Disks.Any(disk => disk.Osd == ready.Osd && disk.Up))
+                {
+                    return $"the disk on {request.Node} is starting";
+                }
+
+                say($"Added {ready.Path} on {request.Node} as osd.{ready.Osd}");
+                return null;
+            default:
+                return await DelayOfAsync(agent, cancellationToken) ?? $"{request.Node} is preparing its disk";
+        }
+    }
+
+    private async Task<string?> PendingHealthAsync(CancellationToken cancellationToken)
+    {
+        var report = await ReportAsync(cancellationToken);
+        if (report is not { State: StorageState.Healthy, MonitorsCanLose: > 0 })
+        {
+            return "Ceph does not have three copies and three monitors yet";
+        }
+
+        var storageClass = await client.FindAsync<StorageClass>(
+            null,
+            ReplicatedStorage.StorageClass,
+            cancellationToken
+        );
+        return storageClass is null ? "the StorageClass does not exist yet" : null;
+    }
+
+    private async Task<string?> PendingRemovalAsync(StorageRemoval request, CancellationToken cancellationToken)
+    {
+        var settings = await StorageRecords.ReadAsync(client.Confirmed(), cancellationToken);
+        var removal = settings?.Removals.FirstOrDefault(request.HasSameTarget)
+            ?? throw new PhaseException("The removal was cancelled");
+        if (removal is { IsBlocked: true, IsDone: false })
+        {
+            await WithdrawAsync(request.HasSameTarget, cancellationToken);
+            throw new PhaseException($"Cannot remove storage from {request.Node}: {removal.Message}");
+        }
+
+        return removal.IsDone ? null : removal.Message ?? settings!.Message ?? "the removal has not started";
+    }
+
+    private async Task WithdrawAsync(Func<StorageRemoval, bool> matches, CancellationToken cancellationToken) =>
+        await StorageRecords.UpdateAsync(
+            client,
+            settings => settings with { Removals = [.. settings.Removals.Where(removal => !matches(removal))] },
+            cancellationToken
+        );
+
+    private async Task<string?> DelayOfAsync(NodeReport agent, CancellationToken cancellationToken) =>
+        agent.Error ?? (await StorageRecords.ReadAsync(client, cancellationToken))?.Message;
+
+    private async Task<NodeReport> AgentAsync(string node, CancellationToken cancellationToken) =>
+        StorageRecords.ReportOf(await NodeAsync(node, cancellationToken))
+        ?? throw new PhaseException($"The storage agent of {node} has stopped: see logs/storage-agent.log there");
+
+    private async Task<Node> NodeAsync(string name, CancellationToken cancellationToken) =>
+        await client.FindAsync<Node>(null, name, cancellationToken)
+        ?? throw new PhaseException($"Node {name} does not exist: see 'kubectl get nodes'");
+}
