@@ -54,6 +54,9 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
 
     private ProgramHash? _holds;
 
+    /// <summary>Returns why the machine must not run the binary at a path, or null if it may.</summary>
+    public Func<string, CancellationToken, Task<string?>> CheckBinary { get; init; } = (_, _) => Task.FromResult<string?>(null);
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         await BeginAsync(cancellationToken);
@@ -143,7 +146,7 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
 
         // What runs now must be there too, and able to run alone: this machine may have to go back to it.
         var own = await programs.Shelf.AddAsync(programs.File, cancellationToken);
-        if (await programs.Shelf.WhyNotAsync(program, time, cancellationToken) is { } why)
+        if ((await programs.Shelf.WhyNotAsync(program, time, cancellationToken) ?? await CheckBinary(programs.Shelf.PathOf(program), cancellationToken)) is { } why)
         {
             Refuse(order, why);
             return false;
@@ -161,6 +164,13 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
 
     private async Task ChangeAsync(UpgradeOrder order, ProgramPair next, CancellationToken cancellationToken)
     {
+        // The machine may have changed since it fetched the binary.
+        if (await CheckBinary(programs.Shelf.PathOf(order.Program.Hash), cancellationToken) is { } why)
+        {
+            Refuse(order, why);
+            return;
+        }
+
         // Another order may be given at any moment. It waits for machines that have said this, and this one sees it if it was there before.
         await ReportAsync(changing: true, cancellationToken);
         if (await OrderAsync(cancellationToken) is not { } still || still.Id != order.Id || still.Turn != order.Turn)

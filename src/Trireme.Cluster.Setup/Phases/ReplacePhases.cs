@@ -4,6 +4,7 @@ using Trireme.Client;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.StorageSetup;
 
 namespace Trireme.Cluster.Phases;
 
@@ -36,6 +37,11 @@ internal static class ReplacePhases
                 await SnapshotBefore.TakeAsync(context, $"the removal of {name}", cancellationToken);
                 await removal.RemoveLostAsync(name, MachineIdentity.ReadId(context.Directory), text => context.Say($"[give-up] {text}"), cancellationToken);
             }
+        }
+
+        if (StorageLifeCycle.IsUsed(context.Directory))
+        {
+            await new StorageLifeCycle(client, context.Time, text => context.Say($"[give-up] {text}")).GiveUpAsync(name, node, cancellationToken);
         }
 
         if (node is not null)

@@ -9,6 +9,7 @@ using Trireme.Cluster.Fencing;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.StorageSetup;
 using Trireme.Cluster.Supervision;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Component.Mounts;
@@ -59,6 +60,11 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         catch (ConfigurationException e)
         {
             say($"{e.Message}: resetting the machine without removing it from the cluster");
+        }
+
+        if (!keepMembership && StorageLifeCycle.HoldsData(directory))
+        {
+            await LeaveStorageAsync(config, cancellationToken);
         }
 
         if (config is { HoldsStore: true, EtcdMember.Length: > 0 } && !keepMembership)
@@ -126,6 +132,26 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
             throw new PhaseException(Directory.Exists(directory.Root)
                 ? $"{directory.Root} is not a Trireme data directory and was not changed: check --data-dir"
                 : $"{directory.Root} does not exist, so there is nothing to reset: pass --data-dir if the data directory is elsewhere");
+        }
+    }
+
+    private async Task LeaveStorageAsync(MachineConfig? config, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (config is not { IsServer: true })
+            {
+                // A worker has no credentials for it.
+                throw new PhaseException($"Run 'trireme storage remove {config?.Name ?? "NODE"}' on a server first");
+            }
+
+            using var context = new PhaseContext(directory, config, loggerFactory, time);
+            using var client = context.CreateClient(context.ServerUrls(), ServerCertificates.Admin);
+            await new StorageLifeCycle(client, time, say).LeaveAsync(config.Name, cancellationToken);
+        }
+        catch (Exception e) when (e is CryptographicException || ExpectedFailure.Is(e))
+        {
+            throw new PhaseException($"This machine is still part of replicated storage. {e.Message.TrimEnd('.')}. To delete the whole cluster and its volumes, pass --keep-membership", e);
         }
     }
 

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Trireme.Cluster;
 using Trireme.Cluster.Reset;
+using Trireme.Cluster.StorageSetup;
 using Trireme.Component.Flags;
 using Trireme.Output;
 
@@ -24,6 +25,11 @@ internal static class ResetCommand
             }
 
             MachineReset.EnsureMachine(directory);
+            if (parsed.GetValue(keep) && StorageLifeCycle.HoldsData(directory))
+            {
+                Console.Error.WriteLine("Warning: --keep-membership discards this machine's part of replicated storage without checking for other copies.");
+            }
+
             if (!parsed.GetValue(force) && !Confirmed(directory.Root))
             {
                 return ExitCode.Failed;

@@ -4,6 +4,7 @@ using Trireme.Cluster.Engines;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.StorageSetup;
 using Trireme.Component.Flags;
 using Trireme.Output;
 
@@ -69,6 +70,10 @@ internal static class RestoreCommand
                     On each new server, run the following. To reuse a lost machine's name, run 'kubectl delete node NAME' first.
                       {join.Server}
                     """);
+                if (StorageLifeCycle.IsUsed(directory))
+                {
+                    await new StorageLifeCycle(context.Admin(), context.Time, text => StorageText.Say($"[storage] {text}")).ListOrphansAsync(cancellationToken);
+                }
             }
 
             return ExitCode.Done;

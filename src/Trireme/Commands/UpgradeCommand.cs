@@ -5,6 +5,7 @@ using Spectre.Console;
 using Trireme.Client;
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Health;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Reporting;
 using Trireme.Cluster.Upgrades;
@@ -30,7 +31,8 @@ internal static class UpgradeCommand
         return new Command("plan", "Show the upgrade steps and preflight checks, without changing anything") { program, output, dataDirectory, verbosity }.Runs(
             async (parsed, cancellationToken) =>
         {
-            HandOver(parsed.GetValue(program), ["upgrade", "plan", "--output", parsed.GetRequiredValue(output), "--data-dir", parsed.GetRequiredValue(dataDirectory)]);
+            string[] arguments = ["upgrade", "plan", "--output", parsed.GetRequiredValue(output), "--data-dir", parsed.GetRequiredValue(dataDirectory)];
+            await HandOverAsync(MachineOptions.Directory(parsed, dataDirectory), parsed.GetValue(program), arguments, cancellationToken);
             using var context = Open(parsed, dataDirectory, verbosity);
             var plan = await ReadAsync(context, new MachinePrograms(context.Directory).This, cancellationToken);
             if (parsed.GetValue(output) == "json")
@@ -56,7 +58,7 @@ internal static class UpgradeCommand
             async (parsed, cancellationToken) =>
         {
             string[] arguments = ["upgrade", "apply", "--data-dir", parsed.GetRequiredValue(dataDirectory)];
-            HandOver(parsed.GetValue(program), parsed.GetValue(replace) ? [.. arguments, "--replace"] : arguments);
+            await HandOverAsync(MachineOptions.Directory(parsed, dataDirectory), parsed.GetValue(program), parsed.GetValue(replace) ? [.. arguments, "--replace"] : arguments, cancellationToken);
             using var context = Open(parsed, dataDirectory, verbosity);
             await ApplyAsync(context, parsed.GetValue(replace), cancellationToken);
             return ExitCode.Done;
@@ -80,7 +82,7 @@ internal static class UpgradeCommand
             }
 
             // An upgrade to a former version is one all the same, and that version knows best what it needs.
-            HandOver(shelf.PathOf(former.Hash), ["upgrade", "apply", "--replace", "--data-dir", context.Directory.Root]);
+            await HandOverAsync(context.Directory, shelf.PathOf(former.Hash), ["upgrade", "apply", "--replace", "--data-dir", context.Directory.Root], cancellationToken);
             return ExitCode.Done;
         });
     }
@@ -207,10 +209,15 @@ internal static class UpgradeCommand
     private static Option<string?> ProgramOption() => new("--program") { Description = "Binary to upgrade to; this one by default", HelpName = "FILE" };
 
     // The other program knows best what it needs.
-    private static void HandOver(string? program, IReadOnlyList<string> arguments)
+    private static async Task HandOverAsync(MachineDirectory directory, string? program, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
     {
         if (program is not null)
         {
+            if (await StorageDowngrade.WhyNotAsync(directory, Path.GetFullPath(program), cancellationToken) is { } why)
+            {
+                throw new PhaseException($"Cannot switch to {program}: {why}");
+            }
+
             ProgramImage.Become(Path.GetFullPath(program), arguments);
         }
     }
