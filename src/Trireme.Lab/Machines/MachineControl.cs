@@ -33,6 +33,8 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
 
     private string Group => ControlGroups.NameOf(lab.Name, machine.Name);
 
+    private string PowerCutScript => PowerCut.Script(DataDirectory, Groups.ThawScript(Group));
+
     /// <summary>The disk of its own that it may have.</summary>
     public MachineDisk Disk => new(_hostSide, DataDirectory, Groups, Group) { SizeBytes = lab.Size?.DiskBytes ?? MachineDisk.DefaultBytes };
 
@@ -83,7 +85,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         Watchdog.Prepare(
             store.MachineLockOf(lab.Name, machine.Name),
             network.DisconnectScript(machine),
-            Groups.ThawScript(Group),
+            PowerCutScript,
             $"env TRIREME_LABS=\"{store.Root}\" \"{program}\" lab poweron {machine.Name} --name {lab.Name}");
 
         // The first shell leaves at once, so that the machine outlives the command that started it.
@@ -121,11 +123,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         await new LabNetwork(lab).DisconnectAsync(machine, cancellationToken);
         await Groups.ThawAsync(Group, cancellationToken);
         await Disk.ReleaseAsync(cancellationToken);
-
-        // Waits for the kernel to have ended everything: a namespace's first process is gone only after all the others.
-        await HostCommand.TryShellAsync(
-            $"kill -KILL {first}; i=0; while [ -e /proc/{first} ] && [ $i -lt 1000 ]; do sleep 0.01; i=$((i+1)); done",
-            cancellationToken);
+        await HostCommand.TryShellAsync($"init={first}\n{PowerCutScript}", cancellationToken);
         File.Delete(ProcessFile);
     }
 

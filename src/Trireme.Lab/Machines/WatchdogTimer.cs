@@ -31,7 +31,7 @@ internal sealed class WatchdogTimer(string hostSide)
     public string StartScript => $"""setsid /bin/sh "{_script}" $! < "{_pipe}" >> "{_log}" 2>&1 9>&- &""";
 
     /// <summary>Writes the timer's script, given the machine's lock file and the shell lines for each step.</summary>
-    public void Prepare(string lockFile, string disconnect, string thaw, string powerOn)
+    public void Prepare(string lockFile, string disconnect, string powerCut, string powerOn)
     {
         // A new file, because the previous shell may still be reading the old one.
         File.Delete(_script);
@@ -51,8 +51,7 @@ internal sealed class WatchdogTimer(string hostSide)
               running "$1" || exit 0
               echo $$ > "{{_resetFile}}"
               {{disconnect}}
-              kill -KILL "$init"
-              {{thaw}}
+              {{powerCut}}
             } 8< "{{lockFile}}" || exit 1
             echo "$(date -u +%FT%TZ) the watchdog was not fed and reset the machine"
             sleep {{BootSeconds}}
