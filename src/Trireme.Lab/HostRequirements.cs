@@ -13,16 +13,29 @@ public static class HostRequirements
         ("unshare", "util-linux"),
     ];
 
+    private static readonly (string Program, string Package)[] s_storagePrograms =
+    [
+        ("ceph-mon", "ceph-mon"),
+        ("ceph-osd", "ceph-osd"),
+        ("ceph-mgr", "ceph-mgr"),
+        ("ceph-mds", "ceph-mds"),
+        ("ceph-fuse", "ceph-fuse"),
+        ("rbd", "ceph-common"),
+        ("qemu-storage-daemon", "qemu-system-common qemu-utils qemu-block-extra"),
+        ("mkfs.ext4", "e2fsprogs"),
+        ("mkfs.xfs", "xfsprogs"),
+    ];
+
     /// <summary>Checks everything at once, so that the user is told once.</summary>
     /// <exception cref="LabException">Something is missing; the message names the remedy.</exception>
-    public static void Check()
+    public static void Check(bool storage = false)
     {
         if (!Environment.IsPrivilegedProcess)
         {
             throw new LabException("lab machines need root (network namespaces, containers): run as root, or use --simulate-nodes");
         }
 
-        var missing = s_programs.Where(p => !IsOnPath(p.Program)).Select(p => p.Package).ToList();
+        var missing = s_programs.Concat(storage ? s_storagePrograms : []).Where(p => !IsOnPath(p.Program)).Select(p => p.Package).ToList();
         if (missing.Count > 0)
         {
             var packages = string.Join(' ', missing.Distinct());

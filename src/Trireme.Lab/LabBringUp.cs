@@ -30,6 +30,9 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
 {
     private readonly long _start = time.GetTimestamp();
 
+    /// <summary>Whether to enable replicated storage. A lab that has it keeps it in any case.</summary>
+    public bool Storage { get; init; }
+
     /// <summary>Builds what is missing and waits until the cluster serves.</summary>
     /// <returns>When each machine's node was Ready, since the command began.</returns>
     /// <exception cref="LabException">A step failed; the message says which and why.</exception>
@@ -109,6 +112,14 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         await lab.Network.RoutePodsAsync(nodes.PodRanges, cancellationToken);
         await new ClusterDnsProbe(lab.Network.NamespaceOf(first.Name), spec.Addresses.DnsService, time).WaitAsync(cancellationToken);
         Report("", "cluster DNS is ready");
+
+        // A machine that replaces a wiped one needs a disk again.
+        var storage = new LabStorage(lab, time);
+        if (Storage || (storage.WasRequested && others.Count > 0))
+        {
+            await storage.EnableAsync(client, step => Report("storage", step), cancellationToken);
+        }
+
         return readyAfter;
     }
 

@@ -29,6 +29,7 @@ public sealed class LauncherTests : IDisposable
     [InlineData("up", true)]
     [InlineData("up --name a --servers 3 --workers=1 --zones 3 --no-egress --demo", true)]
     [InlineData("up --ip-family dual --witness", true)]
+    [InlineData("up --storage", true)]
     [InlineData("up -h", false)]
     [InlineData("up --help", false)]
     [InlineData("up --serverz 3", false)]

@@ -31,17 +31,18 @@ internal static class UpCommand
         var memory = new Option<string?>("--memory") { Description = "Memory of each machine, such as 4Gi [default: a share of the host's, 2Gi to 8Gi]", HelpName = "SIZE" };
         var pids = new Option<int?>("--pids") { Description = "Processes and threads of each machine [default: a share of the host's, 4096 to 16384]" };
         var disk = new Option<string?>("--disk") { Description = "Give each machine a disk of this size, such as 8Gi [default: they write to the host's]", HelpName = "SIZE" };
+        var storage = new Option<bool>("--storage") { Description = "Enable the replicated StorageClass, with a file as each node's disk; needs Ceph on this host" };
         var demo = new Option<bool>("--demo") { Description = "Deploy a small workload and show how to reach it" };
         var noInstall = new Option<bool>("--no-install") { Description = "Report missing dependencies instead of installing them" };
         return new Command("up", "Create or restart a lab: a highly available cluster on this host")
         {
-            name, servers, workers, witness, zones, noEgress, family, simulate, memory, pids, disk, demo, noInstall,
+            name, servers, workers, witness, zones, noEgress, family, simulate, memory, pids, disk, storage, demo, noInstall,
         }.Runs(async (parsed, cancellationToken) =>
         {
             var asked = new LabSize(
                 parsed.GetValue(servers), parsed.GetValue(workers), parsed.GetValue(zones), parsed.GetValue(noEgress), parsed.GetResult(simulate) is not null, parsed.GetValue(witness),
                 parsed.GetValue(family), parsed.GetValue(simulate), new MachineSize(BytesOf(parsed, memory), parsed.GetValue(pids), BytesOf(parsed, disk)));
-            return await UpAsync(parsed.GetRequiredValue(name), asked, parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
+            return await UpAsync(parsed.GetRequiredValue(name), asked, parsed.GetValue(storage), parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
         });
     }
 
@@ -52,7 +53,7 @@ internal static class UpCommand
         var text => throw new UsageException($"{option.Name} \"{text}\" is invalid: use a size such as 4Gi"),
     };
 
-    private static async Task<ExitCode> UpAsync(string name, LabSize asked, bool demo, bool mayInstall, CancellationToken cancellationToken)
+    private static async Task<ExitCode> UpAsync(string name, LabSize asked, bool storage, bool demo, bool mayInstall, CancellationToken cancellationToken)
     {
         var time = TimeProvider.System;
         var servers = asked.Servers ?? Math.Clamp(asked.Nodes ?? 3, 1, 3);
@@ -72,9 +73,14 @@ internal static class UpCommand
 
         var store = LabStore.Default(time);
         var spec = store.Find(name);
+        if (storage && LabStorage.ProblemOf(spec ?? plan.Lay(1)) is { } problem)
+        {
+            throw new UsageException(problem);
+        }
+
         if (!(spec?.Simulated ?? plan.Simulated))
         {
-            HostRequirements.Check();
+            HostRequirements.Check(storage);
             if (asked.Machine.DiskBytes is not null && Lab.Machines.MachineDisk.Lacks is { } lacks)
             {
                 throw new LabException($"--disk needs {lacks}");
@@ -104,7 +110,7 @@ internal static class UpCommand
 
         try
         {
-            var bringUp = new LabBringUp(lab, time, ShowProgress);
+            var bringUp = new LabBringUp(lab, time, ShowProgress) { Storage = storage };
             var ready = await bringUp.RunAsync(cancellationToken);
             if (demo)
             {

@@ -1,0 +1,39 @@
+using Trireme.Client;
+using Trireme.Cluster.StorageSetup;
+
+namespace Trireme.Lab;
+
+/// <summary>Replicated storage in a lab, on one sparse file for each node.</summary>
+public sealed class LabStorage(LabHost lab, TimeProvider time)
+{
+    private const int MinimumNodes = 3;
+    private const long DefaultFileBytes = 8L << 30;
+    private const long MinimumDiskBytes = 8L << 30;
+
+    /// <summary>Whether <c>up --storage</c> has run in this lab.</summary>
+    internal bool WasRequested => File.Exists(Marker);
+
+    private string Marker => Path.Combine(lab.Store.FolderOf(lab.Spec.Name), "storage");
+
+    /// <summary>Why a lab cannot have replicated storage; null if it can.</summary>
+    public static string? ProblemOf(LabSpec spec) =>
+        spec switch
+        {
+            { Simulated: true } => "--storage cannot be used with --simulate-nodes: simulated nodes have no disks",
+            { Size.DiskBytes: < MinimumDiskBytes } => "--storage needs a --disk of at least 8Gi",
+            _ when spec.Nodes.Count() < MinimumNodes =>
+                $"--storage needs {MinimumNodes} nodes, one for each copy: raise --servers or --workers",
+            _ => null,
+        };
+
+    /// <summary>Does what <c>trireme storage enable --size SIZE --force</c> does.</summary>
+    internal async Task EnableAsync(IApiClient client, Action<string> report, CancellationToken cancellationToken)
+    {
+        await File.WriteAllTextAsync(Marker, "", cancellationToken);
+        var fileBytes = lab.Spec.Size?.DiskBytes / 2 ?? DefaultFileBytes;
+
+        // Lab machines may have less memory than preflight demands of real ones.
+        var admin = new StorageAdmin(client, time, report) { Sparse = true };
+        await admin.EnableAsync(fileBytes, force: true, cancellationToken);
+    }
+}
