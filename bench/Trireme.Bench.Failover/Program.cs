@@ -1,6 +1,7 @@
 using System.CommandLine;
+using Trireme.Bench;
 using Trireme.Bench.Failover;
-using Trireme.Primitives;
+using static Trireme.Bench.BenchCommand;
 
 var binary = new Option<FileInfo>("--binary")
 {
@@ -101,32 +102,3 @@ static async Task<List<Result>> MeasureAsync(
 
     return results;
 }
-
-static async Task<int> ExitCodeAsync(Func<Task<bool>> run)
-{
-    try
-    {
-        return await run() ? 0 : 1;
-    }
-    catch (Exception error) when (error is ExpectedException or OperationCanceledException)
-    {
-        Console.Error.WriteLine($"failover: {error.Message}");
-        return 1;
-    }
-}
-
-static Option<int> Count(string name, string description, int defaultValue) =>
-    new(name)
-    {
-        Description = description,
-        DefaultValueFactory = _ => defaultValue,
-        CustomParser = argument =>
-        {
-            if (!int.TryParse(argument.Tokens[0].Value, out var count) || count < 1)
-            {
-                argument.AddError($"{name} must be a whole number, at least 1");
-            }
-
-            return count;
-        },
-    };

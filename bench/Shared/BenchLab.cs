@@ -7,50 +7,67 @@ using Trireme.Client.Configuration;
 using Trireme.Lab;
 using Trireme.Primitives.Processes;
 
-namespace Trireme.Bench.Failover;
+namespace Trireme.Bench;
 
-/// <summary>A temporary lab, driven through the CLI of the binary under test.</summary>
+/// <summary>A lab, driven through the CLI of the binary under test.</summary>
 internal sealed class BenchLab : IAsyncDisposable
 {
-    private static readonly string s_name = $"failover-{Environment.ProcessId % 10000}";
     private static readonly LabStore s_store = LabStore.Default(TimeProvider.System);
 
-    private readonly ApiClient _client = ApiClient.Create(
-        Kubeconfig.Load(s_store.KubeconfigOf(s_name)),
-        NullLoggerFactory.Instance,
-        TimeProvider.System,
-        "bench"
-    );
+    private readonly ApiClient _client;
+    private readonly bool _isTemporary;
 
-    private BenchLab(string binary) => Binary = binary;
+    private BenchLab(string binary, string name, bool isTemporary)
+    {
+        Binary = binary;
+        Spec = s_store.Get(name);
+        _isTemporary = isTemporary;
+        _client = ApiClient.Create(
+            Kubeconfig.Load(s_store.KubeconfigOf(name)),
+            NullLoggerFactory.Instance,
+            TimeProvider.System,
+            "bench"
+        );
+    }
 
     public string Binary { get; }
 
-    public LabSpec Spec { get; } = s_store.Get(s_name);
+    public LabSpec Spec { get; }
+
+    /// <summary>For faults that the CLI does not have.</summary>
+    public LabHost Host => new(s_store, Spec, Binary);
 
     /// <summary>Removed with the lab.</summary>
     public string Folder => s_store.FolderOf(Spec.Name);
 
     public IApiClient Client => _client;
 
+    /// <summary>Opens an existing lab, which is kept afterwards.</summary>
+    public static BenchLab Open(FileInfo binary, string name) => new(binary.FullName, name, isTemporary: false);
+
+    /// <summary>Creates a lab, which is removed afterwards.</summary>
     public static async Task<BenchLab> CreateAsync(FileInfo binary, int workers, CancellationToken cancellationToken)
     {
+        var name = $"bench-{Environment.ProcessId % 10000}";
         try
         {
             await RunAsync(
                 binary.FullName,
-                ["up", "--name", s_name, "--no-egress", "--workers", $"{workers}"],
+                ["up", "--name", name, "--no-egress", "--workers", $"{workers}"],
                 null,
                 cancellationToken
             );
-            return new BenchLab(binary.FullName);
+            return new BenchLab(binary.FullName, name, isTemporary: true);
         }
         catch
         {
-            await RemoveAsync(binary.FullName);
+            await RemoveAsync(binary.FullName, name);
             throw;
         }
     }
+
+    public Task<string> TriremeAsync(string[] arguments, CancellationToken cancellationToken) =>
+        RunAsync(Binary, [.. arguments, "--name", Spec.Name], null, cancellationToken);
 
     public string DataOf(LabMachine machine) => s_store.DataOf(Spec.Name, machine.Name);
 
@@ -121,9 +138,14 @@ internal sealed class BenchLab : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _client.Dispose();
+        if (!_isTemporary)
+        {
+            return;
+        }
+
         try
         {
-            var logs = Directory.CreateTempSubdirectory("trireme-failover-").FullName;
+            var logs = Directory.CreateTempSubdirectory("trireme-bench-").FullName;
             foreach (var machine in Spec.Machines)
             {
                 await RunAsync(
@@ -138,12 +160,12 @@ internal sealed class BenchLab : IAsyncDisposable
         }
         finally
         {
-            await RemoveAsync(Binary);
+            await RemoveAsync(Binary, Spec.Name);
         }
     }
 
-    private static Task<string> RemoveAsync(string binary) =>
-        RunAsync(binary, ["down", "--name", s_name], null, CancellationToken.None);
+    private static Task<string> RemoveAsync(string binary, string name) =>
+        RunAsync(binary, ["down", "--name", name], null, CancellationToken.None);
 
     private static async Task<string> RunAsync(
         string program,

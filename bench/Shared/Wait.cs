@@ -2,7 +2,7 @@ using System.Diagnostics;
 using Trireme.Lab;
 using Trireme.Primitives;
 
-namespace Trireme.Bench.Failover;
+namespace Trireme.Bench;
 
 /// <summary>Polls for conditions.</summary>
 internal static class Wait
