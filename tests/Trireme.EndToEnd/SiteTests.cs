@@ -6,7 +6,8 @@ using static Microsoft.Playwright.Assertions;
 namespace Trireme.EndToEnd;
 
 /// <summary>The documents make a site without a broken link, which needs nothing but its own files.</summary>
-/// <remarks>It needs no lab, and runs among the tests of the shared one since the tutorial's machines lengthen the other lane.</remarks>
+/// <remarks>It needs no lab, and runs in the shorter of the two lanes.</remarks>
+[Collection<OwnLabs>]
 public class SiteTests
 {
     private const string Origin = "http://site.test";
