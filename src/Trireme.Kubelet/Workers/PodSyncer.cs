@@ -81,6 +81,15 @@ internal sealed class PodSyncer(
             return new SyncOutcome(IsTerminal: true);
         }
 
+        if (volumes.Drivers?.Lost.Of(pod.Uid()) is [var first, ..] lost)
+        {
+            // No grace period: nothing can be saved, and a clean exit would count as success.
+            events.Event(pod, "Warning", "VolumeFailed", $"Volume {first.Name} failed or was fenced: stopping the pod's containers to mount it again");
+            await runtime.KillPodAsync(pod, current, TimeSpan.Zero, cancellationToken);
+            lost.ForEach(volumes.Drivers.Lost.BeginRecovery);
+            return new SyncOutcome(false, s_initPeriod);
+        }
+
         // 4
         if (pod.Spec?.HostNetwork != true && networkNotReady() is { } problem && current.Sandbox is null)
         {

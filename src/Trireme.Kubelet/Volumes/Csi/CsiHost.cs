@@ -25,7 +25,7 @@ internal sealed class CsiHost : IAsyncDisposable
         Attachments = new Attachments(nodeName, publications, client, time);
         Upkeep = new VolumeUpkeep(
             Drivers, settings, requests, new VolumeExpansion(nodeName, requests, client, events, time), publications, _turns, events, time, loggers.CreateLogger<VolumeUpkeep>());
-        Volumes = new CsiVolumes(paths, Drivers, settings, requests, publications, Attachments, _turns, Upkeep);
+        Volumes = new CsiVolumes(paths, Drivers, settings, requests, publications, Attachments, _turns, Upkeep) { Lost = new(publications, time) };
         _announcer = new DriverAnnouncer(nodeName, Drivers, settings, client, events, time, loggers.CreateLogger<DriverAnnouncer>());
         Drivers.Changed = () =>
         {
@@ -42,7 +42,8 @@ internal sealed class CsiHost : IAsyncDisposable
 
     public CsiVolumes Volumes { get; }
 
-    public Task RunAsync(CancellationToken cancellationToken) => Loops.RunTogetherAsync(cancellationToken, Drivers.RunAsync, _announcer.RunAsync, Upkeep.RunAsync);
+    public Task RunAsync(CancellationToken cancellationToken) => Loops.RunTogetherAsync(
+        cancellationToken, Drivers.RunAsync, _announcer.RunAsync, Upkeep.RunAsync, stop => Volumes.Lost.RunAsync(uid => Volumes.Wake?.Invoke(uid), stop));
 
     /// <summary>Gives up the calls that are under way; volumes stay as they are.</summary>
     public ValueTask DisposeAsync() => _turns.DisposeAsync();

@@ -33,6 +33,8 @@ internal sealed class CsiVolumes(
     /// <summary>Where a driver that leaves its container to mount believes the kubelet's folder to be.</summary>
     public string UsualRoot { get; set; } = KubeletPaths.UsualRoot;
 
+    public required LostVolumes Lost { get; init; }
+
     /// <summary>Whether something of a driver is left for a pod.</summary>
     public bool Holds(string podUid) => publications.All.Any(p => p.PodUid == podUid);
 
@@ -58,6 +60,11 @@ internal sealed class CsiVolumes(
 
         if (known is null || !publications.IsReady(known))
         {
+            if (known is not null && Lost.IsLost(known))
+            {
+                throw new VolumeException("the volume failed, and is mounted again once the pod's containers have stopped");
+            }
+
             known = await BringAsync(volume, cancellationToken);
         }
 
@@ -119,7 +126,7 @@ internal sealed class CsiVolumes(
         var spec = await settings.OfAsync(driver, cancellationToken);
         CheckMode(volume, spec);
         var publication = Note(volume, driver, spec);
-        if (publication.IsAttached)
+        if (publication.IsAttached && !Lost.IsRecovering(publication))
         {
             var context = await attachments.WaitAsync(volume.Id, cancellationToken);
             if (context is null)
@@ -154,6 +161,7 @@ internal sealed class CsiVolumes(
 
                 await upkeep.ExpandAsync(volume, publication, driver, stop);
                 publications.SetReady(publication);
+                Lost.EndRecovery(publication);
             },
             cancellationToken);
         return publication;
@@ -250,6 +258,7 @@ internal sealed class CsiVolumes(
         }
 
         publications.Remove(publication);
+        Lost.EndRecovery(publication);
         attachments.Changed?.Invoke();
     }
 

@@ -86,7 +86,12 @@ internal sealed class Publications
     /// <summary>Whether containers may get it. Not when its mount has gone: they would write to the node's own disk, and lose it with their pod.</summary>
     public bool IsReady(Publication publication) => _memory.Load(FileOf(publication)) is [var wasMounted] && (wasMounted == 0 || IsMounted(publication));
 
-    public void SetReady(Publication publication) => _memory.Save(FileOf(publication), [IsMounted(publication) ? (byte)1 : (byte)0]);
+    /// <summary>Whether it was ready and has been unmounted since.</summary>
+    public bool HasLostMount(Publication publication) => _memory.Load(FileOf(publication)) is [1] && !IsMounted(publication);
+
+    // A replicated volume is always a mount, even if it failed just now.
+    public void SetReady(Publication publication) =>
+        _memory.Save(FileOf(publication), [publication.Driver == ReplicatedStorage.Driver || IsMounted(publication) ? (byte)1 : (byte)0]);
 
     public void SetUnready(Publication publication) => _memory.Delete(FileOf(publication));
 
