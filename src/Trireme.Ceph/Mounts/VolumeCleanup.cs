@@ -1,0 +1,187 @@
+using System.Runtime.InteropServices;
+
+namespace Trireme.Ceph.Mounts;
+
+/// <summary>Takes down a node's Ceph clients, in any state, without the API or Ceph's monitors.</summary>
+public static partial class VolumeCleanup
+{
+    private const int KillSignal = 9;
+    private const int TerminateSignal = 15;
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan s_exitTimeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>Closes all clients of a node whose containers and storage agent have stopped.</summary>
+    /// <param name="kubeletRoot">The kubelet's directory, without symbolic links.</param>
+    /// <param name="time">The clock.</param>
+    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <exception cref="IOException">A mount, device or process remains.</exception>
+    public static Task RunAsync(string kubeletRoot, TimeProvider time, CancellationToken cancellationToken) =>
+        Task.WhenAll(
+            ClientDirectory
+                .List(kubeletRoot)
+                .Select(async client =>
+                {
+                    var isFlushed = await FlushAsync(client, s_timeout, time, cancellationToken);
+                    await CloseAsync(client, isFlushed, time, cancellationToken);
+                    client.Delete();
+                })
+        );
+
+    /// <summary>Writes out cached data before closing. False if the client has failed or time runs out.</summary>
+    public static async Task<bool> FlushAsync(
+        ClientDirectory client,
+        TimeSpan timeout,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
+    {
+        var path = client.IsRawBlock ? client.FindDevice() : MountEntry.At(client.Mount)?.Path;
+        if (path is null || !client.IsReady)
+        {
+            return false;
+        }
+
+        string[] command = client.IsRawBlock ? ["sync", path] : ["sync", "--file-system", path];
+        if (!(await HostTool.Create(command, timeout).RunAsync(cancellationToken)).Succeeded)
+        {
+            return false;
+        }
+
+        // FUSE does not pass syncfs on, but ceph-fuse flushes its cache before it exits.
+        if (client is { Volume.Kind: VolumeKind.CephFs, UsesKernel: false })
+        {
+            await RemoveBindMountsAsync(client, cancellationToken);
+            await MountEntry.DetachAsync(client.Mount, force: false, cancellationToken);
+            Signal(client, TerminateSignal);
+            return await WaitForExitAsync(client, timeout, time, cancellationToken);
+        }
+
+        return true;
+    }
+
+    /// <summary>Fails all pending and future I/O of a userspace client.</summary>
+    public static void Abort(ClientDirectory client) => Signal(client, KillSignal);
+
+    /// <summary>Removes the volume from its pods. The kubelet notices this and restarts them.</summary>
+    public static async Task RemoveBindMountsAsync(ClientDirectory client, CancellationToken cancellationToken)
+    {
+        var fileSystem = MountEntry.At(client.Mount)?.Device;
+        var deviceNode = client.IsRawBlock ? client.FindDevice()?["/dev".Length..] : null;
+        foreach (var mount in Enumerable.Reverse(MountEntry.All()))
+        {
+            var isOfVolume =
+                mount.Device == fileSystem || (mount.Root == deviceNode && mount.Type is "devtmpfs" or "tmpfs");
+            if (isOfVolume && !mount.Path.Contains(Path.GetFileName(client.Root), StringComparison.Ordinal))
+            {
+                await MountEntry.DetachAsync(mount.Path, force: false, cancellationToken);
+                BlockTarget(mount.Path);
+            }
+        }
+    }
+
+    /// <summary>Removes a client's mounts, device and process. Afterwards it can send nothing to Ceph.</summary>
+    /// <returns>Whether it shut down in order, with no write under way.</returns>
+    /// <exception cref="IOException">Something remains. The call can be repeated.</exception>
+    public static async Task<bool> CloseAsync(
+        ClientDirectory client,
+        bool graceful,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
+    {
+        client.IsReady = false;
+        if (!graceful)
+        {
+            Abort(client);
+        }
+
+        await RemoveBindMountsAsync(client, cancellationToken);
+        var isKernelCephFs = client is { Volume.Kind: VolumeKind.CephFs, UsesKernel: true };
+
+        // A loop device that clears itself could belong to another volume by the time losetup runs.
+        if (!client.UsesKernel && client.FindDevice() is { } loop && !ClearsItself(loop))
+        {
+            await RunToolAsync(["losetup", "--detach", loop], cancellationToken);
+        }
+
+        await MountEntry.DetachAsync(client.Mount, force: isKernelCephFs, cancellationToken);
+        if (client.UsesKernel && client.FindDevice() is { } device)
+        {
+            await RunToolAsync(
+                ["rbd", "--conf", "/dev/null", "unmap", "-o", "force,noudev", device],
+                cancellationToken
+            );
+        }
+
+        Signal(client, TerminateSignal);
+        var hasExited = await WaitForExitAsync(client, s_exitTimeout, time, cancellationToken);
+        if (!hasExited)
+        {
+            Abort(client);
+        }
+
+        await MountEntry.DetachAsync(client.Export, force: true, cancellationToken);
+        if (!hasExited && !await WaitForExitAsync(client, s_exitTimeout, time, cancellationToken))
+        {
+            throw new IOException($"the Ceph client of volume {client.Volume} does not exit");
+        }
+
+        return graceful && hasExited;
+    }
+
+    private static bool ClearsItself(string loop) =>
+        ClientDirectory.Read($"/sys/block/{Path.GetFileName(loop)}/loop/autoclear") != "0";
+
+    // A container that is about to start would get the empty directory, and write to the node's own disk.
+    // The runtime creates a missing directory, but fails on a dangling link.
+    private static void BlockTarget(string path)
+    {
+        try
+        {
+            if (path.Split('/') is [.., "kubernetes.io~csi", _, "mount"])
+            {
+                Directory.Delete(path);
+                File.CreateSymbolicLink(path, "volume-failed");
+            }
+        }
+        catch (IOException)
+        {
+            // A full disk must not stop the cleanup, and the kubelet stops the pod anyway.
+        }
+    }
+
+    private static async Task RunToolAsync(string[] command, CancellationToken cancellationToken)
+    {
+        if (await HostTool.Create(command, s_timeout).RunAsync(cancellationToken) is { Succeeded: false } result)
+        {
+            throw HostTool.Failure(command[0], result);
+        }
+    }
+
+    private static async Task<bool> WaitForExitAsync(
+        ClientDirectory client,
+        TimeSpan timeout,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
+    {
+        var start = time.GetTimestamp();
+        while (client.FindProcesses().Count > 0)
+        {
+            if (time.GetElapsedTime(start) > timeout)
+            {
+                return false;
+            }
+
+            await Task.Delay(TimeSpan.FromMilliseconds(200), time, cancellationToken);
+        }
+
+        return true;
+    }
+
+    private static void Signal(ClientDirectory client, int signal) =>
+        client.FindProcesses().ForEach(pid => _ = Kill(pid, signal));
+
+    [LibraryImport("libc", EntryPoint = "kill")]
+    private static partial int Kill(int pid, int signal);
+}

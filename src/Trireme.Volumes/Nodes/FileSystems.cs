@@ -1,0 +1,202 @@
+using Microsoft.Extensions.Logging;
+using Trireme.Ceph;
+using Trireme.Ceph.Mounts;
+using Trireme.Component.Resources;
+using Trireme.Primitives.Processes;
+
+namespace Trireme.Volumes.Nodes;
+
+/// <summary>A file system cannot be mounted from a read-only device, usually because its journal is not empty.</summary>
+internal sealed class ReadOnlyMountException(string message) : IOException(message);
+
+/// <summary>Creates, checks, mounts and grows the file system on an RBD device.</summary>
+internal sealed class FileSystems(CephClient ceph, ILogger logger)
+{
+    /// <summary>Image metadata: the image was proven blank, and formatting has not finished.</summary>
+    internal const string FormattingKey = "trireme.formatting";
+
+    private const string Xfs = "xfs";
+    private const string Ext4 = "ext4";
+    private const long SmallestXfs = 300L << 20;
+    private const int XfsInProgressOffset = 126;
+
+    public static long SizeOf(string device) =>
+        512 * (KernelFile.Number($"/sys/block/{Path.GetFileName(device)}/size") ?? 0);
+
+    /// <summary>Grows a mounted file system to the size of its device.</summary>
+    public static async Task GrowAsync(ClientDirectory client, string device, CancellationToken cancellationToken)
+    {
+        var result = await TryGrowAsync(client, device, cancellationToken);
+        if (!result.Succeeded)
+        {
+            throw GrowsOnlyOffline(result)
+                ? new IOException("this node lacks CAP_SYS_RESOURCE to grow a mounted ext4 volume: recreate the pod")
+                : HostTool.Failure("growing the file system", result);
+        }
+    }
+
+    public async Task MountAsync(
+        ClientDirectory client,
+        string device,
+        VolumeSpec spec,
+        CancellationToken cancellationToken
+    )
+    {
+        var existing = await DetectAsync(device, spec.Handle, cancellationToken);
+        var type = existing ?? await FormatAsync(device, spec, cancellationToken);
+        if (existing == Ext4 && !spec.IsReadOnly)
+        {
+            await CheckExt4Async(device, "-p", cancellationToken);
+        }
+
+        // Clones share their source's UUID. Pods get "ro" through their bind mounts.
+        string[] options =
+        [
+            .. spec.MountOptions,
+            type == Xfs ? "nouuid" : "errors=remount-ro",
+            spec.IsReadOnly ? "ro" : "rw",
+        ];
+        string[] mount = ["mount", "--no-mtab", "-t", type, "-o", string.Join(',', options), device, client.Mount];
+        if (await HostTool.TryAsync(mount, cancellationToken) is { Succeeded: false } failed)
+        {
+            var message = $"cannot mount {type} with options {string.Join(',', options)}: {failed.FirstErrorLine}";
+            throw spec.IsReadOnly ? new ReadOnlyMountException(message) : new IOException(message);
+        }
+
+        if (existing is null)
+        {
+            // Like a local volume, a new one is empty and writable for any user. initdb refuses lost+found.
+            await HostTool.RunAsync(["rm", "-df", Path.Combine(client.Mount, "lost+found")], cancellationToken);
+            await HostTool.RunAsync(["chmod", "0777", client.Mount], cancellationToken);
+            await HostTool.RunAsync(["sync", client.Mount], cancellationToken);
+        }
+        else if (!spec.IsReadOnly)
+        {
+            await FillDeviceAsync(client, device, mount, cancellationToken);
+        }
+    }
+
+    private static Task<ProcessResult> TryGrowAsync(
+        ClientDirectory client,
+        string device,
+        CancellationToken cancellationToken
+    )
+    {
+        var mount = MountEntry.At(client.Mount) ?? throw new IOException($"volume {client.Volume} is not mounted");
+        string[] command = mount.Type == Xfs ? ["xfs_growfs", "-d", client.Mount] : ["resize2fs", device];
+        return HostTool.TryAsync(command, cancellationToken);
+    }
+
+    private static bool GrowsOnlyOffline(ProcessResult result) =>
+        result.Errors.Contains("Permission denied to resize", StringComparison.Ordinal);
+
+    private static async Task CheckExt4Async(string device, string flags, CancellationToken cancellationToken)
+    {
+        // Codes 1 to 3 mean that errors were corrected.
+        if (await HostTool.TryAsync(["e2fsck", flags, device], cancellationToken) is { ExitCode: < 0 or > 3 } result)
+        {
+            throw HostTool.Failure("e2fsck", result);
+        }
+    }
+
+    private static IOException NotBlank(VolumeHandle volume) =>
+        new($"volume {volume} holds data but no xfs or ext4 file system, so it is not formatted");
+
+    /// <summary>Returns the file system type, or null where a finished superblock was never written.</summary>
+    private static async Task<string?> DetectAsync(
+        string device,
+        VolumeHandle volume,
+        CancellationToken cancellationToken
+    )
+    {
+        // blkid cannot decide this: it reports a read error and an empty device alike.
+        var dump = await HostTool.RunAsync(["od", "-An", "-v", "-tx1", "-N2048", device], cancellationToken);
+        var head = Convert.FromHexString(string.Concat(dump.Where(char.IsAsciiHexDigit)));
+        if (head.Length != 2048)
+        {
+            throw new IOException($"cannot read the superblock of volume {volume}");
+        }
+
+        var isUnfinishedXfs = head.AsSpan().StartsWith("XFSB"u8) && head[XfsInProgressOffset] != 0;
+        if (isUnfinishedXfs || Array.TrueForAll(head, value => value == 0))
+        {
+            return null;
+        }
+
+        var found = await HostTool.TryAsync(["blkid", "-p", "-s", "TYPE", "-o", "value", device], cancellationToken);
+        return found.Output.Trim() switch
+        {
+            Xfs => Xfs,
+            Ext4 or "ext3" or "ext2" => Ext4,
+            _ when found.ExitCode is 0 or 2 => throw NotBlank(volume),
+            _ => throw HostTool.Failure("blkid", found),
+        };
+    }
+
+    private async Task<string> FormatAsync(string device, VolumeSpec spec, CancellationToken cancellationToken)
+    {
+        if (spec.IsReadOnly)
+        {
+            throw new IOException($"volume {spec.Handle} is read-only and has no file system");
+        }
+
+        var fitsXfs = SizeOf(device) >= SmallestXfs;
+        var type = spec.FileSystem switch
+        {
+            "" => fitsXfs ? Xfs : Ext4,
+            Xfs when !fitsXfs => throw new IOException("xfs needs a volume of at least 300Mi"),
+            var requested => requested,
+        };
+
+        // A zeroed superblock may be damage. Only Ceph knows that nothing was ever written.
+        var image = spec.Handle.ImageSpec;
+        var written = await ceph.RbdAsync(["diff", image, "--format", "json"], HostTool.IoTimeout, cancellationToken);
+        if (written.Trim() == "[]")
+        {
+            await ceph.RbdAsync(["image-meta", "set", image, FormattingKey, type], cancellationToken);
+        }
+        else if (
+            !(await ceph.QueryRbdAsync(["image-meta", "list", image], cancellationToken)).TryGetProperty(
+                FormattingKey,
+                out _
+            )
+        )
+        {
+            throw NotBlank(spec.Handle);
+        }
+
+        string[] command =
+            type == Xfs
+                ? ["mkfs.xfs", "-q", "-f", "-K", device]
+                : ["mkfs.ext4", "-q", "-F", "-m0", "-b4096", "-E", "nodiscard,lazy_journal_init=1", device];
+        await HostTool.RunAsync(command, cancellationToken);
+        await ceph.RbdAsync(["image-meta", "remove", image, FormattingKey], cancellationToken);
+        logger.LogInformation("Formatted volume {Volume} as {Type}", spec.Handle, type);
+        return type;
+    }
+
+    // A clone or a restored image can be larger than its file system.
+    private async Task FillDeviceAsync(
+        ClientDirectory client,
+        string device,
+        string[] mount,
+        CancellationToken cancellationToken
+    )
+    {
+        var result = await TryGrowAsync(client, device, cancellationToken);
+        if (GrowsOnlyOffline(result))
+        {
+            await MountEntry.DetachAsync(client.Mount, force: false, cancellationToken);
+            await CheckExt4Async(device, "-pf", cancellationToken);
+
+            // Interrupting an offline resize can damage the file system.
+            result = await HostTool.TryAsync(["resize2fs", device], CancellationToken.None);
+            await HostTool.RunAsync(mount, cancellationToken);
+        }
+
+        if (!result.Succeeded)
+        {
+            logger.LogWarning("Failed to grow volume {Volume}: {Error}", client.Volume, result.LastErrorLine);
+        }
+    }
+}

@@ -1,0 +1,30 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace Trireme.Volumes.Nodes;
+
+/// <summary>An alias for a path that may exceed the 108 bytes of a socket address. Valid until disposed.</summary>
+internal sealed partial class SocketPath : IDisposable
+{
+    private const int PathOnlyCloseOnExec = 0x280000;
+    private readonly SafeFileHandle _directory;
+
+    public SocketPath(string path)
+    {
+        var descriptor = Open(Path.GetDirectoryName(path)!, PathOnlyCloseOnExec);
+        if (descriptor < 0)
+        {
+            throw new IOException($"cannot open the directory of {path}: {Marshal.GetLastPInvokeErrorMessage()}");
+        }
+
+        _directory = new SafeFileHandle(descriptor, ownsHandle: true);
+        Value = $"/proc/self/fd/{descriptor}/{Path.GetFileName(path)}";
+    }
+
+    public string Value { get; }
+
+    public void Dispose() => _directory.Dispose();
+
+    [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
+    private static partial int Open(string path, int flags);
+}
