@@ -81,7 +81,7 @@ internal sealed class PodRuntime(
         Pod pod, PodRuntimeStatus runtime, IReadOnlyDictionary<string, string> volumes, CancellationToken cancellationToken)
     {
         // A process that died while it started a container has left something.
-        configs.Release(pod.Uid());
+        await configs.ReleaseAsync(pod.Uid());
         var actions = PodActions.Compute(pod, runtime, probes);
         var waiting = new Dictionary<string, WaitingReason>(StringComparer.Ordinal);
         var started = new List<string>();
@@ -366,7 +366,7 @@ internal sealed class PodRuntime(
         }
         finally
         {
-            configs.Release(pod.Uid());
+            await configs.ReleaseAsync(pod.Uid());
         }
 
         events.Event(pod, "Normal", "Started", $"Started container {container.Name}", path);

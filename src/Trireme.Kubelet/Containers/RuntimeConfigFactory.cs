@@ -69,7 +69,7 @@ internal sealed class RuntimeConfigFactory(
     /// <param name="container">The container to make.</param>
     /// <param name="parts">What it is made of.</param>
     /// <param name="cancellationToken">Ends waiting for objects that variables refer to.</param>
-    /// <remarks>Some of its mounts last until <see cref="Release"/>.</remarks>
+    /// <remarks>Some of its mounts last until <see cref="ReleaseAsync"/>.</remarks>
     /// <exception cref="ContainerConfigException">The spec cannot be met.</exception>
     public async Task<ContainerConfig> ContainerAsync(Pod pod, Container container, ContainerParts parts, CancellationToken cancellationToken)
     {
@@ -123,7 +123,7 @@ internal sealed class RuntimeConfigFactory(
     public LinuxContainerResources Resources(Pod pod, Container container) => PodQos.ContainerResources(pod, container, memoryCapacity, Cgroup.Root.IsUnified);
 
     /// <summary>Takes down what the runtime needed to start a pod's containers; to be called while none of them is being started.</summary>
-    public void Release(string podUid) => _subPaths.Release(podUid);
+    public Task ReleaseAsync(string podUid) => _subPaths.ReleaseAsync(podUid);
 
     /// <summary>A pod with users of its own sees the files of its volumes as if they were the machine's: the kernel maps them (idmapped mounts).</summary>
     private static void MapUsers(ContainerConfig config, UserNamespace? users)
