@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Models.Apps.V1;
+using Trireme.Api.Models.Batch.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Informers;
 using Trireme.Controllers.Runtime;
@@ -22,6 +23,24 @@ internal sealed class FastEviction(ControllerContext context)
     private readonly IIndexer<ReplicationController> _replicationControllers = context
         .Informers.For<ReplicationController>()
         .Indexer;
+    private readonly IIndexer<StatefulSet> _statefulSets = context.Informers.For<StatefulSet>().Indexer;
+    private readonly IIndexer<Job> _jobs = context.Informers.For<Job>().Indexer;
+
+    /// <summary>Whether a controller would replace the pod elsewhere, and it has no toleration of its own.</summary>
+    public bool IsReplaceable(Pod pod)
+    {
+        if (OwnerReferences.ControllerOf(pod) is null or { Kind: "DaemonSet" or "Node" })
+        {
+            return false;
+        }
+
+        var template = OwnerReferences.OwnerOf(pod, _statefulSets)?.Spec?.Template?.Spec
+            ?? OwnerReferences.OwnerOf(pod, _replicaSets)?.Spec?.Template?.Spec
+            ?? OwnerReferences.OwnerOf(pod, _replicationControllers)?.Spec?.Template?.Spec
+            ?? OwnerReferences.OwnerOf(pod, _jobs)?.Spec?.Template?.Spec
+            ?? new PodSpec();
+        return !PodFailover.HasOwnToleration(template, pod.Spec) && CanRunElsewhere(pod.Spec!, template);
+    }
 
     /// <summary>Whether the pod is stateless, has no toleration of its own, and could run on another node.</summary>
     public async Task<bool> AppliesToAsync(Pod pod, CancellationToken cancellationToken)

@@ -22,6 +22,7 @@ internal sealed class TaintEvictionController : Controller
     private readonly IEventRecorder _events;
     private readonly NodeDisruption _disruption;
     private readonly FastEviction _fastEviction;
+    private readonly VolumeFailover _volumeFailover;
 
     // First sight of each NoExecute taint, by node and key; written by informer handlers, read by workers.
     private readonly Lock _lock = new();
@@ -32,6 +33,7 @@ internal sealed class TaintEvictionController : Controller
     {
         _disruption = disruption;
         _fastEviction = new FastEviction(context);
+        _volumeFailover = new VolumeFailover(context, disruption);
         _events = context.EventRecorder("taint-eviction-controller");
         _nodes = context.Informers.For<Node>();
         _pods = context.Informers.For<Pod>();
@@ -70,9 +72,11 @@ internal sealed class TaintEvictionController : Controller
         var isHeld = _disruption.MeasuresFor(node) == PodMeasures.None && NoExecute(node).Any(NodeTaints.IsHealth);
         var left = Until(node, pod, isHeld);
         var failure = left > TimeSpan.Zero ? await FastFailoverCauseAsync(node, pod, cancellationToken) : null;
-        if (failure is null && (left is null || left > TimeSpan.Zero))
+        var mayMove = left > TimeSpan.Zero && _volumeFailover.VolumesOf(pod).Count > 0;
+        var moves = mayMove && _fastEviction.IsReplaceable(pod) && await _volumeFailover.CanMoveAsync(pod, cancellationToken);
+        if (failure is null && !moves && (left is null || left > TimeSpan.Zero))
         {
-            return new ReconcileResult(left).Or(isHeld ? s_lookAgain : null);
+            return new ReconcileResult(left).Or(isHeld || mayMove ? s_lookAgain : null);
         }
 
         _events.Event(pod, "Normal", "TaintManagerEviction", $"Marking for deletion Pod {key}");
@@ -82,6 +86,12 @@ internal sealed class TaintEvictionController : Controller
         {
             var message = $"Replacing the stateless pod because node {node.Metadata.Name} has failed: {failure}";
             _events.Event(pod, "Warning", "FastFailover", message);
+            Context.Metrics.CountFastEviction();
+        }
+        else if (moves)
+        {
+            var message = $"Moving the pod and its replicated volumes because node {node.Metadata.Name} is unreachable";
+            _events.Event(pod, "Warning", "VolumeFailover", message);
             Context.Metrics.CountFastEviction();
         }
 

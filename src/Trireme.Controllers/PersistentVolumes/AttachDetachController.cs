@@ -9,6 +9,7 @@ using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
+using Trireme.Controllers.NodeLifecycle;
 using Trireme.Controllers.Runtime;
 
 namespace Trireme.Controllers.PersistentVolumes;
@@ -21,7 +22,7 @@ namespace Trireme.Controllers.PersistentVolumes;
 /// </code>
 /// A key is a volume as its driver knows it, with all its nodes: one worker at a time decides where it is. All that is known stands in the API, so a new leader
 /// goes on where the last one was. Silence detaches nothing, however long: the machine may be writing. Only a node that is out of service, or deleted, loses a
-/// volume that it has in use.
+/// volume that it has in use. Replicated volumes are the exception: detaching them fences the node's client.
 /// </remarks>
 internal sealed class AttachDetachController : Controller
 {
@@ -36,11 +37,13 @@ internal sealed class AttachDetachController : Controller
     private readonly IIndexer<VolumeAttachment> _attachments;
     private readonly IIndexer<CSIDriver> _drivers;
     private readonly IEventRecorder _events;
+    private readonly VolumeFailover _failover;
 
     public AttachDetachController(ControllerContext context)
         : base("persistentvolume-attach-detach-controller", context, 4)
     {
         var informers = context.Informers;
+        _failover = new VolumeFailover(context, context.Shared<NodeDisruption>());
         _events = context.EventRecorder("attachdetach-controller");
         (_pods, _nodes, _claims) = (informers.For<Pod>().Indexer, informers.For<Node>().Indexer, informers.For<PersistentVolumeClaim>().Indexer);
         (_volumes, _attachments, _drivers) = (informers.For<PersistentVolume>().Indexer, informers.For<VolumeAttachment>().Indexer, informers.For<CSIDriver>().Indexer);
@@ -89,6 +92,12 @@ internal sealed class AttachDetachController : Controller
             }
         }
 
+        // No event announces the verdict on a silent node, or the end of a pause.
+        if (id.Driver == ReplicatedStorage.Driver && nodes.Exists(n => VolumeFailover.IsSilent(_nodes.Get(null, n))))
+        {
+            return ReconcileResult.After(VolumeFailover.RecheckInterval);
+        }
+
         // A node may be heard of after its pods.
         return users.Exists(u => _nodes.Get(null, u.Node) is null) ? ReconcileResult.After(TimeSpan.FromSeconds(5)) : ReconcileResult.Done;
     }
@@ -98,7 +107,10 @@ internal sealed class AttachDetachController : Controller
     /// <summary>Whether somebody vouches that the machine is off, and it does not say otherwise.</summary>
     private static bool IsFenced(Node? node) => node?.Spec?.Taints?.Exists(t => t.Key == WellKnownTaints.OutOfService) == true && !node.IsReady();
 
-    private static bool Holds(Node? node, CsiVolumeId id) => node?.Status?.VolumesInUse?.Contains(id.UniqueName) == true && !IsFenced(node);
+    private bool MayForceDetach(Node? node, string? driver) =>
+        IsFenced(node) || (driver == ReplicatedStorage.Driver && _failover.IsLost(node));
+
+    private bool Holds(Node? node, CsiVolumeId id) => node?.Status?.VolumesInUse?.Contains(id.UniqueName) == true && !MayForceDetach(node, id.Driver);
 
     private static string LabelOf(CsiVolumeId id) => CsiVolumeId.Digest(id.UniqueName)[..32];
 
@@ -112,7 +124,7 @@ internal sealed class AttachDetachController : Controller
         }
 
         return _pods.ByIndex(Index, $"{reference.Namespace}/{name}")
-            .Where(p => !p.IsTerminal() && !(p.Metadata.DeletionTimestamp is not null && IsFenced(_nodes.Get(null, p.Spec!.NodeName!))))
+            .Where(p => !p.IsTerminal() && !(p.Metadata.DeletionTimestamp is not null && MayForceDetach(_nodes.Get(null, p.Spec!.NodeName!), volume.Spec.Csi?.Driver)))
             .Where(p => p.Spec!.Volumes!.Exists(v => VolumeClaims.NameOf(p, v) == name && (v.Ephemeral is null || VolumeClaims.IsMadeFor(claim, p))))
             .Select(p => new User(p, p.Spec!.NodeName!, volume));
     }
@@ -185,7 +197,7 @@ internal sealed class AttachDetachController : Controller
         await Client.DeleteAsync<VolumeAttachment>(null, attachment.Metadata.Name!, new DeleteRequest(PreconditionUid: attachment.Metadata.Uid), cancellationToken);
         if (node?.Status?.VolumesInUse?.Contains(id.UniqueName) == true)
         {
-            Logger.LogWarning("Force detaching volume {Volume} from out-of-service node {Node}", attachment.Spec.Source?.PersistentVolumeName, name);
+            Logger.LogWarning("Force detaching volume {Volume} from {State} node {Node}", attachment.Spec.Source?.PersistentVolumeName, IsFenced(node) ? "out-of-service" : "unreachable", name);
         }
     }
 
@@ -241,6 +253,11 @@ internal sealed class AttachDetachController : Controller
         if (IsFenced(old) != IsFenced(now))
         {
             OnLostNode();
+        }
+
+        if (VolumeFailover.IsSilent(now) && !VolumeFailover.IsSilent(old))
+        {
+            EnqueueChanged([], Attached(now).Concat(now.Status?.VolumesInUse ?? []));
         }
 
         EnqueueChanged(Attached(old), Attached(now));

@@ -1,8 +1,10 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Informers;
+using Trireme.Controllers.NodeLifecycle;
 using Trireme.Controllers.Runtime;
 using Trireme.Primitives;
 
@@ -18,6 +20,7 @@ internal sealed class PodGcController : Controller
 
     private readonly ISharedInformer<Pod> _pods;
     private readonly ISharedInformer<Node> _nodes;
+    private readonly VolumeFailover _volumeFailover;
     private readonly Dictionary<string, long> _missing = new(StringComparer.Ordinal);
 
     public PodGcController(ControllerContext context)
@@ -25,9 +28,29 @@ internal sealed class PodGcController : Controller
     {
         _pods = context.Informers.For<Pod>();
         _nodes = context.Informers.For<Node>();
+        _volumeFailover = new VolumeFailover(context, context.Shared<NodeDisruption>());
+        _pods.AddEventHandler(new ResourceEventHandler<Pod>(OnPod, (_, now) => OnPod(now)));
     }
 
-    internal override Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken) => Task.FromResult(ReconcileResult.Done);
+    /// <summary>Removes a terminating pod of a lost node once its replicated volumes are fenced.</summary>
+    internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
+    {
+        if (_pods.Indexer.Get(key.Namespace, key.Name) is not { } pod || !AwaitsKubelet(pod)
+            || _volumeFailover.VolumesOf(pod).Count == 0)
+        {
+            return ReconcileResult.Done;
+        }
+
+        if (await _volumeFailover.IsFencedAsync(pod, cancellationToken))
+        {
+            var condition = NodeIsGone();
+            condition.Message = "PodGC: node is unreachable and the pod's volumes are fenced";
+            await MarkFailedAsync(pod, condition, cancellationToken);
+            await DeleteAsync(pod, $"its volumes are fenced on node {pod.Spec!.NodeName}", cancellationToken);
+        }
+
+        return ReconcileResult.After(VolumeFailover.RecheckInterval);
+    }
 
     protected override void OnTermStarted() => _missing.Clear();
 
@@ -41,6 +64,18 @@ internal sealed class PodGcController : Controller
         var gone = await GoneNodesAsync(pods, cancellationToken);
         await Batches.ForEachAsync(
             pods.Where(p => p.Metadata.DeletionTimestamp is not null || gone.Contains(p.Spec?.NodeName ?? "")), pod => TryAsync(pod, () => CollectAsync(pod, gone, cancellationToken)));
+    }
+
+    private static bool AwaitsKubelet(Pod pod) =>
+        pod is { Metadata.DeletionTimestamp: not null, Spec.NodeName.Length: > 0 }
+        && !(pod.IsTerminal() && pod.Metadata.DeletionGracePeriodSeconds == 0);
+
+    private void OnPod(Pod pod)
+    {
+        if (AwaitsKubelet(pod) && VolumeClaims.NamesOf(pod).Any())
+        {
+            Enqueue(pod);
+        }
     }
 
     private async Task CollectAsync(Pod pod, HashSet<string> gone, CancellationToken cancellationToken)
