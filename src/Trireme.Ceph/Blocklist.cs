@@ -13,8 +13,8 @@ internal sealed class Blocklist(CephClient ceph)
         && uint.TryParse(nonce, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
         && number != 0;
 
-    /// <summary>Adds an entry, or replaces its expiry.</summary>
-    public async Task AddAsync(string address, TimeSpan duration, CancellationToken cancellationToken)
+    /// <summary>Adds an entry for ten years. Ceph does not change the expiry of an existing one.</summary>
+    public async Task AddAsync(string address, CancellationToken cancellationToken)
     {
         Validate(address);
         var command = new CephCommand("osd blocklist")
@@ -22,10 +22,16 @@ internal sealed class Blocklist(CephClient ceph)
             ["blocklistop"] = "add",
             ["addr"] = address,
             // Ceph takes this argument only as a number with a fraction.
-            ["expire"] = Math.Floor(duration.TotalSeconds) + 0.5,
+            ["expire"] = TimeSpan.FromDays(3650).TotalSeconds + 0.5,
         };
         await ceph.RunAsync(command, cancellationToken);
     }
+
+    public Task RemoveAsync(string address, CancellationToken cancellationToken) =>
+        ceph.RunAsync(
+            new CephCommand("osd blocklist") { ["blocklistop"] = "rm", ["addr"] = address },
+            cancellationToken
+        );
 
     /// <summary>Returns once every placement group of the volume pool enforces the entries added so far.</summary>
     public async Task WaitUntilEnforcedAsync(CancellationToken cancellationToken)

@@ -13,8 +13,8 @@ public static class CephNames
     public const string FileSystemDataPool = "shared-data";
 
     /// <summary>
-    /// The features of every image. The exclusive lock is left out: it passes freely between live clients, and a client
-    /// that breaks it shortens the former holder's blocklist entry to one hour.
+    /// The features of every image. The exclusive lock is left out: it passes freely between live clients, so it
+    /// fences nothing, and snapshots and resizing would wait for a holder that may be dead.
     /// </summary>
     public const string ImageFeatures = "layering,deep-flatten";
 

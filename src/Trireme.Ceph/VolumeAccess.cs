@@ -6,10 +6,9 @@ namespace Trireme.Ceph;
 /// <remarks>docs/decisions/replicated-volumes.md has the protocol and its safety argument.</remarks>
 public sealed class VolumeAccess(CephClient ceph)
 {
-    private static readonly TimeSpan s_untilReleased = TimeSpan.FromDays(3650);
-
-    // Outlasts the requests that a killed client left in the network.
-    private static readonly TimeSpan s_afterRelease = TimeSpan.FromHours(1);
+    // Lists the blocklisted clients that no longer exist. One that drops off the list just stays blocklisted.
+    private const string ReleasedObject = "trireme.released";
+    private const int MaxReleased = 500;
 
     private readonly Blocklist _blocklist = new(ceph);
 
@@ -17,7 +16,7 @@ public sealed class VolumeAccess(CephClient ceph)
     public Func<bool>? SkipBlocklist { get; init; }
 
     public async Task<AccessRecord> ReadAsync(VolumeHandle volume, CancellationToken cancellationToken) =>
-        Parse(volume, await InPoolAsync(pool => pool.Read(ObjectName(volume)), cancellationToken));
+        Parse(ObjectName(volume), await InPoolAsync(pool => pool.Read(ObjectName(volume)), cancellationToken));
 
     /// <summary>Sets the nodes that may use a volume, and returns once the clients of all others are fenced.</summary>
     /// <param name="volume">The volume.</param>
@@ -34,7 +33,7 @@ public sealed class VolumeAccess(CephClient ceph)
     )
     {
         var record = await UpdateAsync(
-            volume,
+            ObjectName(volume),
             async current =>
             {
                 var nodes = await choose(current.Nodes);
@@ -56,7 +55,11 @@ public sealed class VolumeAccess(CephClient ceph)
     {
         Blocklist.Validate(address);
         var client = new VolumeClient(node, address, Revoked: false);
-        var record = await UpdateAsync(volume, current => Task.FromResult(Admit(current)), cancellationToken);
+        var record = await UpdateAsync(
+            ObjectName(volume),
+            current => Task.FromResult(Admit(current)),
+            cancellationToken
+        );
         if (!record.Clients.Contains(client))
         {
             return false;
@@ -84,7 +87,7 @@ public sealed class VolumeAccess(CephClient ceph)
             client.Address == address && !client.Revoked
         );
 
-    /// <summary>Records that a client no longer exists, and lets its blocklist entry expire.</summary>
+    /// <summary>Records that a client no longer exists, so that its blocklist entry can be removed.</summary>
     /// <param name="volume">The volume, which may have been deleted.</param>
     /// <param name="address">The client.</param>
     /// <param name="closedCleanly">False if it was killed or crashed, so that writes may still be under way.</param>
@@ -99,14 +102,38 @@ public sealed class VolumeAccess(CephClient ceph)
         var client = (await ReadAsync(volume, cancellationToken)).Clients.FirstOrDefault(c => c.Address == address);
         if (!closedCleanly || client is not { Revoked: false })
         {
-            await _blocklist.AddAsync(address, s_afterRelease, cancellationToken);
+            await _blocklist.AddAsync(address, cancellationToken);
             await _blocklist.WaitUntilEnforcedAsync(cancellationToken);
+            var released = new VolumeClient("", address, Revoked: true);
+            await UpdateAsync(
+                ReleasedObject,
+                list => Task.FromResult(list with { Clients = [.. list.Clients.TakeLast(MaxReleased), released] }),
+                cancellationToken
+            );
         }
 
         if (client is not null)
         {
-            await ForgetAsync(volume, other => other.Address == address, cancellationToken);
+            await ForgetAsync(ObjectName(volume), other => other.Address == address, cancellationToken);
         }
+    }
+
+    /// <summary>Removes released clients from the blocklist.</summary>
+    /// <param name="due">An earlier result, old enough that no request of those clients is left in the network.</param>
+    /// <param name="cancellationToken">Stops waiting.</param>
+    /// <returns>The addresses of the other released clients.</returns>
+    public async Task<IReadOnlyList<string>> UnblockReleasedAsync(
+        IReadOnlyList<string> due,
+        CancellationToken cancellationToken
+    )
+    {
+        foreach (var address in due)
+        {
+            await _blocklist.RemoveAsync(address, cancellationToken);
+        }
+
+        var left = await ForgetAsync(ReleasedObject, client => due.Contains(client.Address), cancellationToken);
+        return [.. left.Clients.Select(client => client.Address).Where(Blocklist.IsClientAddress)];
     }
 
     /// <summary>Removes the record of a deleted volume.</summary>
@@ -115,7 +142,7 @@ public sealed class VolumeAccess(CephClient ceph)
 
     private static string ObjectName(VolumeHandle volume) => $"trireme.access.{volume}";
 
-    private static AccessRecord Parse(VolumeHandle volume, byte[]? stored)
+    private static AccessRecord Parse(string name, byte[]? stored)
     {
         try
         {
@@ -126,7 +153,7 @@ public sealed class VolumeAccess(CephClient ceph)
         }
         catch (JsonException)
         {
-            throw new CephException(CephException.InputOutput, $"the Ceph object {ObjectName(volume)} is corrupt");
+            throw new CephException(CephException.InputOutput, $"the Ceph object {name} is corrupt");
         }
     }
 
@@ -144,33 +171,30 @@ public sealed class VolumeAccess(CephClient ceph)
 
         if (SkipBlocklist?.Invoke() != true)
         {
-            await Task.WhenAll(
-                revoked.Select(client => _blocklist.AddAsync(client.Address, s_untilReleased, cancellationToken))
-            );
+            await Task.WhenAll(revoked.Select(client => _blocklist.AddAsync(client.Address, cancellationToken)));
             await _blocklist.WaitUntilEnforcedAsync(cancellationToken);
         }
 
-        await ForgetAsync(volume, revoked.Contains, cancellationToken);
+        await ForgetAsync(ObjectName(volume), revoked.Contains, cancellationToken);
         return revoked;
     }
 
     private Task<AccessRecord> ForgetAsync(
-        VolumeHandle volume,
+        string name,
         Func<VolumeClient, bool> matches,
         CancellationToken cancellationToken
-    ) => UpdateAsync(volume, current => Task.FromResult(current.Without(matches)), cancellationToken);
+    ) => UpdateAsync(name, current => Task.FromResult(current.Without(matches)), cancellationToken);
 
     private async Task<AccessRecord> UpdateAsync(
-        VolumeHandle volume,
+        string name,
         Func<AccessRecord, Task<AccessRecord>> change,
         CancellationToken cancellationToken
     )
     {
-        var name = ObjectName(volume);
         while (true)
         {
             var stored = await InPoolAsync(pool => pool.Read(name), cancellationToken);
-            var current = Parse(volume, stored);
+            var current = Parse(name, stored);
             var changed = await change(current);
             if (ReferenceEquals(changed, current))
             {

@@ -1,0 +1,134 @@
+using System.Text.Json;
+
+namespace Trireme.Ceph;
+
+/// <summary>Volumes as RBD images. A snapshot is a copy-on-write clone, so it outlives its volume.</summary>
+public sealed class RbdImages(CephClient ceph) : IVolumeStore
+{
+    private const int HasClones = 39;
+    private const string NoProgress = "--no-progress";
+    private const string Features = $"--image-feature={CephNames.ImageFeatures}";
+
+    // For commands that visit every object of an image.
+    private static readonly TimeSpan s_bulkTimeout = TimeSpan.FromHours(12);
+
+    public async Task<Dictionary<string, string>?> CreateAsync(
+        string name,
+        long bytes,
+        CloneSource? source,
+        CancellationToken cancellationToken
+    )
+    {
+        if (source is null)
+        {
+            await ceph.RbdAsync(["create", Spec(name), $"--size={bytes}B", Features], cancellationToken)
+                .IgnoreAsync(CephException.AlreadyExists);
+        }
+        else
+        {
+            await CloneAsync(source.Snapshot ?? source.Volume.Name, name, cancellationToken);
+
+            // A chain of clones would keep deleted images alive, and the kernel maps at most 16 levels.
+            if ((await InfoAsync(name, cancellationToken)).TryGetProperty("parent", out _))
+            {
+                await ceph.RbdAsync(["flatten", Spec(name), NoProgress], s_bulkTimeout, cancellationToken);
+            }
+        }
+
+        await GrowAsync(name, bytes, cancellationToken);
+        return [];
+    }
+
+    public Task SetMetadataAsync(string name, string key, string value, CancellationToken cancellationToken) =>
+        ceph.RbdAsync(["image-meta", "set", Spec(name), key, value], cancellationToken);
+
+    public async Task GrowAsync(string name, long bytes, CancellationToken cancellationToken)
+    {
+        if (await SizeAsync(name, cancellationToken) < bytes)
+        {
+            await ceph.RbdAsync(["resize", Spec(name), $"--size={bytes}B", NoProgress], cancellationToken);
+        }
+    }
+
+    public async Task DeleteAsync(string name, CancellationToken cancellationToken)
+    {
+        // An image with snapshots could never be purged from the trash.
+        await ceph.RbdAsync(["snap", "purge", Spec(name), NoProgress], cancellationToken)
+            .IgnoreAsync(CephException.NotFound);
+
+        // A full pool blocks the move to the trash, but allows removal.
+        var isFull = (await HealthChecksAsync(cancellationToken)).Exists(check => check is "OSD_FULL" or "POOL_FULL");
+        var deletion = isFull
+            ? ceph.RbdAsync(
+                ["rm", Spec(name), NoProgress, "--rbd-move-parent-to-trash-on-remove=true"],
+                s_bulkTimeout,
+                cancellationToken
+            )
+            : ceph.RbdAsync(["trash", "mv", Spec(name)], cancellationToken);
+        await deletion.IgnoreAsync(CephException.NotFound);
+    }
+
+    public Task CreateSnapshotAsync(SnapshotHandle snapshot, CancellationToken cancellationToken) =>
+        CloneAsync(snapshot.Volume.Name, snapshot.Name, cancellationToken);
+
+    public Task<long> GetSnapshotSizeAsync(SnapshotHandle snapshot, CancellationToken cancellationToken) =>
+        SizeAsync(snapshot.Name, cancellationToken);
+
+    public async Task DeleteSnapshotAsync(SnapshotHandle snapshot, CancellationToken cancellationToken)
+    {
+        await RemoveCloneBaseAsync(snapshot.Volume.Name, snapshot.Name, cancellationToken);
+        await DeleteAsync(snapshot.Name, cancellationToken);
+    }
+
+    /// <summary>Removes the images that were deleted a day ago, or all deleted ones if space is short.</summary>
+    public async Task PurgeTrashAsync(CancellationToken cancellationToken)
+    {
+        var checks = await HealthChecksAsync(cancellationToken);
+        var isFilling = checks.Exists(check =>
+            check is "OSD_NEARFULL" or "OSD_BACKFILLFULL" or "OSD_FULL" or "POOL_FULL"
+        );
+        var before = isFilling ? "now" : "24 hours ago";
+        await ceph.RbdAsync(
+                ["trash", "purge", CephNames.VolumePool, "--expired-before", before, NoProgress],
+                s_bulkTimeout,
+                cancellationToken
+            )
+            .IgnoreAsync(HasClones);
+    }
+
+    private static string Spec(string name) => new VolumeHandle(VolumeKind.Rbd, name).ImageSpec;
+
+    private async Task CloneAsync(string source, string target, CancellationToken cancellationToken)
+    {
+        var exists = await InfoAsync(target, cancellationToken).IgnoreAsync(CephException.NotFound);
+        if (!exists)
+        {
+            var cloneBase = $"{Spec(source)}@{target}";
+            await ceph.RbdAsync(["snap", "create", cloneBase, NoProgress], cancellationToken)
+                .IgnoreAsync(CephException.AlreadyExists);
+            await ceph.RbdAsync(
+                ["clone", cloneBase, Spec(target), Features, "--rbd-default-clone-format=2"],
+                cancellationToken
+            );
+        }
+
+        await RemoveCloneBaseAsync(source, target, cancellationToken);
+    }
+
+    // Ceph keeps the data for as long as the clone needs it.
+    private Task<bool> RemoveCloneBaseAsync(string source, string target, CancellationToken cancellationToken) =>
+        ceph.RbdAsync(["snap", "rm", $"{Spec(source)}@{target}", NoProgress], cancellationToken)
+            .IgnoreAsync(CephException.NotFound);
+
+    private Task<JsonElement> InfoAsync(string name, CancellationToken cancellationToken) =>
+        ceph.QueryRbdAsync(["info", Spec(name)], cancellationToken);
+
+    private async Task<long> SizeAsync(string name, CancellationToken cancellationToken) =>
+        (await InfoAsync(name, cancellationToken)).GetProperty("size").GetInt64();
+
+    private async Task<List<string>> HealthChecksAsync(CancellationToken cancellationToken)
+    {
+        var health = await ceph.QueryAsync(new CephCommand("health"), cancellationToken);
+        return [.. health.GetProperty("checks").EnumerateObject().Select(check => check.Name)];
+    }
+}

@@ -1,0 +1,112 @@
+using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Ceph;
+using Trireme.Client;
+
+namespace Trireme.Volumes.Controllers;
+
+/// <summary>Deletes a volume whose PersistentVolume is released and has the Delete policy, and no other.</summary>
+internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVolume>(context, context.Informers)
+{
+    // Kubernetes' name. It keeps the policy in force when the PersistentVolume is deleted before its claim.
+    private const string Finalizer = "external-provisioner.volume.kubernetes.io/finalizer";
+
+    private static readonly TimeSpan s_pollInterval = TimeSpan.FromSeconds(2);
+
+    protected override string FailureReason => "VolumeFailedDelete";
+
+    internal override async Task<TimeSpan?> ReconcileAsync(PersistentVolume cached, CancellationToken cancellationToken)
+    {
+        if (VolumeContext.HandleOf(cached) is not { } handle)
+        {
+            return null;
+        }
+
+        var isDeletable =
+            cached.Spec is
+            { PersistentVolumeReclaimPolicy: PersistentVolumeReclaimPolicy.Delete, ClaimRef.Uid.Length: > 0 };
+        if (!isDeletable || cached.Status?.Phase != PersistentVolumePhase.Released)
+        {
+            // A finalizer cannot be added during deletion.
+            if (!isDeletable || cached.Metadata.DeletionTimestamp is null)
+            {
+                await Client.SetFinalizerAsync(cached, Finalizer, isDeletable, cancellationToken);
+            }
+
+            return null;
+        }
+
+        if (await IsInUseAsync(cached, handle, cancellationToken) || !await IsCurrentAsync(cached, cancellationToken))
+        {
+            return s_pollInterval;
+        }
+
+        var volumes = await Client.ListAsync<PersistentVolume>(null, null, cancellationToken);
+        if (volumes.Items.Count(volume => VolumeContext.HandleOf(volume) == handle) == 1)
+        {
+            await DeleteDataAsync(handle, cancellationToken);
+        }
+
+        await Client.SetFinalizerAsync(cached, Finalizer, false, cancellationToken);
+        await Client.DeleteAsync<PersistentVolume>(
+            null,
+            cached.Metadata.Name!,
+            new DeleteRequest(PreconditionUid: cached.Metadata.Uid),
+            cancellationToken
+        );
+        return null;
+    }
+
+    private async Task<bool> IsInUseAsync(
+        PersistentVolume volume,
+        VolumeHandle handle,
+        CancellationToken cancellationToken
+    )
+    {
+        var reference = volume.Spec!.ClaimRef!;
+        var claim = await Client.FindAsync<PersistentVolumeClaim>(
+            reference.Namespace,
+            reference.Name!,
+            cancellationToken
+        );
+        var isClaimed =
+            claim is not null
+            && VolumeClaims.IsFor(volume, claim)
+            && (!VolumeClaims.IsBound(claim) || claim.Spec!.VolumeName == volume.Metadata.Name);
+        return isClaimed
+            || (await Attacher.AttachmentsOfAsync(Context, handle, cancellationToken)).Count > 0
+            || await HasPendingSnapshotAsync(handle, cancellationToken);
+    }
+
+    private async Task<bool> HasPendingSnapshotAsync(VolumeHandle handle, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var contents = await Client.ListAsync<VolumeSnapshotContent>(null, null, cancellationToken);
+            return contents.Items.Any(content =>
+                content is { IsOurs: true, IsReady: false } && content.SourceVolume == handle
+            );
+        }
+        catch (ApiException e) when (e.IsNotFound)
+        {
+            return false;
+        }
+    }
+
+    private async Task DeleteDataAsync(VolumeHandle handle, CancellationToken cancellationToken)
+    {
+        // Detaching empties this list, so the API has missed something: it was restored, or a finalizer was removed.
+        if ((await Context.Access.ReadAsync(handle, cancellationToken)).Nodes is [var node, ..])
+        {
+            throw new VolumeRequestException(
+                $"the volume is kept because node {node} was never detached from it: "
+                    + "set the reclaim policy to Retain, and check whether its data is needed"
+            );
+        }
+
+        await Context.StoreOf(handle.Kind).DeleteAsync(handle.Name, cancellationToken);
+        await Context.Access.RemoveAsync(handle, cancellationToken);
+        Context.Logger.LogInformation("Deleted volume {Volume}, whose claim was deleted", handle);
+    }
+}
