@@ -26,10 +26,10 @@ internal sealed class CsiRig : IEventRecorder, IAsyncDisposable
     private Task _running = Task.CompletedTask;
     private PodObjects? _objects;
 
-    public CsiRig()
+    public CsiRig(string driverName = "test.trireme.dev")
     {
         Paths = new KubeletPaths(_directory["kubelet"], _directory["logs"]);
-        Driver = new TestDriver(Paths.Root);
+        Driver = new TestDriver(Paths.Root, driverName);
         Api.Seed(new Node { Metadata = new() { Name = NodeName, Labels = new() { ["rack"] = "1" } } });
         Declare(_ => { });
     }

@@ -30,7 +30,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
     private readonly TempDirectory _directory = new();
     private readonly HttpActions _http = new();
 
-    public SyncerRig()
+    public SyncerRig(VolumeManager? volumes = null)
     {
         Cri = new FakeCri(Time);
         Api = new TestApi(Time);
@@ -46,7 +46,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
         var runtime = new PodRuntime(
             Cri, configs, images, new LifecycleHooks(Cri, _http, Time), Probes, this, Users, new LogLinks(Links, NullLogger<LogLinks>.Instance),
             this, new RuntimeClasses(Api, new CheckpointStore(Paths.Checkpoints)), Time, NullLogger<PodRuntime>.Instance);
-        var volumes =
+        volumes ??=
             new VolumeManager(Paths, new VolumePayload(this, () => none), new PersistentVolumes(Api, new CheckpointStore(Paths.Checkpoints)), 1L << 30, Time, NullLogger<VolumeManager>.Instance);
         Statuses = new StatusManager(Api, new PodCheckpoints(new CheckpointStore(Paths.Checkpoints), NullLogger<PodCheckpoints>.Instance), Time, NullLogger<StatusManager>.Instance);
         Admission = new PodAdmission(
