@@ -51,7 +51,11 @@ internal sealed class FailoverModel(ClusterModel cluster)
 
         if (cluster.Storage.FailsOver(workload))
         {
-            return StorageModel.FailoverTime;
+            // The template of an unknown controller is a pod, which has the default tolerations.
+            var waits = workload.IsScaled
+                ? HasOwnToleration(workload)
+                : workload.Pods.Any(pod => PodFailover.HasOwnToleration(null, pod.Spec));
+            return StorageModel.FailoverTime + (waits ? workload.Patience : TimeSpan.Zero);
         }
 
         if (workload.Kind is "Pod" or "DaemonSet" || (workload.Kind == "StatefulSet" && !cluster.ControlPlane.IsFenced))

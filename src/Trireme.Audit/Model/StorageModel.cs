@@ -1,4 +1,6 @@
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
 
 namespace Trireme.Audit.Model;
@@ -18,12 +20,26 @@ internal sealed class StorageModel(ClusterModel cluster)
     /// <summary>Why the loss of a domain would block volumes; null if it would not, or if that is unknown.</summary>
     public string? ImpactOf(Domain domain) => Report is { Error: null } ? Report.ImpactOfLosing(domain.Machines) : null;
 
-    /// <summary>Whether all its claims are replicated, so that Ceph fences its pods and they fail over.</summary>
+    /// <summary>Whether all its state is replicated, so that Ceph fences its pods and they fail over.</summary>
     public bool FailsOver(Workload workload) =>
-        workload is { IsScaled: true, HostData: null, Pods.Count: > 0 } && workload.Pods.All(HasOnlyReplicatedClaims);
+        workload is { Kind: not ("Pod" or "DaemonSet"), Pods.Count: > 0 }
+        && workload.Pods.All(CanMove)
+        && workload.Patience is not null;
 
-    private bool HasOnlyReplicatedClaims(Pod pod) =>
-        VolumeClaims.NamesOf(pod).Count() is > 0 and var claims && cluster.VolumesOf(pod).Count(IsReplicated) == claims;
+    private bool CanMove(Pod pod)
+    {
+        var claims = VolumeClaims.NamesOf(pod).Count();
+        if (claims == 0 || cluster.VolumesOf(pod).Count(IsReplicated) != claims)
+        {
+            return false;
+        }
+
+        var withoutClaims = pod.Spec!.Clone();
+        withoutClaims.Volumes!.RemoveAll(volume => VolumeClaims.NameOf(pod, volume) is not null);
+        var podNamespace = cluster.Find<Namespace>(null, pod.Namespace)?.Metadata;
+        var anyOwner = new FailoverOwner("apps/v1", "ReplicaSet");
+        return PodFailover.Classify(pod.Metadata, withoutClaims, anyOwner, podNamespace) == FailoverClass.Stateless;
+    }
 
     private static bool IsReplicated(PersistentVolume volume) => volume.Spec?.Csi?.Driver == ReplicatedStorage.Driver;
 

@@ -39,7 +39,13 @@ internal static class SpaceReserve
     {
         var map = await ceph.QueryAsync(new("osd dump"), cancellationToken);
         var limit = LimitPercent(isReleased);
-        foreach (var (name, percent) in new[] { ("nearfull", 80), ("backfillfull", limit - 3), ("full", limit) })
+        (string, int)[] ratios =
+        [
+            ("nearfull", StorageUsage.WarningPercent),
+            ("backfillfull", limit - 3),
+            ("full", limit),
+        ];
+        foreach (var (name, percent) in ratios)
         {
             if ((int)Math.Round(map.GetProperty($"{name}_ratio").GetDouble() * 100) != percent)
             {

@@ -11,7 +11,6 @@ namespace Trireme.Cluster.Health;
 internal sealed class VolumeScan(IApiClient client, CephClient ceph)
 {
     private const string BackupProblem = "trireme.dev/backup-problem";
-    private const string SnapshotPrefix = "snapshot-";
 
     // The report must fit in a ConfigMap.
     private const int MaxOrphans = 1000;
@@ -110,11 +109,13 @@ internal sealed class VolumeScan(IApiClient client, CephClient ceph)
             // The UID is in a content's snapshot reference from the start, or in its handle if it was imported.
             var contents = await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(cancellationToken);
             handles.RemoveAll(handle =>
-                IsSnapshot(handle) && contents.Contains(handle.Name[SnapshotPrefix.Length..], StringComparison.Ordinal)
+                IsSnapshot(handle)
+                && contents.Contains(handle.Name[SnapshotHandle.Prefix.Length..], StringComparison.Ordinal)
             );
         }
 
-        static bool IsSnapshot(VolumeHandle handle) => handle.Name.StartsWith(SnapshotPrefix, StringComparison.Ordinal);
+        static bool IsSnapshot(VolumeHandle handle) =>
+            handle.Name.StartsWith(SnapshotHandle.Prefix, StringComparison.Ordinal);
     }
 
     private async Task<OrphanedVolume> DescribeImageAsync(VolumeHandle handle, CancellationToken cancellationToken)

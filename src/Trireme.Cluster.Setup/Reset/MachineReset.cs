@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Balancers;
+using Trireme.Ceph.Mounts;
 using Trireme.Client;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Fencing;
@@ -97,6 +98,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
             KillTree(shim);
         }
 
+        await VolumeCleanup.RunAsync(MountPoints.RealPath(directory.Kubelet), time, cancellationToken);
         foreach (var file in namespaces)
         {
             await RunAsync(["ip", "netns", "delete", Path.GetFileName(file)], cancellationToken);
