@@ -29,6 +29,18 @@ public sealed class AdviceTests
     public void By_default_traffic_fails_over_in_seconds_without_a_control_plane(int machines, int zones, double planeHours, int workloadSeconds, string sentence) =>
         Assert.Contains(sentence, Advice.For(new(machines, zones, TimeSpan.FromHours(planeHours), TimeSpan.FromSeconds(workloadSeconds), 100)).Verdict);
 
+    [Fact]
+    public void A_replicated_volume_needs_three_nodes_and_then_outlasts_their_repairs()
+    {
+        var two = Advice.For(new(2, 1, TimeSpan.FromHours(24), TimeSpan.FromHours(24), 10)).Volumes!;
+        var six = Advice.For(new(6, 3, TimeSpan.FromHours(0.1), TimeSpan.FromHours(0.1), 100)).Volumes!;
+
+        // Crashes and reboots (8 x 5 min), breakdowns (0.15 x 14 h) and zone outages (0.5 x 2 h), or 45 s for each.
+        Assert.Null(two.Replicated);
+        Assert.Equal(3.77, six.Local.Hours, 0.02);
+        Assert.Equal(0.11, six.Replicated!.Hours, 0.02);
+    }
+
     // One server has 0.105 long outages a year.
     [Theory]
     [InlineData(0.1, 100, 2, true)]

@@ -37,6 +37,9 @@ public sealed class DisruptionPolicyTests
     [InlineData("Remove", "LU", "Allow QuorumSafe")]
     [InlineData("MoveLeader", "UUD", "Allow QuorumSafe")]
     [InlineData("MoveLeader", "BUU", "Wait MemberUnavailable")]
+    [InlineData("Storage", "UUD", "Allow QuorumSafe")]
+    [InlineData("Storage", "NDD", "Wait NoQuorum")]
+    [InlineData("Storage", "FFF", "Wait WritesRejected")]
     public void Each_situation_has_its_verdict(string kind, string members, string expected)
     {
         var verdict = DisruptionPolicy.Decide(Request(Enum.Parse<DisruptionKind>(kind)), true, View(members));

@@ -2,6 +2,8 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Health;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Upgrades;
 using Trireme.TestKit;
@@ -87,6 +89,23 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task With_storage_on_one_machine_none_switches_to_a_version_without_it()
+    {
+        var ceph = new CephDirectory(new MachineDirectory(_temporary["worker-1"]));
+        Directory.CreateDirectory(ceph.Root);
+        File.WriteAllText(ceph.Cluster, "{}");
+        var before = _cluster["server-1"].Programs.Choice.Chosen;
+        await GiveAsync("echo kubelet");
+        await RunAsync();
+        Assert.Contains("uses replicated storage", Order.Reason, StringComparison.Ordinal);
+        Assert.All(_cluster.Values, m => Assert.Equal(before, m.Programs.Choice.Chosen));
+
+        await GiveAsync("echo kubelet storage-agent");
+        await RunAsync();
+        Assert.Equal(UpgradeState.Done, Order.State);
+    }
+
+    [Fact]
     public async Task Another_order_is_refused_while_one_is_under_way_unless_it_is_to_replace_it()
     {
         var first = await GiveAsync("exit 0 # new");
@@ -166,7 +185,10 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
             try
             {
                 var channel = new NodeUpgradeChannel(_name, _tests._api, new NotedEvents(), TimeProvider.System);
-                var follower = new UpgradeFollower(_name, _isServer, Programs, channel, this, TimeProvider.System, NullLogger.Instance);
+                var follower = new UpgradeFollower(_name, _isServer, Programs, channel, this, TimeProvider.System, NullLogger.Instance)
+                {
+                    CheckBinary = (binary, stop) => StorageDowngrade.WhyNotAsync(_directory, binary, stop),
+                };
                 await follower.BeginAsync(_process.Token);
                 await follower.LookAsync(_process.Token);
             }

@@ -1,0 +1,96 @@
+using System.Text.Json;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Cluster.Health;
+
+namespace Trireme.Volumes.Tests.Operations;
+
+/// <summary>States of three machines, which the shared one-node Ceph cannot produce.</summary>
+public sealed class CephStateTests
+{
+    private static readonly DateTimeOffset s_now = DateTimeOffset.UnixEpoch;
+
+    [Theory]
+    [InlineData("active+clean", "012", "", "012", "012", "Healthy 1 1 n0,n1,n2")]
+    [InlineData("active+undersized+degraded", "01", "01", "01", "01", "Degraded 0 0 n2")]
+    [InlineData("active+recovering+degraded", "012", "01", "012", "012", "Degraded 0 1 n2")] // back, but behind
+    [InlineData("active+clean", "012", "", "01", "012", "Degraded 0 1 n2")] // the statistics lag
+    [InlineData("active+clean", "012", "", "012", "12", "Degraded 1 0 n0")]
+    [InlineData("active+undersized", "01", "", "01", "12", "Degraded 0 0 ")]
+    [InlineData("undersized+degraded+peered", "0", "0", "0", "012", "Unavailable -1 1 n1,n2")]
+    [InlineData("unknown", "", "", "012", "012", "Unknown   ")]
+    public void Only_complete_reachable_copies_count(
+        string state,
+        string acting,
+        string complete,
+        string up,
+        string quorum,
+        string expected
+    )
+    {
+        var report = Report(state, acting, complete, up, quorum);
+
+        Assert.Equal(
+            expected,
+            $"{report.State} {report.CopiesCanLose} {report.MonitorsCanLose} {string.Join(',', report.MayStop)}"
+        );
+    }
+
+    [Theory]
+    [InlineData(60, StorageState.Healthy)]
+    [InlineData(61, StorageState.Unknown)]
+    [InlineData(-61, StorageState.Unknown)]
+    public void A_stale_report_lets_no_storage_node_stop(int age, StorageState state)
+    {
+        var json = Report("active+clean", "012", "", "012", "012").ToJson();
+        var report = StorageReport.Of(Map(json), s_now.AddSeconds(age));
+
+        Assert.Equal(state, report.State);
+        Assert.Equal(state == StorageState.Healthy, report.ImpactOfLosing(["n0"]) is null);
+        Assert.Null(report.ImpactOfLosing(["diskless"]));
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("null")]
+    [InlineData("{}")]
+    [InlineData("""{"time": "1970-01-01T00:00:00Z", "disks": null}""")]
+    [InlineData("""{"time": "1970-01-01T00:00:00Z", "monitors": [null]}""")]
+    [InlineData("""{"time": "1970-01-01T00:00:00Z", "copySets": [{}]}""")]
+    public void A_damaged_report_is_unknown(string json) =>
+        Assert.Equal("unknown: the report is unreadable", StorageReport.Of(Map(json), s_now).Summary);
+
+    private static ConfigMap Map(string json) => new() { Data = new() { [StorageReport.Key] = json } };
+
+    private static StorageReport Report(string state, string acting, string complete, string up, string quorum)
+    {
+        var monitors = Each("012", """{"name": "n#"}""");
+        var osds = Each("012", """{"osd": #, "in": 1, "up": UP}""");
+        var hosts = Each("012", """{"id": -1#, "type": "host", "name": "n#", "children": [#]}""");
+        var space = Each("012", """{"id": #, "type": "osd", "kb": 100, "kb_used": 1#}""");
+        var names = Each(quorum, "\"n#\"");
+        var shards = Each(complete, "\"#\"");
+        var members = $"\"acting\": [{Each(acting, "#")}], \"avail_no_missing\": [{shards}]";
+        const string Pool = """{"pool": 1, "pool_name": "volumes", "size": 3, "min_size": 2}""";
+        return new CephState(
+            JsonElement.Parse($$"""{"quorum_names": [{{names}}], "monmap": {"mons": [{{monitors}}]} }"""),
+            JsonElement.Parse($$"""{"full_ratio": 0.9, "pools": [{{Pool}}], "osds": [{{osds}}]}"""),
+            JsonElement.Parse($$"""{"nodes": [{{hosts}}, {{space}}]}"""),
+            JsonElement.Parse(
+                $$"""{"pg_ready": true, "pg_stats": [{"pgid": "1.a", "state": "{{state}}", {{members}} }]}"""
+            ),
+            JsonElement.Parse("{}"),
+            JsonElement.Parse("""{"checks": {}}""")
+        ).ToReport(s_now);
+
+        string Each(string ids, string template) =>
+            string.Join(
+                ',',
+                ids.Select(id =>
+                    template
+                        .Replace('#', id)
+                        .Replace("UP", up.Contains(id, StringComparison.Ordinal) ? "1" : "0", StringComparison.Ordinal)
+                )
+            );
+    }
+}

@@ -1,0 +1,211 @@
+using System.Net;
+using System.Text.Json;
+using Microsoft.Extensions.Time.Testing;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Client;
+using Trireme.Cluster;
+using Trireme.Cluster.Members;
+using Trireme.Cluster.StorageSetup;
+using Trireme.TestKit.Client;
+
+namespace Trireme.Volumes.Tests.Operations;
+
+public sealed class StorageAdminTests : IAsyncDisposable
+{
+    private readonly FakeTimeProvider _time = new(new DateTimeOffset(2026, 6, 1, 0, 0, 0, TimeSpan.Zero));
+    private readonly List<string> _said = [];
+    private readonly TestApi _api;
+
+    public StorageAdminTests() => _api = new TestApi(_time);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    private StorageAdmin Admin => new(_api, _time, _said.Add) { Timeout = TimeSpan.Zero };
+
+    private StorageLifeCycle LifeCycle => new(_api, _time, _said.Add) { Timeout = TimeSpan.Zero };
+
+    public ValueTask DisposeAsync() => _api.DisposeAsync();
+
+    [Theory]
+    [InlineData("absent", "this cluster has 2")]
+    [InlineData("silent", "c has no storage agent")]
+    [InlineData("small", "c has 2048 MiB of memory")]
+    [InlineData("bare", "--no-install-recommends ceph-osd")]
+    [InlineData("old", "c has Ceph 15.2.17")]
+    public async Task A_failed_preflight_names_the_cause_and_leaves_nothing(string third, string cause)
+    {
+        SeedNodes(third);
+
+        await RefusedAsync(cause, Admin.EnableAsync(null, force: false, Token));
+
+        Assert.Null(await StorageRecords.ReadAsync(_api, Token));
+        Assert.DoesNotContain(_api.PeekAll<Node>(), node =>
+            node.Metadata.Annotations?.ContainsKey(StorageRecords.AgentAnnotation) == true
+        );
+    }
+
+    [Fact]
+    public async Task Enabling_twice_asks_for_one_file_on_each_node_and_only_warns_of_old_Ceph()
+    {
+        SeedNodes("small");
+
+        await RefusedAsync("keeps trying", Admin.EnableAsync(4L << 30, force: true, Token));
+        await RefusedAsync("keeps trying", Admin.EnableAsync(4L << 30, force: true, Token));
+
+        Assert.Equal(["a", "b", "c"], (await StorageRecords.ReadAsync(_api, Token))!.Disks.Select(disk => disk.Node));
+        Assert.Contains("support for Ceph 16 ended in 2024-03", string.Concat(_said), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task No_other_command_enables_storage()
+    {
+        SeedNodes();
+
+        await RefusedAsync("not enabled", Admin.AddAsync("a", request => request, force: false, Token));
+        await RefusedAsync("not enabled", Admin.RemoveAsync("a", null, force: false, Token));
+        await RefusedAsync("No removal", Admin.CancelRemovalAsync("a", Token));
+        await LifeCycle.GiveUpAsync("a", _api.Peek<Node>(null, "a"), Token);
+
+        Assert.Empty(_api.Writes);
+    }
+
+    [Theory]
+    [InlineData("ab", 0, "too few copies")]
+    [InlineData("abc", 5, "unknown")]
+    public async Task Reset_fails_closed_but_replace_goes_on(string copies, int minutesOld, string cause)
+    {
+        SeedNodes();
+        _api.Seed(Status(Report(_time.GetUtcNow().AddMinutes(-minutesOld), copies)));
+
+        await RefusedAsync(cause, LifeCycle.LeaveAsync("a", Token));
+        await RefusedAsync("does not identify a disk", Admin.RemoveAsync("a", "", force: true, Token));
+        Assert.Empty(_api.Writes);
+
+        await LifeCycle.GiveUpAsync("c", _api.Peek<Node>(null, "c"), Token);
+        var removal = Assert.Single((await StorageRecords.ReadAsync(_api, Token))!.Removals);
+        Assert.Equal(new StorageRemoval("c", "machine-c") { Force = true }, removal);
+    }
+
+    [Theory]
+    [InlineData("abc", 0, true, HttpStatusCode.Created)]
+    [InlineData("bc", 0, true, HttpStatusCode.Created)]
+    [InlineData("ab", 0, false, HttpStatusCode.Created)]
+    [InlineData("ab", 0, true, HttpStatusCode.TooManyRequests)]
+    [InlineData("abc", 5, true, HttpStatusCode.TooManyRequests)]
+    public async Task A_drain_waits_while_storage_needs_the_node(
+        string copies,
+        int minutesOld,
+        bool isCordoned,
+        HttpStatusCode expected
+    )
+    {
+        var node = NewNode("a", "");
+        node.Spec = new() { Unschedulable = isCordoned };
+        _api.Seed(node);
+        _api.Seed(Status(Report(_time.GetUtcNow().AddMinutes(-minutesOld), copies)));
+        _api.Seed(
+            new Pod
+            {
+                Metadata = new() { Namespace = "default", Name = "web" },
+                Spec = new() { NodeName = "a", Containers = [new() { Name = "web", Image = "web" }] },
+                Status = new() { Phase = "Running" },
+            }
+        );
+
+        // A consistent list waits for the server's cache.
+        await _api.ListAsync<Node>(null, null, Token);
+        await _api.ListAsync<ConfigMap>(null, null, Token);
+        var eviction = """{"apiVersion": "policy/v1", "kind": "Eviction"}"""u8.ToArray();
+        using var response = await _api.SendAsync(
+            HttpMethod.Post,
+            "/api/v1/namespaces/default/pods/web/eviction",
+            eviction,
+            "application/json",
+            Token
+        );
+
+        Assert.Equal(expected, response.StatusCode);
+    }
+
+    [Fact]
+    public async Task Orphans_are_listed_after_a_restore_and_can_be_taken_once()
+    {
+        var report = Report(_time.GetUtcNow(), "abc");
+        report.Orphans = [new("rbd/one", 1 << 30, "default/data", Block: true), new("rbd/two", 1 << 30)];
+        _api.Seed(Status(report));
+        var orphans = new OrphanAdmin(_api, _time);
+        await LifeCycle.ListOrphansAsync(Token);
+        Assert.Contains("rbd/one (default/data) is not in the snapshot, and is kept", _said);
+
+        Assert.Equal("default/data", await orphans.AdoptAsync("rbd/one", null, Token));
+        await RefusedAsync("not an orphaned volume", orphans.DeleteAsync("rbd/one", Token));
+        await RefusedAsync("--claim", orphans.AdoptAsync("rbd/two", null, Token));
+        await RefusedAsync("exists already", orphans.AdoptAsync("rbd/two", "default/data", Token));
+        await Assert.ThrowsAsync<ApiException>(() => orphans.AdoptAsync("rbd/two", "default/Not_Valid", Token));
+
+        var volume = Assert.Single(_api.PeekAll<PersistentVolume>());
+        var claim = Assert.Single(_api.PeekAll<PersistentVolumeClaim>());
+        Assert.True(VolumeClaims.IsFor(volume, claim) && VolumeClaims.Satisfies(volume, claim));
+        Assert.Equal(("Retain", "Block"), (volume.Spec!.PersistentVolumeReclaimPolicy, volume.Spec.VolumeMode));
+
+        await orphans.DeleteAsync("rbd/two", Token);
+        Assert.Equal("Delete", _api.Peek<PersistentVolume>(null, "two")!.Spec!.PersistentVolumeReclaimPolicy);
+        Assert.Empty(await orphans.ListAsync(Token));
+    }
+
+    internal static StorageReport Report(DateTimeOffset time, string copies) =>
+        new(time)
+        {
+            Monitors = [new("a", true), new("b", true), new("c", true)],
+            CopySets = [new([.. copies.Select(node => $"{node}")], 3, 2, true)],
+        };
+
+    internal static ConfigMap Status(StorageReport report) =>
+        new()
+        {
+            Metadata = new() { Namespace = StorageRecords.Namespace, Name = ReplicatedStorage.StatusConfigMap },
+            Data = new() { [StorageReport.Key] = report.ToJson() },
+        };
+
+    private static async Task RefusedAsync(string cause, Task command) =>
+        Assert.Contains(
+            cause,
+            (await Assert.ThrowsAsync<PhaseException>(() => command)).Message,
+            StringComparison.Ordinal
+        );
+
+    private static Node NewNode(string name, string defect)
+    {
+        var report = new NodeReport(
+            $"machine-{name}",
+            "token",
+            "192.0.2.1",
+            defect == "bare" ? ["ceph-osd"] : [],
+            [],
+            []
+        )
+        {
+            CephVersion = defect == "old" ? "15.2.17" : "16.2.15",
+            MemoryBytes = defect == "small" ? 2L << 30 : 4L << 30,
+            IsClient = true,
+        };
+        var json = JsonSerializer.Serialize(report, MembersJson.Default.NodeReport);
+        return new Node
+        {
+            Metadata = new()
+            {
+                Name = name,
+                Annotations = defect == "silent" ? null : new() { [StorageRecords.ReportAnnotation] = json },
+            },
+            Status = new() { Conditions = [new() { Type = "Ready", Status = defect == "absent" ? "False" : "True" }] },
+        };
+    }
+
+    private void SeedNodes(string third = "")
+    {
+        _api.Seed(NewNode("a", ""));
+        _api.Seed(NewNode("b", ""));
+        _api.Seed(NewNode("c", third));
+    }
+}
