@@ -24,6 +24,9 @@ public static class Ports
     /// <summary>Where servers extend the permits of nodes with fenced pods while the API is down.</summary>
     public const int Fencing = 7448;
 
+    /// <summary>Ceph's monitors, with replicated storage. Its other daemons take free ports from 6800 up.</summary>
+    public const int CephMonitor = 3300;
+
     public const int EtcdClient = 2379;
     public const int EtcdPeer = 2380;
 

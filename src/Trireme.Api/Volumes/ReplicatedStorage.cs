@@ -13,4 +13,7 @@ public static class ReplicatedStorage
 
     /// <summary>The ConfigMap in kube-system with Ceph's last reported health.</summary>
     public const string StatusConfigMap = "trireme-storage-status";
+
+    /// <summary>With a node's name, the Secret in kube-system that holds its Ceph keys and instructions.</summary>
+    public const string NodeSecretPrefix = "trireme-storage-node-";
 }

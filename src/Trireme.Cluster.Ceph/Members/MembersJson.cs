@@ -11,4 +11,6 @@ namespace Trireme.Cluster.Members;
 )]
 [JsonSerializable(typeof(StorageSettings))]
 [JsonSerializable(typeof(NodeReport))]
+[JsonSerializable(typeof(NodeState))]
+[JsonSerializable(typeof(Assignment))]
 internal sealed partial class MembersJson : JsonSerializerContext;

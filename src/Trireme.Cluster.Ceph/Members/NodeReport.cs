@@ -31,6 +31,9 @@ public sealed record NodeReport(
     /// <summary>Whether it has its client key, which it gets once the monitors have a quorum.</summary>
     public bool IsClient { get; init; }
 
+    /// <summary>The number of the leader's last assignment that it has accepted.</summary>
+    public long Sequence { get; init; }
+
     /// <summary>Why the agent's last round failed.</summary>
     public string? Error { get; init; }
 

@@ -1,0 +1,178 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using System.Text;
+using Microsoft.Win32.SafeHandles;
+
+namespace Trireme.Cluster.Daemons;
+
+/// <summary>A block device, by its name in the kernel.</summary>
+internal sealed partial record BlockDevice(string Name)
+{
+    private const string Sysfs = "/sys/class/block";
+    private const int ReadOnly = 0x80000;
+    private const int ReadWriteExclusive = 0x80082;
+    private const int Busy = 16;
+    private const int Chunk = 1 << 20;
+    private const int Samples = 64;
+
+    public string Path => $"/dev/{Name}";
+
+    public long SizeBytes => 512 * long.Parse(File.ReadAllText($"{Sysfs}/{Name}/size"), CultureInfo.InvariantCulture);
+
+    /// <summary>Whether it may be one of the cluster's own volumes, or is in memory.</summary>
+    public bool IsUnsuitable => HasPrefix("rbd") || HasPrefix("nbd") || HasPrefix("ram") || HasPrefix("zram");
+
+    /// <summary>The device that a path or link names; null if it is none.</summary>
+    public static BlockDevice? Find(string path)
+    {
+        if (!System.IO.Path.IsPathRooted(path) || !File.Exists(path))
+        {
+            return null;
+        }
+
+        var target = File.ResolveLinkTarget(path, returnFinalTarget: true)?.FullName
+            ?? System.IO.Path.GetFullPath(path);
+        var device = new BlockDevice(System.IO.Path.GetFileName(target));
+        return target == device.Path && Directory.Exists($"{Sysfs}/{device.Name}") ? device : null;
+    }
+
+    /// <summary>The one device that holds an OSD, whatever its name is now.</summary>
+    public static BlockDevice? Locate(Guid osd, long sizeBytes, bool mayBeLoop) =>
+        Directory
+            .GetDirectories(Sysfs)
+            .Select(entry => new BlockDevice(System.IO.Path.GetFileName(entry)))
+            .Where(d => !d.IsUnsuitable && (mayBeLoop || !d.HasPrefix("loop")) && d.SizeBytes == sizeBytes)
+            // The paths of a multipath device and the members of a mirror show the same label as their holder.
+            .Where(d => Directory.GetFileSystemEntries($"{Sysfs}/{d.Name}/holders").Length == 0 && OsdOn(d.Path) == osd)
+            .ToList()
+            is [var only]
+            ? only
+            : null;
+
+    /// <summary>The UUID in the BlueStore label of a device or file; null if there is none, or it is unreadable.</summary>
+    public static Guid? OsdOn(string path)
+    {
+        var magic = "bluestore block device\n"u8;
+        var label = new byte[magic.Length + 36];
+
+        // File.OpenHandle would take an advisory lock, which conflicts with the OSD's.
+        using var handle = new SafeFileHandle(Open(path, ReadOnly), ownsHandle: true);
+        try
+        {
+            var isLabel =
+                !handle.IsInvalid
+                && RandomAccess.Read(handle, label, 0) == label.Length
+                && label.AsSpan().StartsWith(magic);
+            return isLabel && Guid.TryParse(Encoding.ASCII.GetString(label.AsSpan(magic.Length)), out var id)
+                ? id
+                : null;
+        }
+        catch (IOException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>The paths of the device and its partitions.</summary>
+    public List<string> PathsWithPartitions() =>
+        [
+            Path,
+            .. Directory
+                .GetDirectories($"{Sysfs}/{Name}/", Name + "*")
+                .Select(p => $"/dev/{System.IO.Path.GetFileName(p)}"),
+        ];
+
+    /// <exception cref="PhaseException">The kernel or a process uses the device or one of its partitions.</exception>
+    public void DemandUnused()
+    {
+        OpenExclusive().Dispose();
+        var paths = PathsWithPartitions();
+        var processes = Directory.GetDirectories("/proc").Where(p => char.IsAsciiDigit(p[^1]));
+        if (processes.FirstOrDefault(process => HasOpen(process, paths)) is { } user)
+        {
+            throw new PhaseException($"{Path} is in use by process {System.IO.Path.GetFileName(user)}");
+        }
+    }
+
+    /// <summary>Describes what the device holds; null if it has no signature and all samples are blank.</summary>
+    public async Task<string?> DescribeDataAsync(CancellationToken cancellationToken)
+    {
+        var found = await CephPrograms.RunAsync(
+            "wipefs",
+            ["--noheadings", "--output", "TYPE", Path],
+            cancellationToken
+        );
+        if (found.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries) is [_, ..] types)
+        {
+            return string.Join(", ", types.Distinct());
+        }
+
+        // Plain dm-crypt and databases on raw devices have no signature.
+        using var handle = OpenExclusive();
+        var buffer = new byte[Chunk];
+        var last = SizeBytes - Chunk;
+        for (var sample = 0; sample <= Samples; sample++)
+        {
+            var length = await RandomAccess.ReadAsync(handle, buffer, last / Samples * sample, cancellationToken);
+            if (buffer.AsSpan(0, length).ContainsAnyExcept((byte)0, (byte)0xFF))
+            {
+                return "unknown format";
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Erases signatures and BlueStore's labels. The rest of the data stays readable.</summary>
+    public async Task WipeAsync(CancellationToken cancellationToken)
+    {
+        await CephPrograms.RunAsync("wipefs", ["--all", Path], cancellationToken);
+        using var handle = OpenExclusive();
+
+        // Since Ceph 19, the label has copies at these offsets.
+        long[] offsets = [0, 1L << 30, 10L << 30, 100L << 30, 1000L << 30];
+        foreach (var offset in offsets.Where(o => o + Chunk <= SizeBytes))
+        {
+            await RandomAccess.WriteAsync(handle, new byte[Chunk], offset, cancellationToken);
+        }
+
+        RandomAccess.FlushToDisk(handle);
+    }
+
+    private static bool HasOpen(string process, List<string> paths)
+    {
+        try
+        {
+            // udev opens every device for a moment after somebody else has closed it.
+            return Directory
+                    .EnumerateFileSystemEntries($"{process}/fd")
+                    .Any(fd => paths.Contains(new FileInfo(fd).LinkTarget ?? ""))
+                && !File.ReadAllText($"{process}/cgroup").Contains("udev", StringComparison.Ordinal);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
+        }
+    }
+
+    private bool HasPrefix(string prefix) => Name.StartsWith(prefix, StringComparison.Ordinal);
+
+    private SafeFileHandle OpenExclusive()
+    {
+        var descriptor = Open(Path, ReadWriteExclusive);
+        if (descriptor >= 0)
+        {
+            return new SafeFileHandle(descriptor, ownsHandle: true);
+        }
+
+        var error = Marshal.GetLastPInvokeError();
+        throw new PhaseException(
+            error == Busy
+                ? $"{Path} is in use: it or one of its partitions is mounted, or belongs to swap, LVM, RAID or an OSD"
+                : $"Cannot open {Path}: {Marshal.GetPInvokeErrorMessage(error)}"
+        );
+    }
+
+    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Open(string path, int flags);
+}

@@ -1,0 +1,233 @@
+using Trireme.Ceph;
+
+namespace Trireme.Cluster.Members;
+
+/// <summary>One round of OSD removals. An OSD is purged only when Ceph shows that its data is elsewhere.</summary>
+internal sealed class OsdRemover(
+    CephClient ceph,
+    StorageGate gate,
+    CephMaps maps,
+    IReadOnlyList<StorageNode> nodes,
+    IReadOnlyList<StorageRemoval> removals
+)
+{
+    private const double FullestAfterRemoval = 0.8;
+
+    /// <summary>Each check must see the result of the last purge, so a round does only one.</summary>
+    public bool HasPurged { get; private set; }
+
+    /// <summary>The OSDs whose data is to move to others.</summary>
+    public HashSet<Guid> Draining { get; } = [];
+
+    public static List<OsdEntry> TargetsOf(StorageRemoval removal, CephMaps maps, StorageNode node)
+    {
+        return [.. maps.Osds.Where(osd => osd.Host == removal.Node && IsMeant(osd))];
+
+        bool IsMeant(OsdEntry osd)
+        {
+            var isReported = node.Report?.Disks.Any(d => d.Id == osd.Uuid) == true;
+
+            // A running OSD that no report accounts for may be a successor's.
+            var isOfMachine = isReported ? node.IsTargetOf(removal) : !osd.IsUp;
+            return removal.Disk is { } disk ? osd.Uuid == disk : isOfMachine;
+        }
+    }
+
+    /// <summary>Whether an OSD is down, and its live node has lost it or has a new disk in its place.</summary>
+    public static bool IsAbandoned(OsdEntry osd, StorageNode node)
+    {
+        if (osd.IsUp || node.LiveReport is not { } report)
+        {
+            return false;
+        }
+
+        return report.Disks.FirstOrDefault(d => d.Id == osd.Uuid) switch
+        {
+            null or { State: DiskState.Rejected } => true,
+            { State: DiskState.Missing } lost => report
+                .Disks.SkipWhile(d => d != lost)
+                .Any(d => d.State == DiskState.Ready && d.IsFile && lost.IsFile),
+            _ => false,
+        };
+    }
+
+    /// <summary>Finishes interrupted purges, and purges abandoned OSDs once all data has three copies again.</summary>
+    public async Task CleanUpAsync(CancellationToken cancellationToken)
+    {
+        foreach (var osd in maps.Osds)
+        {
+            if (maps.RemovedDisks.Contains(osd.Uuid))
+            {
+                Draining.Add(osd.Uuid);
+                await PurgeAsync(osd, cancellationToken);
+            }
+            else if (IsAbandoned(osd, StorageNode.Named(nodes, osd.Host ?? "")))
+            {
+                Draining.Add(osd.Uuid);
+                await TryPurgeAsync(osd, acceptsTwoCopies: false, isAutomatic: true, cancellationToken);
+            }
+        }
+    }
+
+    /// <summary>Takes the next step of a removal.</summary>
+    /// <returns>The request with its progress; null if none of its OSDs is left.</returns>
+    public async Task<StorageRemoval?> AdvanceAsync(StorageRemoval removal, CancellationToken cancellationToken)
+    {
+        var node = StorageNode.Named(nodes, removal.Node);
+        if (TargetsOf(removal, maps, node) is not [var next, ..] targets)
+        {
+            return null;
+        }
+
+        var hosts = Remaining(maps).Where(o => o.IsUp).DistinctBy(o => o.Host).Count();
+        var holdsData = targets.Exists(osd => MayHoldData(osd, maps));
+        var isLost =
+            IsAbandoned(next, node)
+            || node.LiveReport?.Disks.Any(d => d.Id == next.Uuid && d.State == DiskState.Missing) == true;
+        var isForced = removal.Force || (isLost && !next.IsUp);
+        var needed = isForced ? DataPlacement.Copies - 1 : DataPlacement.Copies;
+        if (holdsData && hosts < needed)
+        {
+            return Blocked(
+                $"{needed} machines with a working disk are needed, and {hosts} would be left: add a disk first"
+            );
+        }
+
+        // Data that can still be moved keeps its three copies, even when forced.
+        var acceptsTwoCopies = isForced && (hosts < DataPlacement.Copies || !next.IsUp);
+        if (holdsData && !acceptsTwoCopies)
+        {
+            var isStarting = targets.Exists(osd => osd.Weight > 0);
+            if (isStarting && !await HasRoomAsync(cancellationToken))
+            {
+                return Blocked("the other disks have too little room for its data: add a disk first");
+            }
+
+            Draining.UnionWith(targets.Select(osd => osd.Uuid));
+        }
+
+        var waiting = await TryPurgeAsync(next, acceptsTwoCopies, isAutomatic: false, cancellationToken);
+        return removal with { IsBlocked = false, Message = waiting ?? $"removing {next.Name}" };
+
+        StorageRemoval Blocked(string reason) => removal with { IsBlocked = true, Message = reason };
+    }
+
+    /// <summary>Whether three copies of the data fit, with at most one in each failure domain.</summary>
+    public static bool Fits(long copyBytes, IEnumerable<long> domainBytes) =>
+        domainBytes.Sum(size => Math.Min(copyBytes, (long)(size * FullestAfterRemoval)))
+        >= copyBytes * DataPlacement.Copies;
+
+    private static bool MayHoldData(OsdEntry osd, CephMaps current) => osd.UpFrom > 0 && current.Pools.Length > 0;
+
+    private List<OsdEntry> Remaining(CephMaps current) =>
+        [
+            .. current
+                .Osds.Except(
+                    removals
+                        .Where(r => !r.IsDone)
+                        .SelectMany(r => TargetsOf(r, current, StorageNode.Named(nodes, r.Node)))
+                )
+                .Where(osd => !current.RemovedDisks.Contains(osd.Uuid)),
+        ];
+
+    private async Task<bool> HasRoomAsync(CancellationToken cancellationToken)
+    {
+        var usage = CephMaps.Items(await ceph.QueryAsync(new("osd df"), cancellationToken), "nodes");
+        var sizes = usage.ToLookup(o => CephMaps.Number(o, "id"), o => o.GetProperty("kb").GetInt64() << 10);
+        var used = usage.Sum(o => o.GetProperty("kb_used_data").GetInt64() << 10);
+        var remaining = Remaining(maps).FindAll(o => o.IsUp);
+        var usesZones = DataPlacement.RuleFor(remaining) == DataPlacement.ZoneRule;
+        var domains = remaining.GroupBy(o => usesZones ? o.ZoneBucket : o.Host);
+        return Fits(used / DataPlacement.Copies, domains.Select(domain => domain.Sum(o => sizes[o.Id].Sum())));
+    }
+
+    private async Task<string?> TryPurgeAsync(
+        OsdEntry osd,
+        bool acceptsTwoCopies,
+        bool isAutomatic,
+        CancellationToken cancellationToken
+    )
+    {
+        if (HasPurged)
+        {
+            return "another disk is being removed";
+        }
+
+        var cause = isAutomatic ? $"its machine no longer has {osd.Name}" : $"the removal of {osd.Name} was requested";
+        return await WhyNeededAsync(osd, maps, acceptsTwoCopies, cancellationToken)
+            ?? await gate(osd.Host!, cause, isAutomatic, PurgeIfUnneededAsync, cancellationToken);
+
+        async Task PurgeIfUnneededAsync(CancellationToken token)
+        {
+            var current = await CephMaps.ReadAsync(ceph, token);
+            if (current.Osds.Contains(osd) && await WhyNeededAsync(osd, current, acceptsTwoCopies, token) is null)
+            {
+                await ceph.RunAsync(
+                    new("config-key set") { ["key"] = CephMaps.RemovedPrefix + osd.Uuid, ["val"] = osd.Name },
+                    token
+                );
+                await PurgeAsync(osd, token);
+            }
+        }
+    }
+
+    private async Task<string?> WhyNeededAsync(
+        OsdEntry osd,
+        CephMaps current,
+        bool acceptsTwoCopies,
+        CancellationToken cancellationToken
+    )
+    {
+        if (!MayHoldData(osd, current))
+        {
+            return null;
+        }
+
+        try
+        {
+            var groups = await PlacementGroup.ListAsync(ceph, cancellationToken);
+            var others = Remaining(current).FindAll(o => o.Id != osd.Id);
+            if (acceptsTwoCopies)
+            {
+                await ceph.RunAsync(
+                    new("osd ok-to-stop") { ["ids"] = CephCommand.List($"{osd.Id}") },
+                    cancellationToken
+                );
+                var isCovered = groups.Length > 0 && groups.All(group => group.HasTwoCopiesOn(others));
+                return isCovered ? null : $"some data does not have two copies without {osd.Name}";
+            }
+
+            // With JSON output, this command succeeds whatever its verdict is.
+            var verdict = await ceph.QueryAsync(
+                new("osd safe-to-destroy") { ["ids"] = CephCommand.List($"{osd.Id}") },
+                cancellationToken
+            );
+            var left = groups.Count(group => !group.IsClean || group.Acting.Contains(osd.Id));
+            var isSafe = left == 0 && CephMaps.Items(verdict, "safe_to_destroy").Length > 0;
+            return isSafe
+                ? null
+                : $"moving the data of {osd.Name}: {left} of {groups.Length} placement groups are left";
+        }
+        catch (CephException e)
+        {
+            return e.Message;
+        }
+    }
+
+    private async Task PurgeAsync(OsdEntry osd, CancellationToken cancellationToken)
+    {
+        HasPurged = true;
+        try
+        {
+            await ceph.RunAsync(new("osd down") { ["ids"] = CephCommand.List($"{osd.Id}") }, cancellationToken);
+            await ceph.RunAsync(
+                new("osd purge-actual") { ["id"] = osd.Id, ["yes_i_really_mean_it"] = true },
+                cancellationToken
+            );
+        }
+        catch (CephException e) when (e.Errno == CephException.Busy)
+        {
+            // It came up again. Its node now stops it, and a later round purges it.
+        }
+    }
+}

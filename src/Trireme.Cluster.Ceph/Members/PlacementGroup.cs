@@ -1,0 +1,36 @@
+using Trireme.Ceph;
+
+namespace Trireme.Cluster.Members;
+
+/// <summary>A placement group's states, and the OSDs that serve it.</summary>
+internal sealed record PlacementGroup(string[] States, int[] Acting)
+{
+    public bool IsClean => IsActive && States.Contains("clean");
+
+    private bool IsActive => States.Contains("active") && !States.Contains("stale");
+
+    public static async Task<PlacementGroup[]> ListAsync(CephClient ceph, CancellationToken cancellationToken)
+    {
+        var dump = await ceph.QueryAsync(
+            new("pg dump") { ["dumpcontents"] = CephCommand.List("pgs_brief") },
+            cancellationToken
+        );
+        return
+        [
+            .. CephMaps
+                .Items(dump, "pg_stats")
+                .Select(group => new PlacementGroup(
+                    CephMaps.Text(group, "state").Split('+'),
+                    [.. CephMaps.Items(group, "acting").Select(osd => osd.GetInt32())]
+                )),
+        ];
+    }
+
+    /// <summary>Whether these OSDs hold two complete copies. During recovery an acting OSD may lack objects.</summary>
+    public bool HasTwoCopiesOn(IEnumerable<OsdEntry> osds) =>
+        IsActive
+        && !States.Any(s =>
+            s.StartsWith("recover", StringComparison.Ordinal) || s is "backfill_unfound" or "inconsistent"
+        )
+        && osds.Where(osd => osd.IsUp && Acting.Contains(osd.Id)).DistinctBy(osd => osd.Host).Count() >= 2;
+}

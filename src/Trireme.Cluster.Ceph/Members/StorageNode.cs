@@ -1,0 +1,40 @@
+using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
+
+namespace Trireme.Cluster.Members;
+
+/// <summary>A node as the leader sees it.</summary>
+internal sealed record StorageNode(string Name, string? Zone, bool IsReady, NodeReport? Report)
+{
+    public bool IsServer { get; init; }
+
+    /// <summary>The report, if the node is alive to keep it current.</summary>
+    public NodeReport? LiveReport => IsReady ? Report : null;
+
+    public bool CanRunDaemons => LiveReport is { MissingPackages: [] };
+
+    public static StorageNode Of(Node node) =>
+        new(
+            node.Metadata.Name!,
+            node.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.Zone),
+            node.IsReady(),
+            StorageRecords.ReportOf(node)
+        )
+        {
+            IsServer = node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true,
+        };
+
+    /// <summary>The node of this name, or a placeholder for one that the API does not have.</summary>
+    public static StorageNode Named(IEnumerable<StorageNode> nodes, string name) =>
+        nodes.FirstOrDefault(n => n.Name == name) ?? new(name, null, false, null);
+
+    /// <summary>Whether the removal means this whole machine, rather than an earlier one of the same name.</summary>
+    public bool IsTargetOf(StorageRemoval removal)
+    {
+        var isUnidentified = Report is null || (removal.MachineId.Length == 0 && !IsReady);
+        return removal.Disk is null
+            && removal.Node == Name
+            && (isUnidentified ? !removal.IsDone : Report?.MachineId == removal.MachineId);
+    }
+}
