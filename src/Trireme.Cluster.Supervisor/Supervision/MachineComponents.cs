@@ -140,7 +140,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     private ComponentSpec Own(string name, IReadOnlyList<string> arguments, int oomScoreAdjust)
     {
         var program = name is Kubelet or Proxy && programs.TriremeOfNode is { } other ? other : programs.Trireme;
-        var reserved = config.Reserved(s_capacity);
+        var reserved = CephComponents.AddReservation(config.Reserved(s_capacity), s_capacity, directory);
         return new(name, program[0], [.. program.Skip(1), name, .. arguments])
         {
             OomScoreAdjust = oomScoreAdjust,

@@ -69,7 +69,10 @@ internal sealed class MachineProtection(
 
         // Protecting nearly all memory would turn the service's page cache into OOM kills elsewhere.
         _needsReload |= _service.EnsureDropIns(
-            Math.Min(current.Reserved(_capacity).MemoryBytes, _capacity.MemoryBytes / 2)
+            Math.Min(
+                current.Reserved(_capacity).MemoryBytes + CephComponents.ReservedBytes(directory),
+                _capacity.MemoryBytes / 2
+            )
         );
         if (_needsReload)
         {

@@ -1,6 +1,10 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Disruptions;
+using Trireme.Cluster.Health;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Component.Health;
@@ -17,6 +21,7 @@ public sealed partial class SupervisorHost
 
     private AutomationStatus? _automation;
     private SnapshotRecord? _lastSnapshot;
+    private ConfigMap? _storageStatus;
 
     private async Task ServeMetricsAsync(CancellationToken cancellationToken)
     {
@@ -24,6 +29,10 @@ public sealed partial class SupervisorHost
         var metrics = new SupervisorMetrics(registry, _time);
         ProcessMetrics.AddTo(registry);
         registry.OnScrape(() => metrics.Update(List(), _members.Members, _lastSnapshot?.Taken, _automation));
+        var storage = new StorageMetrics(registry);
+        registry.OnScrape(() =>
+            storage.Update(_storageStatus is { } map ? StorageReport.Of(map, _time.GetUtcNow()) : null)
+        );
         var options = new HealthServerOptions { Port = Ports.SupervisorMetrics };
         while (true)
         {
@@ -50,6 +59,31 @@ public sealed partial class SupervisorHost
 
     private Task SyncAutomationAsync(CancellationToken cancellationToken) =>
         new Automation(_directory, _config, _time).SyncAsync(state => _automation = state, _logger, cancellationToken);
+
+    private async Task TrackStorageHealthAsync(CancellationToken cancellationToken)
+    {
+        while (!File.Exists(new CephDirectory(_directory).Cluster))
+        {
+            await Task.Delay(s_metricsInterval, _time, cancellationToken);
+        }
+
+        using var client = CreateClient(ServerCertificates.Admin);
+        _storageStatus = new ConfigMap();
+        while (true)
+        {
+            try
+            {
+                _storageStatus = await StorageHealth.FindAsync(client, cancellationToken) ?? new ConfigMap();
+            }
+            catch (Exception error) when (ExpectedFailure.Is(error))
+            {
+                // The last report goes stale, and then counts as unknown.
+                _logger.LogDebug("The storage health is unavailable: {Error}", error.Message);
+            }
+
+            await Task.Delay(StorageReport.MaxAge / 6, _time, cancellationToken);
+        }
+    }
 
     private async Task TrackSnapshotAgeAsync(CancellationToken cancellationToken)
     {

@@ -41,7 +41,7 @@ public sealed partial class SupervisorHost
         );
         await new ObjectWatcher(client, _time, _logger).RunAsync(
             () => _config,
-            _ => [node.Required()],
+            _ => [NoticingStorage(node.Required())],
             cancellationToken
         );
     }

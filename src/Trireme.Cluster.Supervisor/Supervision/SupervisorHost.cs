@@ -202,6 +202,9 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
                 Reload();
                 cancellationToken.ThrowIfCancellationRequested(); // the answer is the successor's
                 return List();
+            case CephComponents.SyncVerb:
+                await SyncStorageAsync(cancellationToken);
+                return List();
             case "shutdown":
                 _shutdown.TrySetResult();
                 return List();
@@ -341,7 +344,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     private void UpdateSpecs()
     {
         var components = new MachineComponents(_directory, _config, _endpoints.Known, _programs);
-        foreach (var (unit, _) in _units.Values)
+        foreach (var (unit, _) in _units.Values.Where(u => MachineComponents.Order.Contains(u.Unit.Name)))
         {
             unit.Spec = components.Spec(unit.Name);
         }
@@ -349,6 +352,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
 
     private async Task StopUnitsAsync()
     {
+        await FreezeStorageAsync();
         foreach (var unit in Units().Reverse())
         {
             await unit.StopAsync(CancellationToken.None);
@@ -357,7 +361,8 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     }
 
     private IEnumerable<ComponentUnit> Units() =>
-        MachineComponents.Order.Intersect([MachineComponents.Bird, .. MachineComponents.Due(_config)]).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null);
+        MachineComponents.Order.Intersect([MachineComponents.Bird, .. MachineComponents.Due(_config)]).Select(name => _units.GetValueOrDefault(name).Unit).Where(unit => unit is not null)
+            .Concat(_storageUnits);
 
     private async Task RotateLogsAsync(CancellationToken cancellationToken)
     {

@@ -4,6 +4,7 @@ using Trireme.Api;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;
+using Trireme.Cluster.Health;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Upgrades;
@@ -47,7 +48,10 @@ internal sealed class UpgradeKeeper(
     private Task FollowAsync(IUpgradeChannel channel, IApiClient? client, CancellationToken cancellationToken)
     {
         var hands = new UpgradeHands(directory, config, programs, endpoints, pool, client, supervisor, time, logger);
-        return new UpgradeFollower(config().Name, config().IsServer, programs, channel, hands, time, logger).RunAsync(cancellationToken);
+        return new UpgradeFollower(config().Name, config().IsServer, programs, channel, hands, time, logger)
+        {
+            CheckBinary = (binary, stop) => StorageDowngrade.WhyNotAsync(directory, binary, stop),
+        }.RunAsync(cancellationToken);
     }
 
     private Storage.Etcd.EtcdStore OpenStore() => EtcdMembers.OpenStore(directory, config().AdvertiseAddress, time);

@@ -72,6 +72,7 @@ internal static class CommandTable
         [
             SupervisorCommand.Create(),
             FencingGuardCommand.Create(),
+            StorageAgentCommand.Create(),
             ApiServerCommand.Create(),
             ControllerManagerCommand.Create(),
             SchedulerCommand.Create(),

@@ -20,6 +20,7 @@ internal static class Interruption
         "server",
         "supervisor",
         "fencing-guard",
+        "storage-agent",
         "apiserver",
         "controller-manager",
         "scheduler",

@@ -1,0 +1,163 @@
+using Microsoft.Extensions.Logging;
+using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Members;
+using Trireme.Component.Reconciling;
+
+namespace Trireme.Cluster.Supervision;
+
+/// <content>Runs the storage agent and Ceph's daemons.</content>
+public sealed partial class SupervisorHost
+{
+    private static readonly TimeSpan s_storageInterval = TimeSpan.FromSeconds(1);
+
+    // Daemons are added in quick succession, and one restart of the kubelet should cover them.
+    private static readonly TimeSpan s_reservationDelay = TimeSpan.FromSeconds(10);
+
+    private readonly SemaphoreSlim _storageSync = new(1);
+    private readonly TaskCompletionSource _storageRequested = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile ComponentUnit[] _storageUnits = [];
+    private volatile bool _nodeWantsStorageAgent;
+    private bool _isStorageFrozen;
+
+    /// <summary>Uses the existing watch of the Node, so that a cluster without storage needs no other.</summary>
+    private RequiredObject NoticingStorage(RequiredObject node) =>
+        node with
+        {
+            Repair = (actual, desired) =>
+            {
+                _nodeWantsStorageAgent =
+                    actual["metadata"]?["annotations"]?[StorageRecords.AgentAnnotation] is not null;
+                if (_nodeWantsStorageAgent)
+                {
+                    _storageRequested.TrySetResult();
+                }
+
+                node.Repair?.Invoke(actual, desired);
+            },
+        };
+
+    private async Task SuperviseStorageAsync(CancellationToken cancellationToken)
+    {
+        if (CephComponents.Names(_directory).Count == 0)
+        {
+            await _storageRequested.Task.WaitAsync(cancellationToken);
+        }
+
+        long? reserved = null;
+        long? changedAt = null;
+        while (true)
+        {
+            await SyncStorageAsync(cancellationToken);
+            if (CephComponents.ReservedBytes(_directory) is var current && current != reserved)
+            {
+                (reserved, changedAt) = (current, _time.GetTimestamp());
+            }
+            else if (changedAt is { } since && _time.GetElapsedTime(since) > s_reservationDelay)
+            {
+                ApplyReservation();
+                changedAt = null;
+            }
+
+            await Task.Delay(s_storageInterval, _time, cancellationToken);
+        }
+    }
+
+    private async Task SyncStorageAsync(CancellationToken cancellationToken)
+    {
+        await _storageSync.WaitAsync(cancellationToken);
+        try
+        {
+            if (_isStorageFrozen)
+            {
+                return;
+            }
+
+            var ceph = new CephDirectory(_directory);
+            var specs = CephDaemon
+                .Enabled(ceph)
+                .ConvertAll(d => CephComponents.Spec(d, ceph, _config.AdvertiseAddress));
+            if (_nodeWantsStorageAgent || specs.Count > 0 || File.Exists(ceph.Cluster))
+            {
+                specs.Add(CephComponents.AgentSpec(_directory, _config, _programs.Trireme));
+            }
+
+            var unwanted = _storageUnits
+                .Select(u => u.Name)
+                .Union(CephComponents.Names(_directory))
+                .Except(specs.Select(s => s.Name))
+                .ToList();
+            _storageUnits = [.. specs.Select(StartStorageUnit)];
+            foreach (var name in unwanted)
+            {
+                await StopStorageUnitAsync(name, cancellationToken);
+            }
+        }
+        finally
+        {
+            _storageSync.Release();
+        }
+    }
+
+    private ComponentUnit StartStorageUnit(ComponentSpec spec)
+    {
+        if (_units.GetValueOrDefault(spec.Name).Unit is not { } unit)
+        {
+            unit = new ComponentUnit(spec, _directory, _time, _logger);
+            _units[spec.Name] = (unit, _loops.KeepAsync(spec.Name, unit.RunAsync, _leave.Token));
+            return unit;
+        }
+
+        unit.Spec = spec;
+
+        // One that was stopped through the control socket stays stopped.
+        if (!_storageUnits.Contains(unit))
+        {
+            unit.Start();
+        }
+
+        return unit;
+    }
+
+    private async Task StopStorageUnitAsync(string name, CancellationToken cancellationToken)
+    {
+        var pidFile = _directory.PidFileOf(name);
+        if (_units.GetValueOrDefault(name).Unit is { } unit)
+        {
+            await unit.StopAsync(cancellationToken);
+        }
+        else if (ProcessLauncher.Recall(pidFile) is { } leftover && leftover.Send(Signal.Kill))
+        {
+            await leftover.WaitForExitAsync().WaitAsync(cancellationToken);
+        }
+
+        File.Delete(pidFile);
+    }
+
+    /// <summary>Keeps further storage components from starting while all are being stopped.</summary>
+    private async Task FreezeStorageAsync()
+    {
+        await _storageSync.WaitAsync(CancellationToken.None);
+        _isStorageFrozen = true;
+        _storageSync.Release();
+    }
+
+    // The kubelet reads its reservation at startup. Its restart leaves pods running.
+    private void ApplyReservation()
+    {
+        const string Variable = MachineComponents.ReservedVariable;
+        lock (_reload)
+        {
+            UpdateSpecs();
+        }
+
+        if (
+            _units.GetValueOrDefault(MachineComponents.Kubelet).Unit is { } kubelet
+            && ProcessLauncher.Recall(_directory.PidFileOf(kubelet.Name)) is { } process
+            && process.Lacks(Variable, kubelet.Spec.Environment[Variable])
+        )
+        {
+            _logger.LogInformation("Restarting the kubelet to change the memory that is reserved for Ceph");
+            kubelet.Send(Signal.Terminate);
+        }
+    }
+}

@@ -1,0 +1,56 @@
+using System.CommandLine;
+using Microsoft.Extensions.Logging;
+using Trireme.Cluster;
+using Trireme.Cluster.Health;
+using Trireme.Cluster.Supervision;
+using Trireme.Component.Flags;
+using Trireme.Output;
+using Trireme.Primitives;
+using Trireme.Volumes.Controllers;
+using Trireme.Volumes.Nodes;
+
+namespace Trireme.Commands;
+
+/// <summary><c>trireme storage-agent</c>: started by the supervisor where replicated storage is enabled.</summary>
+internal static class StorageAgentCommand
+{
+    public static Command Create()
+    {
+        var dataDirectory = MachineOptions.DataDirectory();
+        var verbosity = ComponentFlags.Verbosity();
+        var command = new Command(CephComponents.Agent, "Run this node's agent for replicated storage")
+        {
+            dataDirectory,
+            verbosity,
+        };
+        return command.Runs(
+            async (parsed, cancellationToken) =>
+            {
+                using var loggers = ComponentFlags.CreateLoggers(parsed, verbosity, MachineClock.Time);
+                var directory = MachineOptions.Directory(parsed, dataDirectory);
+                await CreateHost(directory, loggers, MachineClock.Time).RunAsync(cancellationToken);
+                return ExitCode.Done;
+            }
+        );
+    }
+
+    private static StorageAgentHost CreateHost(MachineDirectory directory, ILoggerFactory loggers, TimeProvider time)
+    {
+        var config = MachineConfig.TryLoad(directory)
+            ?? throw new ConfigurationException(
+                $"{directory.Config} does not exist: run 'trireme init' or 'trireme join' first"
+            );
+        return new StorageAgentHost(directory, config, loggers, time) { NodePart = new("node plugin", (_, ceph, stop) =>
+            {
+                var options = new NodePluginOptions
+                {
+                    NodeName = config.Name,
+                    KubeletRoot = directory.Kubelet,
+                    CephConfig = ceph.Credentials.ConfigFile,
+                    CephUser = ceph.Credentials.User["client.".Length..],
+                    CephKeyring = ceph.Credentials.KeyringFile,
+                };
+                return NodePlugin.RunAsync(options, time, loggers, stop);
+            }), LeaderParts = [new("volume controllers", (api, ceph, stop) => VolumeControllers.RunAsync(new(api, ceph, time, new Random(), loggers), stop)), new("health report", (api, ceph, stop) => HealthReporter.RunAsync(api, ceph, time, loggers.CreateLogger("Health"), stop))] };
+    }
+}
