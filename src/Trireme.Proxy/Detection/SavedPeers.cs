@@ -34,12 +34,19 @@ internal static class SavedPeers
             return null;
         }
 
-        var networks = cidrs
-            .Split(',')
-            .Select(cidr => IPNetwork.TryParse(cidr, out var network) ? network : (IPNetwork?)null)
-            .OfType<IPNetwork>();
+        var networks = new List<IPNetwork>();
+        foreach (var cidr in cidrs.Length == 0 ? [] : cidrs.Split(','))
+        {
+            if (!IPNetwork.TryParse(cidr, out var network))
+            {
+                return null;
+            }
+
+            networks.Add(network);
+        }
+
         return new PeerStatus(
-            new Peer(name, address, [.. networks]),
+            new Peer(name, address, networks),
             verdict,
             covered == bool.TrueString,
             answers == bool.TrueString

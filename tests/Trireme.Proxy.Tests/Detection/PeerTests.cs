@@ -45,6 +45,8 @@ public sealed class PeerTests
 
         Assert.Equal(text, SavedPeers.Format(SavedPeers.Parse("\0\0\n\n" + text.ReplaceLineEndings("\r\n"))));
         Assert.All(Enumerable.Range(0, text.Length), length => Assert.Empty(SavedPeers.Parse(text[..length])));
+        Assert.Empty(SavedPeers.Parse(text.Replace(',', ';')));
+        Assert.Empty(SavedPeers.Parse(text.Replace(",", ", ", StringComparison.Ordinal)));
     }
 
     [Fact]
