@@ -10,7 +10,7 @@ namespace Trireme.Volumes.Controllers;
 internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVolume>(context, context.Informers)
 {
     // Kubernetes' name. It keeps the policy in force when the PersistentVolume is deleted before its claim.
-    private const string Finalizer = "external-provisioner.volume.kubernetes.io/finalizer";
+    public const string Finalizer = "external-provisioner.volume.kubernetes.io/finalizer";
 
     private static readonly TimeSpan s_pollInterval = TimeSpan.FromSeconds(2);
 
