@@ -9,14 +9,21 @@ public sealed class DirectoryTarget(string path, TimeProvider time, TimeSpan? ti
     private const string Unfinished = ".part";
 
     private readonly StallGuard _guard = new(path, timeout ?? StallGuard.DefaultTimeout, time);
+    private bool _hasWritten;
 
     /// <inheritdoc/>
     public string Place => path;
 
+    private string Extension { get; init; } = SnapshotName.Ending;
+
+    /// <inheritdoc/>
+    public ISnapshotTarget OpenFolder(string folder, string extension) =>
+        new DirectoryTarget(Path.Combine(path, folder), time, timeout) { Extension = extension };
+
     /// <inheritdoc/>
     public Task<IReadOnlyList<StoredSnapshot>> ListAsync(CancellationToken cancellationToken) => _guard.CallAsync<IReadOnlyList<StoredSnapshot>>(
         () => Directory.Exists(path)
-            ? [.. new DirectoryInfo(path).EnumerateFiles("*" + SnapshotName.Ending).Select(f => new StoredSnapshot(f.Name, f.Length)).OrderBy(f => f.Name, StringComparer.Ordinal)]
+            ? [.. new DirectoryInfo(path).EnumerateFiles("*" + Extension).Select(f => new StoredSnapshot(f.Name, f.Length)).OrderBy(f => f.Name, StringComparer.Ordinal)]
             : [],
         cancellationToken);
 
@@ -61,7 +68,11 @@ public sealed class DirectoryTarget(string path, TimeProvider time, TimeSpan? ti
     private FileStream Create(string partial)
     {
         PrivateFile.CreateDirectory(path);
-        foreach (var remains in Directory.EnumerateFiles(path, "*" + SnapshotName.Ending + Unfinished).Where(f => !IsBeingWritten(f)))
+
+        // A folder of volume backups has too many files to search it before each write.
+        var searches = !_hasWritten || Extension == SnapshotName.Ending;
+        _hasWritten = true;
+        foreach (var remains in (searches ? Directory.EnumerateFiles(path, "*" + Extension + Unfinished) : []).Where(f => !IsBeingWritten(f)))
         {
             File.Delete(remains); // of one that was killed, or stalled
         }

@@ -16,6 +16,9 @@ public interface ISnapshotTarget : IDisposable
     Task WriteAsync(string name, Func<Stream, CancellationToken, Task> write, CancellationToken cancellationToken);
 
     Task DeleteAsync(string name, CancellationToken cancellationToken);
+
+    /// <summary>Opens a folder of this target for other files than snapshots. It lists those with the given extension.</summary>
+    ISnapshotTarget OpenFolder(string folder, string extension);
 }
 
 /// <summary>A snapshot as its target lists it.</summary>

@@ -30,10 +30,12 @@ internal sealed class S3Target : ISnapshotTarget
     private readonly TimeProvider _time;
     private readonly S3Address _address;
     private readonly string _prefix;
+    private readonly S3Credentials _credentials;
 
     private S3Target(S3Address address, S3Credentials credentials, TimeProvider time)
     {
         _address = address;
+        _credentials = credentials;
         _prefix = address.Prefix;
         Place = $"{Scheme}{address.Bucket}/{_prefix}";
         _signer = new S3Signer(credentials, address.Region, time);
@@ -50,6 +52,8 @@ internal sealed class S3Target : ISnapshotTarget
     /// <summary>How much is sent at once. S3 takes no less than 5 MiB but for the last part, and no more than 10,000 parts.</summary>
     internal int PartLength { get; init; } = 32 << 20;
 
+    private string Extension { get; init; } = SnapshotName.Ending;
+
     /// <summary>Opens a place.</summary>
     /// <exception cref="SnapshotException">It makes no sense, or there is no key for it.</exception>
     public static S3Target Open(MachineDirectory directory, string place, TimeProvider time) =>
@@ -62,20 +66,25 @@ internal sealed class S3Target : ISnapshotTarget
     }
 
     /// <inheritdoc/>
+    public ISnapshotTarget OpenFolder(string folder, string extension) =>
+        new S3Target(_address with { Prefix = $"{_prefix}{folder}/" }, _credentials, _time) { Extension = extension };
+
+    /// <inheritdoc/>
     public async Task<IReadOnlyList<StoredSnapshot>> ListAsync(CancellationToken cancellationToken)
     {
+        // The delimiter leaves out folders, which can hold millions of objects.
+        (string, string)[] query = [("delimiter", "/"), ("list-type", "2"), ("prefix", _prefix)];
         var found = new List<StoredSnapshot>();
         var tokens = new HashSet<string>();
         string? next = null;
         do
         {
-            var answer = await AskAsync(
-                HttpMethod.Get, "", next is null ? [("list-type", "2"), ("prefix", _prefix)] : [("continuation-token", next), ("list-type", "2"), ("prefix", _prefix)], default, cancellationToken);
+            var answer = await AskAsync(HttpMethod.Get, "", next is null ? query : [("continuation-token", next), .. query], default, cancellationToken);
             foreach (var item in Named(answer, "Contents"))
             {
                 var key = Text(item, "Key");
                 var name = key.StartsWith(_prefix, StringComparison.Ordinal) ? key[_prefix.Length..] : "";
-                if (!name.Contains('/', StringComparison.Ordinal) && name.EndsWith(SnapshotName.Ending, StringComparison.Ordinal))
+                if (!name.Contains('/', StringComparison.Ordinal) && name.EndsWith(Extension, StringComparison.Ordinal))
                 {
                     found.Add(long.TryParse(Text(item, "Size"), CultureInfo.InvariantCulture, out var size)
                         ? new StoredSnapshot(name, size)
@@ -236,8 +245,8 @@ internal sealed class S3Target : ISnapshotTarget
     /// <summary>Takes a snapshot as it is written, and sends it part by part; it appears with its last one.</summary>
     private sealed class Upload(S3Target target, string name) : WriteOnlyStream
     {
-        private readonly byte[] _part = new byte[target.PartLength];
         private readonly List<string> _tags = [];
+        private byte[] _part = [];
         private string? _id;
         private int _length;
 
@@ -247,12 +256,17 @@ internal sealed class S3Target : ISnapshotTarget
         {
             while (buffer.Length > 0)
             {
-                if (_length == _part.Length)
+                if (_length == target.PartLength)
                 {
                     await SendPartAsync(cancellationToken);
                 }
 
-                var count = Math.Min(buffer.Length, _part.Length - _length);
+                var count = Math.Min(buffer.Length, target.PartLength - _length);
+                if (_length + count > _part.Length)
+                {
+                    Array.Resize(ref _part, Math.Min(2 * (_length + count), target.PartLength));
+                }
+
                 buffer[..count].CopyTo(_part.AsMemory(_length));
                 _length += count;
                 buffer = buffer[count..];
