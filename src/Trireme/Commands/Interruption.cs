@@ -50,6 +50,8 @@ internal static class Interruption
         "storage status",
         "storage unblock",
         "storage orphans",
+        "storage backup ls",
+        "storage backup verify",
         "version",
         "completion",
         "kubeconfig",

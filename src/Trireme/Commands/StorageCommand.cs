@@ -25,6 +25,7 @@ internal static class StorageCommand
             Status(),
             Unblock(),
             StorageOrphansCommand.Create(),
+            StorageBackupCommand.Create(),
         };
 
     internal static async Task<ApiClient> ConnectAsync(Target target, CancellationToken cancellationToken) =>

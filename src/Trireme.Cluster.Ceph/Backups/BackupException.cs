@@ -1,0 +1,6 @@
+using Trireme.Primitives;
+
+namespace Trireme.Cluster.Backups;
+
+/// <summary>A volume backup cannot be taken, read or restored.</summary>
+public sealed class BackupException(string message, Exception? inner = null) : ExpectedException(message, inner);

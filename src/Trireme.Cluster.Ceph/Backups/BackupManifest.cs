@@ -1,0 +1,33 @@
+using System.Text.Json.Serialization;
+
+namespace Trireme.Cluster.Backups;
+
+/// <summary>Describes a backup. It names all data that a restore needs, so no backup depends on another one.</summary>
+/// <param name="Source">What was backed up.</param>
+/// <param name="Snapshot">The Ceph snapshot that was exported.</param>
+/// <param name="Key">The ID of the recovery key.</param>
+/// <param name="LastFull">When all data of this volume was last exported and verified.</param>
+/// <param name="UploadedBytes">What this backup added to the target.</param>
+/// <param name="Layers">The exported streams, in the order in which they are imported.</param>
+public sealed record BackupManifest(
+    BackupSource Source,
+    string Snapshot,
+    string Key,
+    DateTimeOffset LastFull,
+    long UploadedBytes,
+    IReadOnlyList<BackupLayer> Layers
+);
+
+/// <summary>One exported stream.</summary>
+/// <param name="Index">Hold the stream's list of chunks as JSON, which keeps the manifest small.</param>
+public sealed record BackupLayer(IReadOnlyList<BackupChunk> Index);
+
+/// <summary>A piece of a stream.</summary>
+/// <param name="Id">A keyed hash of its content.</param>
+/// <param name="Bytes">Its size in the target.</param>
+public sealed record BackupChunk(string Id, long Bytes);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSerializable(typeof(BackupManifest))]
+[JsonSerializable(typeof(List<BackupChunk>))]
+internal sealed partial class BackupJson : JsonSerializerContext;

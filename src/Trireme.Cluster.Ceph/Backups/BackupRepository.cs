@@ -1,0 +1,125 @@
+using System.Text.Json;
+using Trireme.Cluster.Snapshots;
+
+namespace Trireme.Cluster.Backups;
+
+/// <summary>A backup as the target lists it, with its manifest or the reason why that cannot be read.</summary>
+public sealed record StoredBackup(BackupName Name, BackupManifest? Manifest, string? Error = null)
+{
+    /// <exception cref="BackupException">The manifest cannot be read.</exception>
+    public BackupManifest RequireManifest() => Manifest ?? throw new BackupException(Error!);
+}
+
+/// <summary>The backups in a snapshot target: <c>volumes/NAME.backup</c> and <c>volumes/SERIES/ID.chunk</c>.</summary>
+/// <remarks>Owns the target. Whoever writes or deletes must hold <see cref="BackupLock.Backups"/>.</remarks>
+public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : IDisposable
+{
+    private const string Folder = "volumes";
+
+    private readonly SealedFolder _manifests = new(target, Folder, ".backup", key);
+
+    public string Place => target.Place;
+
+    internal string KeyId => key.Id;
+
+    /// <summary>The backups of one series, or of all volumes and clusters, oldest first.</summary>
+    public async Task<List<StoredBackup>> ListAsync(string? series, CancellationToken cancellationToken)
+    {
+        var backups = new List<StoredBackup>();
+        var names = (await _manifests.ListAsync(cancellationToken)).Keys.Select(BackupName.Parse).OfType<BackupName>();
+        foreach (var name in names.Where(n => series is null || n.Series == series).OrderBy(n => n.Taken))
+        {
+            try
+            {
+                var json = await _manifests.ReadAsync(name.ToString(), cancellationToken);
+                backups.Add(new(name, JsonSerializer.Deserialize(json, BackupJson.Default.BackupManifest)));
+            }
+            catch (BackupException e)
+            {
+                backups.Add(new(name, null, e.Message));
+            }
+        }
+
+        return backups;
+    }
+
+    /// <summary>Reads and authenticates all data of a backup.</summary>
+    /// <exception cref="BackupException">Something is missing or damaged.</exception>
+    public async Task VerifyAsync(StoredBackup backup, CancellationToken cancellationToken)
+    {
+        using var chunks = await OpenChunksAsync(backup.Name.Series, cancellationToken);
+        await chunks.VerifyAsync(backup.RequireManifest(), readData: true, cancellationToken);
+    }
+
+    public void Dispose()
+    {
+        _manifests.Dispose();
+        target.Dispose();
+    }
+
+    internal async Task<ChunkStore> OpenChunksAsync(string series, CancellationToken cancellationToken)
+    {
+        var folder = new SealedFolder(target, $"{Folder}/{series}", ".chunk", key);
+        try
+        {
+            return new(folder, series, key, await folder.ListAsync(cancellationToken));
+        }
+        catch
+        {
+            folder.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Makes a backup exist, if all its chunks still do.</summary>
+    internal async Task CommitAsync(BackupName name, BackupManifest manifest, CancellationToken cancellationToken)
+    {
+        using var chunks = await OpenChunksAsync(name.Series, cancellationToken);
+        await chunks.VerifyAsync(manifest, readData: false, cancellationToken);
+        var json = JsonSerializer.SerializeToUtf8Bytes(manifest, BackupJson.Default.BackupManifest);
+        await _manifests.WriteAsync(name.ToString(), json, cancellationToken);
+    }
+
+    /// <summary>Applies the retention to the series of a backup that was just taken, which always stays.</summary>
+    /// <returns>As <see cref="DeleteAsync"/>.</returns>
+    internal async Task<string?> PruneAsync(
+        BackupName latest,
+        SnapshotRetention retention,
+        CancellationToken cancellationToken
+    )
+    {
+        var names = (await _manifests.ListAsync(cancellationToken))
+            .Keys.Select(BackupName.Parse)
+            .OfType<BackupName>()
+            .Where(name => name.Series == latest.Series && name.Taken <= latest.Taken)
+            .ToDictionary(name => name + SnapshotName.Ending);
+        var expired = retention.Expired(names.Keys, latest.Taken).Select(name => names[name]);
+        return await DeleteAsync(latest.Series, expired, cancellationToken);
+    }
+
+    /// <summary>Deletes backups of a series, and then the chunks that none of its other backups needs.</summary>
+    /// <returns>Null, or why all chunks were kept.</returns>
+    internal async Task<string?> DeleteAsync(
+        string series,
+        IEnumerable<BackupName> names,
+        CancellationToken cancellationToken
+    )
+    {
+        foreach (var name in names)
+        {
+            await _manifests.DeleteAsync(name.ToString(), cancellationToken);
+        }
+
+        using var chunks = await OpenChunksAsync(series, cancellationToken);
+        var kept = await ListAsync(series, cancellationToken);
+        try
+        {
+            await chunks.DeleteAllExceptAsync(kept.SelectMany(b => b.RequireManifest().Layers), cancellationToken);
+            return null;
+        }
+        catch (BackupException e)
+        {
+            return $"No space is freed while a backup of this volume is unreadable: {e.Message}";
+        }
+    }
+}

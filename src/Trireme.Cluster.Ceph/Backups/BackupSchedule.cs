@@ -1,0 +1,63 @@
+using System.Globalization;
+using Trireme.Api.Documents;
+using Trireme.Primitives;
+
+namespace Trireme.Cluster.Backups;
+
+/// <summary>When a volume's next backup is due, and what is wrong with its schedule.</summary>
+/// <param name="Due">Null if it is not backed up on a schedule.</param>
+/// <param name="Problem">An overdue backup, or a setting that cannot be followed.</param>
+internal sealed record BackupSchedule(DateTimeOffset? Due, string? Problem = null)
+{
+    /// <summary>On a claim, replaces snapshotInterval; 0 turns scheduled backups off.</summary>
+    public const string IntervalAnnotation = "trireme.dev/backup-interval";
+
+    private static readonly TimeSpan s_minInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan s_firstDelay = TimeSpan.FromHours(1);
+    private static readonly TimeSpan s_minGrace = TimeSpan.FromMinutes(15);
+
+    public static BackupSchedule Of(ClaimedVolume claimed, bool hasTarget, TimeSpan defaultInterval, DateTimeOffset now)
+    {
+        var metadata = claimed.Volume.Metadata;
+        var recorded = metadata.Annotations?.GetValueOrDefault(ClaimBackups.LastAnnotation);
+        var isEphemeral =
+            claimed.Claim.Metadata.OwnerReferences?.Exists(owner => owner is { Kind: "Pod", Controller: true }) == true;
+
+        // Each server has its own setting. Backups must not end unnoticed when one without a target takes the lead.
+        var isExpected = hasTarget || recorded is not null;
+        var interval = isExpected && !isEphemeral ? defaultInterval : TimeSpan.Zero;
+        string? problem = null;
+        if (claimed.Claim.Metadata.Annotations?.GetValueOrDefault(IntervalAnnotation) is { } text)
+        {
+            var isValid =
+                GoDuration.TryParse(FileFields.DaysToHours(text.Trim()), out var own)
+                && (own == TimeSpan.Zero || own >= s_minInterval);
+            interval = isValid ? own : interval;
+            problem = isValid ? null : $"{IntervalAnnotation} is ignored: use 0, or a duration of at least 1m";
+        }
+
+        if (interval == TimeSpan.Zero)
+        {
+            return new(null, problem);
+        }
+
+        if (!hasTarget)
+        {
+            return new(null, "No backups are taken: set snapshotTarget on every server");
+        }
+
+        // A time in the future comes from a clock that was wrong.
+        var hasBackup =
+            DateTimeOffset.TryParse(recorded, CultureInfo.InvariantCulture, out var last) && last < now + s_minInterval;
+        var firstDue = (metadata.CreationTimestamp ?? now) + (interval < s_firstDelay ? interval : s_firstDelay);
+        var due = hasBackup ? last + interval : firstDue;
+        if (now - due > interval && now - due > s_minGrace)
+        {
+            problem = hasBackup
+                ? $"The backup is overdue: the last one is from {recorded}"
+                : "The first backup is overdue";
+        }
+
+        return new(due, problem);
+    }
+}

@@ -1,0 +1,61 @@
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Ceph;
+
+namespace Trireme.Cluster.Backups;
+
+/// <summary>A volume, with what is needed to create its PersistentVolume and claim in another cluster.</summary>
+public sealed record BackupSource(string Namespace, string Claim, string Volume, string Handle, long Capacity)
+{
+    public string? StorageClass { get; init; }
+
+    public string? VolumeMode { get; init; }
+
+    public string? FsType { get; init; }
+
+    public string? ReclaimPolicy { get; init; }
+
+    public List<string>? AccessModes { get; init; }
+
+    public List<string>? MountOptions { get; init; }
+
+    public Dictionary<string, string>? Labels { get; init; }
+
+    public Dictionary<string, string>? Annotations { get; init; }
+
+    internal static VolumeHandle? HandleOf(PersistentVolume? volume) =>
+        volume?.Spec?.Csi is { Driver: ReplicatedStorage.Driver } csi ? VolumeHandle.Parse(csi.VolumeHandle) : null;
+
+    /// <summary>Null unless the two are bound and the volume is replicated.</summary>
+    internal static BackupSource? Of(PersistentVolumeClaim claim, PersistentVolume? volume)
+    {
+        if (
+            volume?.Spec is not { } spec
+            || HandleOf(volume) is not { } handle
+            || spec.ClaimRef?.Uid != claim.Metadata.Uid
+        )
+        {
+            return null;
+        }
+
+        var capacity = spec.Capacity?.GetValueOrDefault("storage").LongValue ?? 0;
+        return new(claim.Metadata.Namespace!, claim.Metadata.Name!, volume.Metadata.Name!, handle.ToString(), capacity)
+        {
+            StorageClass = spec.StorageClassName,
+            VolumeMode = spec.VolumeMode,
+            FsType = spec.Csi?.FsType,
+            ReclaimPolicy = spec.PersistentVolumeReclaimPolicy,
+            AccessModes = spec.AccessModes,
+            MountOptions = spec.MountOptions,
+            Labels = claim.Metadata.Labels,
+
+            // Kubernetes' own annotations describe the old binding.
+            Annotations = claim
+                .Metadata.Annotations?.Where(a => !a.Key.Contains("kubernetes.io/", StringComparison.Ordinal))
+                .ToDictionary(),
+        };
+    }
+
+    internal VolumeHandle ParseHandle() =>
+        VolumeHandle.Parse(Handle) ?? throw new BackupException($"This version does not support the volume {Handle}");
+}

@@ -1,0 +1,158 @@
+using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using Trireme.Cluster.Snapshots;
+
+namespace Trireme.Cluster.Backups;
+
+/// <summary>The data of one volume's backups. Equal chunks are stored once.</summary>
+internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey key, Dictionary<string, long> stored)
+    : IDisposable
+{
+    private readonly byte[] _namingKey = key.Derive(Encoding.UTF8.GetBytes(series), "chunk names"u8);
+    private readonly Chunker _chunker = new(key.Derive(Encoding.UTF8.GetBytes(series), "chunk boundaries"u8));
+    private readonly HashSet<string> _verified = [];
+
+    /// <summary>Called before each upload, which it can refuse by throwing.</summary>
+    public Func<CancellationToken, Task>? BeforeUpload { get; set; }
+
+    public long UploadedBytes { get; private set; }
+
+    /// <summary>Reuses a backup's chunks without reading them. False if one is missing or has another size.</summary>
+    public async Task<bool> TryBuildOnAsync(BackupManifest manifest, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var chunks = await ChunksOfAsync(manifest.Layers, cancellationToken);
+            if (chunks.Any(chunk => stored.GetValueOrDefault(chunk.Id) != chunk.Bytes))
+            {
+                return false;
+            }
+
+            _verified.UnionWith(chunks.Select(chunk => chunk.Id));
+            return true;
+        }
+        catch (BackupException)
+        {
+            return false;
+        }
+    }
+
+    public async Task<BackupLayer> WriteAsync(Stream stream, Action progress, CancellationToken cancellationToken)
+    {
+        var chunks = await WriteChunksAsync(stream, progress, cancellationToken);
+        using var index = new MemoryStream(
+            JsonSerializer.SerializeToUtf8Bytes(chunks, BackupJson.Default.ListBackupChunk)
+        );
+        return new(await WriteChunksAsync(index, progress, cancellationToken));
+    }
+
+    /// <exception cref="BackupException">A chunk is missing or damaged.</exception>
+    public async IAsyncEnumerable<byte[]> ReadAsync(
+        BackupLayer layer,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        foreach (var chunk in await ReadIndexAsync(layer, cancellationToken))
+        {
+            yield return await ReadChunkAsync(chunk, cancellationToken);
+        }
+    }
+
+    /// <summary>Checks that all chunks of a backup exist and, if asked, that they are intact.</summary>
+    /// <exception cref="BackupException">One is not.</exception>
+    public async Task VerifyAsync(BackupManifest manifest, bool readData, CancellationToken cancellationToken)
+    {
+        foreach (var chunk in await ChunksOfAsync(manifest.Layers, cancellationToken))
+        {
+            Require(chunk);
+            if (readData)
+            {
+                await ReadChunkAsync(chunk, cancellationToken);
+            }
+        }
+    }
+
+    /// <exception cref="BackupException">An index is damaged. Nothing was deleted.</exception>
+    public async Task DeleteAllExceptAsync(IEnumerable<BackupLayer> layers, CancellationToken cancellationToken)
+    {
+        var needed = await ChunksOfAsync(layers, cancellationToken);
+        foreach (var id in stored.Keys.Except(needed.Select(chunk => chunk.Id)).ToList())
+        {
+            await folder.DeleteAsync(id, cancellationToken);
+            stored.Remove(id);
+        }
+    }
+
+    public void Dispose() => folder.Dispose();
+
+    private async Task<List<BackupChunk>> WriteChunksAsync(
+        Stream stream,
+        Action progress,
+        CancellationToken cancellationToken
+    )
+    {
+        var chunks = new List<BackupChunk>();
+        await foreach (var content in _chunker.SplitAsync(stream, cancellationToken))
+        {
+            var id = Convert.ToHexStringLower(HMACSHA256.HashData(_namingKey, content.Span), 0, 20);
+            var isIntact =
+                _verified.Contains(id)
+                || (stored.ContainsKey(id) && await folder.HoldsAsync(id, content, cancellationToken));
+            if (!isIntact)
+            {
+                await (BeforeUpload?.Invoke(cancellationToken) ?? Task.CompletedTask);
+                stored[id] = await folder.WriteAsync(id, content, cancellationToken);
+                UploadedBytes += stored[id];
+            }
+
+            _verified.Add(id);
+            chunks.Add(new(id, stored[id]));
+            progress();
+        }
+
+        return chunks;
+    }
+
+    private async Task<HashSet<BackupChunk>> ChunksOfAsync(
+        IEnumerable<BackupLayer> layers,
+        CancellationToken cancellationToken
+    )
+    {
+        var chunks = new HashSet<BackupChunk>();
+        foreach (var layer in layers.DistinctBy(l => string.Concat(l.Index.Select(chunk => chunk.Id))))
+        {
+            chunks.UnionWith(layer.Index);
+            chunks.UnionWith(await ReadIndexAsync(layer, cancellationToken));
+        }
+
+        return chunks;
+    }
+
+    private async Task<List<BackupChunk>> ReadIndexAsync(BackupLayer layer, CancellationToken cancellationToken)
+    {
+        using var json = new MemoryStream();
+        foreach (var chunk in layer.Index)
+        {
+            await json.WriteAsync(await ReadChunkAsync(chunk, cancellationToken), cancellationToken);
+        }
+
+        json.Position = 0;
+        return (await JsonSerializer.DeserializeAsync(json, BackupJson.Default.ListBackupChunk, cancellationToken))!;
+    }
+
+    private Task<byte[]> ReadChunkAsync(BackupChunk chunk, CancellationToken cancellationToken)
+    {
+        Require(chunk);
+        return folder.ReadAsync(chunk.Id, cancellationToken);
+    }
+
+    private void Require(BackupChunk chunk)
+    {
+        if (!stored.ContainsKey(chunk.Id))
+        {
+            throw new BackupException($"{folder.PathOf(chunk.Id)} is missing");
+        }
+    }
+}

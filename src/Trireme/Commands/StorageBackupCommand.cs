@@ -1,0 +1,376 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.Logging.Abstractions;
+using Spectre.Console;
+using Trireme.Client;
+using Trireme.Cluster;
+using Trireme.Cluster.Backups;
+using Trireme.Cluster.Phases;
+using Trireme.Cluster.Snapshots;
+using Trireme.Output;
+using Trireme.Primitives;
+
+namespace Trireme.Commands;
+
+/// <summary><c>trireme storage backup</c>. It runs on a server, which has the target's credentials and the key.</summary>
+internal static class StorageBackupCommand
+{
+    private const string BackupHelp =
+        "A name from 'trireme storage backup ls', or NAMESPACE/CLAIM for its newest backup";
+
+    public static Command Create() =>
+        new("backup", "Back up and restore replicated volumes; run on a server")
+        {
+            Take(),
+            List(),
+            Verify(),
+            Restore(),
+            Delete(),
+        };
+
+    private static Command Take()
+    {
+        var claims = new Argument<string[]>("CLAIM")
+        {
+            Description = "Claims as NAMESPACE/NAME; all replicated ones by default",
+            Arity = ArgumentArity.ZeroOrMore,
+        };
+        var full = new Option<bool>("--full") { Description = "Export and verify all data, not only the changes" };
+        var flags = new Flags(isWriting: true);
+        return flags
+            .AddTo(new("create", "Back up volumes now") { claims, full })
+            .Runs(
+                async (parsed, cancellationToken) =>
+                {
+                    var names = (parsed.GetValue(claims) ?? []).Select(text => ParseClaim(text)).Distinct().ToList();
+                    using var server = new Server(flags.Machine(parsed));
+                    using var repository = flags.Open(parsed);
+                    var retention = parsed.GetValue(flags.Place) is null ? server.Config.SnapshotRetention : null;
+                    var all = await server.Backups.ListAsync(cancellationToken);
+                    var chosen =
+                        names.Count == 0
+                            ? all
+                            : names.ConvertAll(name =>
+                                all.Find(claimed => claimed.Name == name)
+                                ?? throw new BackupException($"There is no claim {name} with a replicated volume")
+                            );
+                    return await ForEachAsync(chosen, "No claim has a replicated volume", async claimed =>
+                    {
+                        Console.WriteLine($"Backing up {claimed.Name} to {repository.Place}");
+                        var backup = await server.Backups.CreateAsync(
+                            repository,
+                            claimed.Source,
+                            parsed.GetValue(full),
+                            retention,
+                            cancellationToken
+                        );
+                        Console.WriteLine(
+                            $"Saved {backup.Name} ({TypeOf(backup)}, {Size(backup.Manifest?.UploadedBytes)} new)"
+                        );
+                    });
+                }
+            );
+    }
+
+    private static Command List()
+    {
+        var claim = new Argument<string?>("CLAIM")
+        {
+            Description = "Only the backups of this claim, as NAMESPACE/NAME",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        var output = ScriptOutput.Flag();
+        var flags = new Flags(isWriting: false);
+        var command = new Command("ls", "List volume backups") { claim, output };
+        return flags
+            .AddTo(command)
+            .Runs(
+                async (parsed, cancellationToken) =>
+                {
+                    NamespacedName? only = parsed.GetValue(claim) is { } text ? ParseClaim(text) : null;
+                    using var repository = flags.Open(parsed);
+                    var backups = (await repository.ListAsync(null, cancellationToken)).FindAll(backup =>
+                        only is null || backup.Manifest is null || BackupChoice.ClaimOf(backup) == only
+                    );
+                    if (parsed.GetValue(output) is ("json" or "yaml") and var format)
+                    {
+                        var list = new JsonObject { ["backups"] = new JsonArray(backups.Select(ToJson).ToArray()) };
+                        ScriptOutput.Write(list.ToJsonString(), format);
+                    }
+                    else
+                    {
+                        WriteTable(backups);
+                    }
+
+                    return ExitCode.Done;
+                }
+            );
+    }
+
+    private static Command Verify()
+    {
+        var name = new Argument<string>("BACKUP") { Description = BackupHelp };
+        var flags = new Flags(isWriting: false);
+        return flags
+            .AddTo(new("verify", "Read and check all data of a volume backup") { name })
+            .Runs(
+                async (parsed, cancellationToken) =>
+                {
+                    using var repository = flags.Open(parsed);
+                    var backup = BackupChoice.Find(
+                        await repository.ListAsync(null, cancellationToken),
+                        parsed.GetRequiredValue(name)
+                    );
+                    await repository.VerifyAsync(backup, cancellationToken);
+                    Console.WriteLine($"{backup.Name} of {BackupChoice.ClaimOf(backup)} is intact");
+                    return ExitCode.Done;
+                }
+            );
+    }
+
+    private static Command Restore()
+    {
+        var name = new Argument<string?>("BACKUP") { Description = BackupHelp, Arity = ArgumentArity.ZeroOrOne };
+        var into = new Option<string?>("--into")
+        {
+            Description = "New claim, as NAME or NAMESPACE/NAME; the original one by default",
+            HelpName = "CLAIM",
+        };
+        var missing = new Option<bool>("--missing")
+        {
+            Description = "Restore every claim whose volume does not exist in Ceph",
+        };
+        var flags = new Flags(isWriting: false);
+        return flags
+            .AddTo(new("restore", "Restore a volume backup, without overwriting any data") { name, into, missing })
+            .Runs(
+                async (parsed, cancellationToken) =>
+                {
+                    var (text, target) = (parsed.GetValue(name), parsed.GetValue(into));
+                    var isValid = parsed.GetValue(missing) ? text is null && target is null : text is not null;
+                    if (!isValid)
+                    {
+                        throw new UsageException("Specify either a backup, optionally with --into, or --missing");
+                    }
+
+                    using var server = new Server(flags.Machine(parsed));
+                    using var repository = flags.Open(parsed);
+                    var restorer = new ClaimRestorer(server.Client, server.Context, repository);
+                    var backups = await repository.ListAsync(null, cancellationToken);
+                    if (text is not null)
+                    {
+                        var chosen = BackupChoice.Find(backups, text);
+                        var source = chosen.RequireManifest().Source;
+                        await RestoreAsync(chosen, ParseClaim(target ?? source.Claim, source.Namespace));
+                        return ExitCode.Done;
+                    }
+
+                    var claims = await server.Backups.ListAsync(cancellationToken);
+                    return await ForEachAsync(
+                        claims,
+                        "No claim has a replicated volume: name a backup to restore",
+                        async claimed =>
+                        {
+                            if (await restorer.IsMissingAsync(claimed.Source, cancellationToken))
+                            {
+                                await RestoreAsync(BackupChoice.Find(backups, claimed.Source), claimed.Name);
+                            }
+                            else
+                            {
+                                Console.WriteLine($"{claimed.Name} has its volume");
+                            }
+                        }
+                    );
+
+                    async Task RestoreAsync(StoredBackup backup, NamespacedName claim)
+                    {
+                        Console.WriteLine($"Restoring {backup.Name} into {claim}");
+                        await restorer.RestoreAsync(backup, claim, cancellationToken);
+                        Console.WriteLine($"Restored {claim} as of {MachineOptions.Format(backup.Name.Taken)}");
+                    }
+                }
+            );
+    }
+
+    private static Command Delete()
+    {
+        var names = new Argument<string[]>("BACKUP")
+        {
+            Description = "Names from 'trireme storage backup ls'",
+            Arity = ArgumentArity.OneOrMore,
+        };
+        var flags = new Flags(isWriting: false);
+        return flags
+            .AddTo(new("delete", "Delete volume backups; all others stay restorable") { names })
+            .Runs(
+                async (parsed, cancellationToken) =>
+                {
+                    using var server = new Server(flags.Machine(parsed));
+                    using var repository = flags.Open(parsed);
+                    var all = await repository.ListAsync(null, cancellationToken);
+                    var chosen = parsed
+                        .GetRequiredValue(names)
+                        .Distinct()
+                        .Select(name => BackupChoice.FindOwn(all, name))
+                        .ToList();
+                    await server.Backups.DeleteAsync(repository, chosen, cancellationToken);
+                    chosen.ForEach(backup => Console.WriteLine($"Deleted {backup.Name}"));
+                    return ExitCode.Done;
+                }
+            );
+    }
+
+    // One volume's failure does not stop the others.
+    private static async Task<ExitCode> ForEachAsync(
+        List<ClaimedVolume> claims,
+        string ifNone,
+        Func<ClaimedVolume, Task> act
+    )
+    {
+        if (claims.Count == 0)
+        {
+            Console.WriteLine(ifNone);
+        }
+
+        var failed = 0;
+        foreach (var claimed in claims)
+        {
+            try
+            {
+                await act(claimed);
+            }
+            catch (Exception e) when (claims.Count > 1 && ExpectedFailure.Is(e))
+            {
+                await Console.Error.WriteLineAsync(TerminalText.Escape($"{claimed.Name}: {e.Message}"));
+                failed++;
+            }
+        }
+
+        return failed == 0 ? ExitCode.Done : throw new BackupException($"{failed} of {claims.Count} claims failed");
+    }
+
+    private static NamespacedName ParseClaim(string text, string defaultNamespace = "default") =>
+        BackupChoice.ParseClaim(text, defaultNamespace)
+        ?? throw new UsageException($"'{text}' is not a valid claim: use NAMESPACE/NAME");
+
+    private static void WriteTable(List<StoredBackup> backups)
+    {
+        var table = Tables.Create("BACKUP", "CLAIM", "TYPE", "CAPACITY", "NEW");
+        table.Columns[0].NoWrap = true;
+        foreach (var backup in backups)
+        {
+            table.AddRow(
+                backup.Name.ToString(),
+                Tables.Plain(backup.Error ?? $"{BackupChoice.ClaimOf(backup)}"),
+                TypeOf(backup),
+                Size(backup.Manifest?.Source.Capacity),
+                Size(backup.Manifest?.UploadedBytes)
+            );
+        }
+
+        AnsiConsole.Write(table);
+    }
+
+    private static JsonNode? ToJson(StoredBackup backup) =>
+        new JsonObject
+        {
+            ["name"] = backup.Name.ToString(),
+            ["taken"] = backup.Name.Taken.UtcDateTime,
+            ["type"] = TypeOf(backup),
+            ["namespace"] = backup.Manifest?.Source.Namespace,
+            ["claim"] = backup.Manifest?.Source.Claim,
+            ["volume"] = backup.Manifest?.Source.Volume,
+            ["capacityBytes"] = backup.Manifest?.Source.Capacity,
+            ["newBytes"] = backup.Manifest?.UploadedBytes,
+            ["error"] = backup.Error,
+        };
+
+    private static string TypeOf(StoredBackup backup) =>
+        backup.Manifest switch
+        {
+            null => "unreadable",
+            var manifest when manifest.LastFull == backup.Name.Taken => "full",
+            _ => "incremental",
+        };
+
+    private static string Size(long? bytes) =>
+        bytes switch
+        {
+            null => "",
+            < 1 << 30 => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1048576.0:0.0} MiB"),
+            _ => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1073741824.0:0.0} GiB"),
+        };
+
+    /// <summary>The flags that say where backups are and what opens them.</summary>
+    private sealed class Flags(bool isWriting)
+    {
+        private readonly Option<string> _dataDirectory = MachineOptions.DataDirectory();
+        private readonly Option<RecoveryKey?> _key = SnapshotOptions.Key();
+
+        public Option<string?> Place { get; } =
+            new(isWriting ? "--to" : "--from")
+            {
+                Description = "Directory or s3://BUCKET/PREFIX; snapshotTarget by default",
+                HelpName = "PLACE",
+            };
+
+        public Command AddTo(Command command)
+        {
+            command.Add(Place);
+            if (!isWriting)
+            {
+                command.Add(_key);
+            }
+
+            command.Add(_dataDirectory);
+            return command;
+        }
+
+        public MachineDirectory Machine(ParseResult parsed) => MachineOptions.Directory(parsed, _dataDirectory);
+
+        public BackupRepository Open(ParseResult parsed)
+        {
+            var machine = Machine(parsed);
+            var place = parsed.GetValue(Place) ?? MachineConfig.TryLoad(machine)?.SnapshotTarget;
+            if (string.IsNullOrWhiteSpace(place))
+            {
+                throw new BackupException($"Volume backups need a target: set snapshotTarget, or pass {Place.Name}");
+            }
+
+            var key = SnapshotOptions.KeyOf(machine, isWriting ? null : parsed.GetValue(_key));
+            var absolute = SnapshotTargets.IsRemote(place) ? place : Path.GetFullPath(place);
+            return new(SnapshotTargets.Open(machine, absolute, TimeProvider.System), key);
+        }
+    }
+
+    /// <summary>This server's connections to the API and to Ceph.</summary>
+    private sealed class Server : IDisposable
+    {
+        private readonly PhaseContext _api;
+
+        public Server(MachineDirectory machine)
+        {
+            Config = MachineOptions.LoadServer(machine);
+            Context = new(machine, BackupContext.Connect(machine), MachineClock.Time, NullLogger.Instance)
+            {
+                Report = Console.WriteLine,
+            };
+            _api = new(machine, Config, NullLoggerFactory.Instance, MachineClock.Time);
+        }
+
+        public MachineConfig Config { get; }
+
+        public BackupContext Context { get; }
+
+        public IApiClient Client => _api.Admin();
+
+        public ClaimBackups Backups => new(Client, Context);
+
+        public void Dispose()
+        {
+            _api.Dispose();
+            Context.Ceph.Dispose();
+        }
+    }
+}
