@@ -20,7 +20,7 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
     // I/O must wait through an outage. A loop device zeroes blocks by discarding them, so discards must be exact.
     private const string CephSettings =
         "--rados_osd_op_timeout=0 --rbd_skip_partial_discard=false --client_reconnect_stale=false "
-        + "--client_mount_timeout=45 --ms_async_op_threads=1 --log_file=/dev/null";
+        + "--client_mount_timeout=45 --ms_async_op_threads=1 --log_to_file=false";
 
     private static readonly TimeSpan s_startTimeout = TimeSpan.FromMinutes(1);
 
