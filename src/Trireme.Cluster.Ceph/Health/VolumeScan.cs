@@ -4,14 +4,13 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Ceph;
 using Trireme.Client;
+using Trireme.Cluster.Backups;
 
 namespace Trireme.Cluster.Health;
 
 /// <summary>Compares the volumes in Ceph with the PersistentVolumes. It changes neither.</summary>
 internal sealed class VolumeScan(IApiClient client, CephClient ceph)
 {
-    private const string BackupProblem = "trireme.dev/backup-problem";
-
     // The report must fit in a ConfigMap.
     private const int MaxOrphans = 1000;
     private const int MaxWarnings = 50;
@@ -45,10 +44,14 @@ internal sealed class VolumeScan(IApiClient client, CephClient ceph)
         {
             try
             {
-                _orphans[handle] =
+                var orphan =
                     handle.Kind == VolumeKind.Rbd
                         ? await DescribeImageAsync(handle, cancellationToken)
                         : await DescribeSubvolumeAsync(handle, cancellationToken);
+                if (orphan is not null)
+                {
+                    _orphans[handle] = orphan;
+                }
             }
             catch (CephException error) when (error.IsNotFound || error.Errno == CephException.TryAgain)
             {
@@ -66,7 +69,7 @@ internal sealed class VolumeScan(IApiClient client, CephClient ceph)
 
         var problem =
             VolumeHandle.Parse(volume.Spec.Csi!.VolumeHandle) is { } handle && present.Contains(handle)
-                ? volume.Metadata.Annotations?.GetValueOrDefault(BackupProblem)
+                ? volume.Metadata.Annotations?.GetValueOrDefault(ClaimBackups.ProblemAnnotation)
                 : "its volume does not exist in Ceph; restore it from a backup, or delete the claim";
         return problem is null ? null : $"claim {claim.Namespace}/{claim.Name}: {problem}";
     }
@@ -89,14 +92,13 @@ internal sealed class VolumeScan(IApiClient client, CephClient ceph)
     /// <summary>Removes what belongs to a new claim, a VolumeSnapshot or the restore of a backup.</summary>
     private async Task RemoveOwnedAsync(List<VolumeHandle> handles, CancellationToken cancellationToken)
     {
+        var restoring = await VolumeRestorer.UnfinishedAsync(ceph, cancellationToken);
         var claims = await _api.ListAsync<PersistentVolumeClaim>(null, null, cancellationToken);
         var claimed = claims
             .Items.Where(claim => claim.Status?.Phase != "Lost")
             .Select(claim => $"pvc-{claim.Metadata.Uid}")
             .ToHashSet();
-        handles.RemoveAll(handle =>
-            claimed.Contains(handle.Name) || handle.Name.StartsWith("restoring-", StringComparison.Ordinal)
-        );
+        handles.RemoveAll(handle => claimed.Contains(handle.Name) || handle == restoring);
         if (!handles.Exists(IsSnapshot))
         {
             return;
@@ -130,20 +132,32 @@ internal sealed class VolumeScan(IApiClient client, CephClient ceph)
         );
     }
 
-    private async Task<OrphanedVolume> DescribeSubvolumeAsync(VolumeHandle handle, CancellationToken cancellationToken)
+    /// <returns>Null for a deleted subvolume that only remains for its snapshots.</returns>
+    private async Task<OrphanedVolume?> DescribeSubvolumeAsync(VolumeHandle handle, CancellationToken cancellationToken)
     {
-        var command = new CephCommand("fs subvolume info")
+        var subvolume = await QueryAsync("info");
+        if (Text(subvolume, "path") is not { } path)
         {
-            ["vol_name"] = CephNames.FileSystem,
-            ["sub_name"] = handle.Name,
-        };
-        var subvolume = await ceph.QueryAsync(command, cancellationToken);
-        var hasQuota =
-            subvolume.TryGetProperty("bytes_quota", out var quota) && quota.ValueKind == JsonValueKind.Number;
-        return new OrphanedVolume(handle.ToString(), hasQuota ? quota.GetInt64() : 0)
+            return null;
+        }
+
+        var quota = subvolume.GetProperty("bytes_quota");
+        var bytes = quota.ValueKind == JsonValueKind.Number ? quota.GetInt64() : 0;
+        var orphan = new OrphanedVolume(handle.ToString(), bytes) { Path = path };
+        try
         {
-            Path = Text(subvolume, "path"),
-        };
+            return orphan with { Claim = Text(await QueryAsync("metadata ls"), CephNames.ClaimKey) };
+        }
+        catch (CephException error) when (error.Errno == CephException.Invalid)
+        {
+            return orphan; // Early releases of Ceph 16 and 17 lack the command.
+        }
+
+        Task<JsonElement> QueryAsync(string verb) =>
+            ceph.QueryAsync(
+                new($"fs subvolume {verb}") { ["vol_name"] = CephNames.FileSystem, ["sub_name"] = handle.Name },
+                cancellationToken
+            );
     }
 
     private static string? Text(JsonElement parent, string name) =>

@@ -293,7 +293,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         }
 
         // Those that a supervisor left behind when it was killed.
-        foreach (var name in MachineComponents.Order.Reverse())
+        foreach (var name in MachineComponents.Order.Concat(CephComponents.Names(directory)).Reverse())
         {
             if (ProcessLauncher.Recall(directory.PidFileOf(name)) is { } orphan)
             {

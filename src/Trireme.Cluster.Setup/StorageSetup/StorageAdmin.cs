@@ -3,6 +3,7 @@ using Trireme.Api.Models.Storage.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
 using Trireme.Client;
+using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Members;
 
@@ -125,7 +126,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     public async Task<StorageReport> StatusAsync(CancellationToken cancellationToken)
     {
         var report = await ReportAsync(cancellationToken);
-        var nodes = (await client.ListAsync<Node>(null, null, cancellationToken)).Items;
+        var nodes = await MachinesAsync(cancellationToken);
         var settings = await StorageRecords.ReadAsync(client, cancellationToken) ?? StorageSettings.Empty;
         string?[] warnings =
         [
@@ -152,7 +153,8 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     private static IEnumerable<string?> ProblemsOf(Node node)
     {
         var report = StorageRecords.ReportOf(node);
-        yield return StoragePreflight.ObstacleOf(node, force: true);
+        var onlyMounts = report is { Daemons: [] } && !report.MissingPackages.Contains(CephPrograms.ClientPackage);
+        yield return onlyMounts ? null : StoragePreflight.ObstacleOf(node, force: true);
         yield return report?.Error is { } error ? $"{node.Metadata.Name}: {error}" : null;
         foreach (var disk in report?.Disks.Where(disk => disk.State == DiskState.Missing) ?? [])
         {
@@ -174,13 +176,13 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     /// <returns>The nodes that can take a disk.</returns>
     private async Task<List<string>> PreflightAsync(bool force, CancellationToken cancellationToken)
     {
-        var nodes = (await client.ListAsync<Node>(null, null, cancellationToken)).Items;
+        var nodes = await MachinesAsync(cancellationToken);
         var ready = nodes.Where(node => node.IsReady()).Select(node => node.Metadata.Name!).ToList();
         var asked = ready.Count < StoragePreflight.MinimumNodes ? [] : ready;
         await Task.WhenAll(asked.Select(node => StorageRecords.SetAgentAsync(client, node, true, cancellationToken)));
         await AwaitAgentsAsync(asked, cancellationToken);
 
-        nodes = (await client.ListAsync<Node>(null, null, cancellationToken)).Items;
+        nodes = await MachinesAsync(cancellationToken);
         var preflight = StoragePreflight.Of(nodes, force, time.GetUtcNow());
         preflight.Warnings.ForEach(warning => say($"Warning: {warning}"));
         if (preflight.Errors.Count == 0)
@@ -283,7 +285,8 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         if (removal is { IsBlocked: true, IsDone: false })
         {
             await WithdrawAsync(request.HasSameTarget, cancellationToken);
-            throw new PhaseException($"Cannot remove storage from {request.Node}: {removal.Message}");
+            var hint = request.Force ? "" : " (--force accepts two copies)";
+            throw new PhaseException($"Cannot remove storage from {request.Node}: {removal.Message}{hint}");
         }
 
         return removal.IsDone ? null : removal.Message ?? settings!.Message ?? "the removal has not started";
@@ -302,6 +305,15 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     private async Task<NodeReport> AgentAsync(string node, CancellationToken cancellationToken) =>
         StorageRecords.ReportOf(await NodeAsync(node, cancellationToken))
         ?? throw new PhaseException($"The storage agent of {node} has stopped: see logs/storage-agent.log there");
+
+    // Simulated and foreign nodes have no supervisor that could run an agent.
+    private async Task<List<Node>> MachinesAsync(CancellationToken cancellationToken)
+    {
+        var nodes = await client.ListAsync<Node>(null, null, cancellationToken);
+        return nodes.Items.FindAll(node =>
+            node.Metadata.Annotations?.ContainsKey(MachineIdentity.IdAnnotation) == true
+        );
+    }
 
     private async Task<Node> NodeAsync(string name, CancellationToken cancellationToken) =>
         await client.FindAsync<Node>(null, name, cancellationToken)

@@ -85,6 +85,7 @@ internal static class StorageCommand
 
         void Validate(ParseResult parsed)
         {
+            ValidateNode(parsed.GetRequiredValue(node));
             var problem = (parsed.GetValue(device), parsed.GetValue(size), parsed.GetValue(file)) switch
             {
                 (null, null, _) or (not null, not null, _) => "Pass either --device or --size",
@@ -132,19 +133,23 @@ internal static class StorageCommand
             force,
             cancel,
         };
-        return Changes(command, async (admin, parsed, cancellationToken) =>
-        {
-            var name = parsed.GetRequiredValue(node);
-            if (parsed.GetValue(cancel))
+        return Changes(
+            command,
+            async (admin, parsed, cancellationToken) =>
             {
-                await admin.CancelRemovalAsync(name, cancellationToken);
-                Console.WriteLine("The removal is cancelled");
-                return;
-            }
+                var name = parsed.GetRequiredValue(node);
+                if (parsed.GetValue(cancel))
+                {
+                    await admin.CancelRemovalAsync(name, cancellationToken);
+                    Console.WriteLine("The removal is cancelled");
+                    return;
+                }
 
-            await admin.RemoveAsync(name, parsed.GetValue(disk), parsed.GetValue(force), cancellationToken);
-            StorageText.Say($"Removed {parsed.GetValue(disk) ?? name} from replicated storage");
-        });
+                await admin.RemoveAsync(name, parsed.GetValue(disk), parsed.GetValue(force), cancellationToken);
+                StorageText.Say($"Removed {parsed.GetValue(disk) ?? name} from replicated storage");
+            },
+            parsed => ValidateNode(parsed.GetRequiredValue(node))
+        );
     }
 
     private static Command Unblock()
@@ -228,17 +233,14 @@ internal static class StorageCommand
         }
     }
 
-    private static Argument<string> NodeArgument()
+    private static Argument<string> NodeArgument() => new("NODE") { Description = "Name of the node" };
+
+    private static void ValidateNode(string name)
     {
-        var node = new Argument<string>("NODE") { Description = "Name of the node" };
-        node.Validators.Add(result =>
+        if (NameRules.Dns1123Subdomain(name).Count > 0)
         {
-            if (result.Tokens is [var name] && NameRules.Dns1123Subdomain(name.Value).Count > 0)
-            {
-                result.AddError($"'{name.Value}' is not a node name");
-            }
-        });
-        return node;
+            throw new UsageException($"'{name}' is not a node name");
+        }
     }
 
     private static Option<bool> MemoryFlag() => new("--force") { Description = "Accept nodes with too little memory" };

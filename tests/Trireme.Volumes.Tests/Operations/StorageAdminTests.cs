@@ -196,7 +196,11 @@ public sealed class StorageAdminTests : IAsyncDisposable
             Metadata = new()
             {
                 Name = name,
-                Annotations = defect == "silent" ? null : new() { [StorageRecords.ReportAnnotation] = json },
+                Annotations = new()
+                {
+                    [MachineIdentity.IdAnnotation] = report.MachineId,
+                    [StorageRecords.ReportAnnotation] = defect == "silent" ? "" : json,
+                },
             },
             Status = new() { Conditions = [new() { Type = "Ready", Status = defect == "absent" ? "False" : "True" }] },
         };
