@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster;
+using Trireme.Cluster.Backups;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
@@ -51,6 +52,6 @@ internal static class StorageAgentCommand
                     CephKeyring = ceph.Credentials.KeyringFile,
                 };
                 return NodePlugin.RunAsync(options, time, loggers, stop);
-            }), LeaderParts = [new("volume controllers", (api, ceph, stop) => VolumeControllers.RunAsync(new(api, ceph, time, new Random(), loggers), stop)), new("health report", (api, ceph, stop) => HealthReporter.RunAsync(api, ceph, time, loggers.CreateLogger("Health"), stop))] };
+            }), LeaderParts = [new("volume controllers", (api, ceph, stop) => VolumeControllers.RunAsync(new(api, ceph, time, new Random(), loggers), stop)), new("volume backups", (api, _, stop) => VolumeBackupHost.RunAsync(directory, api, time, loggers, stop)), new("health report", (api, ceph, stop) => HealthReporter.RunAsync(api, ceph, time, loggers.CreateLogger("Health"), stop))] };
     }
 }
