@@ -5,6 +5,7 @@ namespace Trireme.Ceph.Mounts;
 /// <summary>Takes down a node's Ceph clients, in any state, without the API or Ceph's monitors.</summary>
 public static partial class VolumeCleanup
 {
+    private const string UnmapFile = "/sys/bus/rbd/remove";
     private const int KillSignal = 9;
     private const int TerminateSignal = 15;
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(20);
@@ -107,10 +108,10 @@ public static partial class VolumeCleanup
         await MountEntry.DetachAsync(client.Mount, force: isKernelCephFs, cancellationToken);
         if (client.UsesKernel && client.FindDevice() is { } device)
         {
-            await RunToolAsync(
-                ["rbd", "--conf", "/dev/null", "unmap", "-o", "force,noudev", device],
-                cancellationToken
-            );
+            // The rbd program would wait for the monitors.
+            var control = File.Exists(UnmapFile + "_single_major") ? UnmapFile + "_single_major" : UnmapFile;
+            var id = device["/dev/rbd".Length..];
+            await RunToolAsync(["sh", "-c", $"printf '{id} force' > {control}"], cancellationToken);
         }
 
         Signal(client, TerminateSignal);

@@ -16,6 +16,7 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
 {
     private const string AdminSocket = "admin.sock";
     private const int SetIoFlusher = 57;
+    private const int CommandNotFound = 127;
 
     // I/O must wait through an outage. A loop device zeroes blocks by discarding them, so discards must be exact.
     private const string CephSettings =
@@ -155,7 +156,11 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
         CancellationToken cancellationToken
     )
     {
-        var daemon = new ChildProcess(program, arguments, s_startTimeout) { WorkingDirectory = client.Root };
+        // ceph-fuse would stay in this process group, and get its signals.
+        var daemon = new ChildProcess("setsid", ["--wait", program, .. arguments], s_startTimeout)
+        {
+            WorkingDirectory = client.Root,
+        };
         daemon.Environment["CEPH_ARGS"] = CephSettings;
         var isFlusher = false;
         var result = await Task
@@ -168,7 +173,7 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
             .Unwrap();
         if (!result.Succeeded)
         {
-            throw result.Outcome == ProcessOutcome.NotStarted
+            throw result.ExitCode == CommandNotFound
                 ? new IOException($"this node cannot use the kernel's Ceph client: install {program}")
                 : HostTool.Failure(program, result);
         }

@@ -65,7 +65,9 @@ public sealed class NodePluginTests
         await using var node = await TestNode.CreateAsync();
         volume.Spec.VolumeMode = PersistentVolumeMode.Block;
         var device = await node.MountAsync(volume);
-        await RunAsync("dd", "if=/dev/urandom", $"of={device}", "bs=4096", "seek=2000", "count=1");
+        await RunAsync("dd", "if=/dev/urandom", $"of={device}", "bs=4096", "seek=2000", "count=1", "conv=fsync");
+        await RunAsync("fallocate", "--punch-hole", "-o", $"{2000 * 4096}", "-l", "1024", device);
+        await RunAsync("cmp", "-i", $"{2000 * 4096}:0", "-n", "1024", device, "/dev/zero");
         await node.UnmountAsync(volume, device);
         volume.Spec.VolumeMode = PersistentVolumeMode.Filesystem;
         var written = await volume.RbdAsync("diff");
