@@ -1,0 +1,289 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Ceph;
+using Trireme.Client.Events;
+using Trireme.Cluster.Backups;
+using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.Tests.Snapshots;
+using Trireme.Primitives.Processes;
+using Trireme.TestKit;
+using Trireme.TestKit.Client;
+
+namespace Trireme.Volumes.Tests.Backups;
+
+/// <summary>From real Ceph to S3 and back. One class, because a Ceph cluster restores one volume at a time.</summary>
+public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
+{
+    private static readonly SnapshotRetention s_keepOne = new(TimeSpan.FromHours(6), 1, TimeSpan.Zero);
+
+    private readonly TempDirectory _directory = new();
+    private readonly TestApi _api = new();
+    private readonly S3StandIn _s3 = new();
+    private readonly List<string> _events = [];
+    private readonly VolumeHandle _image = new(VolumeKind.Rbd, TestCeph.UniqueName("source"));
+    private TestCeph _ceph = null!;
+    private BackupContext _context = null!;
+    private BackupRepository _repository = null!;
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    private ClaimRestorer Restorer => new(_api, _context, _repository);
+
+    public async ValueTask InitializeAsync()
+    {
+        _ceph = await TestCeph.GetAsync();
+        var client = new CephClient(new(_ceph.ConfigFile, "client.admin", _ceph.AdminKeyring))
+        {
+            Timeout = TimeSpan.FromMinutes(2),
+        };
+        _context = new(new(_directory.Path), client, TimeProvider.System, NullLogger.Instance);
+        _repository = Open();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _repository.Dispose();
+        _context.Ceph.Dispose();
+        await _api.DisposeAsync();
+        await _s3.DisposeAsync();
+        _directory.Dispose();
+    }
+
+    void IEventRecorder.Event(
+        IKubernetesObject regarding,
+        string type,
+        string reason,
+        string message,
+        string? fieldPath
+    ) => _events.Add(reason);
+
+    [Fact]
+    public async Task An_incremental_backup_restores_into_a_new_claim_after_its_base_has_expired()
+    {
+        var source = await CreateImageAsync(1 << 20);
+        await BackUpAsync(source);
+        await _ceph.RunAsync("rbd", "resize", "--size=8M", _image.ImageSpec);
+        await _ceph.RunAsync(
+            "rbd",
+            "bench",
+            "--io-type=write",
+            "--io-size=4K",
+            "--io-total=16K",
+            "--io-threads=1",
+            _image.ImageSpec
+        );
+        await BackUpAsync(source);
+
+        var backup = Assert.Single(await _repository.ListAsync(null, Token));
+        Assert.InRange(backup.Manifest!.UploadedBytes, 1, 100_000);
+        Assert.Equal([backup.Manifest.Snapshot], await SnapshotsAsync(_image));
+        var error = await Assert.ThrowsAsync<BackupException>(() =>
+            Restorer.RestoreAsync(backup, new("default", "data"), Token)
+        );
+        Assert.Contains("never overwritten", error.Message, StringComparison.Ordinal);
+
+        await Restorer.RestoreAsync(backup, new("other", "copy"), Token);
+
+        var claim = _api.Peek<PersistentVolumeClaim>("other", "copy")!;
+        var copy = BackupSource.HandleOf(_api.Peek<PersistentVolume>(null, claim.Spec!.VolumeName!))!.Value;
+        Assert.Equal(await ChecksumAsync(_image), await ChecksumAsync(copy));
+        Assert.Empty(await SnapshotsAsync(copy));
+    }
+
+    [Fact]
+    public async Task A_lost_image_is_restored_in_place_but_never_in_part()
+    {
+        var source = await CreateImageAsync(1 << 20);
+        var (backup, checksum) = (await BackUpAsync(source), await ChecksumAsync(_image));
+        await _context.TransferOf(_image).DiscardAsync(_image, Token);
+        var chunk = _s3.Objects.Values.MaxBy(content => content.Length)!;
+        chunk[^1] ^= 1;
+
+        var error = await Assert.ThrowsAsync<BackupException>(() =>
+            Restorer.RestoreAsync(backup, new("default", "data"), Token)
+        );
+        Assert.Contains("is damaged", error.Message, StringComparison.Ordinal);
+        Assert.True(await Restorer.IsMissingAsync(source, Token));
+        Assert.DoesNotContain("restoring-", await _ceph.RunAsync("rbd", "ls", "volumes"), StringComparison.Ordinal);
+
+        chunk[^1] ^= 1;
+        await Restorer.RestoreAsync(backup, new("default", "data"), Token);
+        Assert.Equal(checksum, await ChecksumAsync(_image));
+        Assert.Null(await VolumeRestorer.UnfinishedAsync(_context.Ceph, Token));
+    }
+
+    [Fact]
+    public async Task A_lost_shared_volume_is_restored_with_owners_modes_and_links()
+    {
+        const string Fill =
+            "mkdir d; echo a > 'd/-ü f'; ln d/* hard; ln -s /x soft; chown 12:34 . hard; chmod 2750 . d";
+        const string Describe = @"find . -printf '%p %y %m %U %G %l\n' | sort; stat -c '%h %y' hard; cat hard";
+        await _ceph.StartFileSystemAsync();
+        var volume = _image with { Kind = VolumeKind.CephFs };
+        var subvolumes = new Subvolumes(_context.Ceph);
+        var attributes = await subvolumes.CreateAsync(volume.Name, 1 << 20, null, Token);
+        var source = Seed(volume, attributes);
+        var before = await InVolumeAsync($"{Fill}; sync hard d .; {Describe}");
+        var backup = await BackUpAsync(source);
+        Assert.Empty(await SnapshotsAsync(volume));
+        await subvolumes.DeleteAsync(volume.Name, Token);
+
+        await Restorer.RestoreAsync(backup, new("default", "data"), Token);
+
+        Assert.Equal(before, await InVolumeAsync(Describe));
+        Assert.Equal("Delete", _api.Peek<PersistentVolume>(null, "pv")!.Spec!.PersistentVolumeReclaimPolicy);
+    }
+
+    [Fact]
+    public async Task Overdue_and_failed_backups_are_reported_until_one_succeeds()
+    {
+        await CreateImageAsync(4096);
+        var scheduler = new BackupScheduler(_api, _context, this);
+        await scheduler.ReportAsync(hasTarget: true, s_keepOne.Interval, Token);
+        Assert.Contains("overdue", Problem(), StringComparison.Ordinal);
+
+        _s3.IsReadOnly = true;
+        await scheduler.TakeDueAsync(Open, s_keepOne, Token);
+        await scheduler.ReportAsync(hasTarget: true, s_keepOne.Interval, Token);
+        Assert.Contains("read only", Problem(), StringComparison.Ordinal);
+        Assert.Empty(await SnapshotsAsync(_image));
+
+        _s3.IsReadOnly = false;
+        var successor = new BackupScheduler(_api, _context, this);
+        await successor.TakeDueAsync(Open, s_keepOne, Token);
+        await successor.TakeDueAsync(Open, s_keepOne, Token);
+        Assert.Null(Problem());
+        Assert.Equal(["BackupNotOnSchedule", "BackupFailed", "BackedUp"], _events);
+
+        string? Problem() =>
+            _api.Peek<PersistentVolume>(null, "pv")!
+                .Metadata.Annotations!.GetValueOrDefault(ClaimBackups.ProblemAnnotation);
+    }
+
+    [Fact]
+    public async Task A_backup_never_builds_on_missing_data_nor_fills_a_directory()
+    {
+        var source = await CreateImageAsync(4096);
+        using var local = new BackupRepository(
+            new DirectoryTarget(_directory["target"], TimeProvider.System, TimeSpan.FromMinutes(5)),
+            BackupRepositoryTests.Key('1')
+        );
+        await TakeAsync(reserved: 0);
+        new DirectoryInfo(_directory["target"])
+            .GetFiles("*.chunk", SearchOption.AllDirectories)
+            .MaxBy(file => file.Length)!
+            .Delete();
+
+        var backup = await TakeAsync(reserved: 0);
+        var error = await Assert.ThrowsAsync<BackupException>(() => TakeAsync(long.MaxValue));
+
+        Assert.Contains("too full", error.Message, StringComparison.Ordinal);
+        Assert.Single(backup.Manifest!.Layers);
+        await local.VerifyAsync(backup, Token);
+
+        Task<StoredBackup> TakeAsync(long reserved) =>
+            new BackupTaker(_context, local) { ReservedBytes = reserved }.TakeAsync(source, full: false, Token);
+    }
+
+    private static async Task<string> ShellAsync(string directory, string script)
+    {
+        var result = await new ChildProcess(
+            "sh",
+            ["-ec", $"cd \"$0\"; {script}", directory],
+            TimeSpan.FromMinutes(2)
+        ).RunAsync(Token);
+        Assert.Null(result.Error);
+        return result.Output;
+    }
+
+    private Task<string> InVolumeAsync(string script)
+    {
+        var path = _api.Peek<PersistentVolume>(null, "pv")!.Spec!.Csi!.VolumeAttributes![CephNames.PathAttribute];
+        return _context.Mount.UseAsync(path, mountPoint => ShellAsync(mountPoint, script), Token);
+    }
+
+    private BackupRepository Open()
+    {
+        var place = $"s3://backups/prod?endpoint={Uri.EscapeDataString(_s3.Endpoint.ToString())}";
+        var credentials = new S3Credentials(S3StandIn.KeyId, S3StandIn.Secret, null);
+        return new(S3Target.Open(place, credentials, TimeProvider.System), BackupRepositoryTests.Key('1'));
+    }
+
+    private Task<StoredBackup> BackUpAsync(BackupSource source) =>
+        new ClaimBackups(_api, _context).CreateAsync(_repository, source, full: false, s_keepOne, Token);
+
+    private Task<List<string>> SnapshotsAsync(VolumeHandle volume) =>
+        _context.TransferOf(volume).ListSnapshotsAsync(volume, Token);
+
+    private async Task<string> ChecksumAsync(VolumeHandle image)
+    {
+        await _ceph.RunAsync("rbd", "export", image.ImageSpec, _directory["export"]);
+        return await ShellAsync(_directory.Path, "cksum export; rm export");
+    }
+
+    private async Task<BackupSource> CreateImageAsync(int bytes)
+    {
+        await File.WriteAllBytesAsync(_directory["image"], BackupRepositoryTests.Noise(1, bytes), Token);
+        await _ceph.RunAsync(
+            "rbd",
+            "import",
+            $"--image-feature={CephNames.ImageFeatures}",
+            _directory["image"],
+            _image.ImageSpec
+        );
+        return Seed(_image, null);
+    }
+
+    private BackupSource Seed(VolumeHandle handle, Dictionary<string, string>? attributes)
+    {
+        var claim = _api.Seed(
+            new PersistentVolumeClaim
+            {
+                Metadata = new()
+                {
+                    Namespace = "default",
+                    Name = "data",
+                    Uid = "claim",
+                },
+                Spec = new()
+                {
+                    VolumeName = "pv",
+                    AccessModes = ["ReadWriteOnce"],
+                    Resources = new() { Requests = new() { ["storage"] = "1Mi" } },
+                },
+            }
+        );
+        var volume = _api.Seed(
+            new PersistentVolume
+            {
+                Metadata = new()
+                {
+                    Name = "pv",
+                    Annotations = new() { [ClaimBackups.LastAnnotation] = "2001-01-01T00:00:00Z" },
+                    Finalizers = ["kubernetes.io/pv-protection"],
+                },
+                Spec = new()
+                {
+                    AccessModes = ["ReadWriteOnce"],
+                    Capacity = new() { ["storage"] = "1Mi" },
+                    ClaimRef = new()
+                    {
+                        Namespace = "default",
+                        Name = "data",
+                        Uid = "claim",
+                    },
+                    Csi = new()
+                    {
+                        Driver = ReplicatedStorage.Driver,
+                        VolumeHandle = handle.ToString(),
+                        VolumeAttributes = attributes,
+                    },
+                    PersistentVolumeReclaimPolicy = "Delete",
+                },
+            }
+        );
+        return BackupSource.Of(claim, volume)!;
+    }
+}
