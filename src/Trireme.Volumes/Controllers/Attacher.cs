@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Storage.V1;
 using Trireme.Api.Volumes;

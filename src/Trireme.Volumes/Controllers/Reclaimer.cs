@@ -45,7 +45,7 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
         var volumes = await Client.ListAsync<PersistentVolume>(null, null, cancellationToken);
         if (volumes.Items.Count(volume => VolumeContext.HandleOf(volume) == handle) == 1)
         {
-            await DeleteDataAsync(handle, cancellationToken);
+            await DeleteDataAsync(cached, handle, cancellationToken);
         }
 
         await Client.SetFinalizerAsync(cached, Finalizer, false, cancellationToken);
@@ -94,14 +94,23 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
         }
     }
 
-    private async Task DeleteDataAsync(VolumeHandle handle, CancellationToken cancellationToken)
+    private async Task DeleteDataAsync(
+        PersistentVolume volume,
+        VolumeHandle handle,
+        CancellationToken cancellationToken
+    )
     {
+        if (volume.Metadata.Annotations?.GetValueOrDefault(CephNames.DeleteOrphanAnnotation) == "true")
+        {
+            await Context.Access.GrantAsync(handle, _ => Task.FromResult<IReadOnlyList<string>>([]), cancellationToken);
+        }
+
         // Detaching empties this list, so the API has missed something: it was restored, or a finalizer was removed.
         if ((await Context.Access.ReadAsync(handle, cancellationToken)).Nodes is [var node, ..])
         {
             throw new VolumeRequestException(
                 $"the volume is kept because node {node} was never detached from it: "
-                    + "set the reclaim policy to Retain, and check whether its data is needed"
+                    + $"to delete it, annotate the PersistentVolume with {CephNames.DeleteOrphanAnnotation}=true"
             );
         }
 

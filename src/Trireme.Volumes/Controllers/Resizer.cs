@@ -1,3 +1,4 @@
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Ceph;
 

@@ -127,6 +127,12 @@ public sealed class VolumeControllersTests(RunningControllers cluster) : IClassF
             "the deletion is refused"
         );
         Assert.Contains(volume.Name, await RbdAsync("ls", TestCeph.Pool), StringComparison.Ordinal);
+
+        await cluster.PatchAsync<PersistentVolume>(
+            volume.Name,
+            """{"metadata": {"annotations": {"trireme.dev/delete-orphan": "true"}}}"""
+        );
+        await cluster.UntilAsync<PersistentVolume>(volume.Name, found => found is null);
     }
 
     private Task<string> RbdAsync(params string[] arguments) => cluster.Ceph.RbdAsync(arguments, Token);
