@@ -10,6 +10,7 @@ internal sealed partial record BlockDevice(string Name)
 {
     private const string Sysfs = "/sys/class/block";
     private const int ReadOnly = 0x80000;
+    private const int ReadWrite = 0x80002;
     private const int ReadWriteExclusive = 0x80082;
     private const int Busy = 16;
     private const int Chunk = 1 << 20;
@@ -83,15 +84,20 @@ internal sealed partial record BlockDevice(string Name)
         ];
 
     /// <exception cref="PhaseException">The kernel or a process uses the device or one of its partitions.</exception>
-    public void DemandUnused()
+    public async Task DemandUnusedAsync(TimeProvider time, CancellationToken cancellationToken)
     {
-        OpenExclusive().Dispose();
-        var paths = PathsWithPartitions();
-        var processes = Directory.GetDirectories("/proc").Where(p => char.IsAsciiDigit(p[^1]));
-        if (processes.FirstOrDefault(process => HasOpen(process, paths)) is { } user)
+        // udev, and a process that this one is just starting, may have the device open for a moment.
+        for (var attempt = 1; FindUser() is { } user; attempt++)
         {
-            throw new PhaseException($"{Path} is in use by process {System.IO.Path.GetFileName(user)}");
+            if (attempt == 8)
+            {
+                throw new PhaseException($"{Path} is in use by process {System.IO.Path.GetFileName(user)}");
+            }
+
+            await Task.Delay(TimeSpan.FromMilliseconds(250), time, cancellationToken);
         }
+
+        OpenDevice(ReadWriteExclusive).Dispose();
     }
 
     /// <summary>Describes what the device holds; null if it has no signature and all samples are blank.</summary>
@@ -108,7 +114,7 @@ internal sealed partial record BlockDevice(string Name)
         }
 
         // Plain dm-crypt and databases on raw devices have no signature.
-        using var handle = OpenExclusive();
+        using var handle = OpenDevice(ReadOnly);
         var buffer = new byte[Chunk];
         var last = SizeBytes - Chunk;
         for (var sample = 0; sample <= Samples; sample++)
@@ -126,8 +132,9 @@ internal sealed partial record BlockDevice(string Name)
     /// <summary>Erases signatures and BlueStore's labels. The rest of the data stays readable.</summary>
     public async Task WipeAsync(CancellationToken cancellationToken)
     {
+        // This fails if the device is in use.
         await CephPrograms.RunAsync("wipefs", ["--all", Path], cancellationToken);
-        using var handle = OpenExclusive();
+        using var handle = OpenDevice(ReadWrite);
 
         // Since Ceph 19, the label has copies at these offsets.
         long[] offsets = [0, 1L << 30, 10L << 30, 100L << 30, 1000L << 30];
@@ -143,11 +150,9 @@ internal sealed partial record BlockDevice(string Name)
     {
         try
         {
-            // udev opens every device for a moment after somebody else has closed it.
             return Directory
-                    .EnumerateFileSystemEntries($"{process}/fd")
-                    .Any(fd => paths.Contains(new FileInfo(fd).LinkTarget ?? ""))
-                && !File.ReadAllText($"{process}/cgroup").Contains("udev", StringComparison.Ordinal);
+                .EnumerateFileSystemEntries($"{process}/fd")
+                .Any(fd => paths.Contains(new FileInfo(fd).LinkTarget ?? ""));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -155,11 +160,17 @@ internal sealed partial record BlockDevice(string Name)
         }
     }
 
+    private string? FindUser()
+    {
+        var paths = PathsWithPartitions();
+        return Directory.GetDirectories("/proc").FirstOrDefault(p => char.IsAsciiDigit(p[^1]) && HasOpen(p, paths));
+    }
+
     private bool HasPrefix(string prefix) => Name.StartsWith(prefix, StringComparison.Ordinal);
 
-    private SafeFileHandle OpenExclusive()
+    private SafeFileHandle OpenDevice(int flags)
     {
-        var descriptor = Open(Path, ReadWriteExclusive);
+        var descriptor = Open(Path, flags);
         if (descriptor >= 0)
         {
             return new SafeFileHandle(descriptor, ownsHandle: true);

@@ -21,6 +21,31 @@ internal sealed class CephPrograms
         return [.. HasClient ? missing : missing.Prepend(ClientPackage)];
     }
 
+    public static string[] MissingMountPackages()
+    {
+        (bool IsNeeded, string Program, string[] Packages)[] tools =
+        [
+            (true, "mkfs.xfs", ["xfsprogs"]),
+            (
+                !HasModule("rbd", "drivers/block"),
+                "qemu-storage-daemon",
+                ["qemu-system-common", "qemu-utils", "qemu-block-extra"]
+            ),
+            (!HasModule("ceph", "fs/ceph"), "ceph-fuse", ["ceph-fuse"]),
+        ];
+        return
+        [
+            .. tools.Where(t => t.IsNeeded && EngineChoice.FindOnPath(t.Program) is null).SelectMany(t => t.Packages),
+        ];
+
+        static bool HasModule(string name, string folder)
+        {
+            var modules = $"/lib/modules/{File.ReadAllText("/proc/sys/kernel/osrelease").Trim()}/kernel/{folder}";
+            return Directory.Exists($"/sys/module/{name}")
+                || (Directory.Exists(modules) && Directory.GetFiles(modules, $"{name}.ko*").Length > 0);
+        }
+    }
+
     /// <summary>Runs a program and returns its output.</summary>
     /// <exception cref="PhaseException">It failed.</exception>
     public static async Task<string> RunAsync(string program, string[] arguments, CancellationToken cancellationToken)

@@ -33,6 +33,11 @@ internal static class DaemonUpdater
             return "the machines have different major versions of Ceph";
         }
 
+        if (hosts.FirstOrDefault(n => n.IsCordoned) is { } cordoned)
+        {
+            return $"{cordoned.Name} is cordoned, and may be about to reboot";
+        }
+
         if (maps.Quorum.Length < Math.Max(MonitorPlanner.Count, maps.Monitors.Length) || maps.Osds.Any(o => !o.IsUp))
         {
             return "a monitor or an OSD is down";

@@ -6,7 +6,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Members;
 
 /// <summary>Creates, finds and erases this machine's OSDs. Each request is carried out at most once.</summary>
-internal sealed class LocalDisks(CephDirectory directory, LocalDaemons daemons, ILogger logger)
+internal sealed class LocalDisks(CephDirectory directory, LocalDaemons daemons, TimeProvider time, ILogger logger)
 {
     private const int ReportedRejections = 8;
 
@@ -35,6 +35,8 @@ internal sealed class LocalDisks(CephDirectory directory, LocalDaemons daemons, 
             }
             else
             {
+                // The name may be another disk's by now.
+                Link(daemon, null);
                 var error = $"the data of {daemon.Entity} on {disk.Path} is missing or unreadable";
                 reports.Add(disk with { State = DiskState.Missing, Error = error });
             }
@@ -170,7 +172,7 @@ internal sealed class LocalDisks(CephDirectory directory, LocalDaemons daemons, 
         var labels = device.PathsWithPartitions().ConvertAll(BlockDevice.OsdOn);
         var owner = Known.FirstOrDefault(d => d.State == DiskState.Ready && labels.Contains(d.Id));
         Demand(owner is null, $"{path} is in use by osd.{owner?.Osd}");
-        device.DemandUnused();
+        await device.DemandUnusedAsync(time, cancellationToken);
         var data = request.Wipe ? null : await device.DescribeDataAsync(cancellationToken);
         Demand(data is null, $"{path} holds data ({data}): pass --wipe to overwrite it");
         return device.SizeBytes;
@@ -218,13 +220,16 @@ internal sealed class LocalDisks(CephDirectory directory, LocalDaemons daemons, 
         file.Flush(flushToDisk: true);
     }
 
-    private void Link(CephDaemon daemon, string target)
+    private void Link(CephDaemon daemon, string? target)
     {
         var link = Path.Combine(daemon.DataIn(directory), "block");
         if (new FileInfo(link).LinkTarget != target)
         {
             File.Delete(link);
-            File.CreateSymbolicLink(link, target);
+            if (target is not null)
+            {
+                File.CreateSymbolicLink(link, target);
+            }
         }
     }
 

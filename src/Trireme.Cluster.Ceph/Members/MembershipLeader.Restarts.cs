@@ -1,14 +1,12 @@
-using Trireme.Ceph;
-
 namespace Trireme.Cluster.Members;
 
 /// <content>Restarts daemons one at a time after a package update.</content>
 internal sealed partial class MembershipLeader
 {
-    private static readonly TimeSpan s_restartTimeout = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan s_restartTimeout = TimeSpan.FromSeconds(30);
 
     // Ceph reports a daemon that has just stopped as healthy for up to this long.
-    private static readonly TimeSpan s_detectionTime = TimeSpan.FromSeconds(12);
+    private static readonly TimeSpan s_detectionTime = TimeSpan.FromSeconds(7);
 
     private async Task<string?> RestartOutdatedAsync(
         Round round,
@@ -36,49 +34,34 @@ internal sealed partial class MembershipLeader
 
         async Task RestartAsync(CancellationToken token)
         {
-            if (await IsRedundantAsync(round, token))
+            var current = await CephMaps.ReadAsync(ceph, token);
+            if (await DaemonUpdater.WhyWaitAsync(ceph, current, await ReadNodesAsync(token), token) is null)
             {
                 assignments[node.Name] = assignments[node.Name] with { Restart = daemon };
                 await PublishAsync(round, assignments, token);
-                await AwaitRestartAsync(round, node.Name, daemon, token);
+                await AwaitRestartAsync(node.Name, daemon, token);
             }
         }
     }
 
-    private async Task AwaitRestartAsync(
-        Round round,
-        string node,
-        DaemonReport daemon,
-        CancellationToken cancellationToken
-    )
+    /// <summary>Holds the lock only until Ceph's health shows the restart, because etcd's repairs need it too.</summary>
+    private async Task AwaitRestartAsync(string node, DaemonReport daemon, CancellationToken cancellationToken)
     {
         var started = time.GetTimestamp();
-        while (time.GetElapsedTime(started) < s_restartTimeout)
+        while (
+            StorageNode.Named(await ReadNodesAsync(cancellationToken), node).Report?.Daemons.Contains(daemon) == true
+        )
         {
-            var report = StorageNode.Named(await ReadNodesAsync(cancellationToken), node).Report;
-            var hasRestarted = report?.Daemons.Contains(daemon) == false;
-            await Task.Delay(hasRestarted ? s_detectionTime : TimeSpan.FromSeconds(1), time, cancellationToken);
-            if (hasRestarted && await IsRedundantAsync(round, cancellationToken))
+            if (time.GetElapsedTime(started) > s_restartTimeout)
             {
-                return;
+                throw new PhaseException(
+                    $"{node} did not restart {daemon.Type}.{daemon.Id}: see its storage-agent.log"
+                );
             }
+
+            await Task.Delay(TimeSpan.FromSeconds(1), time, cancellationToken);
         }
 
-        throw new PhaseException(
-            $"{daemon.Type}.{daemon.Id} has not recovered from its restart: see the logs on {node}"
-        );
-    }
-
-    private async Task<bool> IsRedundantAsync(Round round, CancellationToken cancellationToken)
-    {
-        try
-        {
-            var maps = await CephMaps.ReadAsync(ceph, cancellationToken);
-            return await DaemonUpdater.WhyWaitAsync(ceph, maps, round.Nodes, cancellationToken) is null;
-        }
-        catch (CephException)
-        {
-            return false;
-        }
+        await Task.Delay(s_detectionTime, time, cancellationToken);
     }
 }

@@ -19,12 +19,14 @@ internal sealed record AgentMachine(CephDirectory Directory, string Name, IPAddr
 /// <param name="client">Has the node's identity.</param>
 /// <param name="admin">Null on a worker.</param>
 /// <param name="supervisor">Runs the daemons.</param>
+/// <param name="time">The clock.</param>
 /// <param name="logger">Gets each new error.</param>
 internal sealed class NodeAgent(
     AgentMachine machine,
     IApiClient client,
     IApiClient? admin,
     IDaemonSupervisor supervisor,
+    TimeProvider time,
     ILogger logger
 )
 {
@@ -36,7 +38,7 @@ internal sealed class NodeAgent(
 
     private MonitorStore Store => new(_directory, machine.Name, _daemons);
 
-    private LocalDisks Disks => new(_directory, _daemons, logger);
+    private LocalDisks Disks => new(_directory, _daemons, time, logger);
 
     /// <summary>One round of work. A step that fails is reported, and does not hold up the others.</summary>
     /// <returns>Whether the report changed.</returns>
@@ -259,6 +261,7 @@ internal sealed class NodeAgent(
         )
         {
             CephVersion = await _programs.VersionAsync(cancellationToken),
+            MissingMountPackages = CephPrograms.MissingMountPackages(),
             MemoryBytes = _memory,
             Fsid = NodeState.LoadCluster(_directory)?.Fsid,
             IsClient = File.Exists(_directory.ClientKeyring),

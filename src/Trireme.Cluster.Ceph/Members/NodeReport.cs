@@ -22,6 +22,9 @@ public sealed record NodeReport(
     /// <summary>The installed version, such as <c>18.2.7</c>.</summary>
     public string? CephVersion { get; init; }
 
+    /// <summary>Packages that it lacks for mounting volumes, beside Ceph's client.</summary>
+    public string[]? MissingMountPackages { get; init; }
+
     /// <summary>The machine's total memory.</summary>
     public long MemoryBytes { get; init; }
 

@@ -43,10 +43,11 @@ internal sealed class OsdRemover(
 
         return report.Disks.FirstOrDefault(d => d.Id == osd.Uuid) switch
         {
-            null or { State: DiskState.Rejected } => true,
+            null => !report.Daemons.Any(d => $"{d.Type}.{d.Id}" == osd.Name),
+            { State: DiskState.Rejected } => true,
             { State: DiskState.Missing } lost => report
                 .Disks.SkipWhile(d => d != lost)
-                .Any(d => d.State == DiskState.Ready && d.IsFile && lost.IsFile),
+                .Any(d => d.State == DiskState.Ready && (d.Path == lost.Path || (d.IsFile && lost.IsFile))),
             _ => false,
         };
     }

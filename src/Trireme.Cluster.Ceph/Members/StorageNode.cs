@@ -9,6 +9,8 @@ internal sealed record StorageNode(string Name, string? Zone, bool IsReady, Node
 {
     public bool IsServer { get; init; }
 
+    public bool IsCordoned { get; init; }
+
     /// <summary>The report, if the node is alive to keep it current.</summary>
     public NodeReport? LiveReport => IsReady ? Report : null;
 
@@ -22,6 +24,7 @@ internal sealed record StorageNode(string Name, string? Zone, bool IsReady, Node
             StorageRecords.ReportOf(node)
         )
         {
+            IsCordoned = node.Spec?.Unschedulable == true,
             IsServer = node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true,
         };
 

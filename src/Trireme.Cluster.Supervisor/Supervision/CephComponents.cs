@@ -82,7 +82,13 @@ public static class CephComponents
             Nice = isOnDataPath ? -5 : 0,
             RemovedVariables = CephPrograms.Overrides,
             RevisionVariable = RevisionVariable,
-            Environment = new Dictionary<string, string> { [RevisionVariable] = address.ToString() },
+            Environment = new Dictionary<string, string>
+            {
+                [RevisionVariable] = address.ToString(),
+
+                // Ceph 16 otherwise identifies a daemon by its PID, which may be a blocklisted one after a reboot.
+                ["CEPH_USE_RANDOM_NONCE"] = "1",
+            },
             Obstacle = () => program is null ? $"the package {daemon.Program} is not installed" : null,
         };
     }

@@ -52,6 +52,7 @@ public sealed class StorageAgentHost(
             node.Confirmed(),
             admin?.Confirmed(),
             new SupervisedDaemons(directory),
+            time,
             _logger
         );
         await Task.WhenAll(
