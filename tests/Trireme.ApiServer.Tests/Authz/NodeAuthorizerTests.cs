@@ -19,6 +19,16 @@ public sealed class NodeAuthorizerTests
         _authorizer = new NodeAuthorizer(new NodeGraph(_reader, NullLogger<NodeGraph>.Instance), BootstrapPolicy.Embedded.NodeRules);
 
     [Fact]
+    public void A_node_reads_its_own_storage_secret_and_no_other()
+    {
+        Assert.True(May("a", "get", "secrets", "kube-system", "trireme-storage-node-a"));
+        Assert.False(May("b", "get", "secrets", "kube-system", "trireme-storage-node-a"));
+        Assert.False(May("a", "update", "secrets", "kube-system", "trireme-storage-node-a"));
+        Assert.False(May("a", "get", "secrets", "ns", "trireme-storage-node-a"));
+        Assert.False(May("cluster", "get", "secrets", "kube-system", "trireme-storage-cluster"));
+    }
+
+    [Fact]
     public void A_node_reads_what_its_own_pods_need_and_only_for_as_long()
     {
         Assert.False(May("a", "get", "secrets", "ns", "key"));

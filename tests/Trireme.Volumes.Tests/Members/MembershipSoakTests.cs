@@ -1,0 +1,155 @@
+using Trireme.Ceph;
+using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Members;
+
+namespace Trireme.Volumes.Tests.Members;
+
+/// <summary>Changes the members of a whole Ceph cluster, and reads its data back after each change.</summary>
+[Trait("Category", "Soak")]
+public sealed class MembershipSoakTests : IAsyncLifetime
+{
+    private readonly TestStorageCluster _cluster = new(CephDaemon.Types);
+    private readonly string _data = string.Concat(Enumerable.Repeat($"{Guid.NewGuid():N}", 1 << 16));
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public async ValueTask InitializeAsync()
+    {
+        await _cluster.RequestAsync(settings => settings);
+        await AddDisksAsync("a", "b", "c");
+        await UntilHealthyAsync("a", "b", "c");
+        var file = Path.Combine(_cluster.Machines["a"].Ceph.Machine.Root, "data");
+        await File.WriteAllTextAsync(file, _data, Token);
+        await _cluster.Ceph.RbdAsync(["import", "--object-size", "16K", file, "volumes/data"], Token);
+    }
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public async Task Machines_leave_are_wiped_and_are_lost()
+    {
+        var leaving = _cluster.Machines["c"];
+        await _cluster.RequestAsync(s => s.With(new StorageRemoval("c", leaving.Id)));
+        await _cluster.UntilAsync("the removal is blocked", () => _cluster.Settings.Removals[0].IsBlocked);
+        await VerifyAsync("a", "b", "c");
+
+        _cluster.Join("d");
+        await AddDisksAsync("d");
+        await UntilRemovedAsync();
+        await VerifyAsync("a", "b", "d");
+        Assert.Empty(CephDaemon.Enabled(leaving.Ceph));
+        Assert.Empty(Directory.GetFiles(leaving.Ceph.Root, "*.img", SearchOption.AllDirectories));
+
+        var address = _cluster.Machines["b"].Address;
+        _cluster.Join("b").Address = address;
+        _cluster.Reboot(_cluster.Machines["b"], changesAddress: false);
+        await AddDisksAsync("b");
+        await VerifyAsync("a", "b", "d");
+
+        _cluster.Lose("d");
+        await _cluster.RequestAsync(s => s.With(new StorageRemoval("d", "") { Force = true }));
+        await UntilRemovedAsync();
+        await AddDisksAsync("c");
+        await VerifyAsync("a", "b", "c");
+
+        await _cluster.RequestAsync(s => s.With(new StorageRemoval("c", leaving.Id) { Force = true }));
+        await UntilRemovedAsync();
+        await _cluster.RequestAsync(s => s.With(new StorageRemoval("b", _cluster.Machines["b"].Id) { Force = true }));
+        await _cluster.UntilAsync("the second copy stays", () => _cluster.Settings.Removals[^1].IsBlocked);
+        await ReadAsync();
+    }
+
+    [Fact]
+    public async Task Machines_reboot_and_change_their_addresses()
+    {
+        await _cluster.ForgetStorageAsync();
+        _cluster.Machines.Values.ToList().ForEach(machine => _cluster.Reboot(machine, changesAddress: false));
+        await VerifyAsync("a", "b", "c");
+
+        _cluster.Reboot(_cluster.Machines["b"], changesAddress: true);
+        await VerifyAsync("a", "b", "c");
+
+        _cluster.Machines.Values.ToList().ForEach(machine => _cluster.Reboot(machine, changesAddress: true));
+        await VerifyAsync("a", "b", "c");
+    }
+
+    [Fact]
+    public async Task One_machine_rebuilds_the_cluster_once_the_other_two_are_declared_lost()
+    {
+        foreach (var name in new[] { "b", "c" })
+        {
+            _cluster.Lose(name);
+            await _cluster.RequestAsync(s =>
+                s.With(new StorageRemoval(name, _cluster.Machines[name].Id) { Force = true })
+            );
+        }
+
+        _cluster.Join("b");
+        _cluster.Join("d");
+        await AddDisksAsync("b", "d");
+        await UntilRemovedAsync();
+        await VerifyAsync("a", "b", "d");
+    }
+
+    [Fact]
+    public async Task A_package_update_restarts_each_daemon_once_in_order()
+    {
+        var subvolumes = new Subvolumes(_cluster.Ceph);
+        await _cluster.UntilAsync("CephFS works", async () =>
+            await subvolumes.CreateAsync("files", 1 << 20, null, Token) is not null
+        );
+
+        _cluster.Machines.Values.ToList().ForEach(machine => machine.UpdatePackages());
+        await _cluster.UntilAsync("all have restarted", () => _cluster.Restarts.Count == 10);
+
+        await VerifyAsync("a", "b", "c");
+        Assert.Equal(["mon", "mon", "mon", "mgr", "mgr", "osd", "osd", "osd", "mds", "mds"], _cluster.Restarts);
+    }
+
+    private async Task AddDisksAsync(params string[] nodes)
+    {
+        await _cluster.UntilAsync("the nodes are clients", () =>
+            nodes.All(n => _cluster.ReportOf(n) is { IsClient: true })
+        );
+        foreach (var node in nodes)
+        {
+            var request = new DiskRequest(Guid.NewGuid(), node, _cluster.ReportOf(node)!.Token)
+            {
+                SizeBytes = DiskRequest.MinimumBytes,
+                Sparse = true,
+            };
+            await _cluster.RequestAsync(settings => settings.With(request));
+        }
+
+        await _cluster.UntilAsync("the disks are added", () => _cluster.Settings.Disks.Length == 0);
+        Assert.All(nodes, node => Assert.Null(_cluster.ReportOf(node)!.Disks.Single().Error));
+    }
+
+    private Task UntilRemovedAsync() =>
+        _cluster.UntilAsync("the removals are done", () => _cluster.Settings.Removals.All(r => r.IsDone));
+
+    private Task UntilHealthyAsync(params string[] nodes) =>
+        _cluster.UntilAsync($"{string.Join(", ", nodes)} each have a monitor and a copy", async () =>
+        {
+            var maps = await CephMaps.ReadAsync(_cluster.Ceph, Token);
+            return maps.Monitors.SequenceEqual(nodes.Select(n => new CephMonitor(n, $"{_cluster.Machines[n].Address}")))
+                && maps.Osds.Select(osd => osd.Host).Order().SequenceEqual(nodes)
+                && maps.Pools.Any(pool => pool.Name == CephNames.VolumePool)
+                && await DaemonUpdater.WhyWaitAsync(_cluster.Ceph, maps, [], Token) is null;
+        });
+
+    private async Task VerifyAsync(params string[] nodes)
+    {
+        await UntilHealthyAsync(nodes);
+        await ReadAsync();
+    }
+
+    private async Task ReadAsync()
+    {
+        var directory = _cluster.Machines["b"].Ceph;
+        using var worker = new CephClient(
+            new(directory.Config, CephDirectory.ClientEntity("b"), directory.ClientKeyring)
+        );
+        Assert.Equal(_data, await worker.RbdAsync(["export", "volumes/data", "-"], Token));
+    }
+}
