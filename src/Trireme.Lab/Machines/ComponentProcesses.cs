@@ -25,6 +25,10 @@ public static class ComponentProcesses
     /// <summary>Every component a machine may have, the supervisor first.</summary>
     public static IReadOnlyList<string> Names { get; } = ["supervisor", .. MachineComponents.Order];
 
+    /// <summary><see cref="Names"/>, and the components of replicated storage that a machine has.</summary>
+    internal static IReadOnlyList<string> NamesOn(MachineDirectory directory) =>
+        File.Exists(directory.PidFileOf(CephComponents.Agent)) ? [.. Names, .. CephComponents.Names(directory)] : Names;
+
     /// <summary>Name of a signal as <c>kill</c> takes it.</summary>
     internal static string NameOf(ComponentSignal signal) => signal switch
     {
@@ -36,7 +40,7 @@ public static class ComponentProcesses
     /// <summary>The components that a machine has had a process of.</summary>
     /// <param name="directory">Data directory of the machine, in which its pid files are.</param>
     /// <param name="processes">The machine's processes by their number on the host.</param>
-    /// <param name="names">Of the PID files; by default <see cref="Names"/>.</param>
+    /// <param name="names">Of the PID files; by default <see cref="NamesOn"/>.</param>
     internal static IReadOnlyList<ComponentState> Read(MachineDirectory directory, IReadOnlyList<int> processes, IEnumerable<string>? names = null)
     {
         // A pid file holds the number that the process has inside the machine.
@@ -50,7 +54,7 @@ public static class ComponentProcesses
         }
 
         var components = new List<ComponentState>();
-        foreach (var name in names ?? Names)
+        foreach (var name in names ?? NamesOn(directory))
         {
             var file = directory.PidFileOf(name);
             if (!File.Exists(file))

@@ -236,9 +236,10 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
             return;
         }
 
-        if (!ComponentProcesses.Names.Contains(component))
+        var names = ComponentProcesses.NamesOn(new MachineDirectory(DataDirectory));
+        if (!names.Contains(component))
         {
-            throw new LabException($"unknown component \"{component}\": choose one of {string.Join(", ", ComponentProcesses.Names)}");
+            throw new LabException($"unknown component \"{component}\": choose one of {string.Join(", ", names)}");
         }
 
         if (WasReset && signal is ComponentSignal.Continue or ComponentSignal.Start)
