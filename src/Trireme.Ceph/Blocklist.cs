@@ -33,16 +33,17 @@ internal sealed class Blocklist(CephClient ceph)
             cancellationToken
         );
 
-    /// <summary>Returns once every placement group of the volume pool enforces the entries added so far.</summary>
-    public async Task WaitUntilEnforcedAsync(CancellationToken cancellationToken)
+    /// <summary>Returns once every placement group with such volumes enforces the entries added so far.</summary>
+    public async Task WaitUntilEnforcedAsync(VolumeKind kind, CancellationToken cancellationToken)
     {
-        var query = new CephCommand("osd pool get") { ["pool"] = CephNames.VolumePool, ["var"] = "pg_num" };
+        var name = kind == VolumeKind.Rbd ? CephNames.VolumePool : CephNames.FileSystemDataPool;
+        var query = new CephCommand("osd pool get") { ["pool"] = name, ["var"] = "pg_num" };
         var count = (await ceph.QueryAsync(query, cancellationToken)).GetProperty("pg_num").GetUInt32();
         await ceph.CallAsync(
             connection =>
             {
                 RadosConnection.Check(Librados.WaitForLatestMap(connection), "get the OSD map");
-                return connection.InPool(CephNames.VolumePool, pool => pool.VisitPlacementGroups(count));
+                return connection.InPool(name, pool => pool.VisitPlacementGroups(count));
             },
             cancellationToken
         );

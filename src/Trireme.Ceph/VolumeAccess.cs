@@ -103,7 +103,7 @@ public sealed class VolumeAccess(CephClient ceph)
         if (!closedCleanly || client is not { Revoked: false })
         {
             await _blocklist.AddAsync(address, cancellationToken);
-            await _blocklist.WaitUntilEnforcedAsync(cancellationToken);
+            await _blocklist.WaitUntilEnforcedAsync(volume.Kind, cancellationToken);
             var released = new VolumeClient("", address, Revoked: true);
             await UpdateAsync(
                 ReleasedObject,
@@ -172,7 +172,7 @@ public sealed class VolumeAccess(CephClient ceph)
         if (SkipBlocklist?.Invoke() != true)
         {
             await Task.WhenAll(revoked.Select(client => _blocklist.AddAsync(client.Address, cancellationToken)));
-            await _blocklist.WaitUntilEnforcedAsync(cancellationToken);
+            await _blocklist.WaitUntilEnforcedAsync(volume.Kind, cancellationToken);
         }
 
         await ForgetAsync(ObjectName(volume), revoked.Contains, cancellationToken);

@@ -16,7 +16,7 @@ internal sealed class ControllerMetrics(MetricsRegistry registry)
         registry.Counter("trireme_node_failures_total", "Node failures that peers and heartbeats confirmed").With();
 
     private readonly Counter _fastEvictions =
-        registry.Counter("trireme_failover_evictions_total", "Stateless pods evicted by fast failover").With();
+        registry.Counter("trireme_failover_evictions_total", "Pods evicted early from a failed node").With();
 
     private readonly CounterFamily _moves =
         registry.Counter("trireme_rebalancing_moves_total", "Replica moves, completed or abandoned", "result");

@@ -81,7 +81,10 @@ public sealed class VolumeControllersTests(RunningControllers cluster) : IClassF
         await cluster.UntilAsync<VolumeSnapshotContent>(snapshot.ContentName, found => found is null);
 
         var list = new CephCommand("fs subvolume ls") { ["vol_name"] = TestCeph.FileSystem };
-        Assert.DoesNotContain(volume.Name, await cluster.Ceph.RunAsync(list, Token), StringComparison.Ordinal);
+        await Eventually.HoldsAsync(
+            async () => !(await cluster.Ceph.RunAsync(list, Token)).Contains(volume.Name, StringComparison.Ordinal),
+            "the manager purges the subvolume"
+        );
     }
 
     [Theory]
