@@ -48,11 +48,11 @@ public static partial class VolumeCleanup
             return false;
         }
 
-        // FUSE does not pass syncfs on, but ceph-fuse flushes its cache before it exits.
+        // FUSE does not pass syncfs on, but ceph-fuse flushes its cache before it exits. It handles the signal only
+        // while it is mounted.
         if (client is { Volume.Kind: VolumeKind.CephFs, UsesKernel: false })
         {
             await RemoveBindMountsAsync(client, cancellationToken);
-            await MountEntry.DetachAsync(client.Mount, force: false, cancellationToken);
             Signal(client, TerminateSignal);
             return await WaitForExitAsync(client, timeout, time, cancellationToken);
         }
@@ -127,7 +127,8 @@ public static partial class VolumeCleanup
             throw new IOException($"the Ceph client of volume {client.Volume} does not exit");
         }
 
-        return graceful && hasExited;
+        // A CephFS session may be left open, and would hold up other nodes until it is blocklisted.
+        return graceful && hasExited && client.Volume.Kind == VolumeKind.Rbd;
     }
 
     private static bool ClearsItself(string loop) =>

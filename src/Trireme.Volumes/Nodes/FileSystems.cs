@@ -6,7 +6,7 @@ using Trireme.Primitives.Processes;
 
 namespace Trireme.Volumes.Nodes;
 
-/// <summary>A file system cannot be mounted from a read-only device, usually because its journal is not empty.</summary>
+/// <summary>A read-only device cannot be mounted, usually because its journal is not empty.</summary>
 internal sealed class ReadOnlyMountException(string message) : IOException(message);
 
 /// <summary>Creates, checks, mounts and grows the file system on an RBD device.</summary>

@@ -7,7 +7,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Volumes.Nodes;
 
-/// <summary>The CSI Node service. Work that has begun outlasts its call, and the kubelet's retry finds it done.</summary>
+/// <summary>The CSI Node service. Work that has begun outlasts its call, and a retry finds it done.</summary>
 internal sealed class NodeService(
     NodePluginOptions options,
     NodeVolumes volumes,

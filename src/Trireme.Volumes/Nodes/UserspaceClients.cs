@@ -140,6 +140,8 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
             $"--admin_socket={AdminSocket}",
             "--client_oc_size=33554432",
             "--client_oc_max_dirty=16777216",
+            // It trims the kernel's cache by remounting through a shell, and by default aborts if that fails.
+            "--client_die_on_failed_dentry_invalidate=false",
             // Only the kernel knows a container's supplementary groups and capabilities.
             "--fuse_default_permissions=true",
             "--client_permissions=false",

@@ -3,7 +3,7 @@ using Trireme.Ceph.Mounts;
 
 namespace Trireme.Volumes.Nodes;
 
-/// <summary>Reads from a volume. Ceph clients wait through an outage, and return errors only when they are broken.</summary>
+/// <summary>Reads from a volume. Ceph clients wait through an outage, and fail only when they are broken.</summary>
 internal static class VolumeProbe
 {
     /// <summary>Returns why a client is unusable, or null. It waits for as long as the volume stalls.</summary>

@@ -14,7 +14,9 @@ public sealed class NodePluginTests
     {
         using var volume = await TestVolume.CreateImageAsync("300M");
         volume.Spec.MountOptions = ["noexec,logbufs=4"];
-        await using var node = await TestNode.CreateAsync();
+
+        // Longer than a socket address, and with characters that option lists and mountinfo escape.
+        await using var node = await TestNode.CreateAsync(folder: "kubelet, " + new string('x', 90));
         var writer = await node.MountAsync(volume);
         var process = Assert.Single(Assert.Single(node.Clients).FindProcesses());
 

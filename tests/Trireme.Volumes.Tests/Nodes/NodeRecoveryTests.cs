@@ -23,12 +23,12 @@ public sealed class NodeRecoveryTests
         await Assert.ThrowsAsync<IOException>(() => WriteAsync($"{stale}/file", "late"));
 
         Assert.Equal("acknowledged", await ReadAsync($"{await next.MountAsync(volume)}/file"));
-        Assert.True(await volume.IsBlocklistedIndefinitelyAsync(address));
+        Assert.DoesNotContain(address, await volume.ReleasedClientsAsync());
 
         await former.RestartAsync();
         await Eventually.HoldsAsync(() => former.Clients.Count == 0, "the former node cleans up");
 
-        Assert.False(await volume.IsBlocklistedIndefinitelyAsync(address));
+        Assert.Contains(address, await volume.ReleasedClientsAsync());
         Assert.Contains("is not attached", await former.MountErrorAsync(volume), StringComparison.Ordinal);
         await Assert.ThrowsAsync<IOException>(() => RunAsync("mkdir", "-p", stale));
         await former.UnmountAsync(volume, stale);

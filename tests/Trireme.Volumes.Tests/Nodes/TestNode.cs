@@ -9,14 +9,13 @@ using Trireme.Volumes.Nodes;
 namespace Trireme.Volumes.Tests.Nodes;
 
 /// <summary>A node plugin, discovered and called through the kubelet's own CSI client.</summary>
-internal sealed class TestNode(string name) : IAsyncDisposable
+internal sealed class TestNode(string name, string folder) : IAsyncDisposable
 {
     private readonly TempDirectory _directory = new();
     private CancellationTokenSource _stop = new();
     private Task _running = Task.CompletedTask;
 
-    /// <summary>Longer than a socket address, and with characters that option lists and mountinfo escape.</summary>
-    public string Root => _directory["kubelet, " + new string('x', 90)];
+    public string Root => _directory[folder];
 
     public Driver Driver { get; private set; } = null!;
 
@@ -24,9 +23,9 @@ internal sealed class TestNode(string name) : IAsyncDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public static async Task<TestNode> CreateAsync(string name = "a", bool monitors = true)
+    public static async Task<TestNode> CreateAsync(string name = "a", bool monitors = true, string folder = "kubelet")
     {
-        var node = new TestNode(name);
+        var node = new TestNode(name, folder);
         await node.RestartAsync(monitors);
         return node;
     }

@@ -51,13 +51,9 @@ internal sealed class TestVolume(TestCeph cluster, VolumeHandle handle) : IDispo
     public Task AttachAsync(params string[] nodes) =>
         new VolumeAccess(Client).GrantAsync(handle, _ => Task.FromResult<IReadOnlyList<string>>(nodes), Token);
 
-    /// <summary>Whether a client is blocklisted for more than a year.</summary>
-    public async Task<bool> IsBlocklistedIndefinitelyAsync(string address)
-    {
-        var map = await Client.QueryAsync(new CephCommand("osd dump"), Token);
-        return map.GetProperty("blocklist").TryGetProperty(address, out var until)
-            && string.CompareOrdinal(until.GetString(), $"{TimeProvider.System.GetUtcNow().Year + 2}") > 0;
-    }
+    /// <summary>The clients that their nodes have cleaned up, and that may leave the blocklist.</summary>
+    public Task<IReadOnlyList<string>> ReleasedClientsAsync() =>
+        new VolumeAccess(Client).UnblockReleasedAsync([], Token);
 
     public void Dispose() => Client.Dispose();
 }
