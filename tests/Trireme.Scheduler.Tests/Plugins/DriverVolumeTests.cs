@@ -1,4 +1,5 @@
 using Trireme.Api.Models.Storage.V1;
+using Trireme.Api.Volumes;
 using static Trireme.Scheduler.Tests.Objects;
 
 namespace Trireme.Scheduler.Tests.Plugins;
@@ -77,10 +78,24 @@ public sealed class DriverVolumeTests : IDisposable
         Assert.Equal(["urgent"], _simulation.Bound.Keys);
     }
 
-    private void AddBound(string name)
+    [Fact]
+    public void A_replicated_volume_needs_a_node_that_has_registered_the_driver()
+    {
+        AddBound("c", ReplicatedStorage.Driver);
+        _simulation.Add(Pod("p").WithClaim("c")).Run();
+        Assert.Contains("2 node(s) cannot mount replicated", _simulation.WhyPending("p"), StringComparison.Ordinal);
+
+        var drivers = new CSINode { Spec = new() { Drivers = [new() { Name = ReplicatedStorage.Driver }] } };
+        _simulation.Volumes.NodeDrivers["b"] = drivers;
+        Later();
+
+        Assert.Equal("b", _simulation.Bound["p"]);
+    }
+
+    private void AddBound(string name, string driver = Driver)
     {
         var volume = Volume(name, storageClass: "disks");
-        volume.Spec!.Csi = new() { Driver = Driver, VolumeHandle = name };
+        volume.Spec!.Csi = new() { Driver = driver, VolumeHandle = name };
         _simulation.Volumes.Add(volume);
         _simulation.Volumes.Add(Claim(name, storageClass: "disks"));
         _simulation.Volumes.Bind(name, name);

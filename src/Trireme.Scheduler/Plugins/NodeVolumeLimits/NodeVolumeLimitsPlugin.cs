@@ -13,6 +13,9 @@ internal sealed class NodeVolumeLimitsPlugin(IVolumeLister volumes) : IPreFilter
 
     private static readonly SchedulingStatus s_full = SchedulingStatus.Unschedulable(PluginName, "node(s) exceed max volume count");
 
+    private static readonly SchedulingStatus s_cannotMount =
+        SchedulingStatus.Unresolvable(PluginName, "node(s) cannot mount replicated volumes");
+
     public string Name => PluginName;
 
     public IReadOnlyList<ClusterEventWithHint> EventsToRegister { get; } =
@@ -37,6 +40,14 @@ internal sealed class NodeVolumeLimitsPlugin(IVolumeLister volumes) : IPreFilter
     public SchedulingStatus Filter(CycleState state, PodInfo pod, NodeInfo node)
     {
         var wanted = state.Read(s_key)!.Volumes;
+
+        // Replicated volumes have no node affinity, and a node without Ceph's packages does not register the driver.
+        if (wanted.Any(v => v.Driver == ReplicatedStorage.Driver)
+            && volumes.DriversOf(node.Name)?.Spec?.Drivers?.Exists(d => d.Name == ReplicatedStorage.Driver) != true)
+        {
+            return s_cannotMount;
+        }
+
         HashSet<CsiVolumeId>? there = null;
         foreach (var driver in volumes.DriversOf(node.Name)?.Spec?.Drivers ?? [])
         {
