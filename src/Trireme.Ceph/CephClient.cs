@@ -31,7 +31,14 @@ public sealed partial class CephClient(CephCredentials credentials) : IDisposabl
         RbdAsync(arguments, TimeSpan.FromMinutes(1), cancellationToken);
 
     /// <summary>Runs the rbd program, and returns its output.</summary>
-    public async Task<string> RbdAsync(string[] arguments, TimeSpan timeout, CancellationToken cancellationToken)
+    public async Task<string> RbdAsync(string[] arguments, TimeSpan timeout, CancellationToken cancellationToken) =>
+        (await RunRbdAsync(arguments, timeout, cancellationToken)).Output;
+
+    internal async Task<ProcessResult> RunRbdAsync(
+        string[] arguments,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         var process = new ChildProcess("rbd", [.. credentials.Arguments, .. arguments], timeout);
         process.Environment["CEPH_ARGS"] = null;
@@ -44,7 +51,7 @@ public sealed partial class CephClient(CephCredentials credentials) : IDisposabl
             _ => result.ExitCode,
         };
         return result.Succeeded
-            ? result.Output
+            ? result
             : throw new CephException(errno, $"rbd {arguments[0]} failed: {result.LastErrorLine}");
     }
 

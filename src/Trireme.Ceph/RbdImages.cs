@@ -76,8 +76,26 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
 
     public async Task DeleteSnapshotAsync(SnapshotHandle snapshot, CancellationToken cancellationToken)
     {
-        await RemoveCloneBaseAsync(snapshot.Volume.Name, snapshot.Name, cancellationToken);
+        await RemoveImageSnapshotAsync(snapshot.Volume.Name, snapshot.Name, cancellationToken);
         await DeleteAsync(snapshot.Name, cancellationToken);
+    }
+
+    /// <summary>Creates the plain RBD snapshot NAME@SNAPSHOT, and fails if a stalled writer could change it.</summary>
+    public async Task TakeImageSnapshotAsync(string name, string snapshot, CancellationToken cancellationToken)
+    {
+        // No client of ours quiesces, and the request would wait for a stalled one until its watch has expired.
+        string[] create = ["snap", "create", $"{Spec(name)}@{snapshot}", NoProgress, "--skip-quiesce"];
+        var result = await ceph.RunRbdAsync(create, TimeSpan.FromMinutes(1), cancellationToken);
+
+        // rbd succeeds even then, but a client that has not heard of a snapshot writes into it.
+        if (result.Errors.Contains("notification timed-out", StringComparison.Ordinal))
+        {
+            await RemoveImageSnapshotAsync(name, snapshot, cancellationToken);
+            throw new CephException(CephException.TryAgain, $"a client of {name} did not acknowledge the snapshot");
+        }
+
+        // Earlier writes that wait for a failed OSD still belong to the snapshot, and should land before it is read.
+        await new Blocklist(ceph).WaitUntilEnforcedAsync(VolumeKind.Rbd, cancellationToken);
     }
 
     /// <summary>Removes the images that were deleted a day ago, or all deleted ones if space is short.</summary>
@@ -104,20 +122,20 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
         if (!exists)
         {
             var cloneBase = $"{Spec(source)}@{target}";
-            await ceph.RbdAsync(["snap", "create", cloneBase, NoProgress], cancellationToken)
-                .IgnoreAsync(CephException.AlreadyExists);
+            await RemoveImageSnapshotAsync(source, target, cancellationToken);
+            await TakeImageSnapshotAsync(source, target, cancellationToken);
             await ceph.RbdAsync(
                 ["clone", cloneBase, Spec(target), Features, "--rbd-default-clone-format=2"],
                 cancellationToken
             );
         }
 
-        await RemoveCloneBaseAsync(source, target, cancellationToken);
+        await RemoveImageSnapshotAsync(source, target, cancellationToken);
     }
 
-    // Ceph keeps the data for as long as the clone needs it.
-    private Task<bool> RemoveCloneBaseAsync(string source, string target, CancellationToken cancellationToken) =>
-        ceph.RbdAsync(["snap", "rm", $"{Spec(source)}@{target}", NoProgress], cancellationToken)
+    // Ceph keeps the data for as long as a clone needs it.
+    private Task<bool> RemoveImageSnapshotAsync(string name, string snapshot, CancellationToken cancellationToken) =>
+        ceph.RbdAsync(["snap", "rm", $"{Spec(name)}@{snapshot}", NoProgress], cancellationToken)
             .IgnoreAsync(CephException.NotFound);
 
     private Task<JsonElement> InfoAsync(string name, CancellationToken cancellationToken) =>
