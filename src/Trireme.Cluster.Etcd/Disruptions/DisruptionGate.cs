@@ -72,6 +72,13 @@ internal sealed class DisruptionGate(string machine, Func<GateConnection> connec
         return this;
     }
 
+    /// <summary>What the policy would say once the lock is free. This permits nothing.</summary>
+    public async Task<Verdict> PreviewAsync(DisruptionRequest request, CancellationToken cancellationToken)
+    {
+        await using var etcd = connect();
+        return Decide(request, await etcd.ObserveAsync("", cancellationToken) with { Holder = null });
+    }
+
     /// <summary>Runs the action if the policy allows it within the request's timeout.</summary>
     /// <returns>The last verdict. The action has run if and only if it is allowed.</returns>
     /// <exception cref="MembershipException">The member did not recover after the action.</exception>

@@ -147,7 +147,14 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
                 throw new PhaseException($"Run 'trireme storage remove {config?.Name ?? "NODE"}' on a server first");
             }
 
+            // A copy must not be given up for a reset that etcd then refuses.
             using var context = new PhaseContext(directory, config, loggerFactory, time);
+            var removal = new DisruptionRequest(DisruptionKind.Remove, MachineRecord.Of(directory, config), "trireme reset");
+            if (config.HoldsStore && await context.Gate().PreviewAsync(removal, cancellationToken) is { Decision: Decision.Wait } verdict)
+            {
+                throw new PhaseException($"It cannot leave etcd now: {verdict.Message}");
+            }
+
             using var client = context.CreateClient(context.ServerUrls(), ServerCertificates.Admin);
             await new StorageLifeCycle(client, time, say).LeaveAsync(config.Name, cancellationToken);
         }

@@ -9,9 +9,6 @@ namespace Trireme.Cluster.StorageSetup;
 /// <summary>Gives an orphaned volume a PersistentVolume, which the usual controllers then bind or delete.</summary>
 public sealed class OrphanAdmin(IApiClient client, TimeProvider time)
 {
-    // Lets the reclaimer fence nodes that were never detached from the volume.
-    private const string DeleteConsent = "trireme.dev/delete-orphan";
-
     /// <summary>The orphans of the last scan that still have no PersistentVolume.</summary>
     /// <exception cref="PhaseException">Ceph cannot say which volumes exist.</exception>
     public async Task<List<OrphanedVolume>> ListAsync(CancellationToken cancellationToken)
@@ -55,7 +52,7 @@ public sealed class OrphanAdmin(IApiClient client, TimeProvider time)
     {
         var volume = VolumeOf(await FindAsync(handle, cancellationToken), "Delete");
         volume.Spec!.ClaimRef = VolumeClaims.ReferenceTo(ClaimFor(volume, "kube-system", "deleted-orphan"));
-        volume.Metadata.Annotations![DeleteConsent] = "true";
+        volume.Metadata.Annotations![CephNames.DeleteOrphanAnnotation] = "true";
         volume.Spec.ClaimRef.Uid = Guid.NewGuid().ToString();
         await client.CreateAsync(volume, cancellationToken);
     }

@@ -30,6 +30,14 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     {
         var nodes = await PreflightAsync(force, cancellationToken);
         var settings = await StorageRecords.UpdateAsync(client, current => current, cancellationToken);
+        if (await ReportAsync(cancellationToken) is { Error: not null, Monitors: { Count: > 0 } monitors })
+        {
+            say(
+                $"Ceph already has monitors on {string.Join(", ", monitors.Select(monitor => monitor.Node))}. "
+                    + "For each that is permanently lost, run 'trireme storage remove NODE --force'"
+            );
+        }
+
         foreach (var node in nodes)
         {
             await Wait.UntilAsync(() => PendingClientAsync(node, cancellationToken), cancellationToken);
@@ -80,7 +88,8 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     }
 
     /// <summary>Removes one disk, named by its path or as osd.N, or else all of a node's daemons.</summary>
-    public async Task RemoveAsync(string node, string? disk, bool force, CancellationToken cancellationToken)
+    /// <returns>False if the node is lost, and its removal has to wait for more than time.</returns>
+    public async Task<bool> RemoveAsync(string node, string? disk, bool force, CancellationToken cancellationToken)
     {
         var health = await ReportAsync(cancellationToken);
         var found = await client.FindAsync<Node>(null, node, cancellationToken);
@@ -91,7 +100,17 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
 
         var removal = RemovalOf(node, found) with { Force = force, Disk = disk is null ? null : DiskOf(found, disk) };
         await StorageRecords.UpdateAsync(client, settings => settings.With(removal), cancellationToken);
+
+        // Lost monitors are only given up together, so each of these requests has to stay.
+        var isDeclaredLost = force && disk is null && !IsRunningCeph(found);
+        if (isDeclaredLost && health.State is StorageState.Unknown or StorageState.Unavailable)
+        {
+            say($"{node} is recorded as lost. Do the same for other lost nodes, then see 'trireme storage status'");
+            return false;
+        }
+
         await Wait.UntilAsync(() => PendingRemovalAsync(removal, cancellationToken), cancellationToken);
+        return true;
     }
 
     /// <summary>Withdraws a node's unfinished removals.</summary>
@@ -150,11 +169,15 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     internal static StorageRemoval RemovalOf(string name, Node? node) =>
         new(name, node is null ? "" : StorageRecords.ReportOf(node)?.MachineId ?? "");
 
+    private static bool IsRunningCeph(Node? node) =>
+        node is not null && node.IsReady() && StorageRecords.ReportOf(node) is not { Daemons: [] };
+
     private static IEnumerable<string?> ProblemsOf(Node node)
     {
         var report = StorageRecords.ReportOf(node);
         var onlyMounts = report is { Daemons: [] } && !report.MissingPackages.Contains(CephPrograms.ClientPackage);
         yield return onlyMounts ? null : StoragePreflight.ObstacleOf(node, force: true);
+        yield return StoragePreflight.MountWarningOf(node);
         yield return report?.Error is { } error ? $"{node.Metadata.Name}: {error}" : null;
         foreach (var disk in report?.Disks.Where(disk => disk.State == DiskState.Missing) ?? [])
         {

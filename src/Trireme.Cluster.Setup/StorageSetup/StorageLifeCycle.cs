@@ -36,7 +36,11 @@ public sealed class StorageLifeCycle(IApiClient client, TimeProvider time, Actio
             throw new PhaseException($"It must not stop now: {impact}. See 'trireme storage status'");
         }
 
-        await admin.RemoveAsync(node, null, force: true, cancellationToken);
+        if (!await admin.RemoveAsync(node, null, force: true, cancellationToken))
+        {
+            throw new PhaseException("Ceph has not confirmed its removal");
+        }
+
         say("left replicated storage");
     }
 

@@ -36,6 +36,7 @@ internal sealed record StoragePreflight(List<string> Errors, List<string> Warnin
         }
 
         var result = new StoragePreflight([], [.. SupportWarnings(nodes, now)]);
+        result.Warnings.AddRange(nodes.Select(MountWarningOf).OfType<string>());
         var isPossible = ready.Count(node => ObstacleOf(node, force) is null) >= MinimumNodes;
         foreach (var node in nodes)
         {
@@ -74,6 +75,11 @@ internal sealed record StoragePreflight(List<string> Errors, List<string> Warnin
             _ => null,
         };
     }
+
+    public static string? MountWarningOf(Node node) =>
+        StorageRecords.ReportOf(node) is { MissingMountPackages: [_, ..] missing }
+            ? $"{node.Metadata.Name} lacks packages for mounting volumes: install {string.Join(' ', missing)} there"
+            : null;
 
     public static IEnumerable<string> SupportWarnings(IEnumerable<Node> nodes, DateTimeOffset now) =>
         from node in nodes

@@ -25,9 +25,11 @@ internal static class ResetCommand
             }
 
             MachineReset.EnsureMachine(directory);
-            if (parsed.GetValue(keep) && StorageLifeCycle.HoldsData(directory))
+            if (StorageLifeCycle.HoldsData(directory))
             {
-                Console.Error.WriteLine("Warning: --keep-membership discards this machine's part of replicated storage without checking for other copies.");
+                Console.Error.WriteLine(parsed.GetValue(keep)
+                    ? "Warning: --keep-membership discards this machine's part of replicated storage without checking for other copies."
+                    : "Warning: replicated volumes keep only two copies if no other node can take this machine's.");
             }
 
             if (!parsed.GetValue(force) && !Confirmed(directory.Root))

@@ -145,8 +145,10 @@ internal static class StorageCommand
                     return;
                 }
 
-                await admin.RemoveAsync(name, parsed.GetValue(disk), parsed.GetValue(force), cancellationToken);
-                StorageText.Say($"Removed {parsed.GetValue(disk) ?? name} from replicated storage");
+                if (await admin.RemoveAsync(name, parsed.GetValue(disk), parsed.GetValue(force), cancellationToken))
+                {
+                    StorageText.Say($"Removed {parsed.GetValue(disk) ?? name} from replicated storage");
+                }
             },
             parsed => ValidateNode(parsed.GetRequiredValue(node))
         );

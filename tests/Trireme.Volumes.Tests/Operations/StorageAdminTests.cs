@@ -100,32 +100,36 @@ public sealed class StorageAdminTests : IAsyncDisposable
         HttpStatusCode expected
     )
     {
-        var node = NewNode("a", "");
-        node.Spec = new() { Unschedulable = isCordoned };
-        _api.Seed(node);
+        SeedBusyNode("a", isCordoned);
         _api.Seed(Status(Report(_time.GetUtcNow().AddMinutes(-minutesOld), copies)));
-        _api.Seed(
-            new Pod
-            {
-                Metadata = new() { Namespace = "default", Name = "web" },
-                Spec = new() { NodeName = "a", Containers = [new() { Name = "web", Image = "web" }] },
-                Status = new() { Phase = "Running" },
-            }
-        );
 
-        // A consistent list waits for the server's cache.
-        await _api.ListAsync<Node>(null, null, Token);
-        await _api.ListAsync<ConfigMap>(null, null, Token);
-        var eviction = """{"apiVersion": "policy/v1", "kind": "Eviction"}"""u8.ToArray();
-        using var response = await _api.SendAsync(
-            HttpMethod.Post,
-            "/api/v1/namespaces/default/pods/web/eviction",
-            eviction,
-            "application/json",
-            Token
-        );
+        Assert.Equal(expected, await EvictAsync("a"));
+    }
 
-        Assert.Equal(expected, response.StatusCode);
+    [Fact]
+    public async Task Only_one_storage_node_is_drained_at_a_time()
+    {
+        _api.Seed(Status(Report(_time.GetUtcNow(), "abc")));
+        SeedBusyNode("b", isCordoned: true);
+        SeedBusyNode("c", isCordoned: true);
+        Assert.Equal(HttpStatusCode.TooManyRequests, await EvictAsync("c"));
+        Assert.Equal(HttpStatusCode.Created, await EvictAsync("b"));
+
+        SeedBusyNode("a", isCordoned: true);
+        SeedBusyNode("diskless", isCordoned: true);
+        Assert.Equal(HttpStatusCode.TooManyRequests, await EvictAsync("a"));
+        Assert.Equal(HttpStatusCode.Created, await EvictAsync("diskless"));
+    }
+
+    [Fact]
+    public async Task Lost_nodes_can_be_declared_without_a_quorum()
+    {
+        _api.Seed(Status(Report(_time.GetUtcNow(), "abc") with { Error = "no answer" }));
+
+        Assert.False(await Admin.RemoveAsync("a", null, force: true, Token));
+        Assert.False(await Admin.RemoveAsync("b", null, force: true, Token));
+
+        Assert.Equal(["a", "b"], (await StorageRecords.ReadAsync(_api, Token))!.Removals.Select(r => r.Node));
     }
 
     [Fact]
@@ -204,6 +208,33 @@ public sealed class StorageAdminTests : IAsyncDisposable
             },
             Status = new() { Conditions = [new() { Type = "Ready", Status = defect == "absent" ? "False" : "True" }] },
         };
+    }
+
+    private void SeedBusyNode(string name, bool isCordoned)
+    {
+        var node = NewNode(name, "");
+        node.Spec = new() { Unschedulable = isCordoned };
+        _api.Seed(node);
+        _api.Seed(
+            new Pod
+            {
+                Metadata = new() { Namespace = "default", Name = name },
+                Spec = new() { NodeName = name, Containers = [new() { Name = "web", Image = "web" }] },
+                Status = new() { Phase = "Running" },
+            }
+        );
+    }
+
+    private async Task<HttpStatusCode> EvictAsync(string pod)
+    {
+        // A consistent list waits for the server's cache.
+        await _api.ListAsync<Node>(null, null, Token);
+        await _api.ListAsync<Pod>(null, null, Token);
+        await _api.ListAsync<ConfigMap>(null, null, Token);
+        var path = $"/api/v1/namespaces/default/pods/{pod}/eviction";
+        var eviction = """{"apiVersion": "policy/v1", "kind": "Eviction"}"""u8.ToArray();
+        using var response = await _api.SendAsync(HttpMethod.Post, path, eviction, "application/json", Token);
+        return response.StatusCode;
     }
 
     private void SeedNodes(string third = "")

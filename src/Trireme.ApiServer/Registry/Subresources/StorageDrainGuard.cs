@@ -24,15 +24,46 @@ internal static class StorageDrainGuard
             return;
         }
 
-        var node = reader.Get("", "nodes", null, nodeName) is { } found ? ModelJson.Read<Node>(found.Json.Span) : null;
-        var isDraining = node is { Spec.Unschedulable: true } && node.IsReady();
-        var report = StorageReport.Of(ModelJson.Read<ConfigMap>(status.Json.Span), now);
-        if (isDraining && report.ImpactOfLosing([nodeName]) is { } impact)
+        if (FindNode(reader, nodeName) is not { Spec.Unschedulable: true } node || !node.IsReady())
         {
-            var message =
-                $"Node {nodeName} must not stop yet: {impact}. See 'trireme storage status', "
-                + "or drain with --disable-eviction to override.";
-            throw new ApiStatusException(ApiStatus.TooManyRequests(message, retryAfterSeconds: 0));
+            return;
         }
+
+        var report = StorageReport.Of(ModelJson.Read<ConfigMap>(status.Json.Span), now);
+        if (report.ImpactOfLosing([nodeName]) is { } impact)
+        {
+            throw Refusal(nodeName, impact);
+        }
+
+        var others = report.Nodes().ToList();
+        var ahead = others.Remove(nodeName) ? others.FindAll(other => GoesFirst(reader, other, nodeName)) : [];
+        if (ahead.Count > 0 && report.ImpactOfLosing([nodeName, .. ahead]) is { } joint)
+        {
+            throw Refusal(nodeName, $"uncordon {string.Join(", ", ahead)} first, because if they all stop, {joint}");
+        }
+    }
+
+    // A drained node may stop at any moment. Between drains that are still running, the names decide.
+    private static bool GoesFirst(IResourceReader reader, string other, string nodeName) =>
+        FindNode(reader, other) is { Spec.Unschedulable: true }
+        && (string.CompareOrdinal(other, nodeName) < 0 || !HasPodsToEvict(reader, other));
+
+    private static bool HasPodsToEvict(IResourceReader reader, string nodeName) =>
+        reader
+            .List("", "pods")
+            .Where(pod => pod.Field("spec.nodeName") == nodeName)
+            .Select(pod => ModelJson.Read<Pod>(pod.Json.Span))
+            .Where(pod => pod is { Metadata.DeletionTimestamp: null, Status.Phase: "Running" })
+            .Any(pod => pod.Metadata.OwnerReferences?.Exists(owner => owner.Kind is "DaemonSet" or "Node") != true);
+
+    private static Node? FindNode(IResourceReader reader, string name) =>
+        reader.Get("", "nodes", null, name) is { } found ? ModelJson.Read<Node>(found.Json.Span) : null;
+
+    private static ApiStatusException Refusal(string nodeName, string reason)
+    {
+        var message =
+            $"Node {nodeName} must not stop yet: {reason}. See 'trireme storage status', "
+            + "or drain with --disable-eviction to override.";
+        return new(ApiStatus.TooManyRequests(message, retryAfterSeconds: 0));
     }
 }
