@@ -21,17 +21,21 @@ internal sealed class CephPrograms
         return [.. HasClient ? missing : missing.Prepend(ClientPackage)];
     }
 
-    public static string[] MissingMountPackages()
+    public static string[] MissingMountPackages(string? cephVersion)
     {
+        // Kernel clients speak msgr2 since Linux 5.11. Updates of Ceph 19 create keys that need Linux 7.0.
+        var hasNewKeys = Version.TryParse(cephVersion, out var version) && version >= new Version(19, 2, 6);
+        var oldestKernel = hasNewKeys ? new Version(7, 0) : new Version(5, 11);
+        var isKernelOld = Environment.OSVersion.Version < oldestKernel;
         (bool IsNeeded, string Program, string[] Packages)[] tools =
         [
             (true, "mkfs.xfs", ["xfsprogs"]),
             (
-                !HasModule("rbd", "drivers/block"),
+                isKernelOld || !HasModule("rbd", "drivers/block"),
                 "qemu-storage-daemon",
                 ["qemu-system-common", "qemu-utils", "qemu-block-extra"]
             ),
-            (!HasModule("ceph", "fs/ceph"), "ceph-fuse", ["ceph-fuse"]),
+            (isKernelOld || !HasModule("ceph", "fs/ceph"), "ceph-fuse", ["ceph-fuse"]),
         ];
         return
         [

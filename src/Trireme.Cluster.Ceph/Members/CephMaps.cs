@@ -28,6 +28,9 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
 
     public bool HasFileSystem { get; init; }
 
+    /// <summary>The release that all monitors run, if the OSDs are not yet required to run it.</summary>
+    public string? PendingRelease { get; init; }
+
     public static async Task<CephMaps> ReadAsync(CephClient ceph, CancellationToken cancellationToken)
     {
         var quorum = await ceph.QueryAsync(new("quorum_status"), cancellationToken);
@@ -36,6 +39,7 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
         var removed = await ceph.QueryAsync(new("config-key dump") { ["key"] = RemovedPrefix }, cancellationToken);
         var fileSystems = await ceph.QueryAsync(new("fs ls"), cancellationToken);
         var monitors = quorum.GetProperty("monmap");
+        var release = Text(monitors, "min_mon_release_name");
         var parents = tree.SelectMany(bucket => Items(bucket, "children").Select(child => (child, bucket)))
             .ToLookup(pair => pair.child.GetInt32(), pair => pair.bucket);
         return new CephMaps(
@@ -50,6 +54,7 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
             [
                 .. removed.EnumerateObject().Select(key => Guid.Parse(key.Name.AsSpan(RemovedPrefix.Length))),
             ],
+            PendingRelease = release == Text(osds, "require_osd_release") ? null : release,
             HasFileSystem = fileSystems.GetArrayLength() > 0,
         };
     }

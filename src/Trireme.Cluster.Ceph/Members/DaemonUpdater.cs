@@ -19,6 +19,19 @@ internal static class DaemonUpdater
         return outdated.ToList() is [var first, ..] ? first : null;
     }
 
+    /// <summary>Completes a major update once every daemon runs it. Ceph refuses the next one otherwise.</summary>
+    public static async Task CompleteAsync(CephClient ceph, CephMaps maps, CancellationToken cancellationToken)
+    {
+        if (maps.PendingRelease is { } release && maps.Osds.Length > 0 && maps.Osds.All(o => o.IsUp))
+        {
+            var versions = (await ceph.QueryAsync(new("versions"), cancellationToken)).GetProperty("overall");
+            if (versions.EnumerateObject().All(v => v.Name.Contains($" {release} ", StringComparison.Ordinal)))
+            {
+                await ceph.RunAsync(new("osd require-osd-release") { ["release"] = release }, cancellationToken);
+            }
+        }
+    }
+
     /// <summary>Why no daemon may restart now; null if one may. A failed restart thus stops the update.</summary>
     public static async Task<string?> WhyWaitAsync(
         CephClient ceph,

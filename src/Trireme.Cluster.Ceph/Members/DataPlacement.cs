@@ -24,25 +24,6 @@ internal sealed class DataPlacement(CephClient ceph)
         return hosts.Count >= Copies ? rule : null;
     }
 
-    /// <summary>Sets a new cluster's defaults.</summary>
-    public async Task InitializeAsync(CancellationToken cancellationToken)
-    {
-        CephCommand[] commands =
-        [
-            new("config set")
-            {
-                ["who"] = "osd",
-                ["name"] = "osd_memory_target",
-                ["value"] = $"{CephConfig.OsdMemoryTarget}",
-            },
-            new("osd set-require-min-compat-client") { ["version"] = "mimic" },
-        ];
-        foreach (var command in commands)
-        {
-            await ceph.RunAsync(command, cancellationToken);
-        }
-    }
-
     /// <summary>Registers an OSD and returns its number. It gets no data until it is up.</summary>
     public async Task<int> RegisterAsync(
         Guid disk,
@@ -149,6 +130,15 @@ internal sealed class DataPlacement(CephClient ceph)
 
         if (!maps.Pools.Any(p => p is { Name: CephNames.VolumePool, HasApplication: true }))
         {
+            commands.Add(
+                new("config set")
+                {
+                    ["who"] = "osd",
+                    ["name"] = "osd_memory_target",
+                    ["value"] = $"{CephConfig.OsdMemoryTarget}",
+                }
+            );
+            commands.Add(new("osd set-require-min-compat-client") { ["version"] = "mimic" });
             commands.Add(
                 new("osd pool create")
                 {

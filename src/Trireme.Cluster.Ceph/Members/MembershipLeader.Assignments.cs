@@ -33,7 +33,8 @@ internal sealed partial class MembershipLeader
         CancellationToken cancellationToken
     )
     {
-        var monitors = plan.Wanted.Order(StringComparer.Ordinal).Select(name => StorageNode.Named(round.Nodes, name));
+        var hosts = plan.Wanted.Count >= 2 ? plan.Wanted : plan.Wanted.Union(maps.Quorum);
+        var monitors = hosts.Order(StringComparer.Ordinal).Select(name => StorageNode.Named(round.Nodes, name));
         var managers = PairFor(CephDaemon.Manager, monitors);
         var metadataServers = maps.HasFileSystem ? PairFor(CephDaemon.Mds, monitors.Reverse()) : [];
         Dictionary<string, Assignment> assignments = [];
@@ -102,6 +103,21 @@ internal sealed partial class MembershipLeader
                 !maps.Osds.Any(o => o.Uuid == disk)
                 && round.Settings.Removals.Any(r => !r.IsDone && (r.Disk == disk || node.IsTargetOf(r)))
             );
+    }
+
+    /// <summary>Revokes a removed machine's keys. One that is still running remains a client.</summary>
+    private async Task RevokeKeysAsync(StorageNode node, CancellationToken cancellationToken)
+    {
+        string[] daemons =
+        [
+            CephDaemon.OfNode(CephDaemon.Manager, node.Name).Entity,
+            CephDaemon.OfNode(CephDaemon.Mds, node.Name).Entity,
+        ];
+        foreach (var entity in node.IsReady ? daemons : daemons.Append(CephDirectory.ClientEntity(node.Name)))
+        {
+            _keys.Remove(entity);
+            await ceph.RunAsync(new("auth rm") { ["entity"] = entity }, cancellationToken);
+        }
     }
 
     private async Task PublishAsync(

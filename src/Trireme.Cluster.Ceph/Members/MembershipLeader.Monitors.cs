@@ -101,6 +101,14 @@ internal sealed partial class MembershipLeader
         _downSince.Clear();
         _keys.Clear();
 
+        foreach (var removal in round.Settings.Removals.Where(r => r is { Force: true, IsDone: false }))
+        {
+            if (StorageNode.Named(round.Nodes, removal.Node).LiveReport is { Daemons: [] })
+            {
+                round.Progress[removal] = removal with { IsOfPredecessor = true };
+            }
+        }
+
         // The removals that made way for a new cluster do not concern its monitors.
         var removals = cluster is { Epoch: 0, Replaces: not null } ? [] : round.Settings.Removals;
         var monitors = MonitorPlanner.WithoutQuorum(cluster.Monitors, round.Nodes, removals);
@@ -132,7 +140,11 @@ internal sealed partial class MembershipLeader
                 n => NewAssignment(n, cluster, cluster.Epoch == 0 && cluster.HasMonitor(n.Name))
             );
         await PublishAsync(round, assignments, cancellationToken);
-        return $"Waiting for a majority of the monitors on {Describe(cluster)}, TCP port {Ports.CephMonitor}";
+        var remedy =
+            cluster.Epoch == 0
+                ? ""
+                : ". Start them, or run 'trireme storage remove NODE --force' for each one whose data is lost";
+        return $"Waiting for a majority of the monitors on {Describe(cluster)}, TCP port {Ports.CephMonitor}{remedy}";
     }
 
     private async Task<CephCluster> RecordMonitorsAsync(
@@ -142,11 +154,6 @@ internal sealed partial class MembershipLeader
         CancellationToken cancellationToken
     )
     {
-        if (cluster.Epoch == 0)
-        {
-            await _placement.InitializeAsync(cancellationToken);
-        }
-
         if (cluster.Epoch >= maps.Epoch && cluster.Monitors.SequenceEqual(maps.Monitors))
         {
             return cluster;

@@ -17,6 +17,7 @@ internal sealed partial class MembershipLeader
     {
         if (DaemonUpdater.Next(round.Nodes) is not { } next)
         {
+            await DaemonUpdater.CompleteAsync(ceph, maps, cancellationToken);
             return null;
         }
 

@@ -101,6 +101,11 @@ internal sealed partial class MembershipLeader(
         {
             round.Progress[removal] = await remover.AdvanceAsync(removal, cancellationToken)
                 ?? Finish(removal, round, cluster, plan);
+            var node = StorageNode.Named(round.Nodes, removal.Node);
+            if (round.Progress[removal].IsDone && node.IsTargetOf(removal))
+            {
+                await RevokeKeysAsync(node, cancellationToken);
+            }
         }
 
         _isBusy |=

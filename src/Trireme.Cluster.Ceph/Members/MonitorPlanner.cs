@@ -13,11 +13,17 @@ internal static class MonitorPlanner
     /// <summary>Chooses up to three nodes, in as many zones as possible, and moves no monitor for less.</summary>
     public static List<StorageNode> Choose(IEnumerable<StorageNode> candidates, CephMaps? maps)
     {
+        // A monitor holds every key, and a node chooses its own zone label, so a label alone must not attract one.
+        var hasServers = candidates.Count(n => n.IsServer) >= Count;
+        var trusted = maps is null
+            ? []
+            : maps.Osds.Select(o => o.Host).Concat(maps.Monitors.Select(m => m.Name)).ToList();
         var ranked = candidates
+            .Where(n => n.IsServer || !hasServers || trusted.Contains(n.Name))
             .OrderByDescending(n => maps?.Quorum.Contains(n.Name))
             .ThenByDescending(n => maps?.Monitors.Any(m => m.Name == n.Name))
-            .ThenByDescending(n => n.Report?.Runs(CephDaemon.Monitor))
             .ThenByDescending(n => n.IsServer)
+            .ThenByDescending(n => n.Report?.Runs(CephDaemon.Monitor))
             .ThenByDescending(n => n.Report?.MemoryBytes >> 30)
             .ThenBy(n => n.Name, StringComparer.Ordinal)
             .ToList();

@@ -251,6 +251,7 @@ internal sealed class NodeAgent(
     {
         var state = NodeState.Load(_directory);
         var disks = await Disks.SurveyAsync(cancellationToken);
+        var version = await _programs.VersionAsync(cancellationToken);
         var report = new NodeReport(
             MachineIdentity.ReadId(_directory.Machine),
             TokenOf(state),
@@ -260,8 +261,8 @@ internal sealed class NodeAgent(
             [.. CephDaemon.Enabled(_directory).Select(Describe)]
         )
         {
-            CephVersion = await _programs.VersionAsync(cancellationToken),
-            MissingMountPackages = CephPrograms.MissingMountPackages(),
+            CephVersion = version,
+            MissingMountPackages = CephPrograms.MissingMountPackages(version),
             MemoryBytes = _memory,
             Fsid = NodeState.LoadCluster(_directory)?.Fsid,
             IsClient = File.Exists(_directory.ClientKeyring),

@@ -36,7 +36,7 @@ internal sealed record StorageNode(string Name, string? Zone, bool IsReady, Node
     public bool IsTargetOf(StorageRemoval removal)
     {
         var isUnidentified = Report is null || (removal.MachineId.Length == 0 && !IsReady);
-        return removal.Disk is null
+        return removal is { Disk: null, IsOfPredecessor: false }
             && removal.Node == Name
             && (isUnidentified ? !removal.IsDone : Report?.MachineId == removal.MachineId);
     }

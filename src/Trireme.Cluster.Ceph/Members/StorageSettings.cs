@@ -69,6 +69,9 @@ public sealed record StorageRemoval(string Node, string MachineId)
     /// <summary>Set by the leader when waiting cannot help without another machine or disk.</summary>
     public bool IsBlocked { get; init; }
 
+    /// <summary>Set by the leader if it names an empty machine that has taken the name of the lost one.</summary>
+    public bool IsOfPredecessor { get; init; }
+
     /// <summary>Set by the leader: what the removal waits for.</summary>
     public string? Message { get; init; }
 

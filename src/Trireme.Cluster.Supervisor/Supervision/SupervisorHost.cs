@@ -140,7 +140,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         await SuspendFencingForSuccessorAsync();
         if (!leave.IsCancellationRequested)
         {
-            await StopUnitsAsync();
+            await StopUnitsAsync(sparesCeph: cancellationToken.IsCancellationRequested);
             await _leave.CancelAsync();
         }
 
@@ -350,10 +350,11 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         }
     }
 
-    private async Task StopUnitsAsync()
+    // Containers outlive a stop of the service, so the daemons behind their volumes do too.
+    private async Task StopUnitsAsync(bool sparesCeph = false)
     {
         await FreezeStorageAsync();
-        foreach (var unit in Units().Reverse())
+        foreach (var unit in Units().Except(_storageUnits.Where(u => sparesCeph && u.Name != CephComponents.Agent)).Reverse())
         {
             await unit.StopAsync(CancellationToken.None);
             _logger.LogInformation("Stopped {Name}", unit.Name);

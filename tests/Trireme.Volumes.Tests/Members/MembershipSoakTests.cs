@@ -106,6 +106,22 @@ public sealed class MembershipSoakTests : IAsyncLifetime
         Assert.Equal(["mon", "mon", "mon", "mgr", "mgr", "osd", "osd", "osd", "mds", "mds"], _cluster.Restarts);
     }
 
+    [Fact]
+    public async Task Empty_machines_with_the_old_names_start_a_new_cluster_once_the_old_ones_are_declared_lost()
+    {
+        var lost = _cluster.ReportOf("a")!.Fsid;
+        foreach (var name in new[] { "a", "b", "c" })
+        {
+            var machine = _cluster.Join(name);
+            await _cluster.RequestAsync(s => s.With(new StorageRemoval(name, machine.Id) { Force = true }));
+        }
+
+        await UntilRemovedAsync();
+        await AddDisksAsync("a", "b", "c");
+        await UntilHealthyAsync("a", "b", "c");
+        Assert.NotEqual(lost, _cluster.ReportOf("a")!.Fsid);
+    }
+
     private async Task AddDisksAsync(params string[] nodes)
     {
         await _cluster.UntilAsync("the nodes are clients", () =>

@@ -78,6 +78,15 @@ public sealed class PlanningTests
         Assert.Equal(rule, DataPlacement.RuleFor(Osds(osds)));
 
     [Fact]
+    public void A_worker_takes_a_servers_monitor_only_if_it_was_given_a_disk()
+    {
+        var nodes = Nodes("a1 b1 c1 d2").Select(n => n with { IsServer = n.Name != "d" }).ToList();
+
+        Assert.Null(MonitorPlanner.Plan(Maps("abc", "abc"), nodes, [], []).Join);
+        Assert.Equal("d", MonitorPlanner.Plan(Maps("abc", "abc") with { Osds = Osds("d2") }, nodes, [], []).Join);
+    }
+
+    [Fact]
     public void A_lost_machine_takes_its_own_osds_along_and_not_its_successors()
     {
         var osds = Osds("a1 a1 b2").Select(osd => osd with { IsUp = false }).ToArray();

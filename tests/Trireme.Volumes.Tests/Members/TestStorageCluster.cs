@@ -16,22 +16,20 @@ internal sealed class TestStorageCluster : IAsyncDisposable
 {
     private readonly LogLines _log = new();
     private readonly IReadOnlyList<string> _types;
-    private readonly MembershipLeader _leader;
+    private MembershipLeader _leader = null!;
 
     /// <summary>The server a, and the workers b and c, each in a zone of the same name.</summary>
     public TestStorageCluster(IReadOnlyList<string> types)
     {
         _types = types;
-        var server = Join("a").Ceph;
+        Join("a");
         Join("b");
         Join("c");
-        Ceph = new(new(server.Config, CephDirectory.AdminEntity, server.AdminKeyring));
-        _leader = NewLeader();
     }
 
     public TestApi Api { get; } = new(TimeProvider.System);
 
-    public CephClient Ceph { get; }
+    public CephClient Ceph { get; private set; } = null!;
 
     public Dictionary<string, TestMachine> Machines { get; } = [];
 
@@ -55,6 +53,13 @@ internal sealed class TestStorageCluster : IAsyncDisposable
         };
         Register(machine, isReady: true);
         machine.PowerOn(Api, _log);
+        if (machine.IsServer)
+        {
+            Ceph?.Dispose();
+            Ceph = new(new(machine.Ceph.Config, CephDirectory.AdminEntity, machine.Ceph.AdminKeyring));
+            _leader = NewLeader();
+        }
+
         return machine;
     }
 
