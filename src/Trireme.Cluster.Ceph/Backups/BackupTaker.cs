@@ -45,7 +45,7 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
         var nextBase = last?.Snapshot;
         try
         {
-            await transfer.CreateSnapshotAsync(volume, snapshot, cancellationToken);
+            var canBeBase = await transfer.CreateSnapshotAsync(volume, snapshot, cancellationToken);
             var layer = await transfer.ExportAsync(volume, snapshot, parent?.Snapshot, chunks, cancellationToken);
 
             // A snapshot that is deleted during an export can read as empty, without an error.
@@ -53,6 +53,12 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
             if (!present.Contains(snapshot) || (parent is not null && !present.Contains(parent.Snapshot)))
             {
                 throw new BackupException($"A snapshot of {volume} was deleted during the backup");
+            }
+
+            // First, so that a crash cannot leave it for the next backup to build on.
+            if (!canBeBase)
+            {
+                await transfer.DeleteSnapshotAsync(volume, snapshot, cancellationToken);
             }
 
             var lastFull = isIncremental ? last!.LastFull : name.Taken;
@@ -70,7 +76,7 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
         }
         finally
         {
-            var obsolete = snapshots.Append(snapshot).Where(s => s != nextBase || !transfer.ExportsChanges);
+            var obsolete = snapshots.Append(snapshot).Where(s => s != nextBase);
             await DeleteSnapshotsAsync(volume, obsolete, isStopping: cancellationToken.IsCancellationRequested);
         }
     }

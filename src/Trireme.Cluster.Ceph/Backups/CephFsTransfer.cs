@@ -46,8 +46,15 @@ internal sealed class CephFsTransfer(CephClient ceph, TemporaryMount mount, Time
         return [.. snapshots.EnumerateArray().Select(snapshot => snapshot.GetProperty("name").GetString()!)];
     }
 
-    public Task CreateSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
-        _subvolumes.CreateSnapshotAsync(new(volume, snapshot), cancellationToken);
+    public async Task<bool> CreateSnapshotAsync(
+        VolumeHandle volume,
+        string snapshot,
+        CancellationToken cancellationToken
+    )
+    {
+        await _subvolumes.CreateSnapshotAsync(new(volume, snapshot), cancellationToken);
+        return false;
+    }
 
     public Task DeleteSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
         _subvolumes.DeleteSnapshotAsync(new(volume, snapshot), cancellationToken);

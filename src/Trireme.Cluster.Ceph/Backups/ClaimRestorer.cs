@@ -1,3 +1,4 @@
+using System.Net;
 using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
@@ -12,12 +13,20 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
 {
     private readonly VolumeRestorer _volumes = new(context);
 
-    /// <summary>Whether Ceph lacks the volume, as after restoring an etcd snapshot on new machines.</summary>
-    public async Task<bool> IsMissingAsync(BackupSource source, CancellationToken cancellationToken)
+    /// <summary>Whether Ceph lacks what a PersistentVolume refers to, as after the loss of all machines.</summary>
+    public async Task<bool> IsMissingAsync(PersistentVolume volume, CancellationToken cancellationToken)
     {
-        var volume = source.ParseHandle();
-        return await context.TransferOf(volume).FindIdentityAsync(volume, cancellationToken) is null
-            || await VolumeRestorer.UnfinishedAsync(context.Ceph, cancellationToken) == volume;
+        var handle = BackupSource.HandleOf(volume)!.Value;
+        var path = volume.Spec!.Csi!.VolumeAttributes?.GetValueOrDefault(CephNames.PathAttribute) ?? "";
+        if (await FindCompleteAsync(handle, cancellationToken) is not { } identity)
+        {
+            return true;
+        }
+
+        // A restored subvolume has the old name, but another directory in it.
+        return handle.Kind == VolumeKind.CephFs
+            && path != identity
+            && Path.GetDirectoryName(path) == Path.GetDirectoryName(identity);
     }
 
     /// <exception cref="BackupException">The claim has a volume, or the backup is damaged.</exception>
@@ -104,8 +113,8 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
         var attributes = await _volumes.RestoreAsync(repository, backup, handle, cancellationToken);
         try
         {
-            await client.CreateAsync(NewVolume(source, handle, attributes), CancellationToken.None);
-            await client.CreateAsync(claim, CancellationToken.None);
+            await InsistAsync(stop => client.CreateAsync(NewVolume(source, handle, attributes), stop));
+            await InsistAsync(stop => client.CreateAsync(claim, stop));
         }
         catch (Exception e) when (e is ApiException or ApiUnavailableException)
         {
@@ -154,7 +163,7 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
         var volume = claim.Spec?.VolumeName is { Length: > 0 } bound
             ? await client.FindAsync<PersistentVolume>(null, bound, cancellationToken)
             : null;
-        if (BackupSource.Of(claim, volume) is not { } existing || !await IsMissingAsync(existing, cancellationToken))
+        if (BackupSource.Of(claim, volume) is not { } existing || !await IsMissingAsync(volume!, cancellationToken))
         {
             throw new BackupException($"The claim {name} exists, and is never overwritten: choose another with --into");
         }
@@ -165,26 +174,33 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
             throw new BackupException($"The claim {name} is for another type of volume: choose another with --into");
         }
 
+        if (handle.Kind == VolumeKind.CephFs && await FindCompleteAsync(handle, cancellationToken) is { } path)
+        {
+            context.Report($"An earlier restore has already filled {handle}, which is used as it is");
+            await RelinkAsync(volume!, new() { [CephNames.PathAttribute] = path });
+            return;
+        }
+
         // The claim may have been expanded since the backup.
         var source = manifest.Source with { Capacity = Math.Max(manifest.Source.Capacity, existing.Capacity) };
         var resized = backup with { Manifest = manifest with { Source = source } };
         if (await _volumes.RestoreAsync(repository, resized, handle, cancellationToken) is { } attributes)
         {
-            await ReplaceAsync(volume!, attributes, CancellationToken.None);
-            context.Report($"The volume of {name} has a new path: delete the pods that were waiting for it");
+            await RelinkAsync(volume!, attributes);
         }
     }
 
-    // The attributes of a PersistentVolume are immutable. Its claim binds to the replacement by itself.
-    private async Task ReplaceAsync(
-        PersistentVolume volume,
-        Dictionary<string, string> attributes,
-        CancellationToken cancellationToken
-    )
+    private async Task<string?> FindCompleteAsync(VolumeHandle volume, CancellationToken cancellationToken) =>
+        await VolumeRestorer.UnfinishedAsync(context.Ceph, cancellationToken) == volume
+            ? null
+            : await context.TransferOf(volume).FindIdentityAsync(volume, cancellationToken);
+
+    // The attributes of a PersistentVolume are immutable, so it is replaced. Its claim binds again by itself.
+    private async Task RelinkAsync(PersistentVolume volume, Dictionary<string, string> attributes)
     {
         var name = volume.Metadata.Name!;
         await PatchAsync("""{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"""u8.ToArray());
-        await client.DeleteAsync<PersistentVolume>(null, name, null, cancellationToken);
+        await InsistAsync(stop => client.DeleteAsync<PersistentVolume>(null, name, null, stop));
         await PatchAsync("""{"metadata":{"finalizers":null}}"""u8.ToArray());
         volume.Metadata = new()
         {
@@ -194,17 +210,41 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
         };
         volume.Spec!.Csi!.VolumeAttributes = attributes;
         volume.Status = null;
-        await client.CreateAsync(volume, cancellationToken);
+        await InsistAsync(stop => client.CreateAsync(volume, stop));
+        context.Report($"The volume {name} has a new path: delete the pods that were waiting for it");
 
         async Task PatchAsync(byte[] patch)
         {
             try
             {
-                await client.PatchAsync<PersistentVolume>(null, name, Patch.Merge(patch), null, cancellationToken);
+                await InsistAsync(stop =>
+                    client.PatchAsync<PersistentVolume>(null, name, Patch.Merge(patch), null, stop)
+                );
             }
             catch (ApiException e) when (e.IsNotFound)
             {
                 // No finalizer held it.
+            }
+        }
+    }
+
+    // Once the data is there, neither Ctrl-C nor a short outage of the API may leave it without its claim.
+    private async Task InsistAsync(Func<CancellationToken, Task> write)
+    {
+        const int Attempts = 15;
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                await write(CancellationToken.None);
+                return;
+            }
+            catch (Exception e)
+                when (attempt < Attempts
+                    && e is ApiUnavailableException or ApiException { Code: >= HttpStatusCode.InternalServerError }
+                )
+            {
+                await Task.Delay(TimeSpan.FromSeconds(2), context.Time, CancellationToken.None);
             }
         }
     }

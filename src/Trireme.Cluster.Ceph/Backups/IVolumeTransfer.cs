@@ -13,7 +13,8 @@ internal interface IVolumeTransfer
 
     Task<List<string>> ListSnapshotsAsync(VolumeHandle volume, CancellationToken cancellationToken);
 
-    Task CreateSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken);
+    /// <returns>Whether the next backup can export only the changes since this snapshot.</returns>
+    Task<bool> CreateSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken);
 
     Task DeleteSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken);
 

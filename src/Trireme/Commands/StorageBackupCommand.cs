@@ -172,7 +172,7 @@ internal static class StorageBackupCommand
                         "No claim has a replicated volume: name a backup to restore",
                         async claimed =>
                         {
-                            if (await restorer.IsMissingAsync(claimed.Source, cancellationToken))
+                            if (await restorer.IsMissingAsync(claimed.Volume, cancellationToken))
                             {
                                 await RestoreAsync(BackupChoice.Find(backups, claimed.Source), claimed.Name);
                             }

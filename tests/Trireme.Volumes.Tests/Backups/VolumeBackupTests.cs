@@ -105,7 +105,7 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
             Restorer.RestoreAsync(backup, new("default", "data"), Token)
         );
         Assert.Contains("is damaged", error.Message, StringComparison.Ordinal);
-        Assert.True(await Restorer.IsMissingAsync(source, Token));
+        Assert.True(await Restorer.IsMissingAsync(_api.Peek<PersistentVolume>(null, "pv")!, Token));
         Assert.DoesNotContain("restoring-", await _ceph.RunAsync("rbd", "ls", "volumes"), StringComparison.Ordinal);
 
         chunk[^1] ^= 1;
@@ -130,6 +130,11 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         Assert.Empty(await SnapshotsAsync(volume));
         await subvolumes.DeleteAsync(volume.Name, Token);
 
+        await Restorer.RestoreAsync(backup, new("default", "data"), Token);
+
+        // The old path is back, as after an interruption or with an older etcd snapshot.
+        Assert.False(await Restorer.IsMissingAsync(_api.Peek<PersistentVolume>(null, "pv")!, Token));
+        Seed(volume, attributes);
         await Restorer.RestoreAsync(backup, new("default", "data"), Token);
 
         Assert.Equal(before, await InVolumeAsync(Describe));
@@ -163,7 +168,7 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
     }
 
     [Fact]
-    public async Task A_backup_never_builds_on_missing_data_nor_fills_a_directory()
+    public async Task A_backup_never_builds_on_doubtful_data_nor_fills_a_directory()
     {
         var source = await CreateImageAsync(4096);
         using var local = new BackupRepository(
@@ -176,7 +181,12 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
             .MaxBy(file => file.Length)!
             .Delete();
 
+        var access = new VolumeAccess(_context.Ceph);
+        await access.GrantAsync(_image, _ => Task.FromResult<IReadOnlyList<string>>(["a"]), Token);
+        Assert.True(await access.RegisterAsync(_image, "a", "192.0.2.1:0/1", Token));
+
         var backup = await TakeAsync(reserved: 0);
+        Assert.Empty(await SnapshotsAsync(_image)); // The unreachable client could still change it.
         var error = await Assert.ThrowsAsync<BackupException>(() => TakeAsync(long.MaxValue));
 
         Assert.Contains("too full", error.Message, StringComparison.Ordinal);
