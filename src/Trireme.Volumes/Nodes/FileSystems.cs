@@ -49,9 +49,10 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
             await CheckExt4Async(device, "-p", cancellationToken);
         }
 
-        // Clones share their source's UUID. Pods get "ro" through their bind mounts.
+        // Discards return space to the pool. Clones share their source's UUID. Pods get "ro" through bind mounts.
         string[] options =
         [
+            "discard",
             .. spec.MountOptions,
             type == Xfs ? "nouuid" : "errors=remount-ro",
             spec.IsReadOnly ? "ro" : "rw",
@@ -63,14 +64,12 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
             throw spec.IsReadOnly ? new ReadOnlyMountException(message) : new IOException(message);
         }
 
-        if (existing is null)
+        if (!spec.IsReadOnly && (existing is null || await IsFormattingAsync(spec.Handle, cancellationToken)))
         {
-            // Like a local volume, a new one is empty and writable for any user. initdb refuses lost+found.
-            await HostTool.RunAsync(["rm", "-df", Path.Combine(client.Mount, "lost+found")], cancellationToken);
-            await HostTool.RunAsync(["chmod", "0777", client.Mount], cancellationToken);
-            await HostTool.RunAsync(["sync", client.Mount], cancellationToken);
+            await FinishFormatAsync(client, cancellationToken);
         }
-        else if (!spec.IsReadOnly)
+
+        if (!spec.IsReadOnly && existing is not null)
         {
             await FillDeviceAsync(client, device, mount, cancellationToken);
         }
@@ -155,12 +154,7 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
         {
             await ceph.RbdAsync(["image-meta", "set", image, FormattingKey, type], cancellationToken);
         }
-        else if (
-            !(await ceph.QueryRbdAsync(["image-meta", "list", image], cancellationToken)).TryGetProperty(
-                FormattingKey,
-                out _
-            )
-        )
+        else if (!await IsFormattingAsync(spec.Handle, cancellationToken))
         {
             throw NotBlank(spec.Handle);
         }
@@ -170,9 +164,27 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
                 ? ["mkfs.xfs", "-q", "-f", "-K", device]
                 : ["mkfs.ext4", "-q", "-F", "-m0", "-b4096", "-E", "nodiscard,lazy_journal_init=1", device];
         await HostTool.RunAsync(command, cancellationToken);
-        await ceph.RbdAsync(["image-meta", "remove", image, FormattingKey], cancellationToken);
         logger.LogInformation("Formatted volume {Volume} as {Type}", spec.Handle, type);
         return type;
+    }
+
+    private async Task<bool> IsFormattingAsync(VolumeHandle volume, CancellationToken cancellationToken)
+    {
+        var metadata = await ceph.QueryRbdAsync(["image-meta", "list", volume.ImageSpec], cancellationToken);
+        return metadata.TryGetProperty(FormattingKey, out _);
+    }
+
+    private async Task FinishFormatAsync(ClientDirectory client, CancellationToken cancellationToken)
+    {
+        // Like a local volume, a new one is empty and writable for any user. initdb refuses lost+found.
+        if (await HostTool.RunAsync(["ls", "-A", client.Mount], cancellationToken) is "" or "lost+found")
+        {
+            await HostTool.RunAsync(["rm", "-df", Path.Combine(client.Mount, "lost+found")], cancellationToken);
+            await HostTool.RunAsync(["chmod", "0777", client.Mount], cancellationToken);
+            await HostTool.RunAsync(["sync", client.Mount], cancellationToken);
+        }
+
+        await ceph.RbdAsync(["image-meta", "remove", client.Volume.ImageSpec, FormattingKey], cancellationToken);
     }
 
     // A clone or a restored image can be larger than its file system.

@@ -46,6 +46,7 @@ public static class NodePlugin
     {
         options = options with { KubeletRoot = MountPoints.RealPath(options.KubeletRoot) };
         var logger = loggers.CreateLogger("NodePlugin");
+        await NodeTools.WaitAsync(options, time, logger, cancellationToken);
         using var ceph = new CephClient(new(options.CephConfig, $"client.{options.CephUser}", options.CephKeyring));
         var locks = new VolumeLocks();
         var volumes = new NodeVolumes(options, ceph, time, logger);

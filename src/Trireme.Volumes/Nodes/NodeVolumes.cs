@@ -182,6 +182,10 @@ internal sealed class NodeVolumes(NodePluginOptions options, CephClient ceph, Ti
                 logger.LogWarning("The kernel client cannot open volume {Volume}: {Error}", spec.Handle, e.Message);
                 await VolumeCleanup.CloseAsync(client, graceful: false, time, cancellationToken);
                 client.UsesKernel = false;
+                if (!NodeTools.HasUserspaceClient(spec.Handle.Kind))
+                {
+                    throw;
+                }
             }
         }
 

@@ -29,7 +29,10 @@ public sealed class NodePluginTests
 
         Assert.Equal(process, Assert.Single(Assert.Single(node.Clients).FindProcesses()));
         Assert.Equal("data", await ReadAsync($"{reader}/file"));
-        Assert.Matches("^xfs +ro,noexec,.*logbufs=4", await RunAsync("findmnt", "-no", "FSTYPE,OPTIONS", "-M", reader));
+        Assert.Matches(
+            "^xfs +ro,noexec,.*discard.*logbufs=4",
+            await RunAsync("findmnt", "-no", "FSTYPE,OPTIONS", "-M", reader)
+        );
         Assert.InRange(await node.CapacityAsync(volume), 500 << 20, 600 << 20);
         await WriteAsync($"{writer}/file", "still writable");
 
@@ -45,6 +48,9 @@ public sealed class NodePluginTests
     {
         using var volume = await TestVolume.CreateImageAsync();
         await using var node = await TestNode.CreateAsync();
+        volume.Spec.MountOptions = ["mistyped"];
+        Assert.Contains("mistyped", await node.MountErrorAsync(volume), StringComparison.Ordinal);
+        volume.Spec.MountOptions = [];
         var path = await node.MountAsync(volume);
         Assert.Equal("ext4", MountEntry.At(path)?.Type);
         Assert.Equal("", await RunAsync("ls", "-A", path));
