@@ -3,7 +3,7 @@ using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Health;
 
-/// <summary>Keeps a machine with replicated storage off binaries that would neither run Ceph nor mount volumes.</summary>
+/// <summary>Keeps a storage node off binaries that would neither run Ceph nor mount volumes.</summary>
 public static class StorageDowngrade
 {
     /// <summary>Why the machine must not switch to a binary, or null if it may.</summary>

@@ -26,7 +26,7 @@ public sealed class StorageLifeCycle(IApiClient client, TimeProvider time, Actio
         static bool Has(string folder) => Directory.Exists(folder) && Directory.EnumerateDirectories(folder).Any();
     }
 
-    /// <summary>Moves a running machine's copies and monitor elsewhere, or gives them up if two others remain.</summary>
+    /// <summary>Moves a machine's copies and monitor elsewhere, or gives them up if two others remain.</summary>
     /// <exception cref="PhaseException">Storage needs the machine, or its health is unknown.</exception>
     public async Task LeaveAsync(string node, CancellationToken cancellationToken)
     {

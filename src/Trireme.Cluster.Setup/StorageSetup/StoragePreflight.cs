@@ -66,12 +66,12 @@ internal sealed record StoragePreflight(List<string> Errors, List<string> Warnin
         {
             _ when !node.IsReady() => $"{name} is not Ready",
             null => $"{name} has no storage agent: upgrade it, or see logs/storage-agent.log there",
-            { MissingPackages: [_, ..] missing } =>
-                $"{name} lacks packages: run 'apt-get install --no-install-recommends {string.Join(' ', missing)}' there",
+            { MissingPackages: [_, ..] missing } => $"{name} lacks packages: "
+                + $"run 'apt-get install --no-install-recommends {string.Join(' ', missing)}' there",
             var report when ReleaseOf(report) < OldestRelease =>
                 $"{name} has Ceph {report.CephVersion}, and needs {OldestRelease} or newer",
             { MemoryBytes: < MinimumMemory and var memory } when !force =>
-                $"{name} has {memory >> 20} MiB of memory, and needs {MinimumMemory >> 20} MiB (--force overrides this)",
+                $"{name} has {memory >> 20} MiB of memory, and needs {MinimumMemory >> 20} MiB or --force",
             _ => null,
         };
     }

@@ -11,6 +11,9 @@ using Trireme.TestKit.Client;
 
 namespace Trireme.Volumes.Tests.Operations;
 
+/// <summary>Runs alone, because the reporter reads every volume and sets the cluster's limits.</summary>
+[CollectionDefinition(nameof(HealthReporterTests), DisableParallelization = true)]
+[Collection(nameof(HealthReporterTests))]
 public sealed class HealthReporterTests : IAsyncDisposable
 {
     private readonly TestApi _api = new();
