@@ -50,6 +50,9 @@ internal static class MonitorPlanner
         remove ??= members
             .Except(wanted)
             .FirstOrDefault(n => isSettled && wanted.Count >= (IsForced(n) ? Count - 1 : Count));
+
+        // A monitor keeps working at its old address for as long as the machine still has it.
+        remove ??= members.Count >= Count && members.TrueForAll(IsUp) ? members.Find(MustRejoin) : null;
         return new(wanted.ConvertAll(n => n.Name), wanted.Except(members).FirstOrDefault()?.Name, remove?.Name);
 
         bool IsUp(StorageNode node) => maps.Quorum.Contains(node.Name);

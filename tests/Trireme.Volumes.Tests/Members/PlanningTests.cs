@@ -77,6 +77,18 @@ public sealed class PlanningTests
     public void Copies_spread_over_zones_where_there_are_three(string osds, string? rule) =>
         Assert.Equal(rule, DataPlacement.RuleFor(Osds(osds)));
 
+    [Theory]
+    [InlineData("ab", "c")]
+    [InlineData("abc", "c")]
+    [InlineData("ac", null)]
+    public void A_monitor_with_a_new_address_rejoins_unless_the_quorum_needs_it(string quorum, string? remove)
+    {
+        var nodes = Nodes("a1 b2 c3");
+        nodes[2] = nodes[2] with { Report = nodes[2].Report! with { Address = "::f" } };
+
+        Assert.Equal(remove, MonitorPlanner.Plan(Maps("abc", quorum), nodes, [], []).Remove);
+    }
+
     [Fact]
     public void A_worker_takes_a_servers_monitor_only_if_it_was_given_a_disk()
     {

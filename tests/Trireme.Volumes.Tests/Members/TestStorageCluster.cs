@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
@@ -14,6 +16,7 @@ namespace Trireme.Volumes.Tests.Members;
 /// <summary>Agents and a leader over a real API and real daemons. They only work while a test waits for something.</summary>
 internal sealed class TestStorageCluster : IAsyncDisposable
 {
+    private readonly List<Socket> _blockers = [];
     private readonly LogLines _log = new();
     private readonly IReadOnlyList<string> _types;
     private MembershipLeader _leader = null!;
@@ -72,7 +75,16 @@ internal sealed class TestStorageCluster : IAsyncDisposable
     public void Reboot(TestMachine machine, bool changesAddress)
     {
         machine.PowerOff();
-        machine.Address = changesAddress ? TestMachine.NewAddress() : machine.Address;
+        if (changesAddress)
+        {
+            // A loopback address cannot be taken away, so its port is.
+            var blocker = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            _blockers.Add(blocker);
+            blocker.Bind(new IPEndPoint(machine.Address, Ports.CephMonitor));
+            blocker.Listen();
+            machine.Address = TestMachine.NewAddress();
+        }
+
         machine.PowerOn(Api, _log);
     }
 
@@ -129,6 +141,7 @@ internal sealed class TestStorageCluster : IAsyncDisposable
     public ValueTask DisposeAsync()
     {
         Ceph.Dispose();
+        _blockers.ForEach(socket => socket.Dispose());
         Machines.Values.ToList().ForEach(machine => machine.Dispose());
         return Api.DisposeAsync();
     }
