@@ -22,7 +22,8 @@ internal sealed record Assignment(
     /// <summary>Whether the leader could ask Ceph. If not, nothing is stopped for being left out.</summary>
     public bool HasQuorum { get; init; }
 
-    public bool RunsMonitor { get; init; }
+    /// <summary>Whether the node may start an empty monitor. One that is a member keeps running without this.</summary>
+    public bool CreatesMonitor { get; init; }
 
     /// <summary>An outdated daemon that may restart now.</summary>
     public DaemonReport? Restart { get; init; }

@@ -10,10 +10,10 @@ internal sealed partial class MembershipLeader
 {
     private readonly Dictionary<string, string> _keys = [];
 
-    private static Assignment NewAssignment(StorageNode node, CephCluster cluster, bool runsMonitor) =>
-        new(node.Report!.Token, runsMonitor ? cluster : cluster with { MonitorKey = null }, [], [], [])
+    private static Assignment NewAssignment(StorageNode node, CephCluster cluster, bool createsMonitor) =>
+        new(node.Report!.Token, createsMonitor ? cluster : cluster with { MonitorKey = null }, [], [], [])
         {
-            RunsMonitor = runsMonitor,
+            CreatesMonitor = createsMonitor,
         };
 
     /// <summary>The nodes of an active daemon and its standby. Its key is powerful, so they are monitors' nodes.</summary>
@@ -51,7 +51,11 @@ internal sealed partial class MembershipLeader
                 entities.Add(CephDaemon.OfNode(CephDaemon.Mds, node.Name).Entity);
             }
 
-            var assignment = NewAssignment(node, cluster, cluster.HasMonitor(node.Name) || plan.Join == node.Name);
+            var assignment = NewAssignment(
+                node,
+                cluster,
+                plan.Join == node.Name || MonitorPlanner.MayRecreate(node, maps)
+            );
             foreach (var entity in entities)
             {
                 assignment.Keys[entity] = _keys[entity] = _keys.GetValueOrDefault(entity)

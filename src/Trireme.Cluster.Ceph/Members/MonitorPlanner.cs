@@ -70,6 +70,13 @@ internal static class MonitorPlanner
             );
     }
 
+    /// <summary>Whether a member that lost its data may start empty: only if the others are a quorum without it.</summary>
+    public static bool MayRecreate(StorageNode node, CephMaps maps) =>
+        node.Report is { } report
+        && !report.Runs(CephDaemon.Monitor)
+        && !maps.Quorum.Contains(node.Name)
+        && maps.Monitors.Contains(new CephMonitor(node.Name, report.Address));
+
     /// <summary>
     /// The monitors with which a lost quorum can return: at their current addresses, and without those that the
     /// operator has declared lost, if the others are no majority.

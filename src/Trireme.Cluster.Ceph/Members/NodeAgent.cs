@@ -191,11 +191,11 @@ internal sealed class NodeAgent(
             LocalDaemons.EnsureKeyring(_directory.ClientKeyring, entity, key);
         }
 
-        if (assignment.RunsMonitor)
+        if (assignment.CreatesMonitor)
         {
             await Store.EnsureAsync(assignment.Cluster, cancellationToken);
         }
-        else if (assignment.HasQuorum)
+        else if (assignment.HasQuorum && !assignment.Cluster.HasMonitor(machine.Name))
         {
             await Store.RetireAsync(cancellationToken);
         }

@@ -90,6 +90,17 @@ public sealed class PlanningTests
     }
 
     [Fact]
+    public void An_empty_monitor_starts_only_beside_a_quorum_that_does_not_count_on_it()
+    {
+        var intact = Nodes("c3")[0];
+        var wiped = intact with { Report = intact.Report! with { Daemons = [] } };
+
+        Assert.True(MonitorPlanner.MayRecreate(wiped, Maps("abc", "ab")));
+        Assert.False(MonitorPlanner.MayRecreate(wiped, Maps("abc", "abc")));
+        Assert.False(MonitorPlanner.MayRecreate(intact, Maps("abc", "ab")));
+    }
+
+    [Fact]
     public void A_worker_takes_a_servers_monitor_only_if_it_was_given_a_disk()
     {
         var nodes = Nodes("a1 b1 c1 d2").Select(n => n with { IsServer = n.Name != "d" }).ToList();
