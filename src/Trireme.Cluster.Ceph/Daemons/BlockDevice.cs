@@ -50,7 +50,9 @@ internal sealed partial record BlockDevice(string Name)
             ? only
             : null;
 
-    /// <summary>The UUID in the BlueStore label of a device or file; null if there is none, or it is unreadable.</summary>
+    /// <summary>
+    /// The UUID in the BlueStore label of a device or file; null if there is none, or it is unreadable.
+    /// </summary>
     public static Guid? OsdOn(string path)
     {
         var magic = "bluestore block device\n"u8;
@@ -150,9 +152,11 @@ internal sealed partial record BlockDevice(string Name)
     {
         try
         {
+            // Listing fd itself would stat each open file, and hang on a stalled mount.
             return Directory
-                .EnumerateFileSystemEntries($"{process}/fd")
-                .Any(fd => paths.Contains(new FileInfo(fd).LinkTarget ?? ""));
+                .EnumerateFiles($"{process}/fdinfo")
+                .Select(info => new FileInfo($"{process}/fd/{System.IO.Path.GetFileName(info)}").LinkTarget)
+                .Any(target => paths.Contains(target ?? ""));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -6,10 +6,14 @@ namespace Trireme.Cluster.Daemons;
 /// <param name="Monitors">Ordered by name.</param>
 internal sealed record CephCluster(Guid Fsid, long Epoch, CephMonitor[] Monitors)
 {
-    /// <summary>The key of <c>mon.</c>, with which every other key can be read. Only servers and monitors get it.</summary>
+    /// <summary>
+    /// The key of <c>mon.</c>, with which every other key can be read. Only servers and monitors get it.
+    /// </summary>
     public string? MonitorKey { get; init; }
 
-    /// <summary>The last epoch that was decided without a quorum, and that each monitor must be given offline.</summary>
+    /// <summary>
+    /// The last epoch that was decided without a quorum, and that each monitor must be given offline.
+    /// </summary>
     public long RewriteEpoch { get; init; }
 
     /// <summary>An earlier cluster whose monitors were all declared lost.</summary>
@@ -17,7 +21,9 @@ internal sealed record CephCluster(Guid Fsid, long Epoch, CephMonitor[] Monitors
 
     public bool HasMonitor(string name) => Monitors.Any(m => m.Name == name);
 
-    /// <summary>Whether this record may take the place of another. A cluster that has worked is not displaced.</summary>
+    /// <summary>
+    /// Whether this record may take the place of another. A cluster that has worked is not displaced.
+    /// </summary>
     public bool Supersedes(CephCluster other) =>
         Fsid == other.Fsid
             ? Epoch > other.Epoch

@@ -23,7 +23,9 @@ internal sealed class MonitorStore(CephDirectory directory, string node, LocalDa
             ? epoch
             : 0;
 
-    /// <summary>Creates the store if needed. The monitor then copies the others' data and joins them by itself.</summary>
+    /// <summary>
+    /// Creates the store if needed. The monitor then copies the others' data and joins them by itself.
+    /// </summary>
     public async Task EnsureAsync(CephCluster cluster, CancellationToken cancellationToken)
     {
         // A monitor that has been removed refuses to join again with its old data.

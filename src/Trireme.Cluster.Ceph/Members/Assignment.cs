@@ -16,7 +16,9 @@ internal sealed record Assignment(
     Guid[] RemovedDisks
 )
 {
-    /// <summary>Grows with each change, so that a node can tell an assignment that a restore has brought back.</summary>
+    /// <summary>
+    /// Grows with each change, so that a node can tell an assignment that a restore has brought back.
+    /// </summary>
     public long Sequence { get; init; }
 
     /// <summary>Whether the leader could ask Ceph. If not, nothing is stopped for being left out.</summary>

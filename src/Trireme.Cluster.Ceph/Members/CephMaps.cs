@@ -19,7 +19,9 @@ internal sealed record PoolEntry(string Name, int Rule, bool HasApplication);
 /// <summary>What the monitors know about the cluster's members.</summary>
 internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quorum, OsdEntry[] Osds)
 {
-    /// <summary>Keys in Ceph's own store that allow a node to erase an OSD. No restore of etcd can forge them.</summary>
+    /// <summary>
+    /// Keys in Ceph's own store that allow a node to erase an OSD. No restore of etcd can forge them.
+    /// </summary>
     public const string RemovedPrefix = "trireme/removed-osds/";
 
     public PoolEntry[] Pools { get; init; } = [];

@@ -16,7 +16,9 @@ internal sealed partial class MembershipLeader
             CreatesMonitor = createsMonitor,
         };
 
-    /// <summary>The nodes of an active daemon and its standby. Its key is powerful, so they are monitors' nodes.</summary>
+    /// <summary>
+    /// The nodes of an active daemon and its standby. Its key is powerful, so they are monitors' nodes.
+    /// </summary>
     private static List<StorageNode> PairFor(string type, IEnumerable<StorageNode> monitors) =>
         [
             .. monitors

@@ -45,7 +45,9 @@ internal sealed partial class MembershipLeader
         }
     }
 
-    /// <summary>Holds the lock only until Ceph's health shows the restart, because etcd's repairs need it too.</summary>
+    /// <summary>
+    /// Holds the lock only until Ceph's health shows the restart, because etcd's repairs need it too.
+    /// </summary>
     private async Task AwaitRestartAsync(string node, DaemonReport daemon, CancellationToken cancellationToken)
     {
         var started = time.GetTimestamp();

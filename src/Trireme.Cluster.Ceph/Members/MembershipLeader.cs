@@ -7,7 +7,9 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Members;
 
-/// <summary>The elected server's part of membership: compares requests, reports and Ceph, and assigns work to nodes.</summary>
+/// <summary>
+/// The elected server's part of membership: compares requests, reports and Ceph, and assigns work to nodes.
+/// </summary>
 internal sealed partial class MembershipLeader(
     IApiClient client,
     CephClient ceph,

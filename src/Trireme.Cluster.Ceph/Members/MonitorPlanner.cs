@@ -70,7 +70,9 @@ internal static class MonitorPlanner
             );
     }
 
-    /// <summary>Whether a member that lost its data may start empty: only if the others are a quorum without it.</summary>
+    /// <summary>
+    /// Whether a member that lost its data may start empty: only if the others are a quorum without it.
+    /// </summary>
     public static bool MayRecreate(StorageNode node, CephMaps maps) =>
         node.Report is { } report
         && !report.Runs(CephDaemon.Monitor)

@@ -33,7 +33,10 @@ public static class StorageRecords
     /// <summary>The node's last report; null if it has none, or one that is invalid or of an earlier machine.</summary>
     public static NodeReport? ReportOf(Node node)
     {
-        if (node.Metadata.Annotations is not { } annotations || !annotations.TryGetValue(ReportAnnotation, out var json))
+        if (
+            node.Metadata.Annotations is not { } annotations
+            || !annotations.TryGetValue(ReportAnnotation, out var json)
+        )
         {
             return null;
         }
@@ -72,9 +75,11 @@ public static class StorageRecords
         for (var attempt = 1; ; attempt++)
         {
             var found = await FindAsync(client, cancellationToken);
-            var map =
-                found
-                ?? new ConfigMap { Metadata = new() { Namespace = Namespace, Name = ReplicatedStorage.SettingsConfigMap } };
+            var map = found
+                ?? new ConfigMap
+                {
+                    Metadata = new() { Namespace = Namespace, Name = ReplicatedStorage.SettingsConfigMap },
+                };
             var settings = change(Parse(map));
             var json = JsonSerializer.Serialize(settings, MembersJson.Default.StorageSettings);
             if (map.Data?.GetValueOrDefault(SettingsKey) == json)
@@ -85,12 +90,16 @@ public static class StorageRecords
             (map.Data ??= [])[SettingsKey] = json;
             try
             {
-                await (found is null ? client.CreateAsync(map, cancellationToken) : client.UpdateAsync(map, cancellationToken));
+                await (
+                    found is null
+                        ? client.CreateAsync(map, cancellationToken)
+                        : client.UpdateAsync(map, cancellationToken)
+                );
                 return settings;
             }
             catch (ApiException e) when ((e.IsConflict || e.IsAlreadyExists) && attempt < Attempts)
             {
-                // Another writer was first.
+                // Another writer came first.
             }
         }
     }

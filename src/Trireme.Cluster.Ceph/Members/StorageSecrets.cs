@@ -26,7 +26,9 @@ internal static class StorageSecrets
         return secrets.Items.ToDictionary(secret => secret.Metadata.Name!);
     }
 
-    /// <summary>The content; null if it is missing or invalid, so that it is written again from the machines' state.</summary>
+    /// <summary>
+    /// The content; null if it is missing or invalid, so that it is written again from the machines' state.
+    /// </summary>
     public static T? Read<T>(Secret? secret, JsonTypeInfo<T> type)
         where T : class
     {

@@ -54,7 +54,7 @@ public sealed record DiskRequest(Guid Id, string Node, string Token)
 
 /// <summary>A request to remove one OSD, or all daemons of a machine.</summary>
 /// <param name="Node">The node's name.</param>
-/// <param name="MachineId">Tells the machine from a successor of the same name; empty if it is lost and unknown.</param>
+/// <param name="MachineId">Tells the machine from a successor of the same name; empty if it is unknown.</param>
 public sealed record StorageRemoval(string Node, string MachineId)
 {
     /// <summary>The OSD's UUID, or null for the whole machine.</summary>

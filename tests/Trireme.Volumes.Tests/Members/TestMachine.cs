@@ -10,7 +10,9 @@ using Trireme.TestKit;
 
 namespace Trireme.Volumes.Tests.Members;
 
-/// <summary>A data directory whose Ceph daemons run as children of the test, with the supervisor's command lines.</summary>
+/// <summary>
+/// A data directory whose Ceph daemons run as children of the test, with the supervisor's command lines.
+/// </summary>
 internal sealed class TestMachine : IDaemonSupervisor, IDisposable
 {
     private static int s_addresses;

@@ -13,7 +13,9 @@ using Trireme.TestKit.Client;
 
 namespace Trireme.Volumes.Tests.Members;
 
-/// <summary>Agents and a leader over a real API and real daemons. They only work while a test waits for something.</summary>
+/// <summary>
+/// Agents and a leader over a real API and real daemons. They only work while a test waits for something.
+/// </summary>
 internal sealed class TestStorageCluster : IAsyncDisposable
 {
     private readonly List<Socket> _blockers = [];
