@@ -23,6 +23,17 @@ public sealed class StorageModelTests
     }
 
     [Fact]
+    public async Task That_also_holds_while_its_only_pod_is_being_moved()
+    {
+        await using var example = Example($"volumes: [{Claim}]", "s1", "s2", "s3");
+        var inventory = await example.ReadAsync();
+        inventory.Objects.Single(o => o.Metadata.Name == "db-0").Metadata.DeletionTimestamp = inventory.Now;
+        var cluster = new ClusterModel(inventory);
+
+        Assert.Equal(StorageModel.FailoverTime, cluster.RecoveryOf(cluster.Workloads.Single(w => w.Name == "db")));
+    }
+
+    [Fact]
     public async Task With_three_copies_any_node_can_be_lost()
     {
         await using var example = Example($"volumes: [{Claim}]", "s1", "s2", "s3");

@@ -22,8 +22,9 @@ internal sealed class StorageModel(ClusterModel cluster)
 
     /// <summary>Whether all its state is replicated, so that Ceph fences its pods and they fail over.</summary>
     public bool FailsOver(Workload workload) =>
-        workload is { Kind: not ("Pod" or "DaemonSet"), Pods.Count: > 0 }
-        && workload.Pods.All(CanMove)
+        workload.Kind is not ("Pod" or "DaemonSet")
+        && (workload.Pods.Count > 0 ? workload.Pods : workload.Leaving) is { Count: > 0 } pods
+        && pods.All(CanMove)
         && workload.Patience is not null;
 
     private bool CanMove(Pod pod)
