@@ -132,5 +132,7 @@ internal sealed record CephState(
 
     private static string Text(JsonElement parent, string name) => parent.GetProperty(name).ToString();
 
-    private static long Number(JsonElement parent, string name) => parent.GetProperty(name).GetInt64();
+    // Ceph's estimates of space can overflow while disks are being replaced.
+    private static long Number(JsonElement parent, string name) =>
+        parent.GetProperty(name).TryGetInt64(out var number) ? Math.Max(number, 0) : 0;
 }

@@ -60,6 +60,10 @@ public sealed class CephStateTests
     public void A_damaged_report_is_unknown(string json) =>
         Assert.Equal("unknown: the report is unreadable", StorageReport.Of(Map(json), s_now).Summary);
 
+    [Fact]
+    public void An_overflowed_estimate_counts_as_no_space() =>
+        Assert.Equal(new StorageUsage(5, 0, 12, 90), Report("active+clean", "012", "", "012", "012").Usage);
+
     private static ConfigMap Map(string json) => new() { Data = new() { [StorageReport.Key] = json } };
 
     private static StorageReport Report(string state, string acting, string complete, string up, string quorum)
@@ -72,6 +76,7 @@ public sealed class CephStateTests
         var shards = Each(complete, "\"#\"");
         var members = $"\"acting\": [{Each(acting, "#")}], \"avail_no_missing\": [{shards}]";
         const string Pool = """{"pool": 1, "pool_name": "volumes", "size": 3, "min_size": 2}""";
+        const string Overflowed = """{"stored": 5, "max_avail": 9223372036854775808}""";
         return new CephState(
             JsonElement.Parse($$"""{"quorum_names": [{{names}}], "monmap": {"mons": [{{monitors}}]} }"""),
             JsonElement.Parse($$"""{"full_ratio": 0.9, "pools": [{{Pool}}], "osds": [{{osds}}]}"""),
@@ -79,7 +84,7 @@ public sealed class CephStateTests
             JsonElement.Parse(
                 $$"""{"pg_ready": true, "pg_stats": [{"pgid": "1.a", "state": "{{state}}", {{members}} }]}"""
             ),
-            JsonElement.Parse("{}"),
+            JsonElement.Parse($$"""{"pools": [{"name": "volumes", "stats": {{Overflowed}} }]}"""),
             JsonElement.Parse("""{"checks": {}}""")
         ).ToReport(s_now);
 
