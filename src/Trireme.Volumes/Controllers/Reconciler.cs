@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
 using Trireme.Client;
@@ -17,6 +18,7 @@ internal abstract class Reconciler<T>
 
     private readonly IInformerFactory _informers;
     private readonly WorkQueue<NamespacedName> _queue;
+    private readonly ConcurrentDictionary<NamespacedName, string> _loggedErrors = new();
 
     protected Reconciler(VolumeContext context, IInformerFactory informers, int maxRetrySeconds = 15)
     {
@@ -64,6 +66,7 @@ internal abstract class Reconciler<T>
         if (_informers.For<T>().Indexer.Get(key.Namespace, key.Name) is not { } cached)
         {
             _queue.Forget(key);
+            _loggedErrors.TryRemove(key, out _);
             return;
         }
 
@@ -75,6 +78,7 @@ internal abstract class Reconciler<T>
             }
 
             _queue.Forget(key);
+            _loggedErrors.TryRemove(key, out _);
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
@@ -88,7 +92,10 @@ internal abstract class Reconciler<T>
                 )
             )
             {
-                Context.Logger.LogWarning(
+                var isRepeated = _loggedErrors.TryGetValue(key, out var logged) && logged == e.Message;
+                _loggedErrors[key] = e.Message;
+                Context.Logger.Log(
+                    isRepeated ? LogLevel.Debug : LogLevel.Warning,
                     ExpectedFailure.Is(e) ? null : e,
                     "{Kind} {Key}: {Error}",
                     T.Resource.Kind,
