@@ -107,6 +107,8 @@ internal sealed class OsdRemover(
             Draining.UnionWith(targets.Select(osd => osd.Uuid));
         }
 
+        // Ceph would wait ten minutes before it replaces these copies, and for ever if many OSDs are down.
+        Draining.UnionWith(targets.Where(osd => !osd.IsUp).Select(osd => osd.Uuid));
         var waiting = await TryPurgeAsync(next, acceptsTwoCopies, isAutomatic: false, cancellationToken);
         return removal with { IsBlocked = false, Message = waiting ?? $"removing {next.Name}" };
 
