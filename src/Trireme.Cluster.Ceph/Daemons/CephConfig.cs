@@ -37,6 +37,7 @@ internal static class CephConfig
         ms_max_backoff = 2
         osd_heartbeat_interval = 1
         osd_heartbeat_grace = 5
+        mon_warn_on_slow_ping_time = 1000
         osd_mon_report_interval = 1
         mon_osd_adjust_heartbeat_grace = false
         osd_fast_shutdown_notify_mon = true
