@@ -25,47 +25,11 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
 
     private StorageWait Wait => new(time, say, Timeout);
 
+    private StorageWait AgentWait => new(time, say, Timeout < s_agentTimeout ? Timeout : s_agentTimeout);
+
     /// <summary>Enables storage. With a size, it also adds a file on each suitable node that has no disk.</summary>
-    public async Task EnableAsync(long? fileBytes, bool force, CancellationToken cancellationToken)
-    {
-        var nodes = await PreflightAsync(force, cancellationToken);
-        var settings = await StorageRecords.UpdateAsync(client, current => current, cancellationToken);
-        if (await ReportAsync(cancellationToken) is { Error: not null, Monitors: { Count: > 0 } monitors })
-        {
-            say(
-                $"Ceph already has monitors on {string.Join(", ", monitors.Select(monitor => monitor.Node))}. "
-                    + "For each that is permanently lost, run 'trireme storage remove NODE --force'"
-            );
-        }
-
-        foreach (var node in nodes)
-        {
-            await Wait.UntilAsync(() => PendingClientAsync(node, cancellationToken), cancellationToken);
-        }
-
-        if (fileBytes is not { } bytes)
-        {
-            return;
-        }
-
-        List<DiskRequest> requests = [];
-        foreach (var node in nodes)
-        {
-            var report = await AgentAsync(node, cancellationToken);
-            var hasDisk = report.Disks.Any(disk => disk.State is DiskState.Ready or DiskState.Preparing);
-            if (!hasDisk && !settings.Disks.Any(disk => disk.Node == node))
-            {
-                requests.Add(await RequestAsync(node, disk => disk with { SizeBytes = bytes }, cancellationToken));
-            }
-        }
-
-        foreach (var request in requests)
-        {
-            await Wait.UntilAsync(() => PendingDiskAsync(request, cancellationToken), cancellationToken);
-        }
-
-        await Wait.UntilAsync(() => PendingHealthAsync(cancellationToken), cancellationToken);
-    }
+    public Task EnableAsync(long? fileBytes, bool force, CancellationToken cancellationToken) =>
+        Wait.RetryAsync(() => EnableOnceAsync(fileBytes, force, cancellationToken), cancellationToken);
 
     /// <summary>Adds the disk that <paramref name="describe"/> puts in the request, and waits until it is up.</summary>
     public async Task AddAsync(
@@ -76,7 +40,10 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     )
     {
         await ReportAsync(cancellationToken);
-        await AwaitAgentsAsync([node], cancellationToken);
+        await AgentWait.TryUntilAsync(
+            async () => HasAgent(await NodeAsync(node, cancellationToken)) ? null : $"{node} has not reported yet",
+            cancellationToken
+        );
         var found = await NodeAsync(node, cancellationToken);
         if (StoragePreflight.ObstacleOf(found, force) is { } obstacle)
         {
@@ -169,6 +136,8 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     internal static StorageRemoval RemovalOf(string name, Node? node) =>
         new(name, node is null ? "" : StorageRecords.ReportOf(node)?.MachineId ?? "");
 
+    private static bool HasAgent(Node node) => StorageRecords.ReportOf(node) is not null;
+
     private static bool IsRunningCeph(Node? node) =>
         node is not null && node.IsReady() && StorageRecords.ReportOf(node) is not { Daemons: [] };
 
@@ -196,16 +165,64 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             : throw new PhaseException($"'{name}' does not identify a disk of this node: see 'trireme storage status'");
     }
 
+    private async Task EnableOnceAsync(long? fileBytes, bool force, CancellationToken cancellationToken)
+    {
+        var nodes = await PreflightAsync(force, cancellationToken);
+        var settings = await StorageRecords.UpdateAsync(client, current => current, cancellationToken);
+        if (await ReportAsync(cancellationToken) is { Error: not null, Monitors: { Count: > 0 } monitors })
+        {
+            say(
+                $"Ceph already has monitors on {string.Join(", ", monitors.Select(monitor => monitor.Node))}. "
+                    + "For each that is permanently lost, run 'trireme storage remove NODE --force'"
+            );
+        }
+
+        foreach (var node in nodes)
+        {
+            await Wait.UntilAsync(() => PendingClientAsync(node, cancellationToken), cancellationToken);
+        }
+
+        if (fileBytes is not { } bytes)
+        {
+            return;
+        }
+
+        List<DiskRequest> requests = [];
+        foreach (var node in nodes)
+        {
+            var report = await AgentAsync(node, cancellationToken);
+            var hasDisk = report.Disks.Any(disk => disk.State is DiskState.Ready or DiskState.Preparing);
+            if (!hasDisk && !settings.Disks.Any(disk => disk.Node == node))
+            {
+                requests.Add(await RequestAsync(node, disk => disk with { SizeBytes = bytes }, cancellationToken));
+            }
+        }
+
+        foreach (var request in requests)
+        {
+            await Wait.UntilAsync(() => PendingDiskAsync(request, cancellationToken), cancellationToken);
+        }
+
+        await Wait.UntilAsync(() => PendingHealthAsync(cancellationToken), cancellationToken);
+    }
+
     /// <returns>The nodes that can take a disk.</returns>
     private async Task<List<string>> PreflightAsync(bool force, CancellationToken cancellationToken)
     {
         var nodes = await MachinesAsync(cancellationToken);
-        var ready = nodes.Where(node => node.IsReady()).Select(node => node.Metadata.Name!).ToList();
-        var asked = ready.Count < StoragePreflight.MinimumNodes ? [] : ready;
+        var asked = nodes.Count < StoragePreflight.MinimumNodes ? [] : nodes.ConvertAll(node => node.Metadata.Name!);
         await Task.WhenAll(asked.Select(node => StorageRecords.SetAgentAsync(client, node, true, cancellationToken)));
-        await AwaitAgentsAsync(asked, cancellationToken);
+        await AgentWait.TryUntilAsync(
+            async () =>
+            {
+                nodes = await MachinesAsync(cancellationToken);
+                var ready = nodes.FindAll(node => node.IsReady());
+                var isComplete = ready.Count >= StoragePreflight.MinimumNodes && ready.TrueForAll(HasAgent);
+                return isComplete || asked.Count == 0 ? null : "not all nodes have reported yet";
+            },
+            cancellationToken
+        );
 
-        nodes = await MachinesAsync(cancellationToken);
         var preflight = StoragePreflight.Of(nodes, force, time.GetUtcNow());
         preflight.Warnings.ForEach(warning => say($"Warning: {warning}"));
         if (preflight.Errors.Count == 0)
@@ -226,19 +243,6 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         }
 
         throw new PhaseException($"Cannot enable replicated storage: {string.Join("; ", preflight.Errors)}");
-    }
-
-    private async Task AwaitAgentsAsync(List<string> names, CancellationToken cancellationToken)
-    {
-        var wait = new StorageWait(time, say, Timeout < s_agentTimeout ? Timeout : s_agentTimeout);
-        await wait.TryUntilAsync(
-            async () =>
-            {
-                var nodes = await Task.WhenAll(names.Select(name => NodeAsync(name, cancellationToken)));
-                return nodes.Any(node => StorageRecords.ReportOf(node) is null) ? "storage agents are starting" : null;
-            },
-            cancellationToken
-        );
     }
 
     private async Task<DiskRequest> RequestAsync(

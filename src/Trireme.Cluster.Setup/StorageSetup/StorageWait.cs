@@ -18,6 +18,21 @@ internal sealed class StorageWait(TimeProvider time, Action<string> say, TimeSpa
         }
     }
 
+    /// <summary>Repeats an idempotent action while the API fails it temporarily.</summary>
+    public async Task RetryAsync(Func<Task> action, CancellationToken cancellationToken)
+    {
+        if (await TryUntilAsync(AttemptAsync, cancellationToken) is { } reason)
+        {
+            throw new PhaseException($"Timed out: {reason}");
+        }
+
+        async Task<string?> AttemptAsync()
+        {
+            await action();
+            return null;
+        }
+    }
+
     /// <returns>What is still pending when the time is up, or null.</returns>
     public async Task<string?> TryUntilAsync(Func<Task<string?>> pending, CancellationToken cancellationToken)
     {
@@ -31,7 +46,13 @@ internal sealed class StorageWait(TimeProvider time, Action<string> say, TimeSpa
                 reason = await pending();
             }
             catch (Exception error)
-                when (error is ApiUnavailableException or ApiException { Code: >= HttpStatusCode.InternalServerError })
+                when (error
+                        is ApiUnavailableException
+                            or ApiException
+                            {
+                                Code: >= HttpStatusCode.InternalServerError or HttpStatusCode.TooManyRequests
+                            }
+                )
             {
                 reason = "the API is unavailable";
             }

@@ -58,6 +58,21 @@ public sealed class StorageAdminTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Enabling_outlasts_a_failed_write()
+    {
+        SeedNodes();
+        var writes = 0;
+        _api.Intercept = call =>
+            call.IsWrite && Interlocked.Increment(ref writes) == 4
+                ? ApiException.From(HttpStatusCode.InternalServerError, "timeout"u8)
+                : null;
+
+        await new StorageAdmin(_api, TimeProvider.System, _said.Add).EnableAsync(null, force: false, Token);
+
+        Assert.NotNull(await StorageRecords.ReadAsync(_api, Token));
+    }
+
+    [Fact]
     public async Task No_other_command_enables_storage()
     {
         SeedNodes();
