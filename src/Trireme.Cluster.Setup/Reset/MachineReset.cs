@@ -93,6 +93,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         var namespaces = PodNamespaces(shims);
         await StopSupervisorAsync(cancellationToken);
         await RemoveServiceAsync(cancellationToken);
+        using var held = StorageLifeCycle.IsUsed(directory) ? await LockOutSupervisorAsync(cancellationToken) : null;
         foreach (var shim in shims)
         {
             KillTree(shim);
@@ -308,6 +309,23 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
                 await orphan.WaitForExitAsync().WaitAsync(cancellationToken);
             }
         }
+    }
+
+    // Releasing volumes takes a while. A supervisor that another init system restarts would mount them again.
+    private async Task<SupervisorLock> LockOutSupervisorAsync(CancellationToken cancellationToken)
+    {
+        for (var attempt = 0; attempt < 10; attempt++)
+        {
+            var held = SupervisorLock.TryTake(directory);
+            await Task.Delay(TimeSpan.FromMilliseconds(200), time, cancellationToken);
+            await StopSupervisorAsync(cancellationToken);
+            if (held is not null)
+            {
+                return held;
+            }
+        }
+
+        throw new PhaseException("The supervisor keeps being restarted: disable the service that starts it, and run this again");
     }
 
     private async Task RemoveServiceAsync(CancellationToken cancellationToken)
