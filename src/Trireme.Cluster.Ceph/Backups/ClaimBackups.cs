@@ -73,7 +73,7 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
         }
     }
 
-    /// <summary>Deletes backups, the data that only they need, and the Ceph snapshots that were kept for them.</summary>
+    /// <summary>Deletes backups, the data that only they need, and the Ceph snapshots kept for them.</summary>
     public Task DeleteAsync(
         BackupRepository repository,
         IReadOnlyList<StoredBackup> backups,

@@ -78,7 +78,7 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
         }
     }
 
-    /// <exception cref="BackupException">It is damaged or needs another key. A failing target throws others.</exception>
+    /// <exception cref="BackupException">Only if it is damaged or needs another key.</exception>
     public async Task<byte[]> ReadAsync(string name, CancellationToken cancellationToken)
     {
         const int Attempts = 3;

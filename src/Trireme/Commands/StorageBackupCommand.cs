@@ -13,7 +13,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Commands;
 
-/// <summary><c>trireme storage backup</c>. It runs on a server, which has the target's credentials and the key.</summary>
+/// <summary><c>trireme storage backup</c>. It runs on a server, which has the target and the key.</summary>
 internal static class StorageBackupCommand
 {
     private const string BackupHelp =

@@ -10,7 +10,7 @@ using Trireme.TestKit.Client;
 
 namespace Trireme.Kubelet.Tests.Volumes;
 
-/// <summary>A script stands in for mount.nfs, since not every kernel has NFS. eng/kernel-volumes uses the real one.</summary>
+/// <summary>A script stands in for mount.nfs, which needs a kernel module. eng/kernel-volumes runs it.</summary>
 public sealed class NfsVolumeTests : IAsyncDisposable
 {
     private readonly TempDirectory _directory = new();
