@@ -307,7 +307,6 @@ internal sealed class ScheduleOne(
             {
                 queue.Done(pod.Uid);
                 metrics.Scheduled(time.GetElapsedTime(start), queued.Attempts, time.GetElapsedTime(queued.InitialTimestamp));
-                pods.Record(pod.Pod, warning: false, "Scheduled", "Binding", $"Successfully assigned {pod} to {nodeName}");
                 return;
             }
 

@@ -29,13 +29,20 @@ internal sealed class ApiPodWriter(IApiClient client, IEventRecorder events, str
             Target = new ObjectReference { Kind = "Node", Name = nodeName },
         };
         var (tries, errors) = (0, 0);
+        var wasBoundByOther = false;
         Failpoints.Reach(Moment.BeforeBind, pod.Metadata.Namespace);
         while (!await TryBindAsync())
         {
             await Task.Delay(Backoff.Exponential(s_firstPause, s_longestPause, tries++), time, cancellationToken);
         }
 
+        if (wasBoundByOther)
+        {
+            return;
+        }
+
         Failpoints.Reach(Moment.AfterBind, pod.Metadata.Namespace);
+        events.Event(pod, "Normal", "Scheduled", $"Successfully assigned {pod.Metadata.Namespace}/{pod.Metadata.Name} to {nodeName}");
         if (logger.IsEnabled(LogLevel.Debug))
         {
             logger.LogDebug("Pod {Namespace}/{Name} was bound to node {Node}", pod.Metadata.Namespace, pod.Metadata.Name, nodeName);
@@ -56,7 +63,8 @@ internal sealed class ApiPodWriter(IApiClient client, IEventRecorder events, str
             }
             catch (ApiException exception) when (exception.IsConflict && exception.Message.EndsWith($"is already assigned to node \"{nodeName}\"", StringComparison.Ordinal))
             {
-                // It was our own try whose answer got lost: the uid is in the request, so it is this very pod.
+                // The UID is in the request, so it is the same pod. Unless a response was lost, the previous leader bound it.
+                wasBoundByOther = tries == 0;
                 return true;
             }
             catch (ApiException exception) when ((int)exception.Code >= 500 && ++errors < MaxServerErrors)
