@@ -77,7 +77,16 @@ internal sealed class OsdRemover(
         var node = StorageNode.Named(nodes, removal.Node);
         if (TargetsOf(removal, maps, node) is not [var next, ..] targets)
         {
-            return null;
+            // Ceph shows the OSD of a machine that has just died as up for a few seconds.
+            var reported = node.Report?.Disks ?? [];
+            var unknown = maps.Osds.FirstOrDefault(o => o.Host == node.Name && !reported.Any(d => d.Id == o.Uuid));
+            return removal.Disk is null && unknown is not null
+                ? removal with
+                {
+                    IsBlocked = false,
+                    Message = $"{unknown.Name} is still up",
+                }
+                : null;
         }
 
         var hosts = Remaining(maps).Where(o => o.IsUp).DistinctBy(o => o.Host).Count();
