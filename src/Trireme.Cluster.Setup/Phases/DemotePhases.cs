@@ -31,6 +31,8 @@ internal static class DemotePhases
 
             if (config.HoldsStore)
             {
+                using var leaving = await MembershipLock.AcquireForLeaveAsync(context.Directory, context.Time, cancellationToken)
+                    ?? throw new PhaseException("Cannot demote this server while it is joining etcd: check 'trireme status' and try again");
                 await SnapshotBefore.TakeAsync(context, $"{config.Name} becomes a worker", cancellationToken);
                 using var members = EtcdMembers.Connect(context.Directory, config.AdvertiseAddress, context.Time);
                 var machine = MachineRecord.Of(context.Directory, config);

@@ -53,6 +53,9 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
     public async Task RunAsync(bool keepMembership, CancellationToken cancellationToken)
     {
         EnsureMachine(directory);
+
+        // A join that is stuck must not prevent a reset, which stops it.
+        using var leaving = keepMembership ? null : await MembershipLock.AcquireForLeaveAsync(directory, time, cancellationToken);
         MachineConfig? config = null;
         try
         {
@@ -93,6 +96,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         var namespaces = PodNamespaces(shims);
         await StopSupervisorAsync(cancellationToken);
         await RemoveServiceAsync(cancellationToken);
+        leaving?.Dispose();
         using var held = StorageLifeCycle.IsUsed(directory) ? await LockOutSupervisorAsync(cancellationToken) : null;
         foreach (var shim in shims)
         {

@@ -310,6 +310,12 @@ internal sealed class MemberHealing(
             return false;
         }
 
+        using var joining = MembershipLock.TryAcquireForJoin(directory);
+        if (joining is null)
+        {
+            return false;
+        }
+
         Say($"{cause}: check its disk and memory. It rejoins if the others agree on their data");
         try
         {

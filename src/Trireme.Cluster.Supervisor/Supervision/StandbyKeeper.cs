@@ -95,6 +95,12 @@ internal sealed class StandbyKeeper(
         }
         else if (Quorum.Of(list).IsHeld && (current.StandsBy ? await IsWantedAsync(list, machine, cancellationToken) : !MembershipPlanner.HasPlace(list, machine)))
         {
+            using var joining = MembershipLock.TryAcquireForJoin(directory);
+            if (joining is null)
+            {
+                return;
+            }
+
             await OwnCommand.RunAsync(program(), directory, ["phase", "etcd-join"], cancellationToken, cause: PlaceChanged);
             if (config().StandsBy != current.StandsBy)
             {
