@@ -6,7 +6,8 @@ namespace Trireme.Ceph;
 /// <param name="Node">The node that registered it.</param>
 /// <param name="Address">IP:PORT/NONCE.</param>
 /// <param name="Revoked">Whether it is to be blocklisted. This is never undone.</param>
-public sealed record VolumeClient(string Node, string Address, bool Revoked);
+/// <param name="IsReadOnly">Whether it opened the volume only for reading.</param>
+public sealed record VolumeClient(string Node, string Address, bool Revoked, bool IsReadOnly = false);
 
 /// <summary>Who may use a volume.</summary>
 /// <param name="Version">Grows with every write, so that a stale compare-and-swap always fails.</param>

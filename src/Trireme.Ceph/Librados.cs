@@ -58,6 +58,27 @@ internal static partial class Librados
     [LibraryImport(Library, EntryPoint = "rados_remove", StringMarshalling = StringMarshalling.Utf8)]
     public static partial int Remove(nint pool, string name);
 
+    [LibraryImport(Library, EntryPoint = "rados_ioctx_snap_set_read")]
+    public static partial void ReadFromSnapshot(nint pool, ulong snapshot);
+
+    [LibraryImport(Library, EntryPoint = "rados_aio_create_completion2")]
+    public static partial int CreateCompletion(nint argument, nint callback, out nint completion);
+
+    [LibraryImport(Library, EntryPoint = "rados_aio_stat", StringMarshalling = StringMarshalling.Utf8)]
+    public static partial int BeginStat(nint pool, string name, nint completion, nint size, nint modified);
+
+    [LibraryImport(Library, EntryPoint = "rados_aio_wait_for_complete")]
+    public static partial int WaitFor(nint completion);
+
+    [LibraryImport(Library, EntryPoint = "rados_aio_get_return_value")]
+    public static partial int ResultOf(nint completion);
+
+    [LibraryImport(Library, EntryPoint = "rados_aio_get_version")]
+    public static partial ulong VersionOf(nint completion);
+
+    [LibraryImport(Library, EntryPoint = "rados_aio_release")]
+    public static partial void ReleaseCompletion(nint completion);
+
     [LibraryImport(Library, EntryPoint = "rados_create_write_op")]
     public static partial nint CreateWrite();
 

@@ -46,6 +46,22 @@ internal readonly struct RadosPool(nint pool)
         return result != -CephException.NotFound && RadosConnection.Check(result, $"remove {name}") >= 0;
     }
 
+    /// <summary>The version of each object in a snapshot, or 0 if it does not exist there.</summary>
+    public ulong[] ReadVersions(string[] names, ulong snapshot)
+    {
+        Librados.ReadFromSnapshot(pool, snapshot);
+        var requests = Array.ConvertAll(names, BeginStat);
+
+        // No request may be pending when an error closes the pool.
+        var replies = Array.ConvertAll(requests, EndStat);
+        foreach (var (result, _) in replies.Where(reply => reply.Result != -CephException.NotFound))
+        {
+            RadosConnection.Check(result, "read the object versions of a snapshot");
+        }
+
+        return Array.ConvertAll(replies, reply => reply.Version);
+    }
+
     /// <summary>Lists one object of each placement group, and returns the number of requests.</summary>
     /// <remarks>A placement group answers only once its OSD map is as new as this client's.</remarks>
     public uint VisitPlacementGroups(uint count)
@@ -72,5 +88,25 @@ internal readonly struct RadosPool(nint pool)
                 Librados.FreeCursor(pool, cursor);
             }
         }
+    }
+
+    private static (int Result, ulong Version) EndStat((int Result, nint Completion) request)
+    {
+        var (result, completion) = request;
+        if (result >= 0)
+        {
+            _ = Librados.WaitFor(completion); // Always 0.
+            result = Librados.ResultOf(completion);
+        }
+
+        var version = result >= 0 ? Librados.VersionOf(completion) : 0;
+        Librados.ReleaseCompletion(completion);
+        return (result, version);
+    }
+
+    private (int Result, nint Completion) BeginStat(string name)
+    {
+        _ = Librados.CreateCompletion(argument: 0, callback: 0, out var completion); // Always 0.
+        return (Librados.BeginStat(pool, name, completion, size: 0, modified: 0), completion);
     }
 }

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Trireme.Ceph.Mounts;
 
 namespace Trireme.Ceph;
 
@@ -80,7 +81,8 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
         await DeleteAsync(snapshot.Name, cancellationToken);
     }
 
-    /// <summary>Creates the plain RBD snapshot NAME@SNAPSHOT, and fails if a stalled writer could change it.</summary>
+    /// <summary>Creates the plain RBD snapshot NAME@SNAPSHOT, and fails if a watcher does not acknowledge it.</summary>
+    /// <remarks>Late writes can still change it: see <see cref="SnapshotFingerprint"/>.</remarks>
     public async Task TakeImageSnapshotAsync(string name, string snapshot, CancellationToken cancellationToken)
     {
         // No client of ours quiesces, and the request would wait for a stalled one until its watch has expired.
@@ -123,7 +125,9 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
         {
             var cloneBase = $"{Spec(source)}@{target}";
             await RemoveImageSnapshotAsync(source, target, cancellationToken);
+            await RequireWritersWatchAsync(source, cancellationToken);
             await TakeImageSnapshotAsync(source, target, cancellationToken);
+            await RequireWritersWatchAsync(source, cancellationToken);
             await ceph.RbdAsync(
                 ["clone", cloneBase, Spec(target), Features, "--rbd-default-clone-format=2"],
                 cancellationToken
@@ -131,6 +135,31 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
         }
 
         await RemoveImageSnapshotAsync(source, target, cancellationToken);
+    }
+
+    // Only watchers learn of a snapshot. Any other writer would keep writing into it, even while it is copied.
+    private async Task RequireWritersWatchAsync(string name, CancellationToken cancellationToken)
+    {
+        var record = await new VolumeAccess(ceph).ReadAsync(new(VolumeKind.Rbd, name), cancellationToken);
+        var writers = record.Clients.Where(client => !client.IsReadOnly).ToList();
+        if (writers.Count == 0)
+        {
+            return;
+        }
+
+        var status = await ceph.QueryRbdAsync(["status", Spec(name)], cancellationToken);
+        var watchers = status
+            .GetProperty("watchers")
+            .EnumerateArray()
+            .Select(watcher => ClientDirectory.FindAddress(watcher.GetProperty("address").GetString()!))
+            .ToHashSet();
+        if (writers.Find(writer => !watchers.Contains(writer.Address)) is { } unreachable)
+        {
+            throw new CephException(
+                CephException.TryAgain,
+                $"cannot snapshot {name} until its client on node {unreachable.Node} reconnects or is fenced"
+            );
+        }
     }
 
     // Ceph keeps the data for as long as a clone needs it.

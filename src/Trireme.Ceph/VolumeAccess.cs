@@ -44,17 +44,26 @@ public sealed class VolumeAccess(CephClient ceph)
         return await FenceRevokedAsync(volume, record, cancellationToken);
     }
 
+    /// <summary>Admits a new client that may write.</summary>
+    public Task<bool> RegisterAsync(
+        VolumeHandle volume,
+        string node,
+        string address,
+        CancellationToken cancellationToken
+    ) => RegisterAsync(volume, node, address, isReadOnly: false, cancellationToken);
+
     /// <summary>Admits a new client, which must not have read or written yet. Fences the node's earlier ones.</summary>
     /// <returns>False if the volume is not attached to the node. The client must then be closed unused.</returns>
     public async Task<bool> RegisterAsync(
         VolumeHandle volume,
         string node,
         string address,
+        bool isReadOnly,
         CancellationToken cancellationToken
     )
     {
         Blocklist.Validate(address);
-        var client = new VolumeClient(node, address, Revoked: false);
+        var client = new VolumeClient(node, address, Revoked: false, isReadOnly);
         var record = await UpdateAsync(
             ObjectName(volume),
             current => Task.FromResult(Admit(current)),

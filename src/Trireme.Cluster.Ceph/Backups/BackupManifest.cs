@@ -16,7 +16,11 @@ public sealed record BackupManifest(
     DateTimeOffset LastFull,
     long UploadedBytes,
     IReadOnlyList<BackupLayer> Layers
-);
+)
+{
+    /// <summary>Of the RBD snapshot as it was exported. The next backup builds on it only if this matches.</summary>
+    public string? Fingerprint { get; init; }
+}
 
 /// <summary>One exported stream.</summary>
 /// <param name="Index">Hold the stream's list of chunks as JSON, which keeps the manifest small.</param>

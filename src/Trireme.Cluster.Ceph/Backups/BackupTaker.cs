@@ -8,6 +8,8 @@ namespace Trireme.Cluster.Backups;
 /// <summary>Backs up a volume from a Ceph snapshot. The caller holds <see cref="BackupLock.Backups"/>.</summary>
 internal sealed class BackupTaker(BackupContext context, BackupRepository repository)
 {
+    private const int MaxExports = 3;
+
     // These bound the time of a restore, and how long a damaged chunk can go unnoticed.
     private const int MaxLayers = 50;
     private static readonly TimeSpan s_fullInterval = TimeSpan.FromDays(7);
@@ -32,46 +34,28 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
 
         var last = earlier.LastOrDefault(backup => backup.Name.Taken < name.Taken)?.Manifest;
         var snapshots = await transfer.ListSnapshotsAsync(volume, cancellationToken);
-        var isIncremental =
+        var mayBuildOnLast =
             !full
             && last is { Layers.Count: < MaxLayers }
             && last.Key == repository.KeyId
             && name.Taken - last.LastFull < s_fullInterval
-            && (!transfer.ExportsChanges || snapshots.Contains(last.Snapshot))
-            && await chunks.TryBuildOnAsync(last, cancellationToken);
-        var parent = isIncremental && transfer.ExportsChanges ? last : null;
+            && (!transfer.ExportsChanges || snapshots.Contains(last.Snapshot));
 
         var snapshot = $"{BackupName.SnapshotPrefix}{Guid.NewGuid():N}";
-        var nextBase = last?.Snapshot;
+        var nextBase = transfer.ExportsChanges ? last?.Snapshot : null;
         try
         {
-            var canBeBase = await transfer.CreateSnapshotAsync(volume, snapshot, cancellationToken);
-            var layer = await transfer.ExportAsync(volume, snapshot, parent?.Snapshot, chunks, cancellationToken);
-
-            // A snapshot that is deleted during an export can read as empty, without an error.
-            var present = await transfer.ListSnapshotsAsync(volume, cancellationToken);
-            if (!present.Contains(snapshot) || (parent is not null && !present.Contains(parent.Snapshot)))
-            {
-                throw new BackupException($"A snapshot of {volume} was deleted during the backup");
-            }
-
-            // First, so that a crash cannot leave it for the next backup to build on.
-            if (!canBeBase)
-            {
-                await transfer.DeleteSnapshotAsync(volume, snapshot, cancellationToken);
-            }
-
-            var lastFull = isIncremental ? last!.LastFull : name.Taken;
-            BackupManifest manifest = new(
+            await transfer.CreateSnapshotAsync(volume, snapshot, cancellationToken);
+            var manifest = await ExportAsync(
                 source,
                 snapshot,
-                repository.KeyId,
-                lastFull,
-                chunks.UploadedBytes,
-                [.. parent?.Layers ?? [], layer]
+                name.Taken,
+                mayBuildOnLast ? last : null,
+                chunks,
+                cancellationToken
             );
             await repository.CommitAsync(name, manifest, cancellationToken);
-            nextBase = snapshot;
+            nextBase = transfer.ExportsChanges ? snapshot : null;
             return new(name, manifest);
         }
         finally
@@ -103,6 +87,52 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
                 );
             }
         }
+    }
+
+    private async Task<BackupManifest> ExportAsync(
+        BackupSource source,
+        string snapshot,
+        DateTimeOffset taken,
+        BackupManifest? last,
+        ChunkStore chunks,
+        CancellationToken cancellationToken
+    )
+    {
+        var volume = source.ParseHandle();
+        var transfer = context.TransferOf(volume);
+        for (var attempt = 0; attempt < MaxExports; attempt++)
+        {
+            // No diff shows a late write into the base. In this order, one that lands after the check of the base
+            // changes the new fingerprint, which this backup or the next one notices.
+            var fingerprint = await transfer.FingerprintAsync(volume, snapshot, cancellationToken);
+            var isIncremental =
+                last is not null
+                && last.Fingerprint == await transfer.FingerprintAsync(volume, last.Snapshot, cancellationToken)
+                && await chunks.TryBuildOnAsync(last, cancellationToken);
+            var parent = isIncremental && transfer.ExportsChanges ? last : null;
+            var layer = await transfer.ExportAsync(volume, snapshot, parent?.Snapshot, chunks, cancellationToken);
+
+            // A snapshot that is deleted during an export can read as empty, without an error.
+            var present = await transfer.ListSnapshotsAsync(volume, cancellationToken);
+            if (!present.Contains(snapshot) || (parent is not null && !present.Contains(parent.Snapshot)))
+            {
+                throw new BackupException($"A snapshot of {volume} was deleted during the backup");
+            }
+
+            if (fingerprint == await transfer.FingerprintAsync(volume, snapshot, cancellationToken))
+            {
+                var lastFull = isIncremental ? last!.LastFull : taken;
+                List<BackupLayer> layers = [.. parent?.Layers ?? [], layer];
+                return new(source, snapshot, repository.KeyId, lastFull, chunks.UploadedBytes, layers)
+                {
+                    Fingerprint = fingerprint,
+                };
+            }
+
+            context.Report($"A late write changed the snapshot of {volume}, which is exported again");
+        }
+
+        throw new BackupException($"A client of {volume} keeps writing into its snapshot: check the node that uses it");
     }
 
     private BackupName NextName(string series, List<StoredBackup> earlier)

@@ -46,15 +46,12 @@ internal sealed class CephFsTransfer(CephClient ceph, TemporaryMount mount, Time
         return [.. snapshots.EnumerateArray().Select(snapshot => snapshot.GetProperty("name").GetString()!)];
     }
 
-    public async Task<bool> CreateSnapshotAsync(
-        VolumeHandle volume,
-        string snapshot,
-        CancellationToken cancellationToken
-    )
-    {
-        await _subvolumes.CreateSnapshotAsync(new(volume, snapshot), cancellationToken);
-        return false;
-    }
+    public Task CreateSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
+        _subvolumes.CreateSnapshotAsync(new(volume, snapshot), cancellationToken);
+
+    // Every export reads all files, so the next one has any write that this one missed.
+    public Task<string?> FingerprintAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
+        Task.FromResult<string?>(null);
 
     public Task DeleteSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
         _subvolumes.DeleteSnapshotAsync(new(volume, snapshot), cancellationToken);

@@ -13,8 +13,10 @@ internal interface IVolumeTransfer
 
     Task<List<string>> ListSnapshotsAsync(VolumeHandle volume, CancellationToken cancellationToken);
 
-    /// <returns>Whether the next backup can export only the changes since this snapshot.</returns>
-    Task<bool> CreateSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken);
+    Task CreateSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken);
+
+    /// <summary>Changes whenever a late write lands in the snapshot. Null if the kind of volume needs none.</summary>
+    Task<string?> FingerprintAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken);
 
     Task DeleteSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken);
 

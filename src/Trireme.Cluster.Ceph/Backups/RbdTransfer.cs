@@ -31,27 +31,14 @@ internal sealed class RbdTransfer(CephClient ceph, TimeProvider time) : IVolumeT
         return [.. snapshots.EnumerateArray().Select(snapshot => snapshot.GetProperty("name").GetString()!)];
     }
 
-    public async Task<bool> CreateSnapshotAsync(
+    public Task CreateSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
+        new RbdImages(ceph).TakeImageSnapshotAsync(volume.Name, snapshot, cancellationToken);
+
+    public async Task<string?> FingerprintAsync(
         VolumeHandle volume,
         string snapshot,
         CancellationToken cancellationToken
-    )
-    {
-        var record = await new VolumeAccess(ceph).ReadAsync(volume, cancellationToken);
-        var unreachable = record.Clients.Select(client => client.Address).ToHashSet();
-        if (unreachable.Count > 0)
-        {
-            var status = await ceph.QueryRbdAsync(["status", volume.ImageSpec], cancellationToken);
-            unreachable.ExceptWith(
-                status.GetProperty("watchers").EnumerateArray().Select(w => w.GetProperty("address").GetString()!)
-            );
-        }
-
-        await new RbdImages(ceph).TakeImageSnapshotAsync(volume.Name, snapshot, cancellationToken);
-
-        // Only watchers learn of a snapshot. Another client could still write into it, and no diff would show that.
-        return unreachable.Count == 0;
-    }
+    ) => await SnapshotFingerprint.ComputeAsync(ceph, volume, snapshot, cancellationToken);
 
     public Task DeleteSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
         ceph.RbdAsync(["snap", "rm", Quiet, $"{volume.ImageSpec}@{snapshot}"], cancellationToken);

@@ -10,6 +10,7 @@ using Trireme.Cluster.Tests.Snapshots;
 using Trireme.Primitives.Processes;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
+using Trireme.Volumes.Tests.Controllers;
 
 namespace Trireme.Volumes.Tests.Backups;
 
@@ -181,12 +182,7 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
             .MaxBy(file => file.Length)!
             .Delete();
 
-        var access = new VolumeAccess(_context.Ceph);
-        await access.GrantAsync(_image, _ => Task.FromResult<IReadOnlyList<string>>(["a"]), Token);
-        Assert.True(await access.RegisterAsync(_image, "a", "192.0.2.1:0/1", Token));
-
         var backup = await TakeAsync(reserved: 0);
-        Assert.Empty(await SnapshotsAsync(_image)); // The unreachable client could still change it.
         var error = await Assert.ThrowsAsync<BackupException>(() => TakeAsync(long.MaxValue));
 
         Assert.Contains("too full", error.Message, StringComparison.Ordinal);
@@ -195,6 +191,56 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
 
         Task<StoredBackup> TakeAsync(long reserved) =>
             new BackupTaker(_context, local) { ReservedBytes = reserved }.TakeAsync(source, full: false, Token);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_write_that_lands_in_a_snapshot_after_it_was_read_is_backed_up(bool isDuringBackup)
+    {
+        var source = await CreateImageAsync(8192);
+        Task? write = null;
+        using var repository = Open(_ => isDuringBackup ? write ??= WriteLateAsync() : Task.CompletedTask);
+        var taker = new BackupTaker(_context, repository);
+        var backup = await taker.TakeAsync(source, full: false, Token);
+        if (!isDuringBackup)
+        {
+            await WriteLateAsync();
+            backup = await taker.TakeAsync(source, full: false, Token);
+        }
+
+        using var chunks = await _repository.OpenChunksAsync(backup.Name.Series, Token);
+        var exported = await chunks.ReadAsync(backup.Manifest!.Layers[^1], Token).SingleAsync(Token);
+        Assert.NotEqual(-1, exported.AsSpan().IndexOf("a late write"u8));
+
+        // Like a write that was sent before the snapshot, this one names no snapshot to preserve.
+        async Task WriteLateAsync()
+        {
+            var id = await _context.TransferOf(_image).FindIdentityAsync(_image, Token);
+            var firstObject = $"rbd_data.{id}.0000000000000000";
+            await File.WriteAllTextAsync(_directory["late"], "a late write", Token);
+            await _ceph.RunAsync("rados", "-p", TestCeph.Pool, "put", firstObject, _directory["late"], "--offset=512");
+        }
+    }
+
+    [Fact]
+    public async Task A_volume_snapshot_waits_for_an_unreachable_writer_but_not_for_a_reader()
+    {
+        await CreateImageAsync(4096);
+        var (access, images) = (new VolumeAccess(_context.Ceph), new RbdImages(_context.Ceph));
+        var snapshot = new SnapshotHandle(_image, SnapshotHandle.Prefix + _image.Name);
+        using var writer = await CephWriter.OpenAsync();
+        using var reader = await CephWriter.OpenAsync();
+        await access.GrantAsync(_image, _ => Task.FromResult<IReadOnlyList<string>>(["a", "b"]), Token);
+        Assert.True(await access.RegisterAsync(_image, "a", reader.Address, isReadOnly: true, Token));
+        Assert.True(await access.RegisterAsync(_image, "b", writer.Address, Token));
+
+        var error = await Assert.ThrowsAsync<CephException>(() => images.CreateSnapshotAsync(snapshot, Token));
+        Assert.Contains("node b reconnects or is fenced", error.Message, StringComparison.Ordinal);
+
+        await access.ReleaseAsync(_image, writer.Address, closedCleanly: true, Token);
+        await images.CreateSnapshotAsync(snapshot, Token);
+        Assert.Equal(4096, await images.GetSnapshotSizeAsync(snapshot, Token));
     }
 
     private static async Task<string> ShellAsync(string directory, string script)
@@ -214,11 +260,16 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         return _context.Mount.UseAsync(path, mountPoint => ShellAsync(mountPoint, script), Token);
     }
 
-    private BackupRepository Open()
+    private BackupRepository Open() => Open(_ => Task.CompletedTask);
+
+    private BackupRepository Open(Func<string, Task> beforeRead)
     {
         var place = $"s3://backups/prod?endpoint={Uri.EscapeDataString(_s3.Endpoint.ToString())}";
         var credentials = new S3Credentials(S3StandIn.KeyId, S3StandIn.Secret, null);
-        return new(S3Target.Open(place, credentials, TimeProvider.System), BackupRepositoryTests.Key('1'));
+        return new(
+            new InterceptedTarget(S3Target.Open(place, credentials, TimeProvider.System), beforeRead),
+            BackupRepositoryTests.Key('1')
+        );
     }
 
     private Task<StoredBackup> BackUpAsync(BackupSource source) =>
