@@ -21,11 +21,7 @@ public sealed class DirectoryTarget(string path, TimeProvider time, TimeSpan? ti
         new DirectoryTarget(Path.Combine(path, folder), time, timeout) { Extension = extension };
 
     /// <inheritdoc/>
-    public Task<IReadOnlyList<StoredSnapshot>> ListAsync(CancellationToken cancellationToken) => _guard.CallAsync<IReadOnlyList<StoredSnapshot>>(
-        () => Directory.Exists(path)
-            ? [.. new DirectoryInfo(path).EnumerateFiles("*" + Extension).Select(f => new StoredSnapshot(f.Name, f.Length)).OrderBy(f => f.Name, StringComparer.Ordinal)]
-            : [],
-        cancellationToken);
+    public Task<IReadOnlyList<StoredSnapshot>> ListAsync(CancellationToken cancellationToken) => _guard.CallAsync<IReadOnlyList<StoredSnapshot>>(ListFiles, cancellationToken);
 
     /// <inheritdoc/>
     public async Task<Stream> OpenAsync(string name, CancellationToken cancellationToken)
@@ -63,6 +59,21 @@ public sealed class DirectoryTarget(string path, TimeProvider time, TimeSpan? ti
 
     public void Dispose()
     {
+    }
+
+    // Directory.Exists is also false after an I/O error, and an empty list would make all backup data look unused.
+    private List<StoredSnapshot> ListFiles()
+    {
+        try
+        {
+            var files = new DirectoryInfo(path).EnumerateFiles("*" + Extension)
+                .Select(f => new StoredSnapshot(f.Name, f.Length));
+            return [.. files.OrderBy(f => f.Name, StringComparer.Ordinal)];
+        }
+        catch (DirectoryNotFoundException)
+        {
+            return [];
+        }
     }
 
     private FileStream Create(string partial)

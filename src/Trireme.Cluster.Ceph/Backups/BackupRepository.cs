@@ -34,7 +34,7 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
                 var json = await _manifests.ReadAsync(name.ToString(), cancellationToken);
                 backups.Add(new(name, JsonSerializer.Deserialize(json, BackupJson.Default.BackupManifest)));
             }
-            catch (BackupException e)
+            catch (Exception e) when (SealedFolder.IsUnreadableFile(e))
             {
                 backups.Add(new(name, null, e.Message));
             }
@@ -81,7 +81,7 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
     }
 
     /// <summary>Applies the retention to the series of a backup that was just taken, which always stays.</summary>
-    /// <returns>As <see cref="DeleteAsync"/>.</returns>
+    /// <returns>Null, or why all chunks were kept.</returns>
     internal async Task<string?> PruneAsync(
         BackupName latest,
         SnapshotRetention retention,
@@ -94,14 +94,21 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
             .Where(name => name.Series == latest.Series && name.Taken <= latest.Taken)
             .ToDictionary(name => name + SnapshotName.Ending);
         var expired = retention.Expired(names.Keys, latest.Taken).Select(name => names[name]);
-        return await DeleteAsync(latest.Series, expired, cancellationToken);
+        return await DeleteAsync(latest.Series, expired, latest, cancellationToken);
     }
 
     /// <summary>Deletes backups of a series, and then the chunks that none of its other backups needs.</summary>
     /// <returns>Null, or why all chunks were kept.</returns>
-    internal async Task<string?> DeleteAsync(
+    internal Task<string?> DeleteAsync(
         string series,
         IEnumerable<BackupName> names,
+        CancellationToken cancellationToken
+    ) => DeleteAsync(series, names, null, cancellationToken);
+
+    private async Task<string?> DeleteAsync(
+        string series,
+        IEnumerable<BackupName> names,
+        BackupName? latest,
         CancellationToken cancellationToken
     )
     {
@@ -112,6 +119,12 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
 
         using var chunks = await OpenChunksAsync(series, cancellationToken);
         var kept = await ListAsync(series, cancellationToken);
+        if (latest is not null && !kept.Exists(backup => backup.Name == latest))
+        {
+            // With a stale listing, the data of the new backup would look unused.
+            return $"No space is freed, because {Place} does not list the new backup {latest}";
+        }
+
         try
         {
             await chunks.DeleteAllExceptAsync(kept.SelectMany(b => b.RequireManifest().Layers), cancellationToken);

@@ -33,7 +33,7 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
             _verified.UnionWith(chunks.Select(chunk => chunk.Id));
             return true;
         }
-        catch (BackupException)
+        catch (Exception e) when (SealedFolder.IsUnreadableFile(e))
         {
             return false;
         }
@@ -97,10 +97,7 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
         await foreach (var content in _chunker.SplitAsync(stream, cancellationToken))
         {
             var id = Convert.ToHexStringLower(HMACSHA256.HashData(_namingKey, content.Span), 0, 20);
-            var isIntact =
-                _verified.Contains(id)
-                || (stored.ContainsKey(id) && await folder.HoldsAsync(id, content, cancellationToken));
-            if (!isIntact)
+            if (!_verified.Contains(id) && !await IsStoredAsync(id, content, cancellationToken))
             {
                 await (BeforeUpload?.Invoke(cancellationToken) ?? Task.CompletedTask);
                 stored[id] = await folder.WriteAsync(id, content, cancellationToken);
@@ -113,6 +110,18 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
         }
 
         return chunks;
+    }
+
+    private async Task<bool> IsStoredAsync(string id, ReadOnlyMemory<byte> content, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return stored.ContainsKey(id) && await folder.HoldsAsync(id, content, cancellationToken);
+        }
+        catch (Exception e) when (SealedFolder.IsUnreadableFile(e))
+        {
+            return false;
+        }
     }
 
     private async Task<HashSet<BackupChunk>> ChunksOfAsync(

@@ -124,7 +124,7 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
         }
     }
 
-    private static async Task<string?> PruneAsync(
+    private async Task<string?> PruneAsync(
         BackupRepository repository,
         BackupName latest,
         SnapshotRetention retention,
@@ -133,7 +133,9 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
     {
         try
         {
-            return await repository.PruneAsync(latest, retention, cancellationToken);
+            // A restore can take hours, and may be reading the backup that expires now.
+            var isRestoring = await VolumeRestorer.UnfinishedAsync(context.Ceph, cancellationToken) is not null;
+            return isRestoring ? null : await repository.PruneAsync(latest, retention, cancellationToken);
         }
         catch (Exception e) when (ExpectedFailure.Is(e))
         {

@@ -2,6 +2,7 @@ using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
 using Trireme.Cluster.Snapshots;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
 
@@ -19,6 +20,13 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
     private readonly ISnapshotTarget _files = target.OpenFolder(folder, extension);
 
     private static ReadOnlySpan<byte> Format => "trireme volume backup 1\n"u8;
+
+    /// <summary>Whether a failed read may concern only one file, as with a bad sector or an archived object.</summary>
+    public static bool IsUnreadableFile(Exception error)
+    {
+        var isTargetDown = error is StalledException or SnapshotException { InnerException: IOException };
+        return ExpectedFailure.Is(error) && !isTargetDown;
+    }
 
     /// <summary>The size of each file, by its name without the extension.</summary>
     public async Task<Dictionary<string, long>> ListAsync(CancellationToken cancellationToken) =>

@@ -132,6 +132,48 @@ public sealed class BackupRepositoryTests : IDisposable
         Assert.Equal(old.Name, BackupChoice.Find(all, old.Name.ToString()).Name);
     }
 
+    [Fact]
+    public async Task A_backup_that_cannot_be_opened_does_not_block_the_others()
+    {
+        var (broken, intact) = (await SaveAsync([1]), await SaveAsync([2]));
+        MakeUnreadable(_directory[$"volumes/{broken.Name}.backup"]);
+
+        var all = await _repository.ListAsync(null, Token);
+
+        Assert.NotNull(all[0].Error);
+        Assert.Equal([2], await ReadAsync(BackupChoice.Find(all, intact.Name.ToString())));
+    }
+
+    [Fact]
+    public async Task A_full_backup_replaces_chunks_that_cannot_be_opened()
+    {
+        var backup = await SaveAsync([1]);
+        Array.ForEach(Files("*.chunk"), MakeUnreadable);
+
+        await SaveAsync([1]);
+
+        Assert.Equal([1], await ReadAsync(backup));
+    }
+
+    [Fact]
+    public async Task Retention_deletes_no_data_while_the_new_backup_is_not_listed()
+    {
+        var backup = await SaveAsync([1]);
+        File.Delete(_directory[$"volumes/{backup.Name}.backup"]);
+
+        Assert.NotNull(await _repository.PruneAsync(backup.Name, new(TimeSpan.Zero, 1, TimeSpan.Zero), Token));
+
+        Assert.Equal([1], await ReadAsync(backup));
+    }
+
+    [Fact]
+    public async Task A_directory_that_cannot_be_read_is_not_taken_for_empty()
+    {
+        MakeUnreadable(_directory["volumes"]);
+
+        await Assert.ThrowsAsync<IOException>(() => _repository.ListAsync(null, Token));
+    }
+
     internal static RecoveryKey Key(char digit)
     {
         Assert.True(RecoveryKey.TryParse(new string(digit, 64), out var key));
@@ -143,6 +185,13 @@ public sealed class BackupRepositoryTests : IDisposable
         var bytes = new byte[length];
         new Random(seed).NextBytes(bytes);
         return bytes;
+    }
+
+    // A link to itself fails for root too.
+    private static void MakeUnreadable(string path)
+    {
+        File.Delete(path);
+        File.CreateSymbolicLink(path, path);
     }
 
     private BackupRepository Open(char key) =>

@@ -85,7 +85,17 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         );
         Assert.Contains("never overwritten", error.Message, StringComparison.Ordinal);
 
-        await Restorer.RestoreAsync(backup, new("other", "copy"), Token);
+        // A backup during the restore makes the restored one expire.
+        Task? concurrent = null;
+        using var repository = Open(async _ =>
+        {
+            if (await VolumeRestorer.UnfinishedAsync(_context.Ceph, Token) is not null)
+            {
+                await (concurrent ??= BackUpAsync(source));
+            }
+        });
+        await new ClaimRestorer(_api, _context, repository).RestoreAsync(backup, new("other", "copy"), Token);
+        Assert.Equal([2, 3], (await _repository.ListAsync(null, Token)).Select(b => b.Manifest!.Layers.Count));
 
         var claim = _api.Peek<PersistentVolumeClaim>("other", "copy")!;
         var copy = BackupSource.HandleOf(_api.Peek<PersistentVolume>(null, claim.Spec!.VolumeName!))!.Value;
