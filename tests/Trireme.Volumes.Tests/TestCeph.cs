@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Trireme.Cluster.Daemons;
 using Trireme.Primitives.Processes;
 using Trireme.TestKit.Network;
 
@@ -26,6 +27,7 @@ public sealed class TestCeph
 
     private TestCeph()
     {
+        ManagerPython.WriteTo(_directory);
         var script = Path.Combine(AppContext.BaseDirectory, "test-ceph.sh");
         _script = Process.Start(
             new ProcessStartInfo("/bin/sh", [script, _directory, $"{FreePort.Next()}"])

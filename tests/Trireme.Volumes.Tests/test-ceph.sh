@@ -4,7 +4,7 @@
 set -eu
 directory=$1 port=$2 daemons=
 cd "$directory"
-export CEPH_CONF=$directory/ceph.conf
+export CEPH_CONF=$directory/ceph.conf PYTHONPATH=$directory/python
 exec 3>&1 > log 2>&1
 
 clean_up() {
@@ -71,6 +71,7 @@ mon_tick_interval = 1
 paxos_propose_interval = 0.02
 paxos_min_wait = 0.01
 [osd]
+chdir = /
 public_addr = 127.0.0.1
 cluster_addr = 127.0.0.1
 osd_data = $directory/osd

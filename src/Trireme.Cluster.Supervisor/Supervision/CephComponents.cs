@@ -85,6 +85,7 @@ public static class CephComponents
             Environment = new Dictionary<string, string>
             {
                 [RevisionVariable] = address.ToString(),
+                ["PYTHONPATH"] = ManagerPython.PathIn(directory.Root),
 
                 // Ceph 16 otherwise identifies a daemon by its PID, which may be a blocklisted one after a reboot.
                 ["CEPH_USE_RANDOM_NONCE"] = "1",
