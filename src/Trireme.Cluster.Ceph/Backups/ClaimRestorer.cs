@@ -113,8 +113,10 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
         var attributes = await _volumes.RestoreAsync(repository, backup, handle, cancellationToken);
         try
         {
-            await InsistAsync(stop => client.CreateAsync(NewVolume(source, handle, attributes), stop));
-            await InsistAsync(stop => client.CreateAsync(claim, stop));
+            await CreateObjectAsync(NewVolume(source, handle, attributes), found =>
+                BackupSource.HandleOf(found) == handle
+            );
+            await CreateObjectAsync(claim, found => found.Spec?.VolumeName == handle.Name);
         }
         catch (Exception e) when (e is ApiException or ApiUnavailableException)
         {
@@ -210,7 +212,7 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
         };
         volume.Spec!.Csi!.VolumeAttributes = attributes;
         volume.Status = null;
-        await InsistAsync(stop => client.CreateAsync(volume, stop));
+        await CreateObjectAsync(volume, found => found.Metadata.DeletionTimestamp is null);
         context.Report($"The volume {name} has a new path: delete the pods that were waiting for it");
 
         async Task PatchAsync(byte[] patch)
@@ -224,6 +226,24 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
             catch (ApiException e) when (e.IsNotFound)
             {
                 // No finalizer held it.
+            }
+        }
+    }
+
+    // An attempt whose response was lost may have created it.
+    private async Task CreateObjectAsync<T>(T wanted, Func<T, bool> isOurs)
+        where T : class, IKubernetesObject<T>
+    {
+        try
+        {
+            await InsistAsync(stop => client.CreateAsync(wanted, stop));
+        }
+        catch (ApiException e) when (e.IsAlreadyExists)
+        {
+            var metadata = wanted.Metadata;
+            if (!isOurs(await client.GetAsync<T>(metadata.Namespace, metadata.Name!, CancellationToken.None)))
+            {
+                throw;
             }
         }
     }
@@ -244,7 +264,7 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
                     && e is ApiUnavailableException or ApiException { Code: >= HttpStatusCode.InternalServerError }
                 )
             {
-                await Task.Delay(TimeSpan.FromSeconds(2), context.Time, CancellationToken.None);
+                await Task.Delay(TimeSpan.FromSeconds(Math.Min(attempt - 1, 2)), context.Time, CancellationToken.None);
             }
         }
     }

@@ -3,6 +3,7 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Ceph;
+using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Backups;
 using Trireme.Cluster.Snapshots;
@@ -85,6 +86,10 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         );
         Assert.Contains("never overwritten", error.Message, StringComparison.Ordinal);
 
+        HashSet<string> unanswered = ["persistentvolumes"];
+        _api.LoseAnswer = call =>
+            call.Verb == "create" && unanswered.Remove(call.Resource) ? new ApiUnavailableException("lost") : null;
+
         // A backup during the restore makes the restored one expire.
         Task? concurrent = null;
         using var repository = Open(async _ =>
@@ -95,6 +100,7 @@ public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
             }
         });
         await new ClaimRestorer(_api, _context, repository).RestoreAsync(backup, new("other", "copy"), Token);
+        Assert.Empty(unanswered);
         Assert.Equal([2, 3], (await _repository.ListAsync(null, Token)).Select(b => b.Manifest!.Layers.Count));
 
         var claim = _api.Peek<PersistentVolumeClaim>("other", "copy")!;
