@@ -82,12 +82,20 @@ public sealed partial record ClientDirectory(string Root, VolumeHandle Volume)
             return null;
         }
 
-        var found = UsesKernel
-            ? Subdirectories("/sys/bus/rbd/devices", "*").FirstOrDefault(IsOwnMapping)
-            : Subdirectories("/sys/block", "loop*").FirstOrDefault(d => Read($"{d}/loop/backing_file") == Export);
-        var prefix = UsesKernel ? "/dev/rbd" : "/dev/";
-        return found is null ? null : prefix + Path.GetFileName(found);
+        if (!UsesKernel)
+        {
+            return LoopDevice.BackedBy(Export).FirstOrDefault();
+        }
+
+        var mapping = Subdirectories("/sys/bus/rbd/devices", "*").FirstOrDefault(IsOwnMapping);
+        return mapping is null ? null : $"/dev/rbd{Path.GetFileName(mapping)}";
     }
+
+    /// <summary>The path of the read-only loop device on top of a raw device, if a pod has needed one.</summary>
+    public string? FindReadOnlyDevice() =>
+        IsRawBlock && FindDevice() is { } device
+            ? LoopDevice.BackedBy(device).FirstOrDefault(LoopDevice.IsMarked)
+            : null;
 
     /// <summary>The IDs of the client's userspace processes.</summary>
     public List<int> FindProcesses() =>

@@ -67,11 +67,11 @@ public static partial class VolumeCleanup
     public static async Task RemoveBindMountsAsync(ClientDirectory client, CancellationToken cancellationToken)
     {
         var fileSystem = MountEntry.At(client.Mount)?.Device;
-        var deviceNode = client.IsRawBlock ? client.FindDevice()?["/dev".Length..] : null;
+        List<string?> devices = client.IsRawBlock ? [client.FindDevice(), client.FindReadOnlyDevice()] : [];
         foreach (var mount in Enumerable.Reverse(MountEntry.All()))
         {
-            var isOfVolume =
-                mount.Device == fileSystem || (mount.Root == deviceNode && mount.Type is "devtmpfs" or "tmpfs");
+            var isOfDevice = mount.Type is "devtmpfs" or "tmpfs" && devices.Contains($"/dev{mount.Root}");
+            var isOfVolume = mount.Device == fileSystem || isOfDevice;
             if (isOfVolume && !mount.Path.Contains(Path.GetFileName(client.Root), StringComparison.Ordinal))
             {
                 await MountEntry.DetachAsync(mount.Path, force: false, cancellationToken);
@@ -99,10 +99,10 @@ public static partial class VolumeCleanup
         await RemoveBindMountsAsync(client, cancellationToken);
         var isKernelCephFs = client is { Volume.Kind: VolumeKind.CephFs, UsesKernel: true };
 
-        // A loop device that clears itself could belong to another volume by the time losetup runs.
-        if (!client.UsesKernel && client.FindDevice() is { } loop && !ClearsItself(loop))
+        await DetachLoopAsync(client.FindReadOnlyDevice(), cancellationToken);
+        if (!client.UsesKernel)
         {
-            await RunToolAsync(["losetup", "--detach", loop], cancellationToken);
+            await DetachLoopAsync(client.FindDevice(), cancellationToken);
         }
 
         await MountEntry.DetachAsync(client.Mount, force: isKernelCephFs, cancellationToken);
@@ -131,8 +131,11 @@ public static partial class VolumeCleanup
         return graceful && hasExited && client.Volume.Kind == VolumeKind.Rbd;
     }
 
-    private static bool ClearsItself(string loop) =>
-        ClientDirectory.Read($"/sys/block/{Path.GetFileName(loop)}/loop/autoclear") != "0";
+    // A loop device that clears itself could belong to another volume by the time losetup runs.
+    private static Task DetachLoopAsync(string? loop, CancellationToken cancellationToken) =>
+        loop is null || LoopDevice.ClearsItself(loop)
+            ? Task.CompletedTask
+            : RunToolAsync(["losetup", "--detach", loop], cancellationToken);
 
     // A container that is about to start would get the empty directory, and write to the node's own disk.
     // The runtime creates a missing directory, but fails on a dangling link.

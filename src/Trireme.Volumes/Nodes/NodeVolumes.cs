@@ -111,6 +111,11 @@ internal sealed class NodeVolumes(NodePluginOptions options, CephClient ceph, Ti
             throw new IOException($"the image of volume {volume} has not grown to {bytes} bytes yet");
         }
 
+        if (client.FindReadOnlyDevice() is { } readOnlyDevice)
+        {
+            await LoopDevice.RefreshSizeAsync(readOnlyDevice, cancellationToken);
+        }
+
         if (!client.IsRawBlock)
         {
             await FileSystems.GrowAsync(client, device, cancellationToken);
@@ -136,7 +141,7 @@ internal sealed class NodeVolumes(NodePluginOptions options, CephClient ceph, Ti
             client.SaveAddress(address);
 
             // No I/O before this: only a registered client is fenced when the volume moves.
-            if (!await _access.RegisterAsync(spec.Handle, options.NodeName, address, cancellationToken))
+            if (!await _access.RegisterAsync(spec.Handle, options.NodeName, address, spec.IsReadOnly, cancellationToken))
             {
                 throw NotAttached(spec.Handle);
             }
@@ -196,7 +201,7 @@ internal sealed class NodeVolumes(NodePluginOptions options, CephClient ceph, Ti
     {
         var device = client.UsesKernel
             ? await KernelClients.PrepareDeviceAsync(client, cancellationToken)
-            : await UserspaceClients.AttachLoopAsync(client, spec.IsReadOnly, cancellationToken);
+            : await LoopDevice.AttachAsync(client.Export, spec.IsReadOnly, cancellationToken);
         if (spec.IsBlock)
         {
             return;

@@ -16,6 +16,12 @@ internal static class PodMounts
         var source = (spec.IsBlock ? client.FindDevice() : MountEntry.At(client.Mount)?.Path)
             ?? throw new IOException($"volume {spec.Handle} is no longer staged");
 
+        // A read-only mount does not protect a device, and privileged containers bypass the device cgroup.
+        if (spec.IsBlock && readOnly && !spec.IsReadOnly)
+        {
+            source = client.FindReadOnlyDevice() ?? await LoopDevice.AttachAsync(source, readOnly: true, cancellationToken);
+        }
+
         // An existing mount may be from an interrupted call, or of an earlier client.
         await UnpublishAsync(target, cancellationToken);
         if (spec.IsBlock)

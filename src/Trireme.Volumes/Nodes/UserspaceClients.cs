@@ -25,20 +25,6 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
 
     private static readonly TimeSpan s_startTimeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>Returns a new loop device. Direct I/O keeps a second copy of the data out of the page cache.</summary>
-    public static Task<string> AttachLoopAsync(
-        ClientDirectory client,
-        bool readOnly,
-        CancellationToken cancellationToken
-    )
-    {
-        string[] mode = readOnly ? ["--read-only"] : [];
-        return HostTool.RunAsync(
-            ["losetup", "--find", "--show", "--direct-io=on", .. mode, client.Export],
-            cancellationToken
-        );
-    }
-
     /// <summary>Exports an image or mounts a CephFS directory, and returns the client's address.</summary>
     public Task<string> OpenAsync(ClientDirectory client, VolumeSpec spec, CancellationToken cancellationToken) =>
         spec.Handle.Kind == VolumeKind.Rbd
@@ -52,7 +38,7 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
         var image = await ceph.QueryRbdAsync(["info", client.Volume.ImageSpec], cancellationToken);
         var size = image.GetProperty("size").GetInt64();
         await HostTool.RunAsync(["truncate", "--no-create", $"--size={size}", client.Export], cancellationToken);
-        await HostTool.RunAsync(["losetup", "--set-capacity", device], cancellationToken);
+        await LoopDevice.RefreshSizeAsync(device, cancellationToken);
     }
 
     private static async Task<string> ReadAddressAsync(ClientDirectory client, CancellationToken cancellationToken)

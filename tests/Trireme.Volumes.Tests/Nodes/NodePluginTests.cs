@@ -2,6 +2,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Ceph;
 using Trireme.Ceph.Mounts;
 using Trireme.Kubelet.Volumes.Csi;
+using Trireme.TestKit;
 using Trireme.Volumes.Nodes;
 using static Trireme.Volumes.Tests.Nodes.VolumeFiles;
 
@@ -91,6 +92,30 @@ public sealed class NodePluginTests
             await volume.RbdAsync("image-meta list"),
             StringComparison.Ordinal
         );
+    }
+
+    [Fact]
+    public async Task A_read_only_raw_device_refuses_root_and_follows_its_writer()
+    {
+        using var volume = await TestVolume.CreateImageAsync();
+        volume.Spec.VolumeMode = PersistentVolumeMode.Block;
+        await using var node = await TestNode.CreateAsync();
+        var reader = await node.MountAsync(volume, "reader", readOnly: true);
+        var writer = await node.MountAsync(volume);
+        var sequence = $"/sys/block/{Path.GetFileName(Assert.Single(node.Clients).FindDevice())}/diskseq";
+
+        await WriteAsync(writer, "data");
+        await Assert.ThrowsAsync<IOException>(() => WriteAsync(reader, "changed"));
+        await volume.RbdAsync("resize", "--size", "32M");
+        await node.ExpandAsync(volume, 32 << 20);
+
+        var block = await RunAsync("dd", $"if={reader}", "iflag=direct", "count=1");
+        Assert.StartsWith("data", block, StringComparison.Ordinal);
+        Assert.Equal($"{32 << 20}", await RunAsync("blockdev", "--getsize64", reader));
+
+        var attached = await ReadAsync(sequence);
+        await node.UnmountAsync(volume, reader, writer);
+        await Eventually.HoldsAsync(async () => await ReadAsync(sequence) != attached, "the devices are released");
     }
 
     [Fact]
