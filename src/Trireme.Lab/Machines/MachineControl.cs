@@ -137,6 +137,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         await HostCommand.TryShellAsync(
             $"for i in 1 2 3; do grep -F ' {_hostSide}/' /proc/self/mountinfo | cut -d' ' -f5 | sort -r | xargs -r -n1 umount -l; done 2>/dev/null",
             cancellationToken);
+        await HostCommand.TryShellAsync(PowerCut.ReleaseOrphansScript, cancellationToken);
         await Groups.RemoveAsync(Group, cancellationToken);
     }
 

@@ -1,3 +1,5 @@
+using Trireme.Ceph.Mounts;
+
 namespace Trireme.Lab.Machines;
 
 /// <summary>Kills a machine's processes and releases what they leave in the kernel, which the host shares.</summary>
@@ -8,6 +10,23 @@ namespace Trireme.Lab.Machines;
 /// </remarks>
 internal static class PowerCut
 {
+    /// <summary>Shell lines that detach the volumes' loop devices whose FUSE file is no longer mounted.</summary>
+    /// <remarks>Such a file has the path "/". An open device keeps its number between the check and losetup.</remarks>
+    public const string ReleaseOrphansScript = $$"""
+        is_orphan() {
+          grep -qsx {{LoopDevice.MarkerSizeLimit}} "/sys/block/$1/loop/sizelimit" || return 1
+          read -r file < "/sys/block/$1/loop/backing_file" || return 1
+          case $file in
+            / | "/ (deleted)") return 0 ;;
+            /loop* | /dev/loop*) is_orphan "${file##*/}" ;;
+            *) return 1 ;;
+          esac
+        }
+        for loop in $(grep -lsx {{LoopDevice.MarkerSizeLimit}} /sys/block/loop*/loop/sizelimit | cut -d/ -f4); do
+          is_orphan "$loop" && (is_orphan "$loop" && losetup --detach "/dev/$loop") < "/dev/$loop" || :
+        done
+        """;
+
     /// <summary>Shell lines that end the machine whose PID 1 is <c>$init</c>, and wait up to 10 s for that.</summary>
     /// <param name="dataDirectory">The machine's data directory.</param>
     /// <param name="thaw">A shell line that thaws the machine, since a frozen process cannot die.</param>
@@ -34,5 +53,6 @@ internal static class PowerCut
             fi
             for loop in $(loops); do losetup --detach "/dev/$loop"; done
             exec 7<&-
+            {{ReleaseOrphansScript}}
             """;
 }

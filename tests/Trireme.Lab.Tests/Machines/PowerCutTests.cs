@@ -1,3 +1,4 @@
+using Trireme.Ceph.Mounts;
 using Trireme.TestKit;
 
 namespace Trireme.Lab.Tests.Machines;
@@ -26,6 +27,19 @@ public sealed class PowerCutTests(SmallLab fixture) : IClassFixture<SmallLab>
         { echo unsafe 1<> volume/file; sync volume/file; } > /dev/null 2>&1 &
         """;
 
+    private const string AttachAndUnmount = $"""
+        cd "$0"
+        touch export
+        truncate -s 1M image
+        qemu-storage-daemon --daemonize --blockdev "file,node-name=disk,filename=$0/image" \
+          --export "fuse,id=export,node-name=disk,mountpoint=$0/export,writable=on"
+        attach="losetup --find --show --sizelimit={LoopDevice.MarkerSizeLimit}"
+        lower=$($attach "$0/export")
+        upper=$($attach --read-only "$lower")
+        for loop in "$lower" "$upper"; do cat "/sys/block/$(basename "$loop")/diskseq"; done > sequences
+        umount -l export
+        """;
+
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Theory]
@@ -50,5 +64,22 @@ public sealed class PowerCutTests(SmallLab fixture) : IClassFixture<SmallLab>
 
         Task<string> ReadAsync(string file) =>
             File.ReadAllTextAsync(Path.Combine(machine.DataDirectory, file), Cancelled);
+    }
+
+    [Fact]
+    public async Task A_power_cut_releases_loop_devices_whose_file_was_unmounted()
+    {
+        var machine = fixture.Lab.Machine("server-3");
+        await machine.RunAsync(["sh", "-ec", AttachAndUnmount, machine.DataDirectory], Cancelled);
+        var attached = await File.ReadAllLinesAsync(Path.Combine(machine.DataDirectory, "sequences"), Cancelled);
+        Assert.Equal(2, attached.Length);
+
+        await machine.PowerOffAsync(Cancelled);
+
+        await Eventually.HoldsAsync(() => !Sequences().Intersect(attached).Any(), "the loop devices are free");
+
+        // Unlike a device's name, its sequence number is never reused.
+        static IEnumerable<string> Sequences() =>
+            Directory.GetDirectories("/sys/block", "loop*").Select(loop => File.ReadAllText($"{loop}/diskseq").Trim());
     }
 }
