@@ -65,7 +65,8 @@ internal sealed partial class KernelClients(NodePluginOptions options, CephClien
 
     private async Task<string> MapAsync(VolumeSpec spec, CancellationToken cancellationToken)
     {
-        var mapOptions = $"{ClientOptions},noudev,{(spec.IsReadOnly ? "ro" : "rw")}";
+        // The answer to a keepalive brings the newest OSD map, even while the client's monitor is dead.
+        var mapOptions = $"{ClientOptions},noudev,osdkeepalive=1,{(spec.IsReadOnly ? "ro" : "rw")}";
         var device = await ceph.RbdAsync(["map", spec.Handle.ImageSpec, "-o", mapOptions], cancellationToken);
         return $"/sys/bus/rbd/devices/{device.Trim().Replace("/dev/rbd", "", StringComparison.Ordinal)}/client_addr";
     }

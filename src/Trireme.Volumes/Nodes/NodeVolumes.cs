@@ -32,7 +32,7 @@ internal sealed class NodeVolumes(NodePluginOptions options, CephClient ceph, Ti
         {
             var failure = await IsFencedAsync(existing, cancellationToken)
                 ? "its client was fenced"
-                : await VolumeProbe.FindFailureAsync(existing, cancellationToken);
+                : await VolumeProbe.FindFailureAsync(existing, time, cancellationToken);
             if (failure is null)
             {
                 return existing.IsRawBlock == spec.IsBlock

@@ -80,7 +80,7 @@ internal sealed class VolumeMonitor(
         }
 
         async Task<string?> FindFailureAsync() =>
-            client.IsReady ? await VolumeProbe.FindFailureAsync(client, cancellationToken) : "it is not in use";
+            client.IsReady ? await VolumeProbe.FindFailureAsync(client, time, cancellationToken) : "it is not in use";
     }
 
     private async Task<bool> CompletesAsync(Task check)
