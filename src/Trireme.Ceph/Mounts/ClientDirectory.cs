@@ -39,6 +39,10 @@ public sealed partial record ClientDirectory(string Root, VolumeHandle Volume)
         set => Mark("kernel", value);
     }
 
+    /// <summary>An argument for mount. With _netdev, systemd unmounts a volume before it stops the network.</summary>
+    /// <remarks>It knows CephFS by its type.</remarks>
+    public string MountTableArgument => UsesKernel && Volume.Kind == VolumeKind.Rbd ? "--options=_netdev" : "--no-mtab";
+
     /// <summary>The client's address in Ceph, as IP:0/NONCE; null until it is saved.</summary>
     public string? Address => FindAddress(Read(Path.Combine(Root, "address")));
 

@@ -32,7 +32,7 @@ public sealed record MountEntry(string Device, string Root, string Path, string 
             return;
         }
 
-        string[] command = ["umount", "--no-mtab", "--no-canonicalize", "--internal-only", force ? "-lf" : "-l", path];
+        string[] command = ["umount", "--no-canonicalize", "--internal-only", force ? "-lf" : "-l", path];
         var result = await HostTool.Create(command, s_unmountTimeout).RunAsync(cancellationToken);
         if (At(path) is not null)
         {

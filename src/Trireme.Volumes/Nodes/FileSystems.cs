@@ -57,7 +57,17 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
             type == Xfs ? "nouuid" : "errors=remount-ro",
             spec.IsReadOnly ? "ro" : "rw",
         ];
-        string[] mount = ["mount", "--no-mtab", "-t", type, "-o", string.Join(',', options), device, client.Mount];
+        string[] mount =
+        [
+            "mount",
+            client.MountTableArgument,
+            "-t",
+            type,
+            "-o",
+            string.Join(',', options),
+            device,
+            client.Mount,
+        ];
         if (await HostTool.TryAsync(mount, cancellationToken) is { Succeeded: false } failed)
         {
             var message = $"cannot mount {type} with options {string.Join(',', options)}: {failed.FirstErrorLine}";

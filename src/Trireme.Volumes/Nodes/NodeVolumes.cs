@@ -141,7 +141,9 @@ internal sealed class NodeVolumes(NodePluginOptions options, CephClient ceph, Ti
             client.SaveAddress(address);
 
             // No I/O before this: only a registered client is fenced when the volume moves.
-            if (!await _access.RegisterAsync(spec.Handle, options.NodeName, address, spec.IsReadOnly, cancellationToken))
+            if (
+                !await _access.RegisterAsync(spec.Handle, options.NodeName, address, spec.IsReadOnly, cancellationToken)
+            )
             {
                 throw NotAttached(spec.Handle);
             }

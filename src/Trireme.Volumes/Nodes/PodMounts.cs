@@ -19,7 +19,8 @@ internal static class PodMounts
         // A read-only mount does not protect a device, and privileged containers bypass the device cgroup.
         if (spec.IsBlock && readOnly && !spec.IsReadOnly)
         {
-            source = client.FindReadOnlyDevice() ?? await LoopDevice.AttachAsync(source, readOnly: true, cancellationToken);
+            source = client.FindReadOnlyDevice()
+                ?? await LoopDevice.AttachAsync(source, readOnly: true, cancellationToken);
         }
 
         // An existing mount may be from an interrupted call, or of an earlier client.
@@ -40,7 +41,7 @@ internal static class PodMounts
         }
 
         await HostTool.RunAsync(
-            ["mount", "--no-mtab", "-o", string.Join(',', options), source, target],
+            ["mount", client.MountTableArgument, "-o", string.Join(',', options), source, target],
             cancellationToken
         );
     }

@@ -11,7 +11,11 @@ internal static class VolumeProbe
     private static readonly TimeSpan s_mapRefreshPeriod = TimeSpan.FromSeconds(1);
 
     /// <summary>Returns why a client is unusable, or null. It waits for as long as the volume stalls.</summary>
-    public static async Task<string?> FindFailureAsync(ClientDirectory client, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task<string?> FindFailureAsync(
+        ClientDirectory client,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
     {
         if (client.Volume.Kind == VolumeKind.Rbd)
         {
@@ -44,7 +48,12 @@ internal static class VolumeProbe
 
     // The kernel takes 30 s to give up on a dead monitor, and meanwhile waits for the OSDs that died with it.
     // Any live OSD sends the new map with its answer, so this reads other objects until the stalled read completes.
-    private static async Task RefreshOsdMapAsync(string device, Task stalled, TimeProvider time, CancellationToken cancellationToken)
+    private static async Task RefreshOsdMapAsync(
+        string device,
+        Task stalled,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
     {
         List<Task> reads = [];
         var objectNumber = 1;
@@ -70,7 +79,10 @@ internal static class VolumeProbe
     private static Task<string?> ReadAsync(string device, int objectNumber, CancellationToken cancellationToken)
     {
         var skip = $"skip={objectNumber * BlocksPerObject}";
-        return ErrorOfAsync(["dd", $"if={device}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1", skip], cancellationToken);
+        return ErrorOfAsync(
+            ["dd", $"if={device}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1", skip],
+            cancellationToken
+        );
     }
 
     // A probe that could not start, was killed or ran out of memory says nothing about the volume.
