@@ -114,6 +114,9 @@ internal static class CephConfig
             osd_data = {directory.DataOf(CephDaemon.Osd, "$id")}
             keyring = $osd_data/keyring
 
+            # Debian 13 looks for the RBD classes in a path relative to the root.
+            chdir = /
+
             """;
     }
 }

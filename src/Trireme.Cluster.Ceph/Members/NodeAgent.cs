@@ -150,6 +150,7 @@ internal sealed class NodeAgent(
     private void WriteFiles(CephCluster cluster)
     {
         LocalDaemons.EnsureFile(_directory.Config, CephConfig.Render(_directory, cluster, machine.Address));
+        ManagerPython.WriteTo(_directory.Root);
         if (cluster.MonitorKey is { } key)
         {
             var keyring = $"[{CephKeys.MonitorEntity}]\nkey = {key}\ncaps mon = \"allow *\"\n";
