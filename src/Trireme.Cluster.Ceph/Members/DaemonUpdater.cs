@@ -46,9 +46,9 @@ internal static class DaemonUpdater
             return "the machines have different major versions of Ceph";
         }
 
-        if (hosts.FirstOrDefault(n => n.IsCordoned) is { } cordoned)
+        if (StorageNode.CordonAmong(hosts) is { } cordon)
         {
-            return $"{cordoned.Name} is cordoned, and may be about to reboot";
+            return cordon;
         }
 
         if (maps.Quorum.Length < Math.Max(MonitorPlanner.Count, maps.Monitors.Length) || maps.Osds.Any(o => !o.IsUp))

@@ -193,13 +193,15 @@ internal sealed partial class MembershipLeader
         _isBusy = true;
         var isRequested = round.Settings.Removals.Any(StorageNode.Named(round.Nodes, name).IsTargetOf);
         var cause = isRequested ? "the removal of its monitor was requested" : "its monitor is being replaced";
-        var waiting = await gate(name, cause, !isRequested, RemoveAsync, cancellationToken);
+        var waiting = MonitorPlanner.WhyKeep(name, maps, round.Nodes)
+            ?? await _gate.RunAsync(name, cause, !isRequested, RemoveAsync, cancellationToken);
         return $"Removing the monitor of {name}: {waiting ?? cause}";
 
         async Task RemoveAsync(CancellationToken token)
         {
             var current = await CephMaps.ReadAsync(ceph, token);
-            if (current.Epoch == maps.Epoch && current.Quorum.SequenceEqual(maps.Quorum))
+            var isUnchanged = current.Epoch == maps.Epoch && current.Quorum.SequenceEqual(maps.Quorum);
+            if (isUnchanged && MonitorPlanner.WhyKeep(name, current, await ReadNodesAsync(token)) is null)
             {
                 await ceph.RunAsync(new("mon rm") { ["name"] = name }, token);
             }

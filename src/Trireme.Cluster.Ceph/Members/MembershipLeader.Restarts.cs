@@ -24,7 +24,7 @@ internal sealed partial class MembershipLeader
         var (node, daemon) = next;
         var name = $"{daemon.Type}.{daemon.Id}";
         var waiting = await DaemonUpdater.WhyWaitAsync(ceph, maps, round.Nodes, cancellationToken)
-            ?? await gate(
+            ?? await _gate.RunAsync(
                 node.Name,
                 $"a package update replaced the binary of {name}",
                 true,

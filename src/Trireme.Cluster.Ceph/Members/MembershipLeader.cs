@@ -19,6 +19,7 @@ internal sealed partial class MembershipLeader(
 )
 {
     private readonly DataPlacement _placement = new(ceph);
+    private readonly DrainExclusion _gate = new(client, gate, time);
     private bool _isBusy;
 
     /// <returns>Whether work is under way.</returns>
@@ -97,7 +98,7 @@ internal sealed partial class MembershipLeader(
         await PublishAsync(round, assignments, cancellationToken);
         var waiting = await RemoveMonitorAsync(round, maps, plan, cancellationToken);
 
-        var remover = new OsdRemover(ceph, gate, maps, round.Nodes, round.Settings.Removals);
+        var remover = new OsdRemover(ceph, _gate.RunAsync, maps, round.Nodes, round.Settings.Removals, ReadNodesAsync);
         await remover.CleanUpAsync(cancellationToken);
         foreach (var removal in round.Settings.Removals.Where(r => !r.IsDone))
         {

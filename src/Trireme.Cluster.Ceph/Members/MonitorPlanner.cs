@@ -70,6 +70,14 @@ internal static class MonitorPlanner
             );
     }
 
+    /// <summary>Why a working monitor must stay although the plan removes it; null if it may go.</summary>
+    public static string? WhyKeep(string name, CephMaps maps, IReadOnlyList<StorageNode> nodes)
+    {
+        var others = maps.Quorum.Where(m => m != name).Select(m => StorageNode.Named(nodes, m)).ToList();
+        var keepsQuorum = others.Count(n => !n.IsCordoned) * 2 > maps.Monitors.Length - 1;
+        return keepsQuorum || !maps.Quorum.Contains(name) ? null : StorageNode.CordonAmong(others);
+    }
+
     /// <summary>
     /// Whether a member that lost its data may start empty: only if the others are a quorum without it.
     /// </summary>

@@ -8,7 +8,8 @@ internal sealed class OsdRemover(
     StorageGate gate,
     CephMaps maps,
     IReadOnlyList<StorageNode> nodes,
-    IReadOnlyList<StorageRemoval> removals
+    IReadOnlyList<StorageRemoval> removals,
+    Func<CancellationToken, Task<List<StorageNode>>> readNodes
 )
 {
     private const double FullestAfterRemoval = 0.8;
@@ -105,6 +106,11 @@ internal sealed class OsdRemover(
 
         // Data that can still be moved keeps its three copies, even when forced.
         var acceptsTwoCopies = isForced && (hosts < DataPlacement.Copies || !next.IsUp);
+        if (holdsData && acceptsTwoCopies && CordonBeside(next, Remaining(maps), nodes) is { } cordon)
+        {
+            return Blocked($"{cordon}: uncordon it first");
+        }
+
         if (holdsData && !acceptsTwoCopies)
         {
             var isStarting = targets.Exists(osd => osd.Weight > 0);
@@ -128,6 +134,10 @@ internal sealed class OsdRemover(
     public static bool Fits(long copyBytes, IEnumerable<long> domainBytes) =>
         domainBytes.Sum(size => Math.Min(copyBytes, (long)(size * FullestAfterRemoval)))
         >= copyBytes * DataPlacement.Copies;
+
+    // Purging an OSD that is already down takes no copy away.
+    private static string? CordonBeside(OsdEntry osd, List<OsdEntry> others, IReadOnlyList<StorageNode> current) =>
+        osd.IsUp ? StorageNode.CordonAmong(current.Where(n => others.Exists(o => o.IsUp && o.Host == n.Name))) : null;
 
     private static bool MayHoldData(OsdEntry osd, CephMaps current) => osd.UpFrom > 0 && current.Pools.Length > 0;
 
@@ -206,7 +216,9 @@ internal sealed class OsdRemover(
                     cancellationToken
                 );
                 var isCovered = groups.Length > 0 && groups.All(group => group.HasTwoCopiesOn(others));
-                return isCovered ? null : $"some data does not have two copies without {osd.Name}";
+                return isCovered
+                    ? CordonBeside(osd, others, await readNodes(cancellationToken))
+                    : $"some data does not have two copies without {osd.Name}";
             }
 
             // With JSON output, this command succeeds whatever its verdict is.

@@ -32,6 +32,12 @@ internal sealed record StorageNode(string Name, string? Zone, bool IsReady, Node
     public static StorageNode Named(IEnumerable<StorageNode> nodes, string name) =>
         nodes.FirstOrDefault(n => n.Name == name) ?? new(name, null, false, null);
 
+    /// <summary>Names a node that a drain may have cleared to stop; null if there is none.</summary>
+    public static string? CordonAmong(IEnumerable<StorageNode> nodes) =>
+        nodes.FirstOrDefault(n => n.IsCordoned) is { } node
+            ? $"{node.Name} is cordoned, and may be about to reboot"
+            : null;
+
     /// <summary>Whether the removal means this whole machine, rather than an earlier one of the same name.</summary>
     public bool IsTargetOf(StorageRemoval removal)
     {

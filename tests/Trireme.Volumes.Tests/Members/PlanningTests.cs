@@ -89,6 +89,23 @@ public sealed class PlanningTests
         Assert.Equal(remove, MonitorPlanner.Plan(Maps("abc", quorum), nodes, [], []).Remove);
     }
 
+    [Theory]
+    [InlineData("abc", "abc", "a", true)]
+    [InlineData("abc", "abc", "c", false)]
+    [InlineData("abc", "ab", "a", false)]
+    [InlineData("abcd", "abcd", "a", false)]
+    public void A_monitor_stays_if_the_quorum_would_depend_on_a_cordoned_node(
+        string members,
+        string quorum,
+        string cordoned,
+        bool stays
+    )
+    {
+        var nodes = Nodes("a1 b2 c3 d4").Select(n => n with { IsCordoned = n.Name == cordoned }).ToList();
+
+        Assert.Equal(stays, MonitorPlanner.WhyKeep("c", Maps(members, quorum), nodes) is not null);
+    }
+
     [Fact]
     public void An_empty_monitor_starts_only_beside_a_quorum_that_does_not_count_on_it()
     {

@@ -117,7 +117,7 @@ internal sealed class EvictionHandler(ResourceStore store, IResourceReader reade
             return (null, []);
         }
 
-        StorageDrainGuard.Check(reader, pod.Root.GetObject("spec")?.GetString("nodeName"), time.GetUtcNow());
+        await StorageDrainGuard.CheckAsync(reader, pod.Root.GetObject("spec")?.GetString("nodeName"), time, cancellationToken);
 
         // Each time: after a conflict the budget is another one.
         await reader.WaitUntilCurrentAsync("policy", "poddisruptionbudgets", cancellationToken);

@@ -14,28 +14,49 @@ namespace Trireme.ApiServer.Registry.Subresources;
 internal static class StorageDrainGuard
 {
     /// <exception cref="ApiStatusException">The node is being drained and must not stop yet.</exception>
-    public static void Check(IResourceReader reader, string? nodeName, DateTimeOffset now)
+    public static async Task CheckAsync(
+        IResourceReader reader,
+        string? nodeName,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
     {
-        if (
-            string.IsNullOrEmpty(nodeName)
-            || reader.Get("", "configmaps", "kube-system", ReplicatedStorage.StatusConfigMap) is not { } status
-        )
+        if (string.IsNullOrEmpty(nodeName) || FindStatus(reader) is null)
         {
             return;
         }
 
+        // The cordon and the hold may have been written a moment ago, through another server.
+        await reader.WaitUntilCurrentAsync("", "nodes", cancellationToken);
+        await reader.WaitUntilCurrentAsync("", "configmaps", cancellationToken);
+        if (FindStatus(reader) is { } status)
+        {
+            Check(reader, nodeName, ModelJson.Read<ConfigMap>(status.Json.Span), time.GetUtcNow());
+        }
+    }
+
+    private static CachedObject? FindStatus(IResourceReader reader) =>
+        reader.Get("", "configmaps", "kube-system", ReplicatedStorage.StatusConfigMap);
+
+    private static void Check(IResourceReader reader, string nodeName, ConfigMap status, DateTimeOffset now)
+    {
         if (FindNode(reader, nodeName) is not { Spec.Unschedulable: true } node || !node.IsReady())
         {
             return;
         }
 
-        var report = StorageReport.Of(ModelJson.Read<ConfigMap>(status.Json.Span), now);
+        var report = StorageReport.Of(status, now);
         if (report.ImpactOfLosing([nodeName]) is { } impact)
         {
             throw Refusal(nodeName, impact);
         }
 
         var others = report.Nodes().ToList();
+        if (others.Contains(nodeName) && DrainHold.IsActive(status, report))
+        {
+            throw Refusal(nodeName, "a Ceph daemon is being restarted or removed");
+        }
+
         var ahead = others.Remove(nodeName) ? others.FindAll(other => GoesFirst(reader, other, nodeName)) : [];
         if (ahead.Count > 0 && report.ImpactOfLosing([nodeName, .. ahead]) is { } joint)
         {
