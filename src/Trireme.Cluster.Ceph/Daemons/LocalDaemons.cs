@@ -16,7 +16,7 @@ internal sealed class LocalDaemons(CephDirectory directory, IDaemonSupervisor su
         return differs;
     }
 
-    public static void EnsureKeyring(string path, string entity, string key) =>
+    public static bool EnsureKeyring(string path, string entity, string key) =>
         EnsureFile(path, $"[{entity}]\nkey = {key}\n");
 
     public static void DeleteDirectory(string path)

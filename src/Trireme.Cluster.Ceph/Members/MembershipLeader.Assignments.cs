@@ -8,7 +8,7 @@ namespace Trireme.Cluster.Members;
 /// <content>Builds and publishes the nodes' assignments.</content>
 internal sealed partial class MembershipLeader
 {
-    private readonly Dictionary<string, string> _keys = [];
+    private readonly NodeKeys _keys = new(ceph, time, logger);
 
     private static Assignment NewAssignment(StorageNode node, CephCluster cluster, bool createsMonitor) =>
         new(node.Report!.Token, createsMonitor ? cluster : cluster with { MonitorKey = null }, [], [], [])
@@ -60,8 +60,7 @@ internal sealed partial class MembershipLeader
             );
             foreach (var entity in entities)
             {
-                assignment.Keys[entity] = _keys[entity] = _keys.GetValueOrDefault(entity)
-                    ?? await CephKeys.GetAsync(ceph, entity, cancellationToken);
+                assignment.Keys[entity] = await _keys.GetAsync(entity, cancellationToken);
             }
 
             assignments[node.Name] = await WithDisksAsync(assignment, node, round, maps, cancellationToken);
@@ -109,21 +108,6 @@ internal sealed partial class MembershipLeader
                 !maps.Osds.Any(o => o.Uuid == disk)
                 && round.Settings.Removals.Any(r => !r.IsDone && (r.Disk == disk || node.IsTargetOf(r)))
             );
-    }
-
-    /// <summary>Revokes a removed machine's keys. One that is still running remains a client.</summary>
-    private async Task RevokeKeysAsync(StorageNode node, CancellationToken cancellationToken)
-    {
-        string[] daemons =
-        [
-            CephDaemon.OfNode(CephDaemon.Manager, node.Name).Entity,
-            CephDaemon.OfNode(CephDaemon.Mds, node.Name).Entity,
-        ];
-        foreach (var entity in node.IsReady ? daemons : daemons.Append(CephDirectory.ClientEntity(node.Name)))
-        {
-            _keys.Remove(entity);
-            await ceph.RunAsync(new("auth rm") { ["entity"] = entity }, cancellationToken);
-        }
     }
 
     private async Task PublishAsync(

@@ -99,7 +99,7 @@ internal sealed partial class MembershipLeader
     private async Task<string> RegainQuorumAsync(Round round, CephCluster cluster, CancellationToken cancellationToken)
     {
         _downSince.Clear();
-        _keys.Clear();
+        _keys.ClearCache();
 
         foreach (var removal in round.Settings.Removals.Where(r => r is { Force: true, IsDone: false }))
         {

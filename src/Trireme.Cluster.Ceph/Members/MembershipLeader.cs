@@ -94,6 +94,7 @@ internal sealed partial class MembershipLeader(
 
         cluster = await RecordMonitorsAsync(round, cluster, maps, cancellationToken);
         var plan = MonitorPlanner.Plan(maps, round.Nodes, round.Settings.Removals, FailedMonitors(round, maps));
+        await _keys.RevokeUnusedAsync(round.Nodes, cancellationToken);
         var assignments = await AssignAsync(round, cluster, maps, plan, cancellationToken);
         await PublishAsync(round, assignments, cancellationToken);
         var waiting = await RemoveMonitorAsync(round, maps, plan, cancellationToken);
@@ -107,7 +108,7 @@ internal sealed partial class MembershipLeader(
             var node = StorageNode.Named(round.Nodes, removal.Node);
             if (round.Progress[removal].IsDone && node.IsTargetOf(removal))
             {
-                await RevokeKeysAsync(node, cancellationToken);
+                await _keys.RevokeAsync(node.Name, keepsClient: node.IsReady, cancellationToken);
             }
         }
 

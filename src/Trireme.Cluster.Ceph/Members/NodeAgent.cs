@@ -222,8 +222,11 @@ internal sealed class NodeAgent(
             return _daemons.DeleteAsync(daemon, cancellationToken);
         }
 
-        LocalDaemons.EnsureKeyring(daemon.KeyringIn(_directory), daemon.Entity, key);
-        return _daemons.EnableAsync(daemon, cancellationToken);
+        // A daemon reads its key only at startup, and a node that returns after a revocation gets a new one.
+        var isNewKey = LocalDaemons.EnsureKeyring(daemon.KeyringIn(_directory), daemon.Entity, key);
+        return isNewKey && File.Exists(daemon.MarkerIn(_directory))
+            ? supervisor.RestartAsync(daemon, cancellationToken)
+            : _daemons.EnableAsync(daemon, cancellationToken);
     }
 
     private async Task FetchAdminKeyAsync(CancellationToken cancellationToken)
