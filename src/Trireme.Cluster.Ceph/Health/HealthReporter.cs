@@ -25,6 +25,7 @@ public sealed class HealthReporter(
     private readonly VolumeScan _scan = new(client, ceph);
     private long? _scannedAt;
     private string? _scanError;
+    private DateTimeOffset _publishedTime;
 
     /// <summary>Short, because the previous report stays visible while Ceph is silent.</summary>
     internal TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
@@ -52,6 +53,12 @@ public sealed class HealthReporter(
         );
         var stored = await StorageHealth.FindAsync(client, cancellationToken);
         var previous = StorageReport.Of(stored, time.GetUtcNow());
+        if (previous.Time != _publishedTime)
+        {
+            // etcd may have been restored, which outdates the list of orphans.
+            _scannedAt = null;
+        }
+
         var isReleased = SpaceReserve.IsReleased(settings, time.GetUtcNow());
         var report = await ObserveAsync(previous, isReleased, cancellationToken);
         var isReadable = report is { Error: null, CopySets.Count: > 0 } && report.CopySets.All(set => set.Active);
@@ -68,7 +75,7 @@ public sealed class HealthReporter(
             {
                 Metadata = new() { Namespace = StorageRecords.Namespace, Name = ReplicatedStorage.StatusConfigMap },
             };
-        var isUnchanged = Essentials(report) == Essentials(previous);
+        var isUnchanged = Essentials(report) == Essentials(previous) && previous.Time == _publishedTime;
         if (isUnchanged && (report.Time - previous.Time).Duration() < StorageReport.MaxAge / 4)
         {
             return;
@@ -78,6 +85,7 @@ public sealed class HealthReporter(
         map = await (
             stored is null ? client.CreateAsync(map, cancellationToken) : client.UpdateAsync(map, cancellationToken)
         );
+        _publishedTime = report.Time;
         if (report.State != previous.State)
         {
             var type = report.State == StorageState.Healthy ? "Normal" : "Warning";
