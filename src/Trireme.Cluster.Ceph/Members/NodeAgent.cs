@@ -251,12 +251,12 @@ internal sealed class NodeAgent(
     private DaemonReport Describe(CephDaemon daemon) =>
         new(daemon.Type, daemon.Id) { OutdatedPid = supervisor.FindOutdated(daemon) };
 
-    private async Task<bool> ReportAsync(string? error, CancellationToken cancellationToken)
+    private async Task<NodeReport> SurveyAsync(string? error, CancellationToken cancellationToken)
     {
         var state = NodeState.Load(_directory);
         var disks = await Disks.SurveyAsync(cancellationToken);
         var version = await _programs.VersionAsync(cancellationToken);
-        var report = new NodeReport(
+        return new NodeReport(
             MachineIdentity.ReadId(_directory.Machine),
             TokenOf(state),
             machine.Address.ToString(),
@@ -273,6 +273,27 @@ internal sealed class NodeAgent(
             Sequence = state.Sequence,
             Error = error,
         };
+    }
+
+    private async Task<bool> ReportAsync(string? error, CancellationToken cancellationToken)
+    {
+        NodeReport report;
+        try
+        {
+            report = await SurveyAsync(error, cancellationToken);
+        }
+        catch (ConfigurationException e)
+        {
+            // The daemons keep running without the damaged file, so nothing else would reveal it.
+            var node = await client.GetAsync<Node>(null, machine.Name, cancellationToken);
+            if (StorageRecords.ReportOf(node) is not { } last)
+            {
+                throw;
+            }
+
+            report = last with { Error = e.Message };
+        }
+
         var json = JsonSerializer.Serialize(report, MembersJson.Default.NodeReport);
         var annotations = (await client.GetAsync<Node>(null, machine.Name, cancellationToken)).Metadata.Annotations
             ?? [];
