@@ -50,6 +50,24 @@ public sealed class BootstrapTests
         Assert.Empty(await StorageSecrets.ListAsync(cluster.Api, Token));
     }
 
+    [Theory]
+    [InlineData("cluster.json")]
+    [InlineData("disks.json")]
+    public async Task A_damaged_state_file_is_reported_and_kept(string name)
+    {
+        await using var cluster = new TestStorageCluster([]);
+        var worker = cluster.Machines["b"];
+        await StorageRecords.SetAgentAsync(cluster.Api, "b", runs: true, Token);
+        await worker.Agent!.RoundAsync(Token);
+        var file = Path.Combine(worker.Ceph.Root, name);
+        await File.WriteAllTextAsync(file, "{", Token);
+
+        await worker.Agent.RoundAsync(Token);
+
+        Assert.Contains(file, cluster.ReportOf("b")!.Error, StringComparison.Ordinal);
+        Assert.Equal("{", await File.ReadAllTextAsync(file, Token));
+    }
+
     [Fact]
     public void A_cluster_that_has_had_a_quorum_gives_way_only_to_its_declared_replacement()
     {

@@ -137,6 +137,37 @@ public sealed class StorageAdminTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_drain_waits_for_a_report_from_after_a_daemon_was_stopped()
+    {
+        _api.Seed(Status(Report(_time.GetUtcNow(), "abc")));
+        SeedBusyNode("a", isCordoned: true);
+        List<HttpStatusCode> answers = [];
+
+        await new DrainExclusion(_api, AllowAsync, _time).RunAsync("b", "an update", true, DrainAsync, Token);
+        await DrainAsync(Token);
+        var status = await _api.GetAsync<ConfigMap>(StorageRecords.Namespace, ReplicatedStorage.StatusConfigMap, Token);
+        status.Data![StorageReport.Key] = Report(_time.GetUtcNow().AddSeconds(15), "abc").ToJson();
+        await _api.UpdateAsync(status, Token);
+        await DrainAsync(Token);
+
+        Assert.Equal([HttpStatusCode.TooManyRequests, HttpStatusCode.TooManyRequests, HttpStatusCode.Created], answers);
+
+        async Task DrainAsync(CancellationToken _) => answers.Add(await EvictAsync("a"));
+
+        static async Task<string?> AllowAsync(
+            string node,
+            string cause,
+            bool isAutomatic,
+            Func<CancellationToken, Task> action,
+            CancellationToken token
+        )
+        {
+            await action(token);
+            return null;
+        }
+    }
+
+    [Fact]
     public async Task Lost_nodes_can_be_declared_without_a_quorum()
     {
         _api.Seed(Status(Report(_time.GetUtcNow(), "abc") with { Error = "no answer" }));
