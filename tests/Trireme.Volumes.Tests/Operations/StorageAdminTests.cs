@@ -167,6 +167,27 @@ public sealed class StorageAdminTests : IAsyncDisposable
         }
     }
 
+    [Theory]
+    [InlineData("abc", false)]
+    [InlineData("ab", true)]
+    public async Task Cordoning_a_node_that_storage_needs_gives_a_warning(string copies, bool warns)
+    {
+        SeedNodes();
+        _api.Seed(Status(Report(_time.GetUtcNow(), copies)));
+        await _api.ListAsync<ConfigMap>(null, null, Token);
+        var cordon = """{"spec": {"unschedulable": true}}"""u8.ToArray();
+
+        using var response = await _api.SendAsync(
+            HttpMethod.Patch,
+            "/api/v1/nodes/a",
+            cordon,
+            "application/merge-patch+json",
+            Token
+        );
+
+        Assert.Equal((HttpStatusCode.OK, warns), (response.StatusCode, response.Headers.Contains("Warning")));
+    }
+
     [Fact]
     public async Task Lost_nodes_can_be_declared_without_a_quorum()
     {

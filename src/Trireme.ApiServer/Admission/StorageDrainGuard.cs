@@ -5,7 +5,7 @@ using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
 using Trireme.ApiServer.Requests;
 
-namespace Trireme.ApiServer.Registry.Subresources;
+namespace Trireme.ApiServer.Admission;
 
 /// <summary>
 /// Makes the drain of a node wait while replicated storage needs that node. People and reboot tools take a finished
@@ -29,40 +29,47 @@ internal static class StorageDrainGuard
         // The cordon and the hold may have been written a moment ago, through another server.
         await reader.WaitUntilCurrentAsync("", "nodes", cancellationToken);
         await reader.WaitUntilCurrentAsync("", "configmaps", cancellationToken);
-        if (FindStatus(reader) is { } status)
+        var isDraining = FindNode(reader, nodeName) is { Spec.Unschedulable: true } node && node.IsReady();
+        if (isDraining && WhyNeeded(reader, nodeName, time.GetUtcNow()) is { } reason)
         {
-            Check(reader, nodeName, ModelJson.Read<ConfigMap>(status.Json.Span), time.GetUtcNow());
+            throw Refusal(nodeName, reason);
         }
+    }
+
+    /// <summary>Why the node must not stop, according to the caches; null if it may.</summary>
+    public static string? WhyNeeded(IResourceReader reader, string nodeName, DateTimeOffset now)
+    {
+        if (FindStatus(reader) is not { } cached)
+        {
+            return null;
+        }
+
+        var status = ModelJson.Read<ConfigMap>(cached.Json.Span);
+        var report = StorageReport.Of(status, now);
+        if (report.ImpactOfLosing([nodeName]) is { } impact)
+        {
+            return impact;
+        }
+
+        var others = report.Nodes().ToList();
+        if (!others.Remove(nodeName))
+        {
+            return null;
+        }
+
+        if (DrainHold.IsActive(status, report))
+        {
+            return "a Ceph daemon is being restarted or removed";
+        }
+
+        var ahead = others.FindAll(other => GoesFirst(reader, other, nodeName));
+        return report.ImpactOfLosing([nodeName, .. ahead]) is { } joint
+            ? $"uncordon {string.Join(", ", ahead)} first, because if they all stop, {joint}"
+            : null;
     }
 
     private static CachedObject? FindStatus(IResourceReader reader) =>
         reader.Get("", "configmaps", "kube-system", ReplicatedStorage.StatusConfigMap);
-
-    private static void Check(IResourceReader reader, string nodeName, ConfigMap status, DateTimeOffset now)
-    {
-        if (FindNode(reader, nodeName) is not { Spec.Unschedulable: true } node || !node.IsReady())
-        {
-            return;
-        }
-
-        var report = StorageReport.Of(status, now);
-        if (report.ImpactOfLosing([nodeName]) is { } impact)
-        {
-            throw Refusal(nodeName, impact);
-        }
-
-        var others = report.Nodes().ToList();
-        if (others.Contains(nodeName) && DrainHold.IsActive(status, report))
-        {
-            throw Refusal(nodeName, "a Ceph daemon is being restarted or removed");
-        }
-
-        var ahead = others.Remove(nodeName) ? others.FindAll(other => GoesFirst(reader, other, nodeName)) : [];
-        if (ahead.Count > 0 && report.ImpactOfLosing([nodeName, .. ahead]) is { } joint)
-        {
-            throw Refusal(nodeName, $"uncordon {string.Join(", ", ahead)} first, because if they all stop, {joint}");
-        }
-    }
 
     // A drained node may stop at any moment. Between drains that are still running, the names decide.
     private static bool GoesFirst(IResourceReader reader, string other, string nodeName) =>
