@@ -198,7 +198,10 @@ internal sealed class NodeLifecycleController : Controller
     private SignOfLife SignOf(Node node)
     {
         var lease = _leases.Indexer.Get(LeaseNamespace, node.Metadata.Name!);
-        var heartbeat = node.Status?.Conditions?.Find(c => c.Type == "Ready" && c.Reason != "NodeStatusUnknown")?.LastHeartbeatTime;
+
+        // SetUnknownAsync must leave this value unchanged, or its own write would restart the grace period.
+        var heartbeat = node.Status?.Conditions?.Find(c => c.Type == "Ready")?.LastHeartbeatTime
+            ?? node.Metadata.CreationTimestamp;
         return new SignOfLife(node.Metadata.Uid, lease?.Spec?.RenewTime, heartbeat);
     }
 

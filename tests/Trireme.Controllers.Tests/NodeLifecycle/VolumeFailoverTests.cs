@@ -63,6 +63,22 @@ public sealed class VolumeFailoverTests : IAsyncDisposable
         Assert.Empty(_harness.Api.PeekAll<Pod>());
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Marking_a_node_as_unknown_does_not_restart_its_grace_period(bool hasPostedStatus)
+    {
+        Run("db");
+        await SilenceAsync(hasPostedStatus: hasPostedStatus);
+
+        // Fencing usually outlasts the interval between two checks of the nodes.
+        await _lifecycle.MonitorAsync(_harness.Token);
+        _harness.Api.Remove<VolumeAttachment>(null, _volumes[0].AttachmentName("n1"));
+        await StepAsync();
+
+        Assert.Empty(_harness.Api.PeekAll<Pod>());
+    }
+
     [Fact]
     public async Task Pods_with_other_state_or_their_own_rules_stay()
     {
@@ -198,10 +214,12 @@ public sealed class VolumeFailoverTests : IAsyncDisposable
         );
     }
 
-    private async Task SilenceAsync(bool everyNode = false)
+    private async Task SilenceAsync(bool everyNode = false, bool hasPostedStatus = true)
     {
         var node = Objects.Node("n1");
         node.Status!.VolumesInUse = [.. _volumes.Select(volume => volume.UniqueName)];
+        node.Status.Conditions![0].LastHeartbeatTime = _harness.Time.GetUtcNow().AddSeconds(1);
+        node.Status.Conditions = hasPostedStatus ? node.Status.Conditions : null;
         _harness.Api.Seed(node);
         _harness.Api.Seed(Objects.Node("n2"));
         await _harness.StartAsync();
