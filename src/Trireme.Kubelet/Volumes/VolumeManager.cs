@@ -30,7 +30,7 @@ internal sealed class VolumeManager(
 
     public NfsVolumes Nfs { get; init; } = new(paths, time);
 
-    /// <summary>Makes every volume ready and returns where each lies on the machine.</summary>
+    /// <summary>Makes every volume that a container uses ready and returns where each lies on the machine.</summary>
     /// <remarks>
     /// Images (KEP-4639) are the runtime's, which mounts them into containers itself. Files that were written once stay when they
     /// cannot be written anew: a ConfigMap that was deleted stops no pod that runs with it.
@@ -44,7 +44,7 @@ internal sealed class VolumeManager(
         var places = new Dictionary<string, string>(StringComparer.Ordinal);
         var problems = new List<string>();
         VolumeException? first = null;
-        foreach (var volume in (pod.Spec?.Volumes ?? []).Where(v => v.Image is null))
+        foreach (var volume in (pod.Spec?.Volumes ?? []).Where(v => v.Image is null && IsUsed(pod, v.Name)))
         {
             try
             {
@@ -177,6 +177,12 @@ internal sealed class VolumeManager(
 
         throw new VolumeException("no volume plugin matched");
     }
+
+    private static bool IsUsed(Pod pod, string? name) =>
+        pod.EveryContainer().Any(container =>
+            container.VolumeMounts?.Exists(mount => mount.Name == name) == true
+            || container.VolumeDevices?.Exists(device => device.Name == name) == true
+            || container.Env?.Exists(variable => variable.ValueFrom?.FileKeyRef?.VolumeName == name) == true);
 
     private static void CheckUse(Pod pod, string name, bool isBlock)
     {

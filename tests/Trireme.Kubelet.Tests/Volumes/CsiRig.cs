@@ -74,6 +74,7 @@ internal sealed class CsiRig : IEventRecorder, IAsyncDisposable
         pod.Spec!.NodeName = NodeName;
         pod.Spec.ServiceAccountName = "default";
         pod.Spec.Volumes = [new Volume { Name = "data", PersistentVolumeClaim = new() { ClaimName = claim } }];
+        pod.Spec.Containers![0].VolumeMounts = [new VolumeMount { Name = "data", MountPath = "/data" }];
         change?.Invoke(pod.Spec);
         return Api.Seed(pod);
     }

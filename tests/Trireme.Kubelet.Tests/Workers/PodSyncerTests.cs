@@ -1,3 +1,4 @@
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Containers;
 
@@ -177,11 +178,13 @@ public sealed class PodSyncerTests : IAsyncDisposable
     {
         var pod = Pods.Make("main");
         pod.Spec!.Volumes = [new Volume { Name = "v", ConfigMap = new ConfigMapVolumeSource { Name = "settings" } }];
+        pod.Spec.Containers![0].VolumeMounts = [new VolumeMount { Name = "v", MountPath = "/data" }];
 
         Assert.True((await _rig.SyncAsync(pod)).Failed);
         Assert.Contains("FailedMount", _rig.Events);
 
         pod.Spec.Volumes = null;
+        pod.Spec.Containers[0].VolumeMounts = null;
         pod.Spec.Containers![0].Env = [new EnvVar { Name = "A", ValueFrom = new EnvVarSource { ConfigMapKeyRef = new ConfigMapKeySelector { Name = "settings", Key = "a" } } }];
         await _rig.SyncAsync(pod);
         Assert.Equal(("CreateContainerConfigError", "configmap \"settings\" not found"), (_rig.Main.State!.Waiting!.Reason, _rig.Main.State.Waiting.Message));
@@ -211,6 +214,30 @@ public sealed class PodSyncerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_volume_is_set_up_only_once_a_container_uses_it()
+    {
+        var pod = Pods.Make("main");
+        pod.Spec!.Volumes =
+        [
+            new Volume { Name = "missing", ConfigMap = new() { Name = "settings" } },
+            new Volume { Name = "claim", PersistentVolumeClaim = new() { ClaimName = "data" } },
+            new Volume { Name = "scratch", EmptyDir = new() },
+        ];
+        var scratch = _rig.Paths.Volume("uid-1", "empty-dir", "scratch");
+
+        await _rig.SyncAsync(pod);
+        Assert.Equal(PodPhase.Running, _rig.Status.Phase);
+        Assert.False(Directory.Exists(scratch));
+
+        pod = pod.Clone();
+        List<VolumeMount> mounts = [new() { Name = "scratch", MountPath = "/scratch" }];
+        var image = pod.Spec!.Containers![0].Image;
+        pod.Spec.EphemeralContainers = [new() { Name = "debug", Image = image, VolumeMounts = mounts }];
+        await _rig.SyncAsync(pod);
+        Assert.True(Directory.Exists(scratch));
+    }
+
+    [Fact]
     public async Task A_volume_that_is_not_ready_holds_no_other_back()
     {
         var pod = Pods.Make("main");
@@ -219,6 +246,8 @@ public sealed class PodSyncerTests : IAsyncDisposable
             new Volume { Name = "missing", ConfigMap = new ConfigMapVolumeSource { Name = "settings" } },
             new Volume { Name = "scratch", EmptyDir = new EmptyDirVolumeSource() },
         ];
+        pod.Spec.Containers![0].VolumeMounts =
+            [.. pod.Spec.Volumes.Select(v => new VolumeMount { Name = v.Name, MountPath = "/" + v.Name })];
 
         Assert.True((await _rig.SyncAsync(pod)).Failed);
 
@@ -255,6 +284,7 @@ public sealed class PodSyncerTests : IAsyncDisposable
         var pod = Pods.Make("main");
         pod.Spec!.SecurityContext = new PodSecurityContext { FsGroup = 0 };
         pod.Spec.Volumes = [new Volume { Name = "data", PersistentVolumeClaim = new PersistentVolumeClaimVolumeSource { ClaimName = "data" } }];
+        pod.Spec.Containers![0].VolumeMounts = [new VolumeMount { Name = "data", MountPath = "/data" }];
 
         await _rig.SyncAsync(pod);
 
