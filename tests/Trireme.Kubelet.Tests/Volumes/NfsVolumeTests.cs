@@ -107,6 +107,7 @@ public sealed class NfsVolumeTests : IAsyncDisposable
     {
         var pod = Pods.Make("main");
         pod.Spec!.Volumes = [volume];
+        pod.Spec.Containers![0].VolumeMounts = [new VolumeMount { Name = volume.Name, MountPath = "/data" }];
         return pod;
     }
 
