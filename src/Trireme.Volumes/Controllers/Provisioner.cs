@@ -7,7 +7,9 @@ using Trireme.Ceph;
 namespace Trireme.Volumes.Controllers;
 
 /// <summary>Creates the volume and the PersistentVolume for a pending claim.</summary>
-internal sealed class Provisioner(VolumeContext context) : Reconciler<PersistentVolumeClaim>(context, context.Informers)
+/// <remarks>Copies can take hours, so they have an instance of their own and never delay an empty volume.</remarks>
+internal sealed class Provisioner(VolumeContext context, bool forCopies)
+    : Reconciler<PersistentVolumeClaim>(context, context.Informers)
 {
     /// <summary>On a claim while its data source is copied, so that an abandoned copy is removed.</summary>
     private const string CopyFinalizer = $"{ReplicatedStorage.Driver}/copying";
@@ -16,14 +18,23 @@ internal sealed class Provisioner(VolumeContext context) : Reconciler<Persistent
 
     protected override string FailureReason => "ProvisioningFailed";
 
+    /// <summary>Whether the claim waits for a volume from this driver.</summary>
+    public static bool IsWanted(PersistentVolumeClaim claim) =>
+        claim is { Metadata.DeletionTimestamp: null, Spec.VolumeName: null or "" }
+        && claim.Metadata.Annotations?.GetValueOrDefault(LocalVolumes.WantedOf) == ReplicatedStorage.Driver;
+
     internal override async Task<TimeSpan?> ReconcileAsync(
         PersistentVolumeClaim cached,
         CancellationToken cancellationToken
     )
     {
-        var isWanted =
-            cached is { Metadata.DeletionTimestamp: null, Spec.VolumeName: null or "" }
-            && cached.Metadata.Annotations?.GetValueOrDefault(LocalVolumes.WantedOf) == ReplicatedStorage.Driver;
+        var isCopy = cached.Spec?.DataSource is not null;
+        if (isCopy != forCopies)
+        {
+            return null;
+        }
+
+        var isWanted = IsWanted(cached);
         if (!(isWanted || cached.HasFinalizer(CopyFinalizer)) || !await IsCurrentAsync(cached, cancellationToken))
         {
             return null;

@@ -33,7 +33,9 @@ public static class VolumeControllers
         return Loops.RunTogetherAsync(
             cancellationToken,
             new Attacher(context).RunAsync,
-            new Provisioner(context).RunAsync,
+            new Provisioner(context, forCopies: false).RunAsync,
+            new Provisioner(context, forCopies: true).RunAsync,
+            new CloneProtector(context).RunAsync,
             new Resizer(context).RunAsync,
             new Reclaimer(context).RunAsync,
             new SnapshotBinder(context, snapshotInformers).RunAsync,

@@ -79,7 +79,9 @@ public sealed class RunningControllers : IAsyncLifetime
         string name,
         string access = "ReadWriteOnce",
         TypedLocalObjectReference? source = null
-    )
+    ) => await BindAsync(await ClaimAsync(name, access, source));
+
+    public Task<PersistentVolumeClaim> ClaimAsync(string name, string access, TypedLocalObjectReference? source)
     {
         var claim = new PersistentVolumeClaim
         {
@@ -97,7 +99,13 @@ public sealed class RunningControllers : IAsyncLifetime
                 Resources = new() { Requests = new() { ["storage"] = "4Mi" } },
             },
         };
-        var volumeName = VolumePlan.NameOf(await Api.CreateAsync(claim, _stop.Token));
+        return Api.CreateAsync(claim, _stop.Token);
+    }
+
+    public async Task<VolumeHandle> BindAsync(PersistentVolumeClaim claim)
+    {
+        var name = claim.Metadata.Name!;
+        var volumeName = VolumePlan.NameOf(claim);
         var volume = await UntilAsync<PersistentVolume>(volumeName, found =>
             found?.HasFinalizer(Reclaimer.Finalizer) == true
         );

@@ -43,6 +43,25 @@ public sealed class VolumeControllersTests(RunningControllers cluster) : IClassF
     }
 
     [Fact]
+    public async Task A_deleted_claim_stays_until_its_clone_is_bound()
+    {
+        await FillAsync(await cluster.ProvisionAsync("original"));
+        var source = new TypedLocalObjectReference { Kind = "PersistentVolumeClaim", Name = "original" };
+        var claim = await cluster.ClaimAsync("clone", "ReadWriteOnce", source);
+        await cluster.UntilAsync<PersistentVolumeClaim>("original", IsProtected);
+
+        await cluster.Api.DeleteAsync<PersistentVolumeClaim>(RunningControllers.Namespace, "original", null, Token);
+        await cluster.UntilAsync<PersistentVolume>(VolumePlan.NameOf(claim), found => found is not null);
+        Assert.True(IsProtected(cluster.Api.Peek<PersistentVolumeClaim>(RunningControllers.Namespace, "original")));
+
+        var clone = await cluster.BindAsync(claim);
+        await cluster.UntilAsync<PersistentVolumeClaim>("original", found => !IsProtected(found));
+        Assert.StartsWith("fill", await RbdAsync("export", clone.ImageSpec, "-"), StringComparison.Ordinal);
+
+        static bool IsProtected(PersistentVolumeClaim? found) => found?.HasFinalizer(CloneProtector.Finalizer) == true;
+    }
+
+    [Fact]
     public async Task An_image_grows_and_the_claim_waits_for_the_node()
     {
         var volume = await cluster.ProvisionAsync("growing");
