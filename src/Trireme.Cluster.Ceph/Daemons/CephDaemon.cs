@@ -18,13 +18,13 @@ internal sealed record CephDaemon(string Type, string Id)
     /// <summary>The name of its component, log and pid file.</summary>
     public string Component => Type == Osd ? $"{Program}-{Id}" : Program;
 
-    /// <summary>The memory kept from pods for it. A monitor's includes the manager that may run beside it.</summary>
+    /// <summary>The memory kept from pods for it. A monitor's includes a possible manager and MDS.</summary>
+    /// <remarks>A change restarts the kubelet, which a tenant's first ReadWriteMany claim must not cause.</remarks>
     public long ReservedBytes =>
         Type switch
         {
-            Monitor => 512L << 20,
+            Monitor => 768L << 20,
             Osd => 1L << 30,
-            Mds => 256L << 20,
             _ => 0,
         };
 
