@@ -86,6 +86,10 @@ public sealed class SubPaths(KubeletPaths paths)
         {
             throw new VolumeException($"subPath {subPath} is not in the volume path", e);
         }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new VolumeException($"failed to prepare subPath {subPath}: {e.Message}", e);
+        }
     }
 
     private static HeldFile Make(HeldFile root, string subPath)

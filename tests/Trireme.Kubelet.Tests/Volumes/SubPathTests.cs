@@ -45,6 +45,16 @@ public sealed partial class SubPathTests : IDisposable
     }
 
     [Fact]
+    public void A_sub_path_that_cannot_be_created_is_named_in_the_error()
+    {
+        File.WriteAllText(Path.Combine(Volume, "file"), "");
+
+        var error = Assert.Throws<VolumeException>(() => SubPaths.Open(Volume, "file/below"));
+
+        Assert.StartsWith("failed to prepare subPath file/below: ", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_sub_path_is_made_as_open_as_its_volume()
     {
         const UnixFileMode open = (UnixFileMode)0x5FF; // 02777
