@@ -23,6 +23,13 @@ public static partial class VolumeCleanup
                 .Select(async client =>
                 {
                     var isFlushed = await FlushAsync(client, s_timeout, time, cancellationToken);
+                    if (!isFlushed && client is { Volume.Kind: VolumeKind.CephFs, UsesKernel: true, IsReady: true })
+                    {
+                        // Ceph may be gone for good. The flush has submitted all dirty pages, so forcing fails them.
+                        await RemoveBindMountsAsync(client, cancellationToken);
+                        await MountEntry.DetachAsync(client.Mount, force: true, cancellationToken);
+                    }
+
                     await CloseAsync(client, isFlushed, time, cancellationToken);
                     client.Delete();
                 })
@@ -80,7 +87,8 @@ public static partial class VolumeCleanup
         }
     }
 
-    /// <summary>Removes a client's mounts, device and process. Afterwards it can send nothing to Ceph.</summary>
+    /// <summary>Removes a client's mounts, device and process.</summary>
+    /// <remarks>A kernel CephFS client lasts until its containers stop. Any other can send nothing more.</remarks>
     /// <returns>Whether it shut down in order, with no write under way.</returns>
     /// <exception cref="IOException">Something remains. The call can be repeated.</exception>
     public static async Task<bool> CloseAsync(
@@ -97,15 +105,14 @@ public static partial class VolumeCleanup
         }
 
         await RemoveBindMountsAsync(client, cancellationToken);
-        var isKernelCephFs = client is { Volume.Kind: VolumeKind.CephFs, UsesKernel: true };
-
         await DetachLoopAsync(client.FindReadOnlyDevice(), cancellationToken);
         if (!client.UsesKernel)
         {
             await DetachLoopAsync(client.FindDevice(), cancellationToken);
         }
 
-        await MountEntry.DetachAsync(client.Mount, force: isKernelCephFs, cancellationToken);
+        // After a forced unmount, a fenced kernel CephFS client never drops its dirty pages, and Linux 6.1 hits a BUG.
+        await MountEntry.DetachAsync(client.Mount, force: false, cancellationToken);
         if (client.UsesKernel && client.FindDevice() is { } device)
         {
             // The rbd program would wait for the monitors.
