@@ -96,7 +96,7 @@ internal sealed record VolumeSpec(
 
         // The two CephFS clients share no other options, and some would let a fenced client reconnect.
         return MountOptions.Except(s_bindOptions).FirstOrDefault() is { } option
-            ? $"mount option \"{option}\" is not supported on CephFS: use {string.Join(", ", s_bindOptions)}"
+            ? $"mount option \"{option}\" is not supported on CephFS: use only generic ones, such as noatime"
             : null;
     }
 }
