@@ -16,6 +16,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromMinutes(10);
 
     private static readonly TimeSpan s_agentTimeout = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan s_resumeTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>How long to wait for each step.</summary>
     public TimeSpan Timeout { get; init; } = DefaultTimeout;
@@ -106,6 +107,26 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
                     : "Ceph has not applied the new limit",
             cancellationToken
         );
+
+        // Each OSD notices a new limit a few seconds later.
+        var stillFull = await new StorageWait(
+            time,
+            say,
+            Timeout < s_resumeTimeout ? Timeout : s_resumeTimeout
+        ).TryUntilAsync(
+            async () =>
+                isReleased && (await ReportAsync(cancellationToken)).Usage is { Full: true }
+                    ? "writes are still blocked"
+                    : null,
+            cancellationToken
+        );
+        if (stillFull is not null)
+        {
+            throw new PhaseException(
+                "The reserve is used up too. Delete snapshots or claims that no pod uses, "
+                    + "or add a disk beside each full one with 'trireme storage add'"
+            );
+        }
     }
 
     /// <summary>The health report, with the problems and pending requests of the agents among its warnings.</summary>

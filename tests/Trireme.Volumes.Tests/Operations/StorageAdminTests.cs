@@ -189,6 +189,15 @@ public sealed class StorageAdminTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Unblocking_fails_while_writes_stay_blocked()
+    {
+        await StorageRecords.UpdateAsync(_api, settings => settings, Token);
+        _api.Seed(Status(Report(_time.GetUtcNow(), "abc") with { Usage = new(1, 0, 96, 95) }));
+
+        await RefusedAsync("reserve is used up", Admin.UnblockAsync(TimeSpan.FromHours(1), Token));
+    }
+
+    [Fact]
     public async Task Lost_nodes_can_be_declared_without_a_quorum()
     {
         _api.Seed(Status(Report(_time.GetUtcNow(), "abc") with { Error = "no answer" }));
