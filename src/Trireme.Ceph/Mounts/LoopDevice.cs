@@ -7,10 +7,16 @@ public static class LoopDevice
     public const string MarkerSizeLimit = "6076276550747243008";
 
     /// <summary>Returns a new device. Direct I/O keeps a second copy of the data out of the page cache.</summary>
-    public static Task<string> AttachAsync(string file, bool readOnly, CancellationToken cancellationToken)
+    public static async Task<string> AttachAsync(string file, bool readOnly, CancellationToken cancellationToken)
     {
+        if (!File.Exists("/dev/loop-control"))
+        {
+            // Without systemd, nothing loads the module on demand.
+            await HostTool.TryAsync(["modprobe", "loop"], cancellationToken);
+        }
+
         string[] mode = readOnly ? ["--read-only"] : [];
-        return HostTool.RunAsync(
+        return await HostTool.RunAsync(
             ["losetup", "--find", "--show", "--direct-io=on", $"--sizelimit={MarkerSizeLimit}", .. mode, file],
             cancellationToken
         );
