@@ -58,6 +58,11 @@ public sealed class StorageAgentHost(
         await Task.WhenAll(
             KeepAsync(NodePart, node, ceph, cancellationToken),
             _loops.KeepAsync("local daemons", stop => RepeatAsync(agent.RoundAsync, stop), cancellationToken),
+            _loops.KeepAsync(
+                "stale connections",
+                stop => RepeatAsync(new StaleConnections().ResetAsync, stop),
+                cancellationToken
+            ),
             admin is null
                 ? Task.CompletedTask
                 : _loops.KeepAsync("election", stop => CampaignAsync(admin, stop), cancellationToken)
