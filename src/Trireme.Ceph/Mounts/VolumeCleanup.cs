@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Trireme.Primitives.Processes;
 
 namespace Trireme.Ceph.Mounts;
 
@@ -23,11 +24,9 @@ public static partial class VolumeCleanup
                 .Select(async client =>
                 {
                     var isFlushed = await FlushAsync(client, s_timeout, time, cancellationToken);
-                    if (!isFlushed && client is { Volume.Kind: VolumeKind.CephFs, UsesKernel: true, IsReady: true })
+                    if (!isFlushed && client is { Volume.Kind: VolumeKind.CephFs, UsesKernel: true })
                     {
-                        // Ceph may be gone for good. The flush has submitted all dirty pages, so forcing fails them.
-                        await RemoveBindMountsAsync(client, cancellationToken);
-                        await MountEntry.DetachAsync(client.Mount, force: true, cancellationToken);
+                        await ForceUnmountIfStalledAsync(client, cancellationToken);
                     }
 
                     await CloseAsync(client, isFlushed, time, cancellationToken);
@@ -136,6 +135,18 @@ public static partial class VolumeCleanup
 
         // A CephFS session may be left open, and would hold up other nodes until it is blocklisted.
         return graceful && hasExited && client.Volume.Kind == VolumeKind.Rbd;
+    }
+
+    // Ceph may be gone for good. A fenced client, which must not be forced, fails at once instead.
+    private static async Task ForceUnmountIfStalledAsync(ClientDirectory client, CancellationToken cancellationToken)
+    {
+        var flush = HostTool.Create(["sync", "--file-system", client.Mount], s_exitTimeout);
+        var isMounted = MountEntry.At(client.Mount) is not null;
+        if (isMounted && await flush.RunAsync(cancellationToken) is { Outcome: ProcessOutcome.TimedOut })
+        {
+            await RemoveBindMountsAsync(client, cancellationToken);
+            await MountEntry.DetachAsync(client.Mount, force: true, cancellationToken);
+        }
     }
 
     // A loop device that clears itself could belong to another volume by the time losetup runs.
