@@ -53,7 +53,10 @@ internal sealed class CertificateSigningController : Controller
         _servingNames = new ServingNames(_nodes, context.Informers.For<Api.Models.Core.V1.Endpoints>(), context.Options);
         _nodeNames = new NodeNames(Client);
         _requests.AddEventHandler(new ResourceEventHandler<CertificateSigningRequest>(Enqueue, (_, now) => Enqueue(now)));
-        _nodes.AddEventHandler(new ResourceEventHandler<Node>(OnDelete: node => Queue.Add(NodeNames.RecordOf(node.Metadata.Name!))));
+        _nodes.AddEventHandler(new ResourceEventHandler<Node>(
+            null,
+            OnNodeUpdated,
+            node => Queue.Add(NodeNames.RecordOf(node.Metadata.Name!))));
     }
 
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
@@ -106,6 +109,29 @@ internal sealed class CertificateSigningController : Controller
     }
 
     protected override Task RunBackgroundAsync(CancellationToken cancellationToken) => EveryAsync(s_cleanPeriod, CleanAsync, cancellationToken);
+
+    private void OnNodeUpdated(Node old, Node now)
+    {
+        if (!AddressesOf(old).SequenceEqual(AddressesOf(now)))
+        {
+            EnqueueServingRequests();
+        }
+
+        static IEnumerable<(string?, string?)> AddressesOf(Node node) =>
+            (node.Status?.Addresses ?? []).Select(address => (address.Type, address.Address));
+    }
+
+    // A request can arrive before its node lists the address, or before another node has given it up.
+    private void EnqueueServingRequests()
+    {
+        foreach (var request in _requests.Indexer.List())
+        {
+            if (request.Spec?.SignerName == WellKnownSigners.KubeletServing && !Has(request, "Approved"))
+            {
+                Enqueue(request);
+            }
+        }
+    }
 
     /// <summary>Signs an approved request, or says why not.</summary>
     private async Task SettleAsync(CertificateSigningRequest approved, CertificateRequest? request, string? refusal, CancellationToken cancellationToken)

@@ -193,6 +193,34 @@ public sealed class CertificateSigningControllerTests : IDisposable
     }
 
     [Theory]
+    [InlineData("10.0.0.1", "10.0.0.3")]
+    [InlineData("10.0.0.2", "10.0.0.2")]
+    public async Task A_serving_request_is_approved_once_the_address_is_the_nodes_alone(string own, string neighbours)
+    {
+        await using var harness = await StartAsync(allowed: true);
+        SetAddress("n2", neighbours);
+        SetAddress("n1", own);
+        await harness.UntilAsync(() => harness.Informers.For<Api.Models.Core.V1.Node>().Indexer.Count == 2);
+        const string Subject = "CN=system:node:n1,O=system:nodes";
+        harness.Api.Seed(Request("csr", ServingSigner, "system:node:n1", Subject, "server auth", "n1", "10.0.0.2"));
+        await harness.StaysAsync(() => Status()?.Conditions is null, TimeSpan.FromSeconds(3));
+
+        SetAddress("n1", "10.0.0.2");
+        SetAddress("n2", "10.0.0.3");
+
+        await harness.UntilAsync(() => Status()?.Certificate is { Length: > 0 });
+
+        CertificateSigningRequestStatus? Status() => harness.Api.Peek<CertificateSigningRequest>(null, "csr")!.Status;
+
+        void SetAddress(string name, string address)
+        {
+            var node = harness.Api.Peek<Api.Models.Core.V1.Node>(null, name) ?? Objects.Node(name);
+            node.Status!.Addresses = [new() { Type = "InternalIP", Address = address }];
+            harness.Api.Seed(node);
+        }
+    }
+
+    [Theory]
     [InlineData("kubernetes.default.svc")]
     [InlineData("vault.prod.svc.cluster.local")]
     [InlineData("localhost")]
