@@ -39,6 +39,16 @@ internal readonly struct RadosPool(nint pool)
         return !isConflict && RadosConnection.Check(result, $"write {name}") >= 0;
     }
 
+    /// <summary>Creates an empty object, and returns false if it exists.</summary>
+    public bool Create(string name)
+    {
+        var write = Librados.CreateWrite();
+        Librados.CreateObject(write, exclusive: 1, category: 0);
+        var result = Librados.Operate(write, pool, name, modified: 0, flags: 0);
+        Librados.ReleaseWrite(write);
+        return result != -CephException.AlreadyExists && RadosConnection.Check(result, $"create {name}") >= 0;
+    }
+
     /// <summary>Returns whether the object existed.</summary>
     public bool Remove(string name)
     {

@@ -20,6 +20,11 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
         CancellationToken cancellationToken
     )
     {
+        // Even "rbd rm" goes through the trash, whose index cannot be created once the pool is full.
+        await ceph.CallAsync(
+            connection => connection.InPool(CephNames.VolumePool, pool => pool.Create("rbd_trash")),
+            cancellationToken
+        );
         if (source is null)
         {
             await ceph.RbdAsync(["create", Spec(name), $"--size={bytes}B", Features], cancellationToken)
@@ -66,7 +71,13 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
                 cancellationToken
             )
             : ceph.RbdAsync(["trash", "mv", Spec(name)], cancellationToken);
-        await deletion.IgnoreAsync(CephException.NotFound);
+
+        // rbd also reports "not found" when it could not write to the trash.
+        var isDeleted = await deletion.IgnoreAsync(CephException.NotFound);
+        if (!isDeleted && await InfoAsync(name, cancellationToken).IgnoreAsync(CephException.NotFound))
+        {
+            throw new CephException(CephException.InputOutput, $"Ceph did not delete the image {name}");
+        }
     }
 
     public Task CreateSnapshotAsync(SnapshotHandle snapshot, CancellationToken cancellationToken) =>

@@ -66,10 +66,8 @@ internal sealed class RbdTransfer(CephClient ceph, TimeProvider time) : IVolumeT
     )
     {
         var (image, source) = (staging.ImageSpec, manifest.Source);
-        await ceph.RbdAsync(
-            ["create", "--size", "0", "--image-feature", CephNames.ImageFeatures, image],
-            cancellationToken
-        );
+        var images = new RbdImages(ceph);
+        await images.CreateAsync(staging.Name, bytes: 0, source: null, cancellationToken);
 
         // Each layer sets the size, requires the snapshot of the one before, and ends by creating its own.
         List<string> previous = [];
@@ -85,7 +83,6 @@ internal sealed class RbdTransfer(CephClient ceph, TimeProvider time) : IVolumeT
         }
 
         await DeleteSnapshotAsync(staging, manifest.Snapshot, cancellationToken);
-        var images = new RbdImages(ceph);
         await images.GrowAsync(staging.Name, source.Capacity, cancellationToken);
         await SetAsync(CephNames.ClaimKey, $"{source.Namespace}/{source.Claim}");
         await SetAsync(CephNames.VolumeModeKey, source.VolumeMode ?? "Filesystem");
