@@ -124,7 +124,8 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         {
             throw new PhaseException(
                 "The reserve is used up too. Delete snapshots or claims that no pod uses, "
-                    + "or add a disk beside each full one with 'trireme storage add'"
+                    + "or add a disk beside each full one with 'trireme storage add'. "
+                    + "To delete a claim whose pod cannot stop, force-delete the pod and delete its VolumeAttachment"
             );
         }
     }
