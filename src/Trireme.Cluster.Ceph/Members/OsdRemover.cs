@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Trireme.Ceph;
 
 namespace Trireme.Cluster.Members;
@@ -114,9 +115,13 @@ internal sealed class OsdRemover(
         if (holdsData && !acceptsTwoCopies)
         {
             var isStarting = targets.Exists(osd => osd.Weight > 0);
-            if (isStarting && !await HasRoomAsync(cancellationToken))
+            if (isStarting)
             {
-                return Blocked("the other disks have too little room for its data: add a disk first");
+                var usage = CephMaps.Items(await ceph.QueryAsync(new("osd df"), cancellationToken), "nodes");
+                if (CheckRoom(removal, usage, maps.Osds, Remaining(maps)) is { } held)
+                {
+                    return held;
+                }
             }
 
             Draining.UnionWith(targets.Select(osd => osd.Uuid));
@@ -128,6 +133,40 @@ internal sealed class OsdRemover(
         return removal with { IsBlocked = false, Message = waiting ?? $"removing {next.Name}" };
 
         StorageRemoval Blocked(string reason) => removal with { IsBlocked = true, Message = reason };
+    }
+
+    /// <summary>Checks the output of 'osd df' for room on the remaining OSDs.</summary>
+    /// <returns>The removal with the reason why it cannot start; null if it can.</returns>
+    public static StorageRemoval? CheckRoom(
+        StorageRemoval removal,
+        JsonElement[] usage,
+        IEnumerable<OsdEntry> osds,
+        IEnumerable<OsdEntry> remaining
+    )
+    {
+        var sizes = usage.ToLookup(o => CephMaps.Number(o, "id"), o => o.GetProperty("kb").GetInt64() << 10);
+
+        // An OSD shows zeros until its first report to the manager, which distorts both the room and the data.
+        // One that is marked out always does.
+        var markedOut = usage
+            .Where(o => o.GetProperty("reweight").GetDouble() == 0)
+            .Select(o => CephMaps.Number(o, "id"));
+        if (osds.FirstOrDefault(o => o.IsUp && sizes[o.Id].Sum() == 0 && !markedOut.Contains(o.Id)) is { } silent)
+        {
+            return removal with { IsBlocked = false, Message = $"{silent.Name} has not reported its size yet" };
+        }
+
+        var used = usage.Sum(o => o.GetProperty("kb_used_data").GetInt64() << 10);
+        var working = remaining.Where(o => o.IsUp).ToList();
+        var usesZones = DataPlacement.RuleFor(working) == DataPlacement.ZoneRule;
+        var domains = working.GroupBy(o => usesZones ? o.ZoneBucket : o.Host);
+        return Fits(used / DataPlacement.Copies, domains.Select(domain => domain.Sum(o => sizes[o.Id].Sum())))
+            ? null
+            : removal with
+            {
+                IsBlocked = true,
+                Message = "the other disks have too little room for its data: add a disk first",
+            };
     }
 
     /// <summary>Whether three copies of the data fit, with at most one in each failure domain.</summary>
@@ -151,17 +190,6 @@ internal sealed class OsdRemover(
                 )
                 .Where(osd => !current.RemovedDisks.Contains(osd.Uuid)),
         ];
-
-    private async Task<bool> HasRoomAsync(CancellationToken cancellationToken)
-    {
-        var usage = CephMaps.Items(await ceph.QueryAsync(new("osd df"), cancellationToken), "nodes");
-        var sizes = usage.ToLookup(o => CephMaps.Number(o, "id"), o => o.GetProperty("kb").GetInt64() << 10);
-        var used = usage.Sum(o => o.GetProperty("kb_used_data").GetInt64() << 10);
-        var remaining = Remaining(maps).FindAll(o => o.IsUp);
-        var usesZones = DataPlacement.RuleFor(remaining) == DataPlacement.ZoneRule;
-        var domains = remaining.GroupBy(o => usesZones ? o.ZoneBucket : o.Host);
-        return Fits(used / DataPlacement.Copies, domains.Select(domain => domain.Sum(o => sizes[o.Id].Sum())));
-    }
 
     private async Task<string?> TryPurgeAsync(
         OsdEntry osd,

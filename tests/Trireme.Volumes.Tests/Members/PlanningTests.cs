@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
 
@@ -153,6 +154,22 @@ public sealed class PlanningTests
     {
         Assert.False(OsdRemover.Fits(100, [1000, 1000, 100]));
         Assert.True(OsdRemover.Fits(100, [1000, 1000, 100, 100]));
+    }
+
+    [Theory]
+    [InlineData(1000, 1, null)]
+    [InlineData(0, 1, false)]
+    [InlineData(0, 0, true)]
+    [InlineData(10, 1, true)]
+    public void A_removal_waits_for_the_size_of_a_new_disk(int newSize, int reweight, bool? isBlocked)
+    {
+        var osds = Osds("a b c a");
+        JsonElement[] usage = [Usage(0, 1000, 1), Usage(1, 1000, 1), Usage(2, 1000, 1), Usage(3, newSize, reweight)];
+
+        Assert.Equal(isBlocked, OsdRemover.CheckRoom(new("a", ""), usage, osds, osds.Skip(1))?.IsBlocked);
+
+        static JsonElement Usage(int id, int size, int reweight) =>
+            JsonElement.Parse($$"""{"id":{{id}},"kb":{{size}},"kb_used_data":{{size / 10}},"reweight":{{reweight}}}""");
     }
 
     private static CephMaps Maps(string members, string quorum) =>
