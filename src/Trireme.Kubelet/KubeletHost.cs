@@ -129,14 +129,18 @@ public static class KubeletHost
         var dns = new PodDns(options.ClusterDns, options.ClusterDomain, options.ResolvConf);
         var users = new UserNamespaces(paths);
         var logLinks = new LogLinks(options.ContainerLogDirectory, loggers.CreateLogger<LogLinks>());
-        var configs = new RuntimeConfigFactory(paths, dns, cgroups, new EnvironmentBuilder(objects, () => allocatable), users, machine.MemoryBytes, options.SeccompDefault);
+        var persistent = new PersistentVolumes(client, store);
+        var monitor = new RuntimeMonitor(cri, time, loggers.CreateLogger<RuntimeMonitor>()) { SandboxImage = options.SandboxImage };
+        var configs = new RuntimeConfigFactory(paths, dns, cgroups, new EnvironmentBuilder(objects, () => allocatable), users, machine.MemoryBytes, options.SeccompDefault)
+        {
+            Restrictions = new MountRestrictions(persistent, () => monitor.Version),
+        };
         var podRuntime = new PodRuntime(
             cri, configs, images, new LifecycleHooks(cri, http, time), probes, cgroups, users, logLinks, events, new RuntimeClasses(client, store), time,
             loggers.CreateLogger<PodRuntime>())
         {
             Fencing = fenced,
         };
-        var persistent = new PersistentVolumes(client, store);
         await using var csi = new CsiHost(options.NodeName, paths, client, objects, events, time, loggers);
         var volumes = new VolumeManager(
             paths, new VolumePayload(objects, () => allocatable), persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())
@@ -147,7 +151,6 @@ public static class KubeletHost
             options.NodeName, new LocalVolumeDirectories(paths.LocalVolumes, total => options.Reserved(EvictionSignal.NodeFsAvailable, total)),
             persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>());
         var statuses = new StatusManager(client, checkpoints, time, loggers.CreateLogger<StatusManager>());
-        var monitor = new RuntimeMonitor(cri, time, loggers.CreateLogger<RuntimeMonitor>()) { SandboxImage = options.SandboxImage };
         var allocations = new Allocations(store, loggers.CreateLogger<Allocations>());
         var admission = new PodAdmission(node.NewNode(), allocatable, new Sysctls(options.AllowedUnsafeSysctls), new AppArmor(), client, statuses, allocations)
         {

@@ -15,6 +15,7 @@ public class StorageTests(LabFixture lab)
           {"apiVersion":"v1","kind":"Secret","metadata":{"name":"csi"},"stringData":{"key":"open"}},
           {"apiVersion":"storage.k8s.io/v1","kind":"CSIDriver","metadata":{"name":"test.trireme.dev"},"spec":{"tokenRequests":[{"audience":"vault"}]}},
           {"apiVersion":"v1","kind":"PersistentVolume","metadata":{"name":"csi"},"spec":{"accessModes":["ReadWriteOnce"],"capacity":{"storage":"1Gi"},"storageClassName":"",
+            "mountOptions":["nodev","noexec","nosuid"],
             "claimRef":{"namespace":"default","name":"csi"},"csi":{"driver":"test.trireme.dev","volumeHandle":"disk","nodeStageSecretRef":{"namespace":"default","name":"csi"}},
             "nodeAffinity":{"required":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"kubernetes.io/hostname","operator":"In","values":["server-2"]}]}]}}}},
           {"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"csi"},"spec":{"accessModes":["ReadWriteOnce"],"storageClassName":"","resources":{"requests":{"storage":"1Gi"}}}},
@@ -39,6 +40,11 @@ public class StorageTests(LabFixture lab)
             await lab.KubectlAsync("wait", attachment, "--for=create", "--timeout=120s");
             await lab.AskAsync(["patch", attachment, "--subresource=status", "--type=merge", "-p", """{"status":{"attached":true,"attachmentMetadata":{"lun":"7"}}}"""]);
             await lab.KubectlAsync("wait", "-n", "default", "pod/csi", "--for=condition=Ready", "--timeout=120s");
+
+            var uid = await lab.KubectlAsync("get", "-n", "default", "pod/csi", "-o", "jsonpath={.metadata.uid}");
+            var mounts = await Shell.RunAsync(
+                "sh", ["-c", "grep -ls -- \"$0\" /proc/[0-9]*/mountinfo | xargs grep -hs ' /data ' | cut -d' ' -f5,6", uid.Trim()]);
+            Assert.Contains("/data rw,nosuid,nodev,noexec", mounts);
 
             var stage = driver.Last<Kubelet.Volumes.Csi.V1.NodeStageVolumeRequest>();
             Assert.Equal(("7", "open"), (stage.PublishContext["lun"], stage.Secrets["key"]));

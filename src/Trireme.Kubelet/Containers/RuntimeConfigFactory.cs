@@ -23,6 +23,8 @@ internal sealed class RuntimeConfigFactory(
 
     private readonly SubPaths _subPaths = new(paths);
 
+    public MountRestrictions? Restrictions { get; init; }
+
     public PodSandboxConfig Sandbox(Pod pod, uint attempt)
     {
         var (hostname, domain) = dns.HostnameOf(pod);
@@ -106,6 +108,7 @@ internal sealed class RuntimeConfigFactory(
 
         config.Devices.AddRange((container.VolumeDevices ?? []).Select(device => DeviceOf(pod, container, device, parts)));
         MapUsers(config, users.Find(pod.Uid()));
+        await (Restrictions?.ApplyAsync(config, pod, container, cancellationToken) ?? Task.CompletedTask);
         AddIdentity(config.Labels, pod);
         config.Labels[RuntimeLabels.ContainerName] = container.Name!;
         config.Annotations[RuntimeLabels.ContainerHash] = ContainerHash.Of(container);
@@ -123,7 +126,11 @@ internal sealed class RuntimeConfigFactory(
     public LinuxContainerResources Resources(Pod pod, Container container) => PodQos.ContainerResources(pod, container, memoryCapacity, Cgroup.Root.IsUnified);
 
     /// <summary>Takes down what the runtime needed to start a pod's containers; to be called while none of them is being started.</summary>
-    public Task ReleaseAsync(string podUid) => _subPaths.ReleaseAsync(podUid);
+    public Task ReleaseAsync(string podUid)
+    {
+        Restrictions?.Release(podUid);
+        return _subPaths.ReleaseAsync(podUid);
+    }
 
     /// <summary>A pod with users of its own sees the files of its volumes as if they were the machine's: the kernel maps them (idmapped mounts).</summary>
     private static void MapUsers(ContainerConfig config, UserNamespace? users)

@@ -26,6 +26,9 @@ internal readonly record struct HostVolume(string Path, string? Type, bool IsMan
 
     /// <summary>Whether its claim is for a device rather than a file system.</summary>
     public bool IsBlock { get; init; }
+
+    /// <summary>The PersistentVolume's mount options, comma-separated.</summary>
+    public string? MountOptions { get; init; }
 }
 
 /// <summary>Finds what stands behind a pod's persistentVolumeClaim.</summary>
@@ -92,6 +95,7 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
     {
         Claim = new NamespacedName(volume.Spec?.ClaimRef?.Namespace ?? "", volume.Spec?.ClaimRef?.Name ?? ""),
         IsBlock = volume.Spec?.VolumeMode == PersistentVolumeMode.Block,
+        MountOptions = NfsExport.Of(volume)?.Options ?? string.Join(',', volume.Spec?.MountOptions ?? []),
     };
 
     private static HostVolume SourceOf(PersistentVolume volume) =>

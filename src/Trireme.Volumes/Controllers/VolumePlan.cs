@@ -23,12 +23,6 @@ internal sealed record VolumePlan(VolumeHandle Handle, long Bytes, string Mode, 
         var fsType = storageClass.Parameters?.GetValueOrDefault(FsTypeParameter);
         var unknown = storageClass.Parameters?.Keys.FirstOrDefault(key => key != FsTypeParameter);
 
-        // runc clears these flags when it binds a volume into a container, and the CRI cannot ask for them.
-        var unenforced = (storageClass.MountOptions ?? [])
-            .SelectMany(options => options.Split(',', StringSplitOptions.TrimEntries))
-            .FirstOrDefault(option => option is "nodev" or "noexec" or "nosuid");
-
-        Require(unenforced is null, $"containers ignore mount option {unenforced}: remove it from the StorageClass");
         Require(unknown is null, $"unknown StorageClass parameter \"{unknown}\": only {FsTypeParameter} is supported");
         Require(fsType is null or "" or "ext4" or "xfs", $"{FsTypeParameter} must be ext4 or xfs");
         Require(spec.Selector is null, "a claim with a selector cannot be provisioned");

@@ -28,19 +28,6 @@ public sealed class VolumeInputTests
     }
 
     [Theory]
-    [InlineData("noexec", "noexec")]
-    [InlineData("noatime, nosuid", "nosuid")]
-    public void A_mount_option_that_would_not_protect_containers_is_refused(string options, string refused)
-    {
-        var claim = new PersistentVolumeClaim { Spec = new() };
-        var storageClass = new StorageClass { MountOptions = ["discard", options] };
-
-        var refusal = Assert.Throws<VolumeRequestException>(() => VolumePlan.For(claim, storageClass, null));
-
-        Assert.Contains($"mount option {refused}:", refusal.Message, StringComparison.Ordinal);
-    }
-
-    [Theory]
     [InlineData("1Mi", "ReadWriteOnce", "Filesystem", null, "at least 2Mi")]
     [InlineData("7Ei", "ReadWriteOnce", "Filesystem", null, "at most 64Ti")]
     [InlineData("2Mi", "ReadWriteMany", "Filesystem", null, "ReadWriteMany data source")]
