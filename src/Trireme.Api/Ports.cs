@@ -15,7 +15,7 @@ public static class Ports
     /// <summary>UDP: where servers answer machines of their link that have lost all of them.</summary>
     public const int Search = 7445;
 
-    /// <summary>Health and metrics of the supervisor, on the loopback address.</summary>
+    /// <summary>The supervisor: its metrics on loopback; with TLS on the machine's address, all metrics and logs.</summary>
     public const int SupervisorMetrics = 7446;
 
     /// <summary>UDP: the failure detector's probes between nodes.</summary>
@@ -23,6 +23,12 @@ public static class Ports
 
     /// <summary>Where servers extend the permits of nodes with fenced pods while the API is down.</summary>
     public const int Fencing = 7448;
+
+    /// <summary>containerd's metrics, on loopback.</summary>
+    public const int ContainerdMetrics = 7449;
+
+    /// <summary>The storage agent's metrics, on loopback.</summary>
+    public const int StorageMetrics = 7450;
 
     /// <summary>Ceph's monitors, with replicated storage. Its other daemons take free ports from 6800 up.</summary>
     public const int CephMonitor = 3300;
@@ -55,6 +61,6 @@ public static class Ports
     public static IReadOnlySet<int> OfMachines { get; } = new HashSet<int>
     {
         22, 179, 3784, 10249, EtcdClient, EtcdPeer, EtcdMetrics, ApiServer, Programs, Search, Kubelet, KubeletHealthz, ProxyHealthz, ControllerManager, Scheduler, Vxlan, WireGuard,
-        PeerProbes, Fencing,
+        PeerProbes, Fencing, SupervisorMetrics,
     };
 }

@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.Logging;
 using Trireme.Client;
+using Trireme.Client.Access;
 using Trireme.Component.Certificates;
 using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Images.Mirror;
@@ -94,8 +95,8 @@ internal sealed class KubeletServer : IAsyncDisposable
         bool allowed;
         try
         {
-            caller ??= await tokens.OwnerAsync(http.Request, http.RequestAborted);
-            allowed = caller is not null && await access.MayAsync(caller, http.Request, http.RequestAborted);
+            caller ??= await tokens.OwnerAsync(http.Request.Headers.Authorization.ToString(), http.RequestAborted);
+            allowed = caller is not null && await access.MayAsync(caller, http.Request.Method, http.Request.Path.Value, http.RequestAborted);
         }
         catch (Exception e) when (e is ApiException or ApiUnavailableException)
         {
@@ -106,7 +107,7 @@ internal sealed class KubeletServer : IAsyncDisposable
 
         if (!allowed)
         {
-            var (verb, subresource) = NodeAccess.RightFor(http.Request);
+            var (verb, subresource) = NodeAccess.RightFor(http.Request.Method, http.Request.Path.Value);
             await (caller is null
                 ? PlainAsync(http, StatusCodes.Status401Unauthorized, "Unauthorized")
                 : PlainAsync(http, StatusCodes.Status403Forbidden, $"Forbidden (user={caller.Name}, verb={verb}, resource=nodes, subresource={subresource})"));

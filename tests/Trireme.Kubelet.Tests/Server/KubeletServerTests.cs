@@ -3,12 +3,12 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Authentication.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.ApiServer.Requests;
+using Trireme.Client.Access;
 using Trireme.Component.Certificates;
 using Trireme.Kubelet.Server;
 using Trireme.TestKit.Client;
@@ -91,13 +91,13 @@ public sealed class KubeletServerTests : IAsyncLifetime
     {
         var time = new FakeTimeProvider();
         var access = new NodeAccess(_api, "n1", time);
-        var request = new DefaultHttpContext { Request = { Method = "GET", Path = "/containerLogs/a/b/c" } }.Request;
+        var path = "/containerLogs/a/b/c";
         var reader = new Caller("reader", []);
-        Assert.True(await access.MayAsync(reader, request, CancellationToken.None));
+        Assert.True(await access.MayAsync(reader, "GET", path, CancellationToken.None));
         _api.Allows = static _ => false;
-        Assert.True(await access.MayAsync(reader, request, CancellationToken.None));
+        Assert.True(await access.MayAsync(reader, "GET", path, CancellationToken.None));
         time.Advance(TimeSpan.FromMinutes(6));
-        Assert.False(await access.MayAsync(reader, request, CancellationToken.None));
+        Assert.False(await access.MayAsync(reader, "GET", path, CancellationToken.None));
     }
 
     [Fact]
@@ -121,7 +121,7 @@ public sealed class KubeletServerTests : IAsyncLifetime
         Assert.Equal(20 + 1, _api.Requests.Count);
 
         Task<Caller?> OwnerAsync(string token) =>
-            tokens.OwnerAsync(new DefaultHttpContext { Request = { Headers = { Authorization = $"Bearer {token}" } } }.Request, CancellationToken.None);
+            tokens.OwnerAsync($"Bearer {token}", CancellationToken.None);
     }
 
     private async Task<HttpStatusCode> GetAsync(X509Certificate2? certificate, string path)

@@ -1,20 +1,18 @@
 using System.Collections.Concurrent;
-using Microsoft.AspNetCore.Http;
 using Trireme.Api;
 using Trireme.Api.Models.Authorization.V1;
-using Trireme.Client;
 
-namespace Trireme.Kubelet.Server;
+namespace Trireme.Client.Access;
 
 /// <summary>A client, as its certificate or token says.</summary>
-internal sealed record Caller(string Name, IReadOnlyList<string> Groups);
+public sealed record Caller(string Name, IReadOnlyList<string> Groups);
 
-/// <summary>Asks the API whether a client may have what it asks this kubelet for: a right to the node's subresources, given and withdrawn by RBAC.</summary>
+/// <summary>Asks the API whether a client may have what it asks this node for: a right to the node's subresources, given and withdrawn by RBAC.</summary>
 /// <remarks>
 /// https://kubernetes.io/docs/reference/access-authn-authz/kubelet-authn-authz/#kubelet-authorization, with its times for remembering an answer. Whoever runs
 /// something in a container needs <c>create</c>, also where the protocol begins with a GET.
 /// </remarks>
-internal sealed class NodeAccess(IApiClient client, string node, TimeProvider time)
+public sealed class NodeAccess(IApiClient client, string node, TimeProvider time)
 {
     private const string Proxy = "proxy";
     private const int MaxRemembered = 1024;
@@ -27,9 +25,9 @@ internal sealed class NodeAccess(IApiClient client, string node, TimeProvider ti
     /// <summary>Whether a client may make a request.</summary>
     /// <exception cref="ApiException">The API refuses to say.</exception>
     /// <exception cref="ApiUnavailableException">No API server answers.</exception>
-    public async Task<bool> MayAsync(Caller who, HttpRequest request, CancellationToken cancellationToken)
+    public async Task<bool> MayAsync(Caller who, string method, string? path, CancellationToken cancellationToken)
     {
-        var (verb, subresource) = RightFor(request);
+        var (verb, subresource) = RightFor(method, path);
 
         // No name of a group holds a line break.
         var question = new Question(who.Name, string.Join('\n', who.Groups), verb, subresource);
@@ -37,15 +35,15 @@ internal sealed class NodeAccess(IApiClient client, string node, TimeProvider ti
     }
 
     /// <summary>The right that a request needs: a verb on a subresource of the node.</summary>
-    internal static (string Verb, string Subresource) RightFor(HttpRequest request)
+    public static (string Verb, string Subresource) RightFor(string method, string? path)
     {
-        var first = (request.Path.Value ?? "").Split('/', StringSplitOptions.RemoveEmptyEntries).FirstOrDefault() ?? "";
+        var first = (path ?? "").Split('/', StringSplitOptions.RemoveEmptyEntries).FirstOrDefault() ?? "";
         if (first is "exec" or "attach" or "portForward" or "run")
         {
             return ("create", Proxy);
         }
 
-        var verb = request.Method switch
+        var verb = method switch
         {
             "POST" => "create",
             "PUT" => "update",

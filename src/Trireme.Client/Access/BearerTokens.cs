@@ -1,16 +1,14 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
-using Microsoft.AspNetCore.Http;
 using Trireme.Api.Models.Authentication.V1;
-using Trireme.Client;
 using Trireme.Primitives;
 
-namespace Trireme.Kubelet.Server;
+namespace Trireme.Client.Access;
 
 /// <summary>Asks the API whose a token is: Prometheus and metrics-server show that of their service account.</summary>
 /// <remarks>Strangers must not fill the node's share of the API with questions, so only a few new tokens are asked about in a second. Those that were good before do not count.</remarks>
-internal sealed class BearerTokens(IApiClient client, TimeProvider time)
+public sealed class BearerTokens(IApiClient client, TimeProvider time)
 {
     private const string Scheme = "Bearer ";
     private const int MaxRemembered = 1024;
@@ -20,12 +18,11 @@ internal sealed class BearerTokens(IApiClient client, TimeProvider time)
     private readonly ConcurrentDictionary<string, (Caller Owner, long At)> _good = new(StringComparer.Ordinal);
     private readonly RateLimiter _strangers = new(5, 20, time);
 
-    /// <summary>Who makes a request; null without a token, with a bad one, and with a new one while too many come.</summary>
+    /// <summary>Who sent an Authorization header; null without a token, with a bad one, and with a new one while too many come.</summary>
     /// <exception cref="ApiException">The API refuses to say.</exception>
     /// <exception cref="ApiUnavailableException">No API server answers.</exception>
-    public async Task<Caller?> OwnerAsync(HttpRequest request, CancellationToken cancellationToken)
+    public async Task<Caller?> OwnerAsync(string header, CancellationToken cancellationToken)
     {
-        var header = request.Headers.Authorization.ToString();
         if (!header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) || header[Scheme.Length..].Trim() is not { Length: > 0 } token)
         {
             return null;

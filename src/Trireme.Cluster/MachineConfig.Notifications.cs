@@ -1,0 +1,77 @@
+namespace Trireme.Cluster;
+
+/// <content>Where servers send notifications. A null setting stands for the default.</content>
+public sealed partial record MachineConfig
+{
+    private const string HttpUrl = "an http:// or https:// URL";
+
+    /// <summary>URL that receives notifications. It may contain a credential.</summary>
+    public string? NotifyWebhook { get; init; }
+
+    /// <summary>Base URLs of Alertmanagers, comma-separated. They may contain credentials.</summary>
+    public string? NotifyAlertmanager { get; init; }
+
+    /// <summary>Bearer token for receivers whose URL has no user.</summary>
+    public string? NotifyToken { get; init; }
+
+    /// <summary>How long a server may be down before a notification is sent.</summary>
+    public string? NotifyAfter { get; init; }
+
+    /// <summary>The <c>cluster</c> label of notifications.</summary>
+    public string? NotifyClusterName { get; init; }
+
+    /// <summary><see cref="NotifyAfter"/> as a duration.</summary>
+    public TimeSpan NotifyDelay => DurationOf(NotifyAfter ?? "2m");
+
+    private static Setting[] NotificationSettings() =>
+        [
+            new(
+                "notifyWebhook",
+                Scope.Cluster,
+                "URL to which servers post notifications about quorum, snapshots, certificates and rollouts",
+                c => c.NotifyWebhook,
+                (c, v) => c with { NotifyWebhook = Checked(v, HttpUrl, IsReceiverUrl) }
+            ),
+            new(
+                "notifyAlertmanager",
+                Scope.Cluster,
+                "Base URLs of Alertmanagers that receive the same alerts, comma-separated",
+                c => c.NotifyAlertmanager,
+                (c, v) => c with { NotifyAlertmanager = Checked(v, HttpUrl, t => t.Split(',').All(IsReceiverUrl)) }
+            )
+            {
+                Syntax = SettingSyntax.List,
+            },
+            new(
+                "notifyToken",
+                Scope.Cluster,
+                "Bearer token for notifyWebhook and notifyAlertmanager",
+                c => c.NotifyToken,
+                (c, v) => c with { NotifyToken = Checked(v, "ASCII without spaces", IsBearerToken) }
+            ),
+            new(
+                "notifyAfter",
+                Scope.Cluster,
+                "How long a server may be down before a notification is sent; 2m by default",
+                c => c.NotifyAfter,
+                (c, v) => c with { NotifyAfter = Checked(v, "a duration such as 2m", IsDuration) }
+            )
+            {
+                Syntax = SettingSyntax.Duration,
+            },
+            new(
+                "notifyClusterName",
+                Scope.Cluster,
+                "The cluster label of notifications; the API endpoint or virtual IP by default",
+                c => c.NotifyClusterName,
+                (c, v) => c with { NotifyClusterName = Checked(v, "a label value such as production", IsZone) }
+            ),
+        ];
+
+    private static bool IsReceiverUrl(string text) =>
+        !text.Trim().Any(c => char.IsControl(c) || c == ' ')
+        && Uri.TryCreate(text, UriKind.Absolute, out var url)
+        && url is { Scheme: "http" or "https", Port: > 0 };
+
+    private static bool IsBearerToken(string text) => text.All(c => c is > ' ' and <= '~');
+}
