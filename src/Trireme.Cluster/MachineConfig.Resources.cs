@@ -57,28 +57,44 @@ public sealed partial record MachineConfig
                 "Memory reserved for the system; by default 640Mi + 5% on a server, 256Mi + 2.5% on a worker",
                 c => c.ReservedMemory,
                 (c, v) => c with { ReservedMemory = Checked(v, "a size such as 1Gi", IsSize) }
-            ),
+            )
+            {
+                IsShared = true,
+                Restarts = ["kubelet"],
+            },
             new(
                 "reservedCPU",
                 Scope.Machine,
                 "CPU reserved for the system; by default 200m + 2.5% on a server, 80m + 1% on a worker",
                 c => c.ReservedCpu,
                 (c, v) => c with { ReservedCpu = Checked(v, "an amount of CPU such as 500m", IsCpu) }
-            ),
+            )
+            {
+                IsShared = true,
+                Restarts = ["kubelet"],
+            },
             new(
                 "reservedPIDs",
                 Scope.Machine,
                 "Processes and threads reserved for the system; by default 4096 on a server, 3072 on a worker",
                 c => c.ReservedPids,
                 (c, v) => c with { ReservedPids = Checked(v, "a number up to 4194304", IsPidCount) }
-            ),
+            )
+            {
+                IsShared = true,
+                Restarts = ["kubelet"],
+            },
             new(
                 "podMaxPIDs",
                 Scope.Machine,
                 "Processes and threads of one pod, 0 for no limit; by default half of all pods', at most 16384",
                 c => c.PodMaxPids,
                 (c, v) => c with { PodMaxPids = Checked(v, "a number up to 4194304", IsPidCount) }
-            ),
+            )
+            {
+                IsShared = true,
+                Restarts = ["kubelet"],
+            },
             new(
                 "maxPods",
                 Scope.Machine,
@@ -89,21 +105,33 @@ public sealed partial record MachineConfig
                     {
                         MaxPods = Checked(v, "a number from 1 to 250", t => IsCount(t) && AmountOf(t) <= 250),
                     }
-            ),
+            )
+            {
+                IsShared = true,
+                Restarts = ["kubelet"],
+            },
             new(
                 "evictionMemory",
                 Scope.Machine,
                 "Pods are evicted when less memory than this is available; 100Mi by default",
                 c => c.EvictionMemory,
                 (c, v) => c with { EvictionMemory = CheckedThreshold(v) }
-            ),
+            )
+            {
+                IsShared = true,
+                Restarts = ["kubelet"],
+            },
             new(
                 "evictionDisk",
                 Scope.Machine,
                 "Pods are evicted when less disk space than this is available; 10% by default",
                 c => c.EvictionDisk,
                 (c, v) => c with { EvictionDisk = CheckedThreshold(v) }
-            ),
+            )
+            {
+                IsShared = true,
+                Restarts = ["kubelet"],
+            },
             new(
                 "kernelTunables",
                 Scope.Machine,
@@ -113,6 +141,7 @@ public sealed partial record MachineConfig
             )
             {
                 Syntax = SettingSyntax.Boolean,
+                IsShared = true,
             },
         ];
 

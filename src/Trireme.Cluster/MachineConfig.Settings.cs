@@ -33,56 +33,75 @@ public sealed partial record MachineConfig
         new("reconcileNetwork", Scope.Machine, "Whether nftables tables, routes, links and sysctls that another program changed are restored; true by default",
             c => c.ReconcileNetwork ? null : "false", (c, v) => c with { ReconcileNetwork = IsTrue(v) }) { Syntax = SettingSyntax.Boolean },
         new("imageMirror", Scope.Machine, "Whether this node shares images with other nodes, for use while a registry is down; true by default",
-            c => c.ImageMirror ? null : "false", (c, v) => c with { ImageMirror = IsTrue(v) }) { Syntax = SettingSyntax.Boolean },
+            c => c.ImageMirror ? null : "false", (c, v) => c with { ImageMirror = IsTrue(v) })
+            { Syntax = SettingSyntax.Boolean, IsShared = true, Restarts = ["kubelet"] },
         new("conntrackMax", Scope.Machine, "Raise nf_conntrack_max to this; 32768 per CPU and at least 131072 by default, 0 leaves it alone",
             c => c.ConntrackMax?.ToString(CultureInfo.InvariantCulture),
-            (c, v) => c with { ConntrackMax = int.Parse(Checked(v, "a whole number, at least 0", t => t == "0" || IsCount(t)), CultureInfo.InvariantCulture) }),
+            (c, v) => c with { ConntrackMax = int.Parse(Checked(v, "a whole number, at least 0", t => t == "0" || IsCount(t)), CultureInfo.InvariantCulture) })
+            { IsShared = true, Restarts = ["proxy"] },
         new("bgpPeers", Scope.Machine, "BGP routers to which load balancer addresses and a routed virtual IP are advertised: ADDRESS=AS, comma-separated",
             c => string.Join(',', c.BgpPeers), (c, v) => c with { BgpPeers = BgpPeer.ParseAll(v) }) { Syntax = SettingSyntax.List },
         new("bgpAS", Scope.Machine, "This machine's AS number; 64512 by default", c => c.SpeaksBgp ? $"{c.BgpSystem}" : null, (c, v) => c with { BgpSystem = BgpPeer.ParseSystem(v) }),
         .. ResourceSettings(),
 
         new("virtualIP", Scope.Cluster, "Virtual IP for the API, which fails over between healthy servers",
-            c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = AddressOf(v) }) { Syntax = SettingSyntax.Address },
+            c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = AddressOf(v) })
+            { Syntax = SettingSyntax.Address, FixedBecause = "kubeconfigs and load balancer Services use it, and servers that disagree would announce both addresses" },
         new("virtualIPMode", Scope.Cluster, "vrrp: one server on a shared link holds the virtual IP. routed: every healthy server holds it on lo and advertises it to bgpPeers",
-            c => c.VirtualIPIsRouted ? "routed" : "vrrp", (c, v) => c with { VirtualIPIsRouted = IsFirst(v, "routed", "vrrp") }),
+            c => c.VirtualIPIsRouted ? "routed" : "vrrp", (c, v) => c with { VirtualIPIsRouted = IsFirst(v, "routed", "vrrp") })
+            { FixedBecause = "servers in different modes would hold the virtual IP at the same time" },
         new("controlPlaneEndpoint", Scope.Cluster, "HOST:PORT of a load balancer or DNS name in front of the servers",
             c => c.ControlPlaneEndpoint, (c, v) => c with { ControlPlaneEndpoint = Checked(v, "HOST:PORT", IsEndpoint) }) { Syntax = SettingSyntax.Endpoint },
         new("podCIDR", Scope.Cluster, "Pod network; for dual-stack, an IPv4 and an IPv6 CIDR, comma-separated",
-            c => c.PodCidr, (c, v) => c with { PodCidr = Checked(v, AddressRanges.Form, IsRange) }) { Syntax = SettingSyntax.Cidrs },
+            c => c.PodCidr, (c, v) => c with { PodCidr = Checked(v, AddressRanges.Form, IsRange) })
+            { Syntax = SettingSyntax.Cidrs, FixedBecause = "nodes and running pods have addresses from it" },
         new("serviceCIDR", Scope.Cluster, "Service network, in the same format; its first IP family must match advertiseAddress",
-            c => c.ServiceCidr, (c, v) => c with { ServiceCidr = Checked(v, AddressRanges.Form, IsRange) }) { Syntax = SettingSyntax.Cidrs },
+            c => c.ServiceCidr, (c, v) => c with { ServiceCidr = Checked(v, AddressRanges.Form, IsRange) })
+            { Syntax = SettingSyntax.Cidrs, FixedBecause = "existing Services have addresses from it" },
         new("clusterDomain", Scope.Cluster, "Cluster DNS domain",
-            c => c.ClusterDomain, (c, v) => c with { ClusterDomain = Checked(v, "a domain", t => Uri.CheckHostName(t) == UriHostNameType.Dns) }) { Syntax = SettingSyntax.Domain },
+            c => c.ClusterDomain, (c, v) => c with { ClusterDomain = Checked(v, "a domain", t => Uri.CheckHostName(t) == UriHostNameType.Dns) })
+            { Syntax = SettingSyntax.Domain, FixedBecause = "running pods and issued service account tokens contain it" },
         new("nodeLocalDNS", Scope.Cluster, "Whether pods query DNS on their own node first; set to false if you run your own DNS server behind kube-dns",
-            c => TextOf(c.NodeLocalDns), (c, v) => c with { NodeLocalDns = IsTrue(v) }) { Syntax = SettingSyntax.Boolean },
+            c => TextOf(c.NodeLocalDns), (c, v) => c with { NodeLocalDns = IsTrue(v) })
+            { Syntax = SettingSyntax.Boolean, Restarts = ["kubelet", "proxy"] },
         new("overlay", Scope.Cluster, "auto (default): tunnel pod traffic between machines that share no link. always: between all machines. never: your routers carry the pod routes",
-            c => c.Overlay == "auto" ? null : c.Overlay, (c, v) => c with { Overlay = Checked(v, "auto, always or never", t => t is "auto" or "always" or "never") }),
+            c => c.Overlay == "auto" ? null : c.Overlay, (c, v) => c with { Overlay = Checked(v, "auto, always or never", t => t is "auto" or "always" or "never") })
+            { Restarts = ["proxy"] },
         new("proxyHealthz", Scope.Cluster, $"Whether every node serves the proxy's /healthz and /livez on port {Ports.ProxyHealthz}, for external load balancers",
-            c => c.AnswersBalancers ? "true" : null, (c, v) => c with { AnswersBalancers = IsTrue(v) }) { Syntax = SettingSyntax.Boolean },
+            c => c.AnswersBalancers ? "true" : null, (c, v) => c with { AnswersBalancers = IsTrue(v) })
+            { Syntax = SettingSyntax.Boolean, Restarts = ["proxy"] },
         new("podSecrets", Scope.Cluster, "disk (default): nodes store their pods' Secrets and tokens encrypted, so pods restart after a power failure without quorum. memory: never store them",
-            c => c.KeepsPodSecrets ? null : "memory", (c, v) => c with { KeepsPodSecrets = IsFirst(v, "disk", "memory") }),
+            c => c.KeepsPodSecrets ? null : "memory", (c, v) => c with { KeepsPodSecrets = IsFirst(v, "disk", "memory") })
+            { Restarts = ["kubelet", "ingress"] },
         new("ingress", Scope.Cluster, "Whether servers serve Ingresses and Gateways; true by default",
-            c => c.ServesIngress ? null : "false", (c, v) => c with { ServesIngress = IsTrue(v) }) { Syntax = SettingSyntax.Boolean },
+            c => c.ServesIngress ? null : "false", (c, v) => c with { ServesIngress = IsTrue(v) })
+            { Syntax = SettingSyntax.Boolean, Restarts = ["ingress"] },
         new("ingressAccessLog", Scope.Cluster, "Whether to log each ingress request to logs/ingress.log; true by default",
-            c => c.LogsIngressRequests ? null : "false", (c, v) => c with { LogsIngressRequests = IsTrue(v) }) { Syntax = SettingSyntax.Boolean },
+            c => c.LogsIngressRequests ? null : "false", (c, v) => c with { LogsIngressRequests = IsTrue(v) })
+            { Syntax = SettingSyntax.Boolean, Restarts = ["ingress"] },
         new("runtimeConfig", Scope.Cluster, "Beta APIs to enable, comma-separated: storagemigration.k8s.io/v1beta1, certificates.k8s.io/v1beta1",
-            c => c.RuntimeConfig, (c, v) => c with { RuntimeConfig = BuiltInResources.SwitchedOn([v]).Count > 0 ? v : null }) { Syntax = SettingSyntax.List },
+            c => c.RuntimeConfig, (c, v) => c with { RuntimeConfig = BuiltInResources.SwitchedOn([v]).Count > 0 ? v : null })
+            { Syntax = SettingSyntax.List, Restarts = ["apiserver"] },
         new("featureGates", Scope.Cluster, $"API server feature gates, comma-separated: {FeatureGateNames.Cbor}, {FeatureGateNames.Shards}",
-            c => c.FeatureGates, (c, v) => c with { FeatureGates = FeatureGateNames.SwitchedOn([v]) != default ? v : null }) { Syntax = SettingSyntax.List },
+            c => c.FeatureGates, (c, v) => c with { FeatureGates = FeatureGateNames.SwitchedOn([v]) != default ? v : null })
+            { Syntax = SettingSyntax.List, Restarts = ["apiserver"] },
         new("etcdQuota", Scope.Cluster, "Size at which etcd rejects writes",
-            c => c.Role == MachineRole.Worker ? null : c.EtcdQuota, (c, v) => c with { EtcdQuota = Checked(v, "a size of at least 16Mi", IsQuota) }),
+            c => c.Role == MachineRole.Worker ? null : c.EtcdQuota, (c, v) => c with { EtcdQuota = Checked(v, "a size of at least 16Mi", IsQuota) })
+            { Restarts = ["etcd", "apiserver"] },
         new("replaceAfter", Scope.Cluster, "How long an etcd member may be down before a joining or standby server replaces it",
             c => c.HoldsStore ? c.ReplaceAfter : null, (c, v) => c with { ReplaceAfter = Checked(v, "a duration of at least 10s", t => DurationOf(t).TotalSeconds >= 10) })
             { Syntax = SettingSyntax.Duration },
         new("etcdServers", Scope.Cluster, "Client URLs of an external etcd, comma-separated",
             c => c.ExternalEtcd.Servers, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { Servers = Checked(v, "a list of https://HOST:PORT", ExternalEtcd.AreUrls) } })
-            { Syntax = SettingSyntax.Urls },
+            { Syntax = SettingSyntax.Urls, Restarts = ["apiserver"] },
         new("etcdCAFile", Scope.Cluster, "CA file for the external etcd; this and the next two files must have the same path on every server",
-            c => c.ExternalEtcd.CaFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CaFile = Absolute(v) } }),
+            c => c.ExternalEtcd.CaFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CaFile = Absolute(v) } })
+            { Restarts = ["apiserver"] },
         new("etcdCertFile", Scope.Cluster, "Client certificate for the external etcd",
-            c => c.ExternalEtcd.CertFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CertFile = Absolute(v) } }),
-        new("etcdKeyFile", Scope.Cluster, "Private key for etcdCertFile", c => c.ExternalEtcd.KeyFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { KeyFile = Absolute(v) } }),
+            c => c.ExternalEtcd.CertFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CertFile = Absolute(v) } })
+            { Restarts = ["apiserver"] },
+        new("etcdKeyFile", Scope.Cluster, "Private key for etcdCertFile", c => c.ExternalEtcd.KeyFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { KeyFile = Absolute(v) } })
+            { Restarts = ["apiserver"] },
         new("snapshotInterval", Scope.Cluster, "Interval between etcd snapshots; 0 disables them",
             c => c.IsServer ? c.SnapshotInterval : null, (c, v) => c with { SnapshotInterval = Checked(v, "a duration such as 6h", IsDuration) }) { Syntax = SettingSyntax.Duration },
         new("snapshotKeep", Scope.Cluster, "Number of snapshots to keep",
@@ -156,5 +175,20 @@ public sealed partial record MachineConfig
         public bool IsRequired { get; init; }
 
         public SettingSyntax Syntax { get; init; } = SettingSyntax.Text;
+
+        /// <summary>Whether the value is kept out of output, error messages and ConfigMaps.</summary>
+        public bool IsSecret { get; init; }
+
+        /// <summary>Whether only servers receive the cluster's value.</summary>
+        public bool ServersOnly { get; init; }
+
+        /// <summary>Whether this machine setting can have a cluster-wide default.</summary>
+        public bool IsShared { get; init; }
+
+        /// <summary>The components that read it only at startup.</summary>
+        public string[] Restarts { get; init; } = [];
+
+        /// <summary>Why it cannot be changed on a running cluster; null if it can.</summary>
+        public string? FixedBecause { get; init; }
     }
 }

@@ -112,5 +112,7 @@ public sealed partial record MachineConfig
     }
 
     private static ConfigurationException InvalidValue(ApiObject root, string key, string reason) =>
-        new($"{key}: invalid value {root[key]}: {reason.TrimEnd('.')}");
+        new($"{key}: invalid value{(IsSecret(key) ? "" : $" {root[key]}")}: {reason.TrimEnd('.')}");
+
+    private static bool IsSecret(string key) => s_settings.Any(s => s.Key == key && s.IsSecret);
 }

@@ -8,6 +8,9 @@ namespace Trireme.Cluster;
 /// <content>The form of <c>config.yaml</c>.</content>
 public sealed partial record MachineConfig
 {
+    /// <summary>Printed in place of a secret value.</summary>
+    public const string Hidden = "(hidden)";
+
     private const string ApiVersion = "trireme.dev/v1alpha1";
     private const string Kind = "MachineConfig";
     private const string ComponentsKey = "components";
@@ -66,7 +69,7 @@ public sealed partial record MachineConfig
     }
 
     /// <summary>What the user may say, as YAML in which each setting is explained, and those without a value are comments.</summary>
-    public string ToExplainedYaml()
+    public string ToExplainedYaml(bool keepSecrets = false)
     {
         var text = new StringBuilder("# For --config of init and join. On a machine that is set up, edit its config.yaml instead of replacing it with this.\n");
         text.Append(YamlDocuments.ToYaml(ToObject(Kind, [])));
@@ -76,6 +79,12 @@ public sealed partial record MachineConfig
             foreach (var setting in group)
             {
                 var value = setting.Get(this) is { Length: > 0 } given && given != IPAddress.None.ToString() ? given : null;
+                if (value is not null && setting.IsSecret && !keepSecrets)
+                {
+                    text.Append("\n# ").Append(setting.Meaning).Append("\n# ").Append(setting.Key).Append(": " + Hidden + "\n");
+                    continue;
+                }
+
                 text.Append("\n# ").Append(setting.Meaning).Append('\n').Append(value is null ? $"# {setting.Key}:\n" : YamlDocuments.ToYaml(new ApiObject { { setting.Key, value } }));
             }
         }
@@ -112,7 +121,7 @@ public sealed partial record MachineConfig
     public static string Migrate(string yaml, string source)
     {
         var wishes = ParseWishes(yaml, source);
-        return InputDocuments.ParseSettings(yaml, source).Root[ComponentsKey] is null ? wishes.ToExplainedYaml() : Parse(yaml, source).ToYaml();
+        return InputDocuments.ParseSettings(yaml, source).Root[ComponentsKey] is null ? wishes.ToExplainedYaml(keepSecrets: true) : Parse(yaml, source).ToYaml();
     }
 
     /// <summary>What is wrong with the settings, taken together.</summary>
@@ -128,14 +137,16 @@ public sealed partial record MachineConfig
         return found.OfType<string>();
     }
 
-    /// <summary>The settings that all machines of the cluster share, as YAML.</summary>
-    public string ToClusterYaml() => YamlDocuments.ToYaml(ToObject("ClusterConfig", s_settings.Where(s => s.Scope == Scope.Cluster)));
+    /// <summary>The settings that all machines of the cluster share, as YAML, without secrets.</summary>
+    public string ToClusterYaml() => YamlDocuments.ToYaml(ToObject("ClusterConfig", s_settings.Where(s => s.Scope == Scope.Cluster && !s.IsSecret)));
 
     /// <summary>This machine with the cluster's settings, and without those that the cluster does not have.</summary>
     /// <exception cref="ConfigurationException">The text holds no settings.</exception>
     public MachineConfig WithClusterYaml(string yaml)
     {
-        var own = Blank.With(ToObject(Kind, s_settings.Where(s => s.Scope != Scope.Cluster)), s_settings) with { Components = Components, Unknown = Unknown };
+        // Newer settings, such as a proxy, may be missing because they are secret or because an older version wrote the text.
+        var kept = s_settings.Where(s => s.Scope != Scope.Cluster || !s_mirroredKeys.Contains(s.Key));
+        var own = Blank.With(ToObject(Kind, kept), s_settings) with { Components = Components, Unknown = Unknown };
         return own.With(ConfigurationException.Reading("The cluster's settings", () => YamlDocuments.ParseSettings(yaml)), s_settings.Where(s => s.Scope == Scope.Cluster));
     }
 
