@@ -14,6 +14,9 @@ public sealed record ImageMirrorOptions(
     string CaFile
 )
 {
+    /// <summary>Whether containerd uses an HTTP proxy for addresses other than this node's.</summary>
+    public bool RuntimeUsesProxy { get; init; }
+
     /// <summary>How long a registry may leave a pull unanswered before other nodes are asked.</summary>
     public TimeSpan RegistryTimeout { get; init; } = TimeSpan.FromSeconds(3);
 

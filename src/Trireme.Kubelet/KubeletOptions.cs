@@ -102,6 +102,9 @@ public sealed record KubeletOptions
     /// <summary>How images are shared with other nodes; null turns that off.</summary>
     public ImageMirrorOptions? ImageMirror { get; init; }
 
+    /// <summary>Registry logins for all pods, read at every pull. The file need not exist.</summary>
+    public string? RegistryCredentialsFile { get; init; }
+
     /// <summary>Pulls at the same time; those that take longer than a minute do not count.</summary>
     public int MaxParallelImagePulls { get; init; } = 4;
 

@@ -10,7 +10,13 @@ internal sealed class IssuerKeys(string issuer, Uri discovery, string? authoriti
 {
     private static readonly TimeSpan s_pace = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_age = TimeSpan.FromMinutes(5);
-    private readonly HttpClient _http = OutsideClient.Trusting(authorities);
+    private readonly HttpClient _http = OutsideClient.Trusting(authorities, static handler =>
+    {
+        // .NET follows no redirect from HTTPS to HTTP.
+        (handler.AllowAutoRedirect, handler.MaxAutomaticRedirections) = (true, 10);
+        OutboundProxy.FromEnvironment(Environment.GetEnvironmentVariable).Configure(handler);
+    });
+
     private readonly Lock _lock = new();
     private volatile IList<SecurityKey> _keys = [];
     private Task? _fetch;

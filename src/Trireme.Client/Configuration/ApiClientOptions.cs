@@ -1,3 +1,5 @@
+using Trireme.Primitives;
+
 namespace Trireme.Client.Configuration;
 
 /// <summary>Where the API is and as whom to speak to it.</summary>
@@ -32,7 +34,7 @@ public sealed record ApiClientOptions
     public IReadOnlyList<KeyValuePair<string, string>> Impersonation { get; init; } = [];
 
     /// <summary>Null connects directly, whatever the environment says.</summary>
-    public ApiProxy? Proxy { get; init; }
+    public ProxyServer? Proxy { get; init; }
 
     /// <summary>Namespace of the context, for commands that need a default.</summary>
     public string Namespace { get; init; } = "default";

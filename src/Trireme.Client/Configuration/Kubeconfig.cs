@@ -89,7 +89,7 @@ public sealed class Kubeconfig
             TlsServerName = cluster.HeaderText("tls-server-name"),
             CertificateAuthority = cluster.Pem("certificate-authority"),
             InsecureSkipTlsVerify = cluster.Flag("insecure-skip-tls-verify"),
-            Proxy = cluster.Text("proxy-url") is { } proxy ? ApiProxy.FromUrl(proxy, cluster.Source) : null,
+            Proxy = cluster.Text("proxy-url") is { } proxy ? ProxyServer.FromUrl(proxy, cluster.Source) : null,
             ClientCertificate = user.Pem("client-certificate"),
             ClientKey = user.Pem("client-key"),
             Token = user.HeaderText("token"),
@@ -109,7 +109,7 @@ public sealed class Kubeconfig
     {
         var (_, cluster, user) = Choose(context);
         var options = ToOptions(context);
-        options = options with { Proxy = options.Proxy ?? ApiProxy.FromEnvironment(options.Servers[0], environment) };
+        options = options with { Proxy = options.Proxy ?? ProxyServer.FromEnvironment(options.Servers[0], environment) };
 
         // As in kubectl, static credentials take precedence over the plugin.
         return options is { Token: null, TokenFile: null, BasicCredentials: null, ClientCertificate: null } && user.Fields.GetObject("exec") is { } exec

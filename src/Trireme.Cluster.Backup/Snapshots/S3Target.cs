@@ -31,9 +31,11 @@ internal sealed class S3Target : ISnapshotTarget
     private readonly S3Address _address;
     private readonly string _prefix;
     private readonly S3Credentials _credentials;
+    private readonly OutboundProxy _proxy;
 
-    private S3Target(S3Address address, S3Credentials credentials, TimeProvider time)
+    private S3Target(S3Address address, S3Credentials credentials, OutboundProxy proxy, TimeProvider time)
     {
+        _proxy = proxy;
         _address = address;
         _credentials = credentials;
         _prefix = address.Prefix;
@@ -41,9 +43,9 @@ internal sealed class S3Target : ISnapshotTarget
         _signer = new S3Signer(credentials, address.Region, time);
         _time = time;
 
-        // S3 is outside the cluster, so the proxy variables apply. HttpClient's own timeout would not cover bodies.
-        var handler = new SocketsHttpHandler { UseProxy = true, ConnectTimeout = StallGuard.DefaultTimeout };
-        _http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        // HttpClient's own timeout would not cover bodies.
+        var handler = new SocketsHttpHandler { UseProxy = false, ConnectTimeout = StallGuard.DefaultTimeout };
+        _http = new HttpClient(proxy.Configure(handler)) { Timeout = Timeout.InfiniteTimeSpan };
     }
 
     /// <inheritdoc/>
@@ -57,17 +59,18 @@ internal sealed class S3Target : ISnapshotTarget
     /// <summary>Opens a place.</summary>
     /// <exception cref="SnapshotException">It makes no sense, or there is no key for it.</exception>
     public static S3Target Open(MachineDirectory directory, string place, TimeProvider time) =>
-        Open(place, S3Credentials.Read(Path.Combine(directory.Root, CredentialsFile)), time);
+        Open(place, S3Credentials.Read(Path.Combine(directory.Root, CredentialsFile)), time, proxy: ProxyOf(directory));
 
-    internal static S3Target Open(string place, S3Credentials credentials, TimeProvider time, int? partLength = null)
+    internal static S3Target Open(string place, S3Credentials credentials, TimeProvider time, int? partLength = null, OutboundProxy? proxy = null)
     {
+        proxy ??= OutboundProxy.None;
         var url = S3Address.Parse(place);
-        return partLength is { } length ? new S3Target(url, credentials, time) { PartLength = length } : new S3Target(url, credentials, time);
+        return partLength is { } length ? new S3Target(url, credentials, proxy, time) { PartLength = length } : new S3Target(url, credentials, proxy, time);
     }
 
     /// <inheritdoc/>
     public ISnapshotTarget OpenFolder(string folder, string extension) =>
-        new S3Target(_address with { Prefix = $"{_prefix}{folder}/" }, _credentials, _time) { Extension = extension };
+        new S3Target(_address with { Prefix = $"{_prefix}{folder}/" }, _credentials, _proxy, _time) { Extension = extension };
 
     /// <inheritdoc/>
     public async Task<IReadOnlyList<StoredSnapshot>> ListAsync(CancellationToken cancellationToken)
@@ -131,6 +134,19 @@ internal sealed class S3Target : ISnapshotTarget
     public async Task DeleteAsync(string name, CancellationToken cancellationToken) => (await SendAsync(HttpMethod.Delete, name, [], default, cancellationToken)).Dispose();
 
     public void Dispose() => _http.Dispose();
+
+    private static OutboundProxy ProxyOf(MachineDirectory directory)
+    {
+        var inherited = OutboundProxy.FromEnvironment(Environment.GetEnvironmentVariable);
+        try
+        {
+            return MachineConfig.TryLoad(directory)?.OutboundProxy() ?? inherited;
+        }
+        catch (Exception e) when (ExpectedFailure.Is(e))
+        {
+            return inherited; // Damaged settings must not keep anybody from their snapshots.
+        }
+    }
 
     private static IEnumerable<XElement> Named(XElement element, string name) => element.Descendants().Where(e => e.Name.LocalName == name);
 

@@ -5,6 +5,7 @@ using Trireme.Cluster.Engines;
 using Trireme.Cluster.Images;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Registries;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Component.Resources;
 
@@ -100,7 +101,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             OomScoreAdjust = -999,
 
             // It finds its shims there, and they find runc.
-            Environment = new Dictionary<string, string> { ["PATH"] = programs.SearchPath, [ConfigRevisionVariable] = "1" },
+            Environment = new Dictionary<string, string>(ProxyVariables(name)) { ["PATH"] = programs.SearchPath, [ConfigRevisionVariable] = "2" },
             RevisionVariable = ConfigRevisionVariable,
         },
         Etcd => EtcdSpec(),
@@ -135,6 +136,9 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         _ => throw new ArgumentException($"Unknown component {name}"),
     };
 
+    private Dictionary<string, string> ProxyVariables(string name) =>
+        MachineConfig.ProxyUsers.Contains(name) ? config.OutboundProxy().Variables() : [];
+
     private string Pki(string name) => Path.Combine(directory.Pki, name);
 
     private ComponentSpec Own(string name, IReadOnlyList<string> arguments, int oomScoreAdjust)
@@ -149,7 +153,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             // An API server takes two seconds to be left by its clients, and gives requests ten more.
             StopTimeout = TimeSpan.FromSeconds(15),
 
-            Environment = new Dictionary<string, string>
+            Environment = new Dictionary<string, string>(ProxyVariables(name))
             {
                 // Settings come by flags; watching for settings files that never change costs a descriptor per directory.
                 ["DOTNET_HOSTBUILDER__RELOADCONFIGONCHANGE"] = "false",
@@ -163,6 +167,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 [FencingDirectoryVariable] = directory.Run,
                 [PauseMarker.PathVariable] = PauseMarker.PathIn(directory),
                 [ImageMirrorVariable] = name == Kubelet && config.ImageMirror ? directory.Root : "",
+                [RegistryFiles.CredentialsVariable] = RegistryFiles.CredentialsPath(directory),
                 [TokenKeysVariable] = Pki(TokenKeyPair.PublicFile),
                 [ReservedVariable] = $"cpu={reserved.MilliCpu}m,memory={reserved.MemoryBytes},pid={reserved.Pids}",
                 [SandboxImageVariable] = TriremeImages.PauseReference,
@@ -209,9 +214,6 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             OomScoreAdjust = -999,
             Nice = Urgent,
             Obstacle = () => MemberData.WhyNotStart(directory),
-
-            // A proxy is set for image pulls, and etcd would send Raft through it.
-            RemovedVariables = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "http_proxy", "https_proxy", "all_proxy"],
         };
     }
 

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -56,7 +57,8 @@ internal static class ProcessLauncher
             start.ArgumentList.Add(argument);
         }
 
-        foreach (var name in spec.RemovedVariables)
+        // Only a component whose spec names a proxy gets one: etcd would send Raft through it.
+        foreach (var name in spec.RemovedVariables.Concat(OutboundProxy.VariableNames))
         {
             start.Environment.Remove(name);
         }

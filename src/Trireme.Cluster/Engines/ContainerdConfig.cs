@@ -1,26 +1,26 @@
+using Trireme.Api;
 using Trireme.Cluster.Images;
+using Trireme.Cluster.Registries;
 
 namespace Trireme.Cluster.Engines;
 
 /// <summary>containerd's configuration file, in the format that its version reads without complaint.</summary>
 public static class ContainerdConfig
 {
-    // Mirrors, authorities and plain HTTP of registries, where containerd's documents put them.
-    // The image mirror's directory comes first, or a _default here would capture its pulls.
-    private const string Registries = "/etc/containerd/certs.d";
-
     // Reads version 3 of the format, in which the parts of CRI are plugins of their own.
     private static readonly Version s_second = new(2, 0);
 
     // Takes several directories of CNI plugins, and calls the single one deprecated.
     private static readonly Version s_directories = new(2, 1);
 
-    /// <summary>Writes the file for the containerd that the machine uses, unless it is there.</summary>
+    /// <summary>Writes the file for the containerd that the machine uses, unless it is there, and the files of the registries.</summary>
+    /// <exception cref="Primitives.ConfigurationException">The registry settings are invalid.</exception>
     public static void Write(MachineDirectory directory, EngineChoice engines)
     {
         PrivateFile.CreateDirectory(directory.CniConfig);
         PrivateFile.CreateDirectory(directory.CniState);
         PrivateFile.Ensure(directory.ContainerdConfig, Text(directory, engines.CniPlugins ?? "/usr/lib/cni", engines.VersionOf(Engine.Containerd) ?? new Version(1, 6)));
+        RegistryFiles.Write(directory);
     }
 
     /// <summary>The file's text.</summary>
@@ -37,6 +37,13 @@ public static class ContainerdConfig
 
         [ttrpc]
           address = "{{directory.ContainerdSocket}}.ttrpc"
+
+        [metrics]
+          address = "127.0.0.1:{{Ports.ContainerdMetrics}}"
+
+        # The kubelet reports these figures.
+        [plugins."io.containerd.monitor.v1.cgroups"]
+          no_prometheus = true
 
         [plugins."io.containerd.grpc.v1.cri"]
           sandbox_image = "{{TriremeImages.PauseReference}}"
@@ -58,7 +65,7 @@ public static class ContainerdConfig
                 SystemdCgroup = false
 
           [plugins."io.containerd.grpc.v1.cri".registry]
-            config_path = "{{directory.MirrorHosts}}:{{Registries}}"
+            config_path = "{{RegistryFiles.SearchPath(directory)}}"
 
           [plugins."io.containerd.grpc.v1.cri".cni]
             bin_dir = "{{cniPlugins}}"
@@ -78,6 +85,13 @@ public static class ContainerdConfig
         [ttrpc]
           address = "{{directory.ContainerdSocket}}.ttrpc"
 
+        [metrics]
+          address = "127.0.0.1:{{Ports.ContainerdMetrics}}"
+
+        # The kubelet reports these figures.
+        [plugins."io.containerd.monitor.task.v1.cgroups"]
+          no_prometheus = true
+
         # Its socket is one for the whole host, and who reaches it changes every container.
         [plugins."io.containerd.nri.v1.nri"]
           disable = true
@@ -93,7 +107,7 @@ public static class ContainerdConfig
           use_local_image_pull = true
 
           [plugins."io.containerd.cri.v1.images".registry]
-            config_path = "{{directory.MirrorHosts}}:{{Registries}}"
+            config_path = "{{RegistryFiles.SearchPath(directory)}}"
 
           [plugins."io.containerd.cri.v1.images".pinned_images]
             sandbox = "{{TriremeImages.PauseReference}}"

@@ -14,7 +14,7 @@ internal readonly record struct ImageResult(Cri.V1.Image? Image, string Reason, 
 /// <summary>Makes images available to containers: policy, credentials, a bounded number of pulls at once, back-off after failures.</summary>
 internal sealed class ImageManager(
     ICri cri, IPodObjects objects, PulledImages pulled, IEventRecorder events, TimeProvider time, int maxParallelPulls,
-    ImageMirror? mirror = null)
+    ImageMirror? mirror = null, string? nodeCredentialsFile = null)
 {
     private readonly CrashLoopBackOff _backOff = new(time);
     private readonly Dictionary<string, DateTimeOffset> _failedAt = new(StringComparer.Ordinal);
@@ -200,26 +200,24 @@ internal sealed class ImageManager(
         }
     }
 
-    /// <summary>Tries credentials one after another and returns the one that did; the last failure is the one that is told.</summary>
+    /// <summary>Tries the pod's credentials and then the node's; the last failure is the one that is told.</summary>
+    /// <returns>The pull secret that worked; null if the image needed none.</returns>
     private async Task<PullCredential?> PullAsync(
         IReadOnlyList<PullCredential> credentials, ImageReference reference, Cri.V1.PodSandboxConfig sandbox, CancellationToken cancellationToken)
     {
-        for (var i = 0; i < credentials.Count - 1; i++)
+        var logins = credentials.Select(c => c.Auth).Concat(NodeCredentials.For(reference, nodeCredentialsFile)).ToList();
+        for (var i = 0; ; i++)
         {
             try
             {
-                await cri.PullImageAsync(reference.ToString(), credentials[i].Auth, sandbox, cancellationToken);
-                return credentials[i];
+                await cri.PullImageAsync(reference.ToString(), logins.ElementAtOrDefault(i), sandbox, cancellationToken);
+                return i < credentials.Count ? credentials[i] : null;
             }
-            catch (CriException)
+            catch (CriException) when (i < logins.Count - 1)
             {
                 // The next credential may do.
             }
         }
-
-        PullCredential? last = credentials.Count > 0 ? credentials[^1] : null;
-        await cri.PullImageAsync(reference.ToString(), last?.Auth, sandbox, cancellationToken);
-        return last;
     }
 
     private async Task<IReadOnlyList<PullCredential>> CredentialsAsync(Pod pod, ImageReference reference, CancellationToken cancellationToken)

@@ -6,6 +6,7 @@ using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Registries;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
 using Trireme.Component.Resources;
@@ -186,6 +187,7 @@ internal static class KubeletCommand
             SandboxImage = parsed.GetValue(s_sandboxImage) is { Length: > 0 } image ? image : null,
             FencingDirectory = Environment.GetEnvironmentVariable(MachineComponents.FencingDirectoryVariable) is { Length: > 0 } fencing ? fencing : null,
             ImageMirror = parsed.GetValue(s_imageMirror) is { Length: > 0 } data ? MirrorOf(new(Path.GetFullPath(data))) : null,
+            RegistryCredentialsFile = Environment.GetEnvironmentVariable(RegistryFiles.CredentialsVariable),
             PodMaxPids = parsed.GetValue(s_podMaxPids),
             SeccompDefault = parsed.GetValue(s_seccompDefault),
             EvictionThresholds = ThresholdsOf(parsed),
@@ -205,7 +207,10 @@ internal static class KubeletCommand
         directory.MirrorHosts,
         Path.Combine(directory.Pki, ServerCertificates.KubeletClient + ".crt"),
         Path.Combine(directory.Pki, ServerCertificates.KubeletClient + ".key"),
-        Path.Combine(directory.Pki, "ca.crt"));
+        Path.Combine(directory.Pki, "ca.crt"))
+    {
+        RuntimeUsesProxy = OutboundProxy.FromEnvironment(Environment.GetEnvironmentVariable).IsSet,
+    };
 
     private static MachineResources ReservedOf(string text)
     {

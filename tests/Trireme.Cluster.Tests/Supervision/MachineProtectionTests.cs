@@ -107,19 +107,26 @@ public sealed class MachineProtectionTests : IDisposable
     [Fact]
     public async Task Etcd_inherits_no_proxy()
     {
-        Assert.Contains("https_proxy", Spec(s_server, MachineComponents.Etcd).RemovedVariables);
-        Assert.Empty(Spec(s_server, MachineComponents.Containerd).RemovedVariables);
+        var proxied = s_server with { HttpsProxy = "http://proxy.invalid:3128" };
+        Assert.Equal(
+            [MachineComponents.Containerd, MachineComponents.ApiServer, MachineComponents.Kubelet],
+            MachineComponents.Of(proxied).Where(name => Spec(proxied, name).Environment.ContainsKey("HTTPS_PROXY"))
+        );
 
-        // A real proxy variable would affect the tests that run beside this one.
+        // Any other proxy variable would affect the tests that run beside this one.
+        Environment.SetEnvironmentVariable("no_proxy", Environment.GetEnvironmentVariable("no_proxy") + ",.invalid");
         const string Variable = "TRIREME_TEST_INHERITED";
         Environment.SetEnvironmentVariable(Variable, "inherited");
-        var spec = new ComponentSpec("echo", "/bin/sh", ["-c", $"echo ${{{Variable}-unset}}"])
+        var spec = new ComponentSpec("echo", "/bin/sh", ["-c", $"echo ${{{Variable}-unset}} ${{no_proxy-unset}}"])
         {
             RemovedVariables = [Variable],
         };
         using var process = ProcessLauncher.Start(spec, _folder["pid"], _folder["log"]);
         await process.WaitForExitAsync(TestContext.Current.CancellationToken);
-        Assert.Equal("unset\n", await File.ReadAllTextAsync(_folder["log"], TestContext.Current.CancellationToken));
+        Assert.Equal(
+            "unset unset\n",
+            await File.ReadAllTextAsync(_folder["log"], TestContext.Current.CancellationToken)
+        );
     }
 
     private static MachineConfig Parse(string settings) =>

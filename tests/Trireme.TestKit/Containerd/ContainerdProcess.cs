@@ -20,7 +20,7 @@ public sealed class ContainerdProcess : IAsyncDisposable
 
     public string Socket => Machine.ContainerdSocket;
 
-    private MachineDirectory Machine => new(_directory.Path);
+    public MachineDirectory Machine => new(_directory.Path);
 
     /// <summary>A directory for the test's own files, removed with the rest.</summary>
     public string Directory => _directory.Path;
@@ -71,7 +71,10 @@ public sealed class ContainerdProcess : IAsyncDisposable
             """);
         File.SetUnixFileMode(plugin, (UnixFileMode)0x1ED); // 0755
         File.WriteAllText(Path.Combine(Machine.CniConfig, "10-nowhere.conflist"), """{"cniVersion":"0.4.0","name":"nowhere","plugins":[{"type":"nowhere"}]}""");
-        File.WriteAllText(Machine.ContainerdConfig, File.ReadAllText(Machine.ContainerdConfig).Replace(_engines.CniPlugins!, plugins, StringComparison.Ordinal));
+
+        // Several of them run at once, so none can have the metrics port.
+        var config = File.ReadAllText(Machine.ContainerdConfig).Replace($"127.0.0.1:{Trireme.Api.Ports.ContainerdMetrics}", "", StringComparison.Ordinal);
+        File.WriteAllText(Machine.ContainerdConfig, config.Replace(_engines.CniPlugins!, plugins, StringComparison.Ordinal));
     }
 
     /// <summary>Starts the process, after <see cref="Kill"/> once more.</summary>

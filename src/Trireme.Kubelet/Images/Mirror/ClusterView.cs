@@ -10,6 +10,9 @@ internal sealed class ClusterView(IApiClient client, string self, TimeSpan timeo
 {
     private volatile IReadOnlyList<Peer>? _peers;
 
+    /// <summary>One of the peers that were last read.</summary>
+    public Peer? KnownPeer(string name) => _peers?.FirstOrDefault(p => p.Name == name);
+
     /// <summary>The current peers, or the last known ones without an API server; null if none were ever read.</summary>
     public async Task<IReadOnlyList<Peer>?> PeersAsync(CancellationToken cancellationToken)
     {

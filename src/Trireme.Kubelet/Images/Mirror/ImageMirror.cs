@@ -57,7 +57,7 @@ internal sealed class ImageMirror : IDisposable
         _copies = new CopyStore(files, blobs, () => SpareBytes(kubelet, Linux.DiskSpace(kubelet.RootDirectory)), time);
         _peers = new PeerClient(trust, _options.PeerTimeout, time);
         _replicator = new Replicator(trust, blobs, cluster, _peers, Report, _options.CheckPeriod, time);
-        Endpoints = new MirrorEndpoints(trust, blobs, _copies, Records, cluster, _peers);
+        Endpoints = new MirrorEndpoints(node, trust, blobs, _copies, Records, cluster, _peers);
         Fallback = new RegistryFallback(
             new CopyFinder(node, Records, _copies, trust, cluster, _peers),
             new PeerPuller(_options, cri, pulled, _peers, () =>

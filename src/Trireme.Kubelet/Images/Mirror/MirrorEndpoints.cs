@@ -8,6 +8,7 @@ namespace Trireme.Kubelet.Images.Mirror;
 
 /// <summary>The mirror's routes on the kubelet's port. They accept only node certificates, never tokens.</summary>
 internal sealed class MirrorEndpoints(
+    string node,
     NodeTrust trust,
     BlobStore blobs,
     CopyStore copies,
@@ -44,6 +45,12 @@ internal sealed class MirrorEndpoints(
                         digest,
                         "application/octet-stream"
                     ),
+                    ("GET" or "HEAD", [_, "relay", var peer, "v2", .., "manifests" or "blobs", var digest])
+                        when caller == node => RelayAsync(
+                        http,
+                        peer,
+                        $"v2/copy/{path[^2]}/{Uri.EscapeDataString(digest)}"
+                    ),
                     ("GET", [_, "records"]) => RecordsAsync(http, http.Request.Query["image"].ToString()),
                     ("GET", [_, "copies"]) => http.Response.WriteAsJsonAsync(
                         copies.Find(r => r.Node == caller).Select(r => r.Id).ToArray(),
@@ -64,6 +71,21 @@ internal sealed class MirrorEndpoints(
             http.Response.StatusCode = StatusCodes.Status409Conflict;
             await http.Response.WriteAsync(e.Message);
         }
+    }
+
+    private async Task RelayAsync(HttpContext http, string name, string path)
+    {
+        var peer = cluster.KnownPeer(name) ?? throw new IOException($"node {name} is not ready");
+        using var answer = await peers.SendAsync(
+            HttpMethod.Parse(http.Request.Method),
+            peer,
+            path,
+            http.RequestAborted
+        );
+        http.Response.StatusCode = (int)answer.StatusCode;
+        http.Response.ContentType = answer.Content.Headers.ContentType?.ToString();
+        http.Response.ContentLength = answer.Content.Headers.ContentLength;
+        await answer.Content.CopyToAsync(http.Response.Body, http.RequestAborted);
     }
 
     private Task RecordsAsync(HttpContext http, string image)

@@ -74,10 +74,21 @@ internal sealed class PeerClient(NodeTrust trust, TimeSpan timeout, TimeProvider
             cancellationToken
         );
 
+    /// <summary>Returns when the headers have arrived.</summary>
+    public async Task<HttpResponseMessage> SendAsync(
+        HttpMethod method,
+        Peer peer,
+        string path,
+        CancellationToken cancellationToken
+    )
+    {
+        using var request = Request(method, peer, path);
+        return await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+    }
+
     public async Task<Stream> OpenAsync(Peer peer, Blob blob, CancellationToken cancellationToken)
     {
-        using var request = Request(HttpMethod.Get, peer, $"v2/copy/blobs/{blob.Digest}");
-        var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+        var response = await SendAsync(HttpMethod.Get, peer, $"v2/copy/blobs/{blob.Digest}", cancellationToken);
         if (!response.IsSuccessStatusCode)
         {
             response.Dispose();

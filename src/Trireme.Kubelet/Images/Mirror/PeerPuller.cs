@@ -46,11 +46,14 @@ internal sealed class PeerPuller(
             pulled.Restrict(record.ImageId);
         }
 
+        // containerd reads NO_PROXY once, and nodes come and go, so behind a proxy it talks only to this node.
+        var isRelayed = options.RuntimeUsesProxy && source.Peer is not null;
+        var server = isRelayed ? self().Url($"relay/{Uri.EscapeDataString(peer.Name)}/v2") : peer.Url("v2");
         var directory = Directory.CreateDirectory(Path.Combine(options.HostsDirectory, alias.Registry));
         try
         {
             var hosts = $"""
-                server = {Quote(peer.Url("v2").AbsoluteUri)}
+                server = {Quote(server.AbsoluteUri)}
                 capabilities = ["pull"]
                 ca = {Quote(options.CaFile)}
                 client = [[{Quote(options.CertificateFile)}, {Quote(options.KeyFile)}]]

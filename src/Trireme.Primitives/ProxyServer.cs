@@ -1,24 +1,24 @@
 using System.Globalization;
 using System.Net;
-using Trireme.Primitives;
 
-namespace Trireme.Client.Configuration;
+namespace Trireme.Primitives;
 
-/// <summary>The proxy for an API server, chosen by kubectl's rules.</summary>
+/// <summary>A proxy and the destinations that bypass it, by the rules of Go programs such as kubectl.</summary>
 /// <remarks>.NET's default proxy differs: it proxies loopback addresses and ignores CIDRs in NO_PROXY.</remarks>
-public sealed class ApiProxy : IWebProxy
+public sealed class ProxyServer : IWebProxy
 {
-    private readonly Uri _address;
     private readonly string _source;
 
     // Null for proxy-url, which has no exceptions.
     private readonly string[]? _noProxy;
 
-    private ApiProxy(string url, string source, string[]? noProxy)
+    /// <exception cref="ConfigurationException">The URL is invalid.</exception>
+    public ProxyServer(string url, string source, string[]? noProxy)
     {
         // The URL may hold a password, so no message repeats it.
         if (
-            !Uri.TryCreate(url, UriKind.Absolute, out var uri)
+            url.Any(char.IsControl)
+            || !Uri.TryCreate(url, UriKind.Absolute, out var uri)
             || uri is not { Scheme: "http" or "https" or "socks5" or "socks5h", Host.Length: > 0 }
         )
         {
@@ -26,7 +26,7 @@ public sealed class ApiProxy : IWebProxy
         }
 
         var scheme = uri.Scheme == "socks5h" ? "socks5" : uri.Scheme;
-        _address = new UriBuilder(scheme, uri.Host, uri.Port < 0 ? 1080 : uri.Port).Uri;
+        Address = new UriBuilder(scheme, uri.Host, uri.Port < 0 ? 1080 : uri.Port).Uri;
         _source = source;
         _noProxy = noProxy;
         if (uri.UserInfo.Length > 0)
@@ -36,21 +36,24 @@ public sealed class ApiProxy : IWebProxy
         }
     }
 
+    /// <summary>The URL without credentials.</summary>
+    public Uri Address { get; }
+
     /// <inheritdoc/>
     public ICredentials? Credentials { get; set; }
 
     /// <inheritdoc/>
-    public Uri? GetProxy(Uri destination) => IsBypassed(destination) ? null : _address;
+    public Uri? GetProxy(Uri destination) => IsBypassed(destination) ? null : Address;
 
     /// <inheritdoc/>
     public bool IsBypassed(Uri host) => _noProxy is not null && IsExcluded(host, _noProxy);
 
     /// <summary>The address, without credentials, and where it was configured.</summary>
-    public override string ToString() => $"{_address.Authority} ({_source})";
+    public override string ToString() => $"{Address.Authority} ({_source})";
 
-    internal static ApiProxy FromUrl(string url, string file) => new(url, $"proxy-url in {file}", noProxy: null);
+    public static ProxyServer FromUrl(string url, string file) => new(url, $"proxy-url in {file}", noProxy: null);
 
-    internal static ApiProxy? FromEnvironment(Uri server, Func<string, string?> environment)
+    public static ProxyServer? FromEnvironment(Uri server, Func<string, string?> environment)
     {
         var variable = server.Scheme == Uri.UriSchemeHttps ? "HTTPS_PROXY" : "HTTP_PROXY";
         var noProxy = Read("NO_PROXY")
