@@ -125,7 +125,7 @@ public static class KubeletHost
         var pulled = new PulledImages(store, secrets);
         using var mirror = ImageMirror.Create(
             options, () => node.HostIPs[0], ownRuntime, client, pulled, events, metrics, time, log);
-        var images = new ImageManager(cri, objects, pulled, events, time, options.MaxParallelImagePulls, mirror);
+        var images = new ImageManager(cri, objects, pulled, events, time, options.MaxParallelImagePulls, mirror, options.RegistryCredentialsFile);
         var dns = new PodDns(options.ClusterDns, options.ClusterDomain, options.ResolvConf);
         var users = new UserNamespaces(paths);
         var logLinks = new LogLinks(options.ContainerLogDirectory, loggers.CreateLogger<LogLinks>());
