@@ -80,12 +80,17 @@ public sealed partial record MachineConfig
         config.Write(files, mirror);
     }
 
-    /// <summary>The content of <c>state.yaml</c> as the next save would leave it.</summary>
+    /// <summary>The content of <c>state.yaml</c> as the next save would leave it, without secrets.</summary>
     /// <exception cref="ConfigurationException">As <see cref="Update"/>.</exception>
     public static string StateYaml(MachineDirectory directory)
     {
         var files = MachineFiles.Read(directory);
         Combine(files).Distribute(files, files.IsMirrored);
+        foreach (var secret in s_settings.Where(s => s.IsSecret))
+        {
+            files.Hide(secret.Key);
+        }
+
         return YamlDocuments.ToYaml(files.State);
     }
 
@@ -143,6 +148,11 @@ public sealed partial record MachineConfig
         // Values are compared after parsing, so that a default or another spelling is no change. A setting can depend
         // on an earlier one (a worker has no etcdQuota), so each change counts for the comparisons after it.
         var root = files.Settings.Clone();
+        foreach (var key in s_settings.Select(s => s.Key).Where(key => !(mirror && s_mirroredKeys.Contains(key))))
+        {
+            root[key] = files.ConfiguredValue(key);
+        }
+
         var implied = Blank.With(root, s_settings);
         foreach (var setting in s_settings)
         {

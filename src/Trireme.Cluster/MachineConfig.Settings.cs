@@ -43,6 +43,7 @@ public sealed partial record MachineConfig
             c => string.Join(',', c.BgpPeers), (c, v) => c with { BgpPeers = BgpPeer.ParseAll(v) }) { Syntax = SettingSyntax.List },
         new("bgpAS", Scope.Machine, "This machine's AS number; 64512 by default", c => c.SpeaksBgp ? $"{c.BgpSystem}" : null, (c, v) => c with { BgpSystem = BgpPeer.ParseSystem(v) }),
         .. ResourceSettings(),
+        .. ArgumentSettings(),
 
         new("virtualIP", Scope.Cluster, "Virtual IP for the API, which fails over between healthy servers",
             c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = AddressOf(v) })

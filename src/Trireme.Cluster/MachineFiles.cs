@@ -9,6 +9,7 @@ internal sealed class MachineFiles
     private const string StateKind = "MachineState";
     private const string MirroredKey = "mirrored";
     private const string OverridesKey = "overrides";
+    private const string ClusterKey = "cluster";
     private const int WouldBlock = 11; // EWOULDBLOCK
 
     private const string StateHeader = """
@@ -112,7 +113,34 @@ internal sealed class MachineFiles
     public ApiNode? ValueInEffect(string key) =>
         State.Find(OverridesKey, key) is ApiObject entry && entry.GetString("replaces") == ConfiguredText(key)
             ? entry["value"]
-            : Settings[key];
+            : ConfiguredValue(key);
+
+    /// <summary>The value in <c>config.yaml</c>, or the cluster's if that file does not have the key.</summary>
+    public ApiNode? ConfiguredValue(string key) =>
+        Settings.ContainsKey(key) ? Settings[key] : State.Find(ClusterKey, key);
+
+    public void SetClusterValues(IReadOnlyDictionary<string, string> values)
+    {
+        var cluster = new ApiObject();
+        foreach (var (key, value) in values)
+        {
+            cluster.SetOrRemove(key, value);
+        }
+
+        State[ClusterKey] = cluster.Count > 0 ? cluster : null;
+    }
+
+    /// <summary>Replaces a setting's values in <see cref="State"/>, which must not be written afterwards.</summary>
+    public void Hide(string key)
+    {
+        foreach (var section in new[] { State.GetObject(ClusterKey), State.GetObject(OverridesKey) })
+        {
+            if (section?.ContainsKey(key) == true)
+            {
+                section.Set(key, MachineConfig.Hidden);
+            }
+        }
+    }
 
     /// <summary>Overrides a setting. The empty string stands for its default; null removes the override.</summary>
     public void SetOverride(string key, string? value)

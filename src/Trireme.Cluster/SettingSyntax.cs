@@ -15,6 +15,8 @@ internal sealed class SettingSyntax
 
     public static SettingSyntax List { get; } = new() { IsList = true };
 
+    public static SettingSyntax Words { get; } = new() { IsList = true, Separator = ' ' };
+
     public static SettingSyntax Boolean { get; } = new() { Respell = RespellBoolean };
 
     public static SettingSyntax Duration { get; } = new() { Respell = FileFields.DaysToHours };
@@ -34,6 +36,8 @@ internal sealed class SettingSyntax
 
     private bool IsList { get; init; }
 
+    private char Separator { get; init; } = ',';
+
     private Func<string, string> Respell { get; init; } = text => text;
 
     private Func<string, string?> Check { get; init; } = _ => null;
@@ -46,7 +50,7 @@ internal sealed class SettingSyntax
             null => "",
             ApiScalar scalar => Respell(scalar.Text),
             ApiArray items when IsList && items.All(item => item.AsString() is not null) => string.Join(
-                ',',
+                Separator,
                 items.Strings
             ),
             _ => throw new FormatException(IsList ? "must be a list of strings" : "must be one value"),
