@@ -21,6 +21,9 @@ internal sealed class ClusterDiscovery(IReadOnlyList<string> pins)
 {
     private const string InfoPath = "/api/v1/namespaces/kube-public/configmaps/cluster-info";
 
+    /// <summary>Gets the server's unverified time before TLS is verified, which a wrong clock would fail.</summary>
+    public Action<Uri, DateTimeOffset?>? CheckClock { get; init; }
+
     /// <summary>Asks one server.</summary>
     /// <exception cref="HttpRequestException">It does not answer, has no cluster-info yet, or is not vouched for by the authority.</exception>
     /// <exception cref="DiscoveryException">The cluster there has another authority than the pinned one.</exception>
@@ -32,23 +35,26 @@ internal sealed class ClusterDiscovery(IReadOnlyList<string> pins)
         insecure.SslOptions.CertificateChainPolicy = OfflineChain.TrustingNone();
         insecure.SslOptions.RemoteCertificateValidationCallback = static (_, _, _, _) => true;
 #pragma warning restore CA5359
-        var unverified = await ReadAsync(insecure, server, cancellationToken);
+        var (unverified, date) = await ReadAsync(insecure, server, cancellationToken);
         var authority = PinnedAuthority(unverified);
+        CheckClock?.Invoke(server, date);
 
         using var secure = ServerCredentials.CreateHandler(authority, null);
-        var verified = await ReadAsync(secure, server, cancellationToken);
+        var (verified, _) = await ReadAsync(secure, server, cancellationToken);
         return new DiscoveredCluster(PinnedAuthority(verified), Kubeconfig.Parse(verified, "/").ToOptions().Servers);
     }
 
-    private static async Task<string> ReadAsync(SocketsHttpHandler handler, Uri server, CancellationToken cancellationToken)
+    private static async Task<(string Kubeconfig, DateTimeOffset? Date)> ReadAsync(SocketsHttpHandler handler, Uri server, CancellationToken cancellationToken)
     {
         using var http = new HttpClient(handler, disposeHandler: false);
         http.DefaultRequestHeaders.Accept.Add(new MediaTypeWithQualityHeaderValue("application/json"));
         http.Timeout = TimeSpan.FromSeconds(5);
         http.MaxResponseContentBufferSize = 1 << 20; // more than any announcement, and nobody knows yet who answers
-        var answer = await http.GetByteArrayAsync(new Uri(server, InfoPath), cancellationToken);
+        using var response = await http.GetAsync(new Uri(server, InfoPath), cancellationToken);
+        var answer = await response.EnsureSuccessStatusCode().Content.ReadAsByteArrayAsync(cancellationToken);
         var map = ConfigurationException.Reading($"The response from {server}", () => ModelJson.Read<ConfigMap>(answer));
-        return map.Data?.GetValueOrDefault("kubeconfig") ?? throw new DiscoveryException($"The cluster-info ConfigMap at {server} has no kubeconfig");
+        var kubeconfig = map.Data?.GetValueOrDefault("kubeconfig") ?? throw new DiscoveryException($"The cluster-info ConfigMap at {server} has no kubeconfig");
+        return (kubeconfig, response.Headers.Date);
     }
 
     private string PinnedAuthority(string kubeconfig)

@@ -7,6 +7,7 @@ using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Preflight;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Phases;
@@ -60,6 +61,7 @@ internal static class JoinPhases
                 throw new PhaseException(missing);
             }
 
+            await PreflightPhase.WarnOfNetworkAsync(context, merged, cancellationToken);
             if (merged is { IsServer: true, ExternalEtcd.IsUsed: true })
             {
                 await ExternalEtcdPhase.HoldsClusterAsync(merged.ExternalEtcd, context.Time, cancellationToken);
@@ -106,7 +108,16 @@ internal static class JoinPhases
 
     private static async Task DiscoverAsync(PhaseContext context, CancellationToken cancellationToken)
     {
-        var discovery = new ClusterDiscovery(context.AuthorityPins);
+        var discovery = new ClusterDiscovery(context.AuthorityPins)
+        {
+            CheckClock = (server, date) =>
+            {
+                if (HostClock.Skew(context.Time.GetUtcNow(), date, $"the server {server.Host}") is { } skew)
+                {
+                    throw new PhaseException(skew.ToString());
+                }
+            },
+        };
         var start = context.Time.GetTimestamp();
         while (true)
         {

@@ -7,6 +7,7 @@ using System.Text.RegularExpressions;
 using Trireme.Api;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Preflight;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Resources;
 using Trireme.Primitives;
@@ -16,15 +17,10 @@ namespace Trireme.Cluster.Phases;
 /// <summary>Finds what would make a later phase fail, all of it at once, before anything is changed.</summary>
 internal static partial class PreflightPhase
 {
-    // Any clock before this is a machine whose battery is empty: certificates made on it would not be valid anywhere else.
-    private static readonly DateTimeOffset s_earliest = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);
-
     private static readonly Version s_oldestKernel = new(5, 6);
 
     // The first that knows the option noswap of tmpfs, which the kubelet asks for.
     private static readonly Version s_keepsFromSwap = new(6, 4);
-
-    private const string Swaps = "/proc/swaps";
 
     private const string Etcd = "etcd";
 
@@ -58,10 +54,15 @@ internal static partial class PreflightPhase
             await ComponentPhases.BeforeRoleChangeAsync(context, cancellationToken);
         }
 
-        var swaps = File.Exists(Swaps) ? await File.ReadAllLinesAsync(Swaps, cancellationToken) : [];
-        foreach (var warning in Warnings(context.Config, InterfaceAddress.All(), Environment.OSVersion.Version, swaps))
+        foreach (var warning in await HostPreflight.HostWarningsAsync(context, cancellationToken))
         {
             context.Say($"[preflight] {warning}");
+        }
+
+        // A machine that joins does this when it has learned the cluster's settings.
+        if (context.Servers.Count == 0)
+        {
+            await WarnOfNetworkAsync(context, context.Config, cancellationToken);
         }
 
         if (!context.Provision().WillInstall)
@@ -89,16 +90,49 @@ internal static partial class PreflightPhase
         }
     }
 
-    /// <summary>Everything that stands in the way, each with its remedy.</summary>
-    internal static IEnumerable<string> Problems(PhaseContext context)
+    /// <summary>Prints what a firewall or NetworkManager would break, with the fix.</summary>
+    internal static async Task WarnOfNetworkAsync(PhaseContext context, MachineConfig config, CancellationToken cancellationToken)
     {
-        var config = context.Config;
+        foreach (var warning in await HostPreflight.NetworkWarningsAsync(context, config, cancellationToken))
+        {
+            context.Say($"[preflight] warning: {warning}");
+        }
+    }
+
+    /// <summary>Everything that stands in the way, each with its remedy.</summary>
+    internal static IEnumerable<string> Problems(PhaseContext context) => Errors(context).Select(error => error.ToString());
+
+    /// <inheritdoc cref="Problems"/>
+    internal static IEnumerable<PreflightFinding> Errors(PhaseContext context)
+    {
         if (!Environment.IsPrivilegedProcess)
         {
-            yield return "Setting up a machine requires root: run this command with sudo";
-            yield break;
+            return [new(PreflightFinding.Host, true, "Setting up a machine requires root: run this command with sudo", [])];
         }
 
+        PreflightFinding?[] errors =
+        [
+            HostClock.Unset(context.Time.GetUtcNow()),
+            .. ResourceChecks.MissingControllers(context.Config, Cgroup.Root, "/"),
+            new HostPackages(context.Config, context.FindProgram).Finding(),
+            .. EngineProblems(context).Select(problem => new PreflightFinding(PreflightFinding.Engines, true, problem, [])),
+            .. HostProblems(context).Concat(ResourceChecks.Problems(context.Config, MachineResources.Capacity()))
+                .Select(problem => new PreflightFinding(PreflightFinding.Host, true, problem, [])),
+        ];
+        return errors.OfType<PreflightFinding>();
+    }
+
+    private static IEnumerable<string> EngineProblems(PhaseContext context)
+    {
+        if (context.Provision().Missing().ToList() is { Count: > 0 } engines)
+        {
+            yield return $"Missing: {string.Join(", ", engines.Select(e => e.Name))}. Run 'trireme engines install' (with --from DIR on an air-gapped machine)";
+        }
+    }
+
+    private static IEnumerable<string> HostProblems(PhaseContext context)
+    {
+        var config = context.Config;
         if (!NodeName().IsMatch(config.Name) || config.Name.Length > 63)
         {
             yield return $"\"{config.Name}\" is not a valid node name: pass --name with only lowercase letters, digits, '-' and '.'";
@@ -115,29 +149,9 @@ internal static partial class PreflightPhase
             yield return families;
         }
 
-        if (context.Time.GetUtcNow() is var now && now < s_earliest)
-        {
-            yield return $"The system date is {now:yyyy-MM-dd}: set the clock, or certificates will be invalid";
-        }
-
         if (Environment.OSVersion.Version < s_oldestKernel)
         {
             yield return $"Linux {Environment.OSVersion.Version.ToString(2)} is too old: the kubelet needs openat2 (Linux {s_oldestKernel} or later) to confine pods to their volumes";
-        }
-
-        foreach (var problem in ResourceChecks.Problems(config, MachineResources.Capacity(), Cgroup.Root))
-        {
-            yield return problem;
-        }
-
-        if (MissingPackages(config, context.FindProgram) is { } missing)
-        {
-            yield return missing;
-        }
-
-        if (context.Provision().Missing().ToList() is { Count: > 0 } engines)
-        {
-            yield return $"Missing: {string.Join(", ", engines.Select(e => e.Name))}. Run 'trireme engines install' (with --from DIR on an air-gapped machine)";
         }
 
         if (DataDirectoryProblem(context.Directory) is { } foreign)
@@ -196,23 +210,7 @@ internal static partial class PreflightPhase
     }
 
     /// <summary>The programs that a machine with these settings lacks, with the remedy; null when it has all.</summary>
-    internal static string? MissingPackages(MachineConfig config, Func<string, string?> find)
-    {
-        List<(string Program, string Package)> needed = config.IsNode ? [("nft", "nftables"), ("ip", "iproute2"), ("mount", "mount")] : [("ss", "iproute2")];
-        if (config.SpeaksVrrp)
-        {
-            needed.Add(("keepalived", "keepalived"));
-        }
-
-        if (config.SpeaksBgp)
-        {
-            needed.Add(("bird", "bird2"));
-        }
-
-        return needed.FindAll(n => find(n.Program) is null) is { Count: > 0 } missing
-            ? $"Missing: {string.Join(", ", missing.Select(m => m.Program))}. Install with: apt-get install {string.Join(' ', missing.Select(m => m.Package).Distinct())}"
-            : null;
-    }
+    internal static string? MissingPackages(MachineConfig config, Func<string, string?> find) => new HostPackages(config, find).Finding()?.Message;
 
     /// <summary>What an earlier try leaves that was killed before the machine had its identity, and what a new disk brings.</summary>
     private static bool IsTrace(MachineDirectory directory, string entry) =>
@@ -272,6 +270,7 @@ internal static partial class PreflightPhase
         yield return new(IPAddress.Any, Ports.Kubelet, "the kubelet");
         yield return new(IPAddress.Loopback, Ports.KubeletHealthz, "the kubelet");
         yield return new(IPAddress.Loopback, Ports.ProxyHealthz, "the proxy");
+        yield return new(IPAddress.Loopback, Ports.ContainerdMetrics, "containerd");
     }
 
     /// <summary>Whether somebody listens there. The address may be one that the machine does not have yet.</summary>

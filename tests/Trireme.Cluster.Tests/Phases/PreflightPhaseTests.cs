@@ -27,7 +27,7 @@ public sealed class PreflightPhaseTests
                 "127.0.0.1:7443", "0.0.0.0:10250", "127.0.0.1:10248", "127.0.0.1:10256", "127.0.0.1:10257", "127.0.0.1:10259",
             },
             server);
-        Assert.Equal([7443, 10250, 10248, 10256], PreflightPhase.WantedPorts(Config with { Role = MachineRole.Worker }).Select(p => p.Number));
+        Assert.Equal([7443, 10250, 10248, 10256, 7449], PreflightPhase.WantedPorts(Config with { Role = MachineRole.Worker }).Select(p => p.Number));
     }
 
     [Fact]

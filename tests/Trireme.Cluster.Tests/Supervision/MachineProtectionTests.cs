@@ -53,8 +53,13 @@ public sealed class MachineProtectionTests : IDisposable
         File.WriteAllText(_folder["cgroup.controllers"], "cpuset cpu io pids\n");
         var root = new Cgroup(_folder.Path, IsUnified: true, "");
 
-        Assert.Contains("cgroup_enable=memory", Assert.Single(ResourceChecks.Problems(s_server, s_capacity, root)));
-        Assert.Empty(ResourceChecks.Problems(s_server with { Role = MachineRole.Witness }, s_capacity, root));
+        Assert.Contains(
+            "cgroup_enable=memory",
+            Assert.Single(ResourceChecks.MissingControllers(s_server, root, _folder.Path)).Message
+        );
+        Assert.Empty(
+            ResourceChecks.MissingControllers(s_server with { Role = MachineRole.Witness }, root, _folder.Path)
+        );
     }
 
     [Fact]
