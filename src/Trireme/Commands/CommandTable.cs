@@ -26,6 +26,7 @@ internal static class CommandTable
         [
             InitCommand.Create(),
             JoinCommand.Create(),
+            PreflightCommand.Create(),
             TokenCommand.Create(),
             ConfigCommand.Create(),
             MigrateCommand.Create(),

@@ -16,6 +16,7 @@ internal static class CommandExamples
         new("Preview the setup from a configuration file", "trireme init --config config.yaml --dry-run"),
         new("Add a worker ('token create --print-join-command' prints the values)", Join),
         new("Add a server ('certs upload' prints the token and key)", Join + " --control-plane --certificate-key KEY"),
+        new("Check this machine before it joins as a worker", "trireme preflight --role worker"),
         new("Print a join command that is valid for one hour", "trireme token create --ttl 1h --print-join-command"),
         new("See which tokens are valid", "trireme token list"),
         new("Revoke a token by its ID", "trireme token delete abcdef"),
