@@ -15,7 +15,7 @@ internal static class EnginesPhase
     {
         var provision = context.Provision();
         yield return provision.WillInstall
-            ? $"install {string.Join(", ", Engine.All.Select(e => $"{e.Name} {e.Minimum} or newer"))} in {context.Engines.Folder.Root}"
+            ? $"install {provision.FindBundle()?.Set.Describe()} in {context.Engines.Folder.Root}"
             : $"use {string.Join(", ", provision.Needed.Select(e => $"{e.Name} {context.Engines.VersionOf(e)}".Trim()))}";
     }
 
@@ -24,6 +24,11 @@ internal static class EnginesPhase
         // Of engines that are there preflight has said what is wrong with them.
         var provision = context.Provision();
         var known = !provision.WillInstall;
+        if (!known)
+        {
+            provision = provision with { MemberEtcd = EngineInstaller.MemberEtcdOf(context.Directory, context.Config) };
+        }
+
         foreach (var note in (await provision.RunAsync(context.Time, text => context.Say($"[engines] {text}"), cancellationToken)).Where(_ => !known))
         {
             context.Say($"[engines] {note}");

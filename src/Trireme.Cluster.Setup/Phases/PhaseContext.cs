@@ -80,7 +80,10 @@ public sealed class PhaseContext : IDisposable
 
     /// <summary>How the machine comes to them.</summary>
     internal EngineProvision Provision() =>
-        new(Config.Engines, EngineFolder.Of(Config), [.. Engine.All.Where(e => e == Engine.Etcd ? Config.HoldsStore : Config.IsNode)], MayInstall);
+        new(Config.Engines, EngineFolder.Of(Config), [.. Engine.All.Where(e => e == Engine.Etcd ? Config.HoldsStore : Config.IsNode)], MayInstall)
+        {
+            IsSetUp = Config.Components.Count > 0,
+        };
 
     /// <summary>The machine's configuration as it is now.</summary>
     public MachineConfig Config

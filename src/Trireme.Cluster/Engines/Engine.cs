@@ -16,6 +16,12 @@ public sealed record Engine(string Name, string Package, string Program, Version
     /// <summary>Further programs of the package that are needed.</summary>
     public IReadOnlyList<string> Tools { get; init; } = [];
 
+    /// <summary>Its programs, relative to a set's directory.</summary>
+    internal IEnumerable<string> Paths =>
+        Tools.Prepend(Program).Select(name => this == CniPlugins ? $"cni/{name}" : $"bin/{name}");
+
+    internal string LicensePath => $"licences/{Package}";
+
     /// <summary>Its licence, as SPDX names it.</summary>
     public string License { get; init; } = "Apache-2.0";
 
@@ -23,7 +29,7 @@ public sealed record Engine(string Name, string Package, string Program, Version
     public IReadOnlyList<EngineDefect> Defects { get; init; } = [];
 
     /// <summary>The store. One minor version at a time: members of 3.4 become 3.5 one by one, and only those may become 3.6 (docs/decisions/engines.md).</summary>
-    public static Engine Etcd { get; } = new("etcd", "etcd-server", "etcd", new(3, 5, 26), new(3, 6))
+    public static Engine Etcd { get; } = new("etcd", "etcd-server", "etcd", new(3, 5, 26), new(4, 0))
     {
         Tools = ["etcdutl"],
         Defects = EtcdDefects.All,
@@ -47,7 +53,10 @@ public sealed record Engine(string Name, string Package, string Program, Version
     };
 
     /// <summary>Give pods their network. They do not know their version.</summary>
-    public static Engine CniPlugins { get; } = new("CNI plugins", "containernetworking-plugins", "host-local", new(1, 4, 0), new(2, 0));
+    public static Engine CniPlugins { get; } = new("CNI plugins", "containernetworking-plugins", "host-local", new(1, 4, 0), new(2, 0))
+    {
+        Tools = ["bridge", "loopback", "portmap"],
+    };
 
     /// <summary>All of them.</summary>
     public static IReadOnlyList<Engine> All { get; } = [Etcd, Containerd, Runc, CniPlugins];

@@ -79,7 +79,9 @@ public sealed class EngineChoice
 
     /// <summary>What is known to be wrong with the engines that are used, a sentence for each.</summary>
     public IEnumerable<string> Warnings(IEnumerable<Engine> engines) =>
-        engines.Select(e => VersionOf(e) is { } version ? e.Warning(version) : null).OfType<string>();
+        engines.Select(e => VersionOf(e) is { } version ? e.Warning(version) : null)
+            .Append(_setting == OfSystem ? null : Folder.Installed()?.Warning())
+            .OfType<string>();
 
     private static Version? Ask(string program)
     {

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
-using System.Text.Json;
+using Trireme.Component.Mounts;
 
 namespace Trireme.Cluster.Engines;
 
@@ -42,6 +42,16 @@ public sealed partial record EngineFolder(string Root)
     /// <summary>What is installed; null when nothing is.</summary>
     public EngineSet? Installed() => Read(Current);
 
+    /// <summary>What is installed, as a source to copy from; null when nothing is.</summary>
+    public EngineBundle? AsBundle() => Installed() is { } set ? new EngineBundle(Current, set) : null;
+
+    /// <summary>Whether a process on this host runs an engine from this folder.</summary>
+    internal bool IsRunning(Engine engine)
+    {
+        var prefix = (Directory.Exists(Root) ? MountPoints.RealPath(Root) : Root) + "/";
+        return Running().Any(p => p.StartsWith(prefix, StringComparison.Ordinal) && Path.GetFileName(p) == engine.Program);
+    }
+
     /// <summary>Makes the set that was in use before the one in use again, and the present one the former.</summary>
     /// <exception cref="PhaseException">There is none, or its etcd could not read what the present one has written.</exception>
     public EngineSet GoBack()
@@ -60,9 +70,9 @@ public sealed partial record EngineFolder(string Root)
     {
         try
         {
-            return JsonSerializer.Deserialize(File.ReadAllBytes(Path.Combine(set, EngineSet.FileName)), EngineJson.Default.EngineSet);
+            return EngineManifest.Read(set);
         }
-        catch (Exception e) when (e is IOException or JsonException)
+        catch (Exception e) when (e is IOException or PhaseException)
         {
             // Nothing, or nothing that can be trusted: it is installed again.
             return null;

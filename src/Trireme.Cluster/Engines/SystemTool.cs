@@ -11,8 +11,6 @@ internal static class SystemTool
     /// <param name="program">Its name.</param>
     /// <param name="arguments">Its arguments.</param>
     /// <param name="cancellationToken">Kills it.</param>
-    /// <param name="settings">File of settings for apt, which then reads no other; null for the system's.</param>
-    /// <param name="directory">Where it runs; null for here.</param>
     /// <param name="timeout">Null for ten minutes.</param>
     /// <returns>What it printed.</returns>
     /// <exception cref="PhaseException">It is not there, or it failed; the message holds its first words.</exception>
@@ -20,17 +18,10 @@ internal static class SystemTool
         string program,
         IEnumerable<string> arguments,
         CancellationToken cancellationToken,
-        string? settings = null,
-        string? directory = null,
         TimeSpan? timeout = null)
     {
-        var child = new ChildProcess(program, arguments, timeout ?? s_timeout) { WorkingDirectory = directory };
+        var child = new ChildProcess(program, arguments, timeout ?? s_timeout);
         child.Environment["LC_ALL"] = "C";
-        if (settings is not null)
-        {
-            child.Environment["APT_CONFIG"] = settings;
-        }
-
         return await child.RunAsync(cancellationToken) switch
         {
             { Succeeded: true } result => result.Output,

@@ -3,6 +3,7 @@ using System.Text.Json;
 using Spectre.Console;
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Membership;
 using Trireme.Output;
 
 namespace Trireme.Commands;
@@ -15,24 +16,39 @@ internal static class EnginesCommand
 
     private static Command Install()
     {
-        var from = new Option<string?>("--from") { Description = "Directory from 'trireme engines download', for air-gapped installation", HelpName = "DIR" };
+        var from = new Option<string?>("--from") { Description = "Directory from 'trireme engines download', instead of the bundled engines", HelpName = "DIR" };
+        var allowEtcdChange = new Option<bool>("--allow-etcd-change") { Description = "Also install etcd if it is another minor version" };
         var dataDirectory = MachineOptions.DataDirectory();
-        return new Command("install", "Install the latest supported engines, separately from system packages") { from, dataDirectory }.Runs(async (parsed, cancellationToken) =>
+        return new Command("install", "Install this release's engines, separately from system packages") { from, allowEtcdChange, dataDirectory }.Runs(async (parsed, cancellationToken) =>
         {
-            var installer = Installer(Choice(parsed, dataDirectory).Folder);
-            var installed = true;
-            if (parsed.GetValue(from) is { } folder)
+            var directory = MachineOptions.Directory(parsed, dataDirectory);
+            var config = MachineConfig.TryLoad(directory);
+            var folder = EngineFolder.Of(config);
+            var installer = new EngineInstaller(folder, TimeProvider.System, Console.WriteLine)
             {
-                await installer.InstallFromAsync(Path.GetFullPath(folder), cancellationToken);
+                MemberEtcd = EngineInstaller.MemberEtcdOf(directory, config),
+                ApproveEtcdChange = parsed.GetValue(allowEtcdChange)
+                    ? (version, stop) => EtcdVersionChange.CheckAsync(version, directory, config, TimeProvider.System, stop)
+                    : null,
+            };
+            var installed = true;
+            if (parsed.GetValue(from) is { } source)
+            {
+                await installer.InstallFromAsync(Path.GetFullPath(source), cancellationToken);
             }
             else
             {
-                installed = await installer.InstallAsync(cancellationToken);
+                installed = await installer.UpdateFromAsync(Bundle(folder).Root, cancellationToken);
             }
 
+            WarnIfUntested(folder);
             if (installed)
             {
                 Console.WriteLine("Components use them from their next start. To restart them on this machine, run 'trireme phase engines'.");
+            }
+            else
+            {
+                Console.WriteLine("the engines are already installed");
             }
 
             return ExitCode.Done;
@@ -52,13 +68,13 @@ internal static class EnginesCommand
 
     private static Command Download()
     {
-        var target = new Argument<string>("DIR") { Description = "Directory for the packages and their checksums" };
-        return new Command("download", "Download the engine packages for an air-gapped installation") { target }.Runs(async (parsed, cancellationToken) =>
+        var target = new Argument<string>("DIR") { Description = "Directory for the engines and their checksums" };
+        return new Command("download", "Copy this release's engines to a directory, for another machine") { target }.Runs((parsed, _) =>
         {
             var folder = Path.GetFullPath(parsed.GetRequiredValue(target));
-            await Installer(EngineFolder.Default()).DownloadAsync(folder, cancellationToken);
+            Bundle(EngineFolder.Default()).Export(folder);
             Console.WriteLine($"Copy {folder} to the target machine and run 'trireme engines install --from DIR' there.");
-            return ExitCode.Done;
+            return Task.FromResult(ExitCode.Done);
         });
     }
 
@@ -90,7 +106,27 @@ internal static class EnginesCommand
         });
     }
 
-    private static EngineInstaller Installer(EngineFolder folder) => new(folder, TimeProvider.System, Console.WriteLine);
+    private static EngineBundle Bundle(EngineFolder folder)
+    {
+        if (EngineBundle.Own() is { } bundle)
+        {
+            return bundle;
+        }
+
+        const string NoBundle = "This binary has no bundled engines";
+        var installed = folder.AsBundle() ?? throw new PhaseException(
+            $"{NoBundle}: install Trireme's package or its whole tarball, or run 'trireme engines install --from DIR'");
+        Console.WriteLine($"{NoBundle}: using those in {installed.Root}");
+        return installed;
+    }
+
+    private static void WarnIfUntested(EngineFolder folder)
+    {
+        if (folder.Installed()?.Warning() is { } warning)
+        {
+            Console.WriteLine($"warning: {warning}");
+        }
+    }
 
     private static EngineChoice Choice(ParseResult parsed, Option<string> dataDirectory)
     {
@@ -119,6 +155,7 @@ internal static class EnginesCommand
         }
 
         AnsiConsole.Write(table);
+        WarnIfUntested(new EngineFolder(report.Folder));
         foreach (var engine in report.Engines)
         {
             foreach (var defect in engine.Defects)

@@ -67,19 +67,12 @@ public sealed class EngineInstallerTests : IDisposable
 
     [Theory]
     [InlineData("3.4.23")]
-    [InlineData("3.6.0")] // data of 3.4 cannot go there in one step
+    [InlineData("4.0.0")]
     public async Task A_version_that_will_not_do_is_refused(string etcd)
     {
         var refusal = await Assert.ThrowsAsync<PhaseException>(() => Installer().InstallFromAsync(Packages(etcd), CancellationToken.None));
-        Assert.Contains("expected etcd-server version >= 3.5.26 and < 3.6", refusal.Message);
+        Assert.Contains("expected etcd-server version >= 3.5.26 and < 4.0", refusal.Message);
         Assert.Null(Folder.Installed());
-    }
-
-    [Fact]
-    public async Task A_suite_that_has_moved_on_is_named_with_other_ways_to_engines()
-    {
-        var refusal = await Assert.ThrowsAsync<PhaseException>(() => Installer().NewestAsync((_, _) => Task.FromResult<ArchivePackage?>(null), CancellationToken.None));
-        Assert.All(["has no etcd-server", $"copy {Folder.Root}", "--engines system"], words => Assert.Contains(words, refusal.Message));
     }
 
     [Fact]

@@ -20,7 +20,12 @@ public static class TestEngines
     private static async Task<EngineChoice> InstallAsync()
     {
         var folder = EngineFolder.Default();
-        await new EngineProvision(null, folder, [Engine.Etcd], MayInstall: Environment.IsPrivilegedProcess).RunAsync(TimeProvider.System, static _ => { }, CancellationToken.None);
+        var provision = new EngineProvision(null, folder, [Engine.Etcd], MayInstall: Environment.IsPrivilegedProcess)
+        {
+            // ./test builds artifacts/trireme-engines, and tests run in artifacts/bin/PROJECT/debug.
+            FindBundle = () => EngineBundle.Beside(Path.Combine(AppContext.BaseDirectory, "../../../trireme/trireme")),
+        };
+        await provision.RunAsync(TimeProvider.System, static _ => { }, CancellationToken.None);
         return new EngineChoice(null, folder);
     }
 }
