@@ -54,7 +54,7 @@ internal sealed class ProgramFetch(ProgramShelf shelf, PkiDirectory pki, string 
         return shelf.Has(program) ? null : reason;
     }
 
-    private async Task<SslStream> ConnectAsync(IPEndPoint server, CancellationToken cancellationToken)
+    internal async Task<SslStream> ConnectAsync(IPEndPoint server, CancellationToken cancellationToken)
     {
         var socket = new Socket(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         try

@@ -23,6 +23,9 @@ internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndP
 
     private readonly TaskCompletionSource<IPEndPoint> _bound = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    /// <summary>Opens content that is not on the shelf; returns null for an unknown key.</summary>
+    public Func<ProgramHash, Stream?> OpenOther { get; init; } = _ => null;
+
     /// <summary>Where it listens, once it does.</summary>
     internal Task<IPEndPoint> Bound => _bound.Task;
 
@@ -78,13 +81,13 @@ internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndP
                 either.Token);
             var asked = new byte[64];
             await stream.ReadExactlyAsync(asked, either.Token);
-            if (!ProgramHash.TryParse(Encoding.ASCII.GetString(asked), out var program) || !shelf.Has(program))
+            await using var file = ProgramHash.TryParse(Encoding.ASCII.GetString(asked), out var key) ? Open(key) : null;
+            if (file is null)
             {
                 await stream.WriteAsync(new byte[sizeof(long)], either.Token);
                 return;
             }
 
-            await using var file = File.OpenRead(shelf.PathOf(program));
             var length = new byte[sizeof(long)];
             BinaryPrimitives.WriteInt64BigEndian(length, file.Length);
             await stream.WriteAsync(length, either.Token);
@@ -95,6 +98,8 @@ internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndP
             logger.LogDebug("Failed to send a binary to another machine: {Reason}", e.Message);
         }
     }
+
+    private Stream? Open(ProgramHash key) => shelf.Has(key) ? File.OpenRead(shelf.PathOf(key)) : OpenOther(key);
 
     /// <summary>Trusts those of these authorities that the machine has, and nobody else.</summary>
     internal static System.Security.Cryptography.X509Certificates.X509ChainPolicy Trusting(PkiDirectory pki, params string[] files) =>

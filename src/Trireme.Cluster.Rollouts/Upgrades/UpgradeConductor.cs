@@ -36,45 +36,12 @@ internal sealed class UpgradeConductor(
     public Func<IRevisionedStore>? OpenStore { get; init; }
 
     /// <summary>Runs until cancelled.</summary>
-    /// <param name="serve">Gives programs to other machines; it runs for as long as an upgrade is under way.</param>
-    /// <param name="cancellationToken">Ends both.</param>
-    public async Task RunAsync(Func<CancellationToken, Task> serve, CancellationToken cancellationToken)
+    public async Task RunAsync(CancellationToken cancellationToken)
     {
-        (CancellationTokenSource Stop, Task Run)? serving = null;
-        try
+        while (true)
         {
-            while (true)
-            {
-                var rolling = await TryLookAsync(cancellationToken);
-                if (rolling && serving is null)
-                {
-                    var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-                    serving = (stop, serve(stop.Token));
-                }
-                else if (!rolling && serving is { } last)
-                {
-                    serving = null;
-                    await EndAsync(last);
-                }
-
-                await Task.Delay(rolling ? s_interval : s_idle, time, cancellationToken);
-            }
-        }
-        finally
-        {
-            if (serving is { } last)
-            {
-                await EndAsync(last);
-            }
-        }
-    }
-
-    private static async Task EndAsync((CancellationTokenSource Stop, Task Run) serving)
-    {
-        using (serving.Stop)
-        {
-            await serving.Stop.CancelAsync();
-            await serving.Run;
+            var rolling = await TryLookAsync(cancellationToken);
+            await Task.Delay(rolling ? s_interval : s_idle, time, cancellationToken);
         }
     }
 

@@ -4,10 +4,12 @@ using Trireme.Api;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;
+using Trireme.Cluster.Engines;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Upgrades;
+using Trireme.Component.Lifetime;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -40,9 +42,12 @@ internal sealed class UpgradeKeeper(
     public async Task ConductAsync(LoopKeeper loops, IEventRecorder events, CancellationToken cancellationToken)
     {
         using var client = createClient(ServerCertificates.Admin);
-        var server = new ProgramServer(programs.Shelf, new PkiDirectory(directory.Pki, time, logger), new IPEndPoint(config().AdvertiseAddress, Ports.Programs), time, logger);
-        await new UpgradeConductor(config().Name, client, MembersAsync, IsReady, events, time, logger) { OpenStore = config().HoldsStore ? OpenStore : null }
-            .RunAsync(stop => loops.KeepAsync("binary distribution", server.RunAsync, stop), cancellationToken);
+        var server = new ProgramServer(programs.Shelf, new PkiDirectory(directory.Pki, time, logger), new IPEndPoint(config().AdvertiseAddress, Ports.Programs), time, logger)
+        {
+            OpenOther = key => config().Engines is null ? EngineOffer.Open(EngineFolder.Of(config()), key) : null,
+        };
+        var conductor = new UpgradeConductor(config().Name, client, MembersAsync, IsReady, events, time, logger) { OpenStore = config().HoldsStore ? OpenStore : null };
+        await Loops.RunTogetherAsync(cancellationToken, conductor.RunAsync, stop => loops.KeepAsync("binary distribution", server.RunAsync, stop));
     }
 
     private Task FollowAsync(IUpgradeChannel channel, IApiClient? client, CancellationToken cancellationToken)
