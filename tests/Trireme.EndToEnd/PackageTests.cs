@@ -5,28 +5,36 @@ using Trireme.TestKit;
 namespace Trireme.EndToEnd;
 
 /// <summary>What <c>eng/release</c> makes, once for all tests, and the tarball unpacked.</summary>
-public sealed class ReleaseFixture : IAsyncLifetime, IDisposable
+public sealed class ReleaseFixture : IAsyncLifetime
 {
+    // Each test class gets its own fixture, and they share the release.
+    private static readonly TempDirectory s_folder = new();
+    private static readonly Lock s_lock = new();
+    private static Task? s_made;
+
     internal static Dictionary<string, string> Date { get; } = new() { ["SOURCE_DATE_EPOCH"] = "1767312000" };
 
-    internal TempDirectory Folder { get; } = new();
+    internal TempDirectory Folder { get; } = s_folder;
 
     /// <summary>The one file of the release with such a name.</summary>
     internal string this[string pattern] => Assert.Single(Directory.GetFiles(Folder["release"], pattern));
 
-    public async ValueTask InitializeAsync()
+    public ValueTask InitializeAsync()
     {
-        await Shell.RunAsync("bash", ["-c", "eng/release \"$0\"", Folder["release"]], Date, timeout: TimeSpan.FromMinutes(15));
+        lock (s_lock)
+        {
+            return new(s_made ??= MakeAsync());
+        }
+    }
+
+    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
+
+    private async Task MakeAsync()
+    {
+        AppDomain.CurrentDomain.ProcessExit += (_, _) => s_folder.Dispose();
+        await Shell.RunAsync("bash", ["-c", "eng/release --fast --with-dependencies \"$0\"", Folder["release"]], Date, timeout: TimeSpan.FromMinutes(15));
         await PageCommand.Of("docs/install.md", "tar").With("/usr/local", Directory.CreateDirectory(Folder["local"]).FullName).TypeAsync(Folder["release"]);
     }
-
-    public ValueTask DisposeAsync()
-    {
-        Dispose();
-        return ValueTask.CompletedTask;
-    }
-
-    public void Dispose() => Folder.Dispose();
 }
 
 /// <summary>What people install holds a program that runs, is the same whoever makes it, and does not leave a machine of a cluster without its program.</summary>
@@ -67,13 +75,18 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
             (cd "$1" && sha256sum --check --quiet SHA256SUMS)
             mkdir "$0/checkout" "$0/tmp"
             umask 077
-            cp -r eng docs ./*.md "$0/checkout/"
+            cp -r --parents eng docs examples/monitoring ./*.md "$0/checkout/"
             cp -r artifacts/trireme "$0/program"
-            TZ=Asia/Tokyo TMPDIR=$0/tmp unshare --uts sh -c 'hostname elsewhere && "$0/checkout/eng/release" --program "$0/program" "$0/again"' "$0"
+            cp -r artifacts/trireme-engines "$0/"
+            cd "$0"
+            openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out key
+            TZ=Asia/Tokyo TMPDIR=$0/tmp unshare --uts sh -c 'hostname elsewhere && checkout/eng/release --fast --sign-key key --program program again'
+            openssl dgst -sha256 -verify <(openssl pkey -in key -pubout) -signature again/SHA256SUMS.sig again/SHA256SUMS
             """, release.Folder["release"]);
 
         var sums = await File.ReadAllLinesAsync(release["SHA256SUMS"], TestContext.Current.CancellationToken);
-        Assert.Equal(4, sums.Length);
+        sums = [.. sums.Where(line => !line.Contains(" dependencies/", StringComparison.Ordinal))];
+        Assert.Equal(5, sums.Length);
         Assert.Equal(sums, await File.ReadAllLinesAsync(_scratch["again/SHA256SUMS"], TestContext.Current.CancellationToken));
     }
 
@@ -83,6 +96,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         var dpkg = await InstallAsync();
         Assert.Equal(await Shell.RunAsync(Repository.Program, ["--version"]), await Shell.RunAsync(_scratch["usr/bin/trireme"], ["--version"]));
         Assert.Contains("ExecStart=\"/usr/lib/trireme/trireme\" \"supervisor\"", await ScriptAsync("cat \"$0/usr/lib/systemd/system/trireme.service\""), StringComparison.Ordinal);
+        await AssertEnginesAsync(_scratch["usr"]);
 
         await ScriptAsync("install -D /dev/null \"$0/var/lib/trireme/config.yaml\"");
         Assert.Contains("trireme reset", (await Shell.TryAsync("dpkg", [.. dpkg, "--remove", "trireme"])).Errors, StringComparison.Ordinal);
@@ -99,7 +113,8 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         var dpkg = await InstallAsync();
 
         var status = await Shell.RunAsync("dpkg", [.. dpkg, "--status", "trireme"]);
-        Assert.All(["keepalived", "ca-certificates", "tzdata"], package => Assert.Matches($"(?m)^Depends: .*, {package}(,|$)", status));
+        Assert.All(["keepalived", "ca-certificates", "tzdata"], package => Assert.Matches($"(?m)^Recommends: .*, {package}(,|$)", status));
+        Assert.Matches(@"(?m)^Depends: libc6 [^,]*, libssl3 [^,]*$", status);
         Assert.Contains("Conffiles:\n /etc/needrestart/conf.d/trireme.conf ", status, StringComparison.Ordinal);
 
         // As needrestart reads it.
@@ -126,6 +141,28 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
 
         Assert.Equal((enginesStay, true), (Directory.Exists(_scratch["var/lib/trireme-engines"]), File.Exists(_scratch[file])));
     }
+
+    [Fact]
+    public async Task The_rpm_installs_and_refuses_removal_while_the_machine_is_in_a_cluster()
+    {
+        // rpm runs the package's scripts in a chroot, where they need a shell.
+        await ScriptAsync("cp --parents /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') \"$0\"");
+        string[] rpm = ["--root", _scratch.Path, "--nodeps", "--noplugins"];
+        await Shell.RunAsync("rpm", [.. rpm, "--install", release["*.rpm"]]);
+        Assert.Equal(await Shell.RunAsync(Repository.Program, ["--version"]), await Shell.RunAsync(_scratch["usr/bin/trireme"], ["--version"]));
+        await AssertEnginesAsync(_scratch["usr"]);
+
+        await ScriptAsync("install -D /dev/null \"$0/var/lib/trireme/config.yaml\"");
+        Assert.Contains("trireme reset", (await Shell.TryAsync("rpm", [.. rpm, "--erase", "trireme"])).Errors, StringComparison.Ordinal);
+        Assert.True(File.Exists(_scratch["usr/lib/trireme/trireme"]));
+
+        File.Delete(_scratch["var/lib/trireme/config.yaml"]);
+        await Shell.RunAsync("rpm", [.. rpm, "--erase", "trireme"]);
+        Assert.False(Directory.Exists(_scratch["usr/lib/trireme-engines"]));
+    }
+
+    [Fact]
+    public Task The_tarball_has_the_engines() => AssertEnginesAsync(release.Folder["local"]);
 
     [Fact]
     public void The_installed_documents_lead_to_each_other()
@@ -185,6 +222,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         var bill = await File.ReadAllTextAsync(release["*.cdx.json"], TestContext.Current.CancellationToken);
 
         Assert.All(["Microsoft.NETCore.App.Runtime.", "Microsoft.AspNetCore.App.Runtime.", "SQLitePCLRaw.lib."], name => Assert.Contains("pkg:nuget/" + name, bill, StringComparison.Ordinal));
+        Assert.All(["etcd-server", "containerd", "containernetworking-plugins"], name => Assert.Contains($"pkg:deb/debian/{name}@", bill, StringComparison.Ordinal));
     }
 
     [Fact]
@@ -216,6 +254,11 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
     }
 
     public void Dispose() => _scratch.Dispose();
+
+    private async Task AssertEnginesAsync(string prefix) => Assert.StartsWith("etcd Version", await ScriptAsync("""
+        diff -r artifacts/trireme-engines "$1/lib/trireme-engines"
+        "$1/lib/trireme-engines/bin/etcd" --version
+        """, prefix), StringComparison.Ordinal);
 
     /// <summary>Installs the package with the test's own folder as the root.</summary>
     /// <returns>The flags by which dpkg works there.</returns>

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using Spectre.Console;
+using Trireme.Cluster.Engines;
 using Trireme.Output;
 using Trireme.Packaging;
 
@@ -15,7 +16,7 @@ internal static class VersionCommand
         output.Description = "Output format; cyclonedx prints a software bill of materials, licenses the licence texts";
         return new Command("version", "Show the version and dependencies") { output }.Runs((parsed, _) =>
         {
-            var parts = Parts.Read();
+            var parts = Parts.Read(EngineBundle.Own()?.Set);
             switch (parsed.GetRequiredValue(output))
             {
                 case "table":
@@ -46,10 +47,10 @@ internal static class VersionCommand
         }
 
         AnsiConsole.Write(packages);
-        var engines = Tables.Create("DOWNLOADED", "VERSIONS", "LICENCE");
+        var engines = Tables.Create("ENGINE", "BUNDLED", "SUPPORTED", "LICENCE");
         foreach (var engine in parts.Engines)
         {
-            engines.AddRow(engine.Name, $">= {engine.Minimum}, < {engine.Below}", engine.License);
+            engines.AddRow(engine.Name, Markup.Escape(engine.Bundled?.Version ?? "-"), $">= {engine.Minimum}, < {engine.Below}", engine.License);
         }
 
         AnsiConsole.Write(engines);

@@ -44,12 +44,19 @@ internal static class CycloneDx
         return component;
     }
 
-    // "optional" is the standard's word for what is not installed along. Which version a machine gets is not known yet.
+    // "optional" is the standard's word for what is not installed along.
     private static ApiObject Describe(EnginePart engine)
     {
-        var component = Component("application", engine.Name, $"pkg:deb/debian/{engine.Package}", engine.License);
-        component["scope"] = "optional";
-        component["description"] = "Not part of the binary: downloaded by 'trireme init' and 'trireme join'";
+        var version = engine.Bundled is null ? "" : "@" + Uri.EscapeDataString(engine.Bundled.Version);
+        var component = Component("application", engine.Name, $"pkg:deb/debian/{engine.Package}{version}", engine.License);
+        component["scope"] = engine.Bundled is null ? "optional" : "required";
+        if (engine.Bundled is { } package)
+        {
+            component["version"] = package.Version;
+            component["description"] = "Bundled in lib/trireme-engines. The hash is that of the Debian package it was made from";
+            component["hashes"] = new ApiArray { new ApiObject { ["alg"] = "SHA-256", ["content"] = package.Sha256 } };
+        }
+
         component["properties"] = Properties(("minimum", engine.Minimum), ("below", engine.Below));
         return component;
     }

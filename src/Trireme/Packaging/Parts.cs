@@ -1,10 +1,10 @@
 using System.Net;
 using System.Reflection;
-using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json.Serialization;
 using Trireme.Api;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Packaging;
 
 namespace Trireme.Packaging;
 
@@ -14,7 +14,7 @@ namespace Trireme.Packaging;
 /// <param name="Commit">What was checked out when it was built; null where the build did not know.</param>
 /// <param name="Architecture">The processor, by the name that Kubernetes and Debian have for it.</param>
 /// <param name="Packages">What is inside, by name.</param>
-/// <param name="Engines">What is not inside, and is fetched.</param>
+/// <param name="Engines">The programs that a release bundles with it.</param>
 internal sealed record Parts(string Version, string Kubernetes, string? Commit, string Architecture, IReadOnlyList<PackagePart> Packages, IReadOnlyList<EnginePart> Engines)
 {
     /// <summary>Of Trireme itself, as SPDX names it.</summary>
@@ -23,13 +23,14 @@ internal sealed record Parts(string Version, string Kubernetes, string? Commit, 
     private static Assembly Program => typeof(Parts).Assembly;
 
     /// <summary>Reads what <c>Parts.targets</c> has noted during the build.</summary>
-    public static Parts Read() => new(
+    /// <param name="bundle">The engines beside the binary, if there are any.</param>
+    public static Parts Read(EngineSet? bundle = null) => new(
         ProductVersion.Trireme,
         ProductVersion.Kubernetes,
         Program.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+').ElementAtOrDefault(1),
-        RuntimeInformation.ProcessArchitecture.ToString().ToLowerInvariant().Replace("x64", "amd64", StringComparison.Ordinal),
+        CpuArchitecture.This,
         [.. Resource("parts")!.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(PackagePart.Parse).OrderBy(p => p.Name, StringComparer.OrdinalIgnoreCase)],
-        [.. Engine.All.Select(e => new EnginePart(e.Name, e.Package, e.Minimum.ToString(), e.Below.ToString(), e.License))]);
+        [.. Engine.All.Select(e => new EnginePart(e.Name, e.Package, e.Minimum.ToString(), e.Below.ToString(), e.License, bundle?.Packages.FirstOrDefault(p => p.Name == e.Package)))]);
 
     /// <summary>What licences ask to be handed on with the program: who holds the rights, each licence's text, and the packages' notices of what is inside them.</summary>
     public string Notices()
@@ -80,7 +81,8 @@ internal sealed record PackagePart(string Name, string Version, string License, 
 /// <param name="Minimum">The oldest.</param>
 /// <param name="Below">The first that is too new.</param>
 /// <param name="License">As SPDX names it.</param>
-internal sealed record EnginePart(string Name, string Package, string Minimum, string Below, string License);
+/// <param name="Bundled">The package that the bundled engine was made from; null without a bundle.</param>
+internal sealed record EnginePart(string Name, string Package, string Minimum, string Below, string License, EnginePackage? Bundled);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true)]
 [JsonSerializable(typeof(Parts))]
