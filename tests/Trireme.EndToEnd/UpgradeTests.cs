@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using Trireme.EndToEnd.Pages;
 using Trireme.EndToEnd.Traffic;
+using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
 
@@ -77,6 +78,49 @@ public sealed class UpgradeTests(LabFixture lab, ITestOutputHelper output) : IDi
         });
         await AssertRunsAsync(Hash(Repository.Executable));
         await LabFaults.WholeAsync();
+    }
+
+    [Fact]
+    public async Task A_cluster_that_trusts_a_key_runs_nothing_unsigned()
+    {
+        await LabFaults.WholeAsync();
+        using var folder = new TempDirectory();
+        await ScriptAsync("""
+            printf '#!/bin/sh\ntouch "%s/ran"\necho storage-agent\n' "$PWD" > binary
+            install -D binary top/lib/trireme/trireme
+            tar -czf "trireme-9.0.0-linux-$(dpkg --print-architecture).tar.gz" top
+            sha256sum trireme-* > SHA256SUMS
+            for key in ours theirs; do
+              openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out $key
+              openssl pkey -in $key -pubout -out $key.pub
+            done
+            """);
+        try
+        {
+            await LabFaults.RunOnAsync("server-1", "upgrade", "trust", "add", folder["ours.pub"]);
+            await AssertRefusedAsync("only signed releases", "--program", folder["top/lib/trireme/trireme"]);
+            await AssertRefusedAsync("is not signed", "--release", folder.Path);
+            await ScriptAsync("openssl dgst -sha256 -sign theirs -out SHA256SUMS.sig SHA256SUMS");
+            await AssertRefusedAsync("signature is not valid", "--release", folder.Path);
+            await AssertRefusedAsync("does not trust the key", "--release", folder.Path, "--key", folder["theirs.pub"]);
+
+            await ScriptAsync("openssl dgst -sha256 -sign ours -out SHA256SUMS.sig SHA256SUMS");
+            await LabFaults.RunOnAsync("server-2", "upgrade", "plan", "--release", folder.Path);
+            Assert.True(File.Exists(folder["ran"]));
+        }
+        finally
+        {
+            await lab.KubectlAsync("delete", "configmap", "-n", "kube-system", "trireme-release-keys", "--ignore-not-found");
+        }
+
+        Task ScriptAsync(string script) => Shell.RunAsync("sh", ["-ec", $"cd \"$0\"\n{script}", folder.Path]);
+
+        async Task AssertRefusedAsync(string error, params string[] flags)
+        {
+            var result = await LabFaults.TryOnAsync("server-2", Repository.Executable, ["upgrade", "apply", .. flags]);
+            Assert.Contains(error, result.Errors, StringComparison.Ordinal);
+            Assert.Equal((1, false), (result.ExitCode, File.Exists(folder["ran"])));
+        }
     }
 
     // How often a machine has taken the virtual address.

@@ -36,7 +36,9 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
 
         // A server of another version may not know all that a plan says, and would write the next revision without it.
         var nodes = (await admin.ListAsync<Node>(null, null, cancellationToken)).Items;
-        if (nodes.Select(n => UpgradeOrders.ReportOf(n)?.ControlPlane).OfType<ProgramId>().Distinct().Count() > 1)
+        var servers = UpgradeSurvey.Of(nodes, [], _ => true).Where(m => m.Report?.ControlPlane is not null)
+            .Select(m => (m.Architecture, Program: m.Report!.ControlPlane!)).Distinct().ToList();
+        if (servers.DistinctBy(s => s.Program.Version).Count() > 1 || servers.CountBy(s => s.Architecture ?? "").Any(s => s.Value > 1))
         {
             throw new PhaseException("The servers run different binaries: check them with 'trireme upgrade plan', then run 'trireme upgrade apply' or 'trireme upgrade rollback'");
         }

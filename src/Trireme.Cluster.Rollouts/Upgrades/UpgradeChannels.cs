@@ -1,9 +1,9 @@
 using System.Net;
-using System.Runtime.InteropServices;
 using System.Text.Json;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Packaging;
 using Trireme.Storage;
 
 namespace Trireme.Cluster.Upgrades;
@@ -57,14 +57,11 @@ internal sealed class NodeUpgradeChannel(string machine, IApiClient client, IEve
 /// <summary>The way of a witness: <see cref="StoreNotes"/>, under the name of its member.</summary>
 internal sealed class WitnessUpgradeChannel(string member, IRevisionedStore store) : IUpgradeChannel
 {
-    // A small board with another kind of processor could not run the servers' program: neither hears the other, and it is left out.
-    private static readonly string s_prefix = $"trireme/upgrades/{RuntimeInformation.ProcessArchitecture}/";
-
     public async Task<UpgradeOrder?> ReadAsync(CancellationToken cancellationToken) =>
-        UpgradeOrders.Parse(await store.ReadNoteAsync(s_prefix + "order", cancellationToken), UpgradeJson.Default.UpgradeOrder);
+        UpgradeOrders.Parse(await store.ReadNoteAsync(PrefixOf(CpuArchitecture.This) + "order", cancellationToken), UpgradeJson.Default.UpgradeOrder);
 
     public Task ReportAsync(ProgramReport report, CancellationToken cancellationToken) =>
-        store.WriteNoteAsync(KeyOf(member), JsonSerializer.Serialize(report, UpgradeJson.Default.ProgramReport), cancellationToken);
+        store.WriteNoteAsync(KeyOf(CpuArchitecture.This, member), JsonSerializer.Serialize(report, UpgradeJson.Default.ProgramReport), cancellationToken);
 
     public void Event(string type, string reason, string message)
     {
@@ -72,12 +69,36 @@ internal sealed class WitnessUpgradeChannel(string member, IRevisionedStore stor
     }
 
     /// <summary>Lays in, on a server, the order as it stands.</summary>
-    public static Task TellAsync(IRevisionedStore store, UpgradeOrder order, CancellationToken cancellationToken) =>
-        store.WriteNoteAsync(s_prefix + "order", JsonSerializer.Serialize(order, UpgradeJson.Default.UpgradeOrder), cancellationToken);
+    public static async Task TellAsync(IRevisionedStore store, UpgradeOrder order, CancellationToken cancellationToken)
+    {
+        foreach (var architecture in ArchitecturesOf(order.Target()))
+        {
+            var text = JsonSerializer.Serialize(order.For(architecture)!, UpgradeJson.Default.UpgradeOrder);
+            await store.WriteNoteAsync(PrefixOf(architecture) + "order", text, cancellationToken);
+        }
+    }
 
     /// <summary>What the witness of a member says of itself; null when it says nothing.</summary>
-    public static async Task<ProgramReport?> HearAsync(IRevisionedStore store, EtcdMember member, CancellationToken cancellationToken) =>
-        UpgradeOrders.Parse(await store.ReadNoteAsync(KeyOf(member.Name), cancellationToken), UpgradeJson.Default.ProgramReport);
+    public static async Task<ProgramReport?> HearAsync(IRevisionedStore store, EtcdMember member, UpgradeTarget target, CancellationToken cancellationToken)
+    {
+        foreach (var architecture in ArchitecturesOf(target))
+        {
+            var text = await store.ReadNoteAsync(KeyOf(architecture, member.Name), cancellationToken);
+            if (UpgradeOrders.Parse(text, UpgradeJson.Default.ProgramReport) is { } report)
+            {
+                return report with { Architecture = architecture };
+            }
+        }
 
-    private static string KeyOf(string member) => $"{s_prefix}members/{member}";
+        return null;
+    }
+
+    private static IEnumerable<string> ArchitecturesOf(UpgradeTarget target) =>
+        target.Builds?.Keys.Intersect(CpuArchitecture.All) ?? [CpuArchitecture.This];
+
+    // Each architecture has its own copy of the order, under the name that .NET has for it.
+    private static string PrefixOf(string architecture) =>
+        architecture == CpuArchitecture.Arm64 ? "trireme/upgrades/Arm64/" : "trireme/upgrades/X64/";
+
+    private static string KeyOf(string architecture, string member) => $"{PrefixOf(architecture)}members/{member}";
 }

@@ -87,7 +87,7 @@ internal sealed class UpgradeConductor(
             return true;
         }
 
-        var machines = await UpgradeSurvey.Of(nodes.Items, store, isReady).WithWitnessesAsync(store, notes, cancellationToken);
+        var machines = await UpgradeSurvey.Of(nodes.Items, store, isReady).WithWitnessesAsync(store, notes, order.Target(), cancellationToken);
         var next = Apply(order, UpgradePlanner.Next(order, machines));
         if (notes is not null && machines.Any(m => m.IsWitness))
         {

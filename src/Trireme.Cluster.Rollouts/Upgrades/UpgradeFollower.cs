@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Client;
+using Trireme.Cluster.Packaging;
 using Trireme.Storage;
 
 namespace Trireme.Cluster.Upgrades;
@@ -26,9 +27,9 @@ internal interface IUpgradeHands
     /// <summary>Restarts components that run another program than was chosen for them. A supervisor that has just started does that by itself.</summary>
     Task RenewAsync(CancellationToken cancellationToken);
 
-    /// <summary>Takes the engines into use that this version of the supervisor wants.</summary>
+    /// <summary>Takes the engines in an archive into use, or without one those that this version of the supervisor wants.</summary>
     /// <returns>Why that cannot be; null when they run.</returns>
-    Task<string?> RenewEnginesAsync(CancellationToken cancellationToken);
+    Task<string?> RenewEnginesAsync(string? archive, CancellationToken cancellationToken);
 
     /// <summary>Goes back to the engines that ran before <see cref="RenewEnginesAsync"/>, if that brought others and they can.</summary>
     Task RevertEnginesAsync(CancellationToken cancellationToken);
@@ -51,8 +52,12 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
 {
     private static readonly TimeSpan s_idle = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_enginesTimeout = TimeSpan.FromMinutes(1);
 
     private ProgramHash? _holds;
+    private string? _fetchedOrder;
+
+    public string Architecture { get; init; } = CpuArchitecture.This;
 
     /// <summary>Returns why the machine must not run the binary at a path, or null if it may.</summary>
     public Func<string, CancellationToken, Task<string?>> CheckBinary { get; init; } = (_, _) => Task.FromResult<string?>(null);
@@ -79,11 +84,11 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
     /// <summary>Finishes a change that this supervisor is a part of.</summary>
     internal async Task BeginAsync(CancellationToken cancellationToken)
     {
-        if (programs.Choice.Trial is not null)
+        if (programs.Choice.Trial is { } trial)
         {
             await hands.ResumeAsync(
                 $"upgrade to {programs.Choice.Chosen.Main.Describe()}",
-                async stop => await JudgeAsync(await hands.RenewEnginesAsync(stop) ?? await hands.ProveAsync(stop), stop),
+                async stop => await JudgeAsync(await RenewEnginesAsync(trial, stop) ?? await hands.ProveAsync(stop), stop),
                 cancellationToken);
         }
     }
@@ -103,13 +108,47 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
     }
 
     private async Task<UpgradeOrder?> OrderAsync(CancellationToken cancellationToken) =>
-        await channel.ReadAsync(cancellationToken) is { State: UpgradeState.Rolling } order && programs.Choice.Failure?.Order != order.Id ? order : null;
+        await channel.ReadAsync(cancellationToken) is { State: UpgradeState.Rolling } order && programs.Choice.Failure?.Order != order.Id ? order.For(Architecture) : null;
+
+    private ProgramHash? EnginesOf(string orderId) => UpgradeTarget.EnginesOf(orderId).GetValueOrDefault(Architecture);
+
+    private async Task<string?> RenewEnginesAsync(ProgramTrial trial, CancellationToken cancellationToken)
+    {
+        if (EnginesOf(trial.Order) is not { } archive)
+        {
+            return await hands.RenewEnginesAsync(null, cancellationToken);
+        }
+
+        try
+        {
+            // The previous supervisor has downloaded them, unless it is too old to know of them.
+            var start = time.GetTimestamp();
+            while (await DownloadAsync(archive, cancellationToken) is { } reason)
+            {
+                if (time.GetElapsedTime(start) > s_enginesTimeout)
+                {
+                    return $"its engines cannot be downloaded: {reason}";
+                }
+
+                await Task.Delay(s_interval, time, cancellationToken);
+            }
+        }
+        catch (IOException e)
+        {
+            return $"its engines cannot be downloaded: {e.Message}";
+        }
+
+        return await hands.RenewEnginesAsync(programs.Shelf.PathOf(archive), cancellationToken);
+    }
+
+    private async Task<string?> DownloadAsync(ProgramHash file, CancellationToken cancellationToken) =>
+        programs.Shelf.Has(file) ? null : await hands.FetchAsync(file, cancellationToken);
 
     private async Task FollowAsync(UpgradeOrder order, CancellationToken cancellationToken)
     {
         try
         {
-            if (_holds != order.Program.Hash && !await FetchAsync(order, cancellationToken))
+            if (_fetchedOrder != order.Id && !await FetchAsync(order, cancellationToken))
             {
                 return;
             }
@@ -137,15 +176,20 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
     {
         var program = order.Program.Hash;
         var chosen = programs.Choice.Chosen;
-        programs.Shelf.Keep([.. new[] { program, order.Former?.Hash, chosen.Main.Hash, chosen.Node.Hash, programs.This.Hash }.OfType<ProgramHash>()]);
-        if (!programs.Shelf.Has(program) && await hands.FetchAsync(program, cancellationToken) is { } reason)
-        {
-            logger.LogWarning("Failed to download binary {Program}, will retry: {Reason}", order.Program.Describe(), reason);
-            return false;
-        }
+        _holds = null;
+        programs.Shelf.Keep([.. order.Target().Files, .. order.FormerTarget()?.Files ?? [], chosen.Main.Hash, chosen.Node.Hash, programs.This.Hash]);
 
         // What runs now must be there too, and able to run alone: this machine may have to go back to it.
         var own = await programs.Shelf.AddAsync(programs.File, cancellationToken);
+        foreach (var file in new[] { program, EnginesOf(order.Id) }.OfType<ProgramHash>())
+        {
+            if (await DownloadAsync(file, cancellationToken) is { } reason)
+            {
+                logger.LogWarning("Failed to download binary {Program} or its engines, will retry: {Reason}", order.Program.Describe(), reason);
+                return false;
+            }
+        }
+
         if ((await programs.Shelf.WhyNotAsync(program, time, cancellationToken) ?? await CheckBinary(programs.Shelf.PathOf(program), cancellationToken)) is { } why)
         {
             Refuse(order, why);
@@ -158,7 +202,13 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
             return false;
         }
 
-        _holds = program;
+        // Servers also keep the other architecture's files, for machines that join later. In a rollback no server may have them.
+        foreach (var file in order.Target().Files.Where(_ => isServer))
+        {
+            await DownloadAsync(file, cancellationToken);
+        }
+
+        (_holds, _fetchedOrder) = (program, order.Id);
         return true;
     }
 
@@ -232,6 +282,7 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
         {
             ControlPlane = isServer ? choice.Chosen.Main : null,
             Node = choice.Chosen.Node,
+            Architecture = Architecture,
             Holds = _holds,
             Changing = changing || choice.Trial is not null,
             Failure = choice.Failure,

@@ -33,7 +33,7 @@ public sealed record UpgradeTurn(string Machine, MachinePart Part);
 /// <summary>The order that all machines run one program: given by an administrator, carried on by the servers, followed by each machine when it has its turn.</summary>
 public sealed record UpgradeOrder
 {
-    /// <summary>Tells it from others for the same program.</summary>
+    /// <summary>Tells it from others for the same program, and names its engines: see <see cref="UpgradeTarget"/>.</summary>
     public required string Id { get; init; }
 
     /// <summary>What machines are to run.</summary>
@@ -42,6 +42,12 @@ public sealed record UpgradeOrder
     /// <summary>What most ran before, and get back by <c>trireme upgrade rollback</c>.</summary>
     public ProgramId? Former { get; init; }
 
+    /// <summary>The binary for each architecture. Null once an older version has written the order.</summary>
+    public IReadOnlyDictionary<string, ProgramId>? Builds { get; init; }
+
+    /// <summary>The same for <see cref="Former"/>.</summary>
+    public IReadOnlyDictionary<string, ProgramId>? FormerBuilds { get; init; }
+
     public UpgradeState State { get; init; }
 
     /// <summary>Null between two turns.</summary>
@@ -49,6 +55,23 @@ public sealed record UpgradeOrder
 
     /// <summary>Why it failed, or what it waits for; null when there is nothing to say.</summary>
     public string? Reason { get; init; }
+
+    /// <summary>What the order installs.</summary>
+    public UpgradeTarget Target() => new(Program) { Builds = Builds, Engines = UpgradeTarget.EnginesOf(Id) };
+
+    /// <summary>What a rollback installs.</summary>
+    public UpgradeTarget? FormerTarget() => Former is null ? null : new(Former) { Builds = FormerBuilds };
+
+    /// <summary>Whichever of the two includes a binary, as started by that binary; null if neither does.</summary>
+    public UpgradeTarget? TargetWith(ProgramId program) =>
+        new[] { Target(), FormerTarget() }.FirstOrDefault(t => t?.Includes(program.Hash) == true) is { } target
+            ? target with { Program = program }
+            : null;
+
+    /// <summary>The order as machines of one architecture follow it; null if it has no binary for them.</summary>
+    internal UpgradeOrder? For(string architecture) => Target().For(architecture) is { } program
+        ? this with { Program = program, Former = FormerTarget()?.For(architecture) }
+        : null;
 }
 
 /// <summary>What a machine says of itself, in the annotation <see cref="Annotation"/> of its Node.</summary>
@@ -62,6 +85,9 @@ public sealed record ProgramReport
 
     /// <summary>What runs its kubelet and proxy.</summary>
     public required ProgramId Node { get; init; }
+
+    /// <summary>Its CPU architecture; null in versions that ignore <see cref="UpgradeOrder.Builds"/>.</summary>
+    public string? Architecture { get; init; }
 
     /// <summary>The program of an order that it has fetched and that runs there.</summary>
     public ProgramHash? Holds { get; init; }

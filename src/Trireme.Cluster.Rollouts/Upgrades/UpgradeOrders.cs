@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Trireme.Api.Models.Core.V1;
@@ -60,19 +59,19 @@ public sealed class UpgradeOrders(IApiClient client)
     }
 
     /// <summary>Gives the order that all machines run a program. The same order twice is one.</summary>
-    /// <param name="program">What they are to run.</param>
+    /// <param name="target">What they are to run.</param>
     /// <param name="machines">What they run now.</param>
     /// <param name="replace">Whether it may take the place of another order that is under way.</param>
     /// <param name="cancellationToken">Ends the attempt.</param>
     /// <exception cref="PhaseException">Another order is under way.</exception>
-    public async Task<UpgradeOrder> GiveAsync(ProgramId program, IReadOnlyList<UpgradeMachine> machines, bool replace, CancellationToken cancellationToken)
+    public async Task<UpgradeOrder> GiveAsync(UpgradeTarget target, IReadOnlyList<UpgradeMachine> machines, bool replace, CancellationToken cancellationToken)
     {
         while (true)
         {
             var kept = await ReadAsync(cancellationToken);
             if (kept.Order is { State: UpgradeState.Rolling } present)
             {
-                if (present.Program.Hash == program.Hash)
+                if (present.Target().Includes(target.Program.Hash))
                 {
                     return present;
                 }
@@ -83,14 +82,52 @@ public sealed class UpgradeOrders(IApiClient client)
                 }
             }
 
-            var former = machines.SelectMany(m => new[] { m.Report?.ControlPlane, m.Report?.Node }).OfType<ProgramId>().Where(p => p.Hash != program.Hash)
-                .GroupBy(p => p).OrderByDescending(g => g.Count()).FirstOrDefault()?.Key;
-            var order = new UpgradeOrder { Id = RandomNumberGenerator.GetHexString(8, lowercase: true), Program = program, Former = former ?? kept.Order?.Former };
+            var former = FormerOf(target, machines, kept.Order);
+            var order = new UpgradeOrder
+            {
+                Id = target.NewOrderId(),
+                Program = target.Program,
+                Builds = target.Builds,
+                Former = former?.Program,
+                FormerBuilds = former?.Builds,
+            };
             if (await TryWriteAsync(kept, order, cancellationToken))
             {
                 return order;
             }
         }
+    }
+
+    private static UpgradeTarget? FormerOf(UpgradeTarget target, IReadOnlyList<UpgradeMachine> machines, UpgradeOrder? last)
+    {
+        // Catching up a machine that was off or joined later must not change what a rollback returns to.
+        var continuesLast = last is { Former: not null } && last.Target().Includes(target.Program.Hash)
+            && machines.Any(m => m.Report?.ControlPlane is { } running && target.Includes(running.Hash));
+        var program = continuesLast ? last!.Former : MostUsed(machines) ?? last?.Former;
+        if (program is null)
+        {
+            return null;
+        }
+
+        var builds = last?.TargetWith(program)?.Builds?.ToDictionary() ?? [];
+        if (continuesLast && builds.Count == 0)
+        {
+            return new(program);
+        }
+
+        foreach (var group in machines.GroupBy(m => m.Architecture))
+        {
+            if (group.Key is not null && MostUsed(group) is { } build && build.Version == program.Version)
+            {
+                builds.TryAdd(group.Key, build);
+            }
+        }
+
+        return new(program) { Builds = builds.Count > 0 ? builds : null };
+
+        ProgramId? MostUsed(IEnumerable<UpgradeMachine> among) => among
+            .SelectMany(m => new[] { m.Report?.ControlPlane, m.Report?.Node }).OfType<ProgramId>()
+            .Where(p => !target.Includes(p.Hash)).GroupBy(p => p).MaxBy(g => g.Count())?.Key;
     }
 
     /// <summary>What a Node's machine says of itself; null when it says nothing that makes sense.</summary>

@@ -14,6 +14,12 @@ public sealed record UpgradeMachine(string Name, bool IsServer, ProgramReport? R
 
     /// <summary>Whether it holds a store member and is no node. It has one turn, as a worker has.</summary>
     public bool IsWitness { get; init; }
+
+    /// <summary>Its CPU architecture; null when it is unknown.</summary>
+    public string? Architecture { get; init; }
+
+    /// <summary>False for a machine that an upgrade skips.</summary>
+    internal bool TakesPart => Report is not null && (IsServer || Trouble is null);
 }
 
 /// <summary>What is to be done next for an order.</summary>
@@ -54,7 +60,8 @@ internal static class UpgradePlanner
             return new UpgradeStep.Fail($"{failed.Name}: {Plain(failed.Report!.Failure!.Reason)}");
         }
 
-        if (order.Turn is { } turn && machines.FirstOrDefault(m => m.Name == turn.Machine) is { } holder && !(IsAt(holder, turn.Part, order.Program) && holder.Report is { Changing: false }))
+        var target = order.Target();
+        if (order.Turn is { } turn && machines.FirstOrDefault(m => m.Name == turn.Machine) is { } holder && !(IsAt(holder, turn.Part, target) && holder.Report is { Changing: false }))
         {
             return new UpgradeStep.Wait($"{turn.Machine} is upgrading its {(holder.IsWitness ? "supervisor" : Describe(turn.Part))}");
         }
@@ -70,14 +77,19 @@ internal static class UpgradePlanner
             return new UpgradeStep.Wait($"{unwell.Name}: {unwell.Trouble ?? "it has not reported its version"}");
         }
 
-        var left = Turns(order.Program, machines);
+        if (MissingBuild(target, machines) is { } missing)
+        {
+            return new UpgradeStep.Fail(missing);
+        }
+
+        var left = Turns(target, machines);
         if (left.Count == 0)
         {
             return new UpgradeStep.Done();
         }
 
         // All of them before the first: what a machine lacks for it shows while nothing has changed yet.
-        if (left.Select(t => machines.First(m => m.Name == t.Machine)).FirstOrDefault(m => m.Report!.Holds != order.Program.Hash) is { } without)
+        if (left.Select(t => machines.First(m => m.Name == t.Machine)).FirstOrDefault(m => m.Report!.Holds != target.For(m.Architecture)?.Hash) is { } without)
         {
             return new UpgradeStep.Wait($"{without.Name} is downloading the binary");
         }
@@ -87,20 +99,27 @@ internal static class UpgradePlanner
             : new UpgradeStep.Fail(Obstacle(left[0], order.Program, machines)!);
     }
 
+    /// <summary>Names a machine for whose architecture there is no binary; null if there is none.</summary>
+    public static string? MissingBuild(UpgradeTarget target, IReadOnlyList<UpgradeMachine> machines) =>
+        machines.FirstOrDefault(m => m.TakesPart && target.For(m.Architecture) is null) is { } machine
+            ? $"{machine.Name} needs a binary for {Plain(machine.Architecture!)}: "
+                + "run 'trireme upgrade apply --release DIR' with a tarball for each architecture"
+            : null;
+
     /// <summary>Every turn that is still to come, in the order in which they come if nothing goes wrong.</summary>
-    public static IReadOnlyList<UpgradeTurn> Turns(ProgramId program, IReadOnlyList<UpgradeMachine> machines)
+    public static IReadOnlyList<UpgradeTurn> Turns(UpgradeTarget target, IReadOnlyList<UpgradeMachine> machines)
     {
-        var present = machines.Where(m => m.Report is not null && (m.IsServer || m.Trouble is null))
+        var present = machines.Where(m => m.TakesPart)
             .OrderBy(m => m.LeadsStore).ThenBy(m => !m.IsServer).ThenBy(m => m.Name, StringComparer.Ordinal).ToList();
-        var servers = present.Where(m => m.IsServer && !IsAt(m, MachinePart.ControlPlane, program)).Select(m => new UpgradeTurn(m.Name, MachinePart.ControlPlane));
-        var nodes = present.Where(m => !IsAt(m, MachinePart.Node, program)).Select(m => new UpgradeTurn(m.Name, MachinePart.Node)).ToList();
-        return present.Any(m => m.Report!.Node.Version > program.Version) ? [.. nodes, .. servers] : [.. servers, .. nodes];
+        var servers = present.Where(m => m.IsServer && !IsAt(m, MachinePart.ControlPlane, target)).Select(m => new UpgradeTurn(m.Name, MachinePart.ControlPlane));
+        var nodes = present.Where(m => !IsAt(m, MachinePart.Node, target)).Select(m => new UpgradeTurn(m.Name, MachinePart.Node)).ToList();
+        return present.Any(m => m.Report!.Node.Version > target.Program.Version) ? [.. nodes, .. servers] : [.. servers, .. nodes];
     }
 
     // A node wrote it, and an administrator reads it in a terminal.
     private static string Plain(string text) => string.Concat(text.Where(c => !char.IsControl(c)).Take(MaxReason));
 
-    private static bool IsAt(UpgradeMachine machine, MachinePart part, ProgramId program) => machine.Report?.Of(part)?.Hash == program.Hash;
+    private static bool IsAt(UpgradeMachine machine, MachinePart part, UpgradeTarget target) => machine.Report?.Of(part) is { } running && target.Includes(running.Hash);
 
     private static string? Obstacle(UpgradeTurn turn, ProgramId program, IReadOnlyList<UpgradeMachine> machines) => turn.Part == MachinePart.ControlPlane
         ? machines.FirstOrDefault(m => m is { IsWitness: false, Report: { } report } && report.Node.Version > program.Version) is { } newer

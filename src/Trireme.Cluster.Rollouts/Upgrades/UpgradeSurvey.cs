@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Packaging;
 using Trireme.Storage;
 
 namespace Trireme.Cluster.Upgrades;
@@ -17,8 +18,10 @@ internal static class UpgradeSurvey
     {
         var isServer = node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true;
         var member = members.FirstOrDefault(m => m.Describe() == node.Metadata.Name);
-        return new UpgradeMachine(node.Metadata.Name!, isServer, UpgradeOrders.ReportOf(node))
+        var report = UpgradeOrders.ReportOf(node);
+        return new UpgradeMachine(node.Metadata.Name!, isServer, report)
         {
+            Architecture = report?.Architecture ?? CpuArchitecture.Parse(node.Status?.NodeInfo?.Architecture),
             LeadsStore = member?.Status?.IsLeader == true,
             Trouble = !node.IsReady() ? "its node is not ready"
                 : !isServer ? null
@@ -32,15 +35,21 @@ internal static class UpgradeSurvey
     /// <param name="machines">Those that are.</param>
     /// <param name="members">All members of the store.</param>
     /// <param name="store">Where witnesses speak; null when the store is external.</param>
+    /// <param name="target">A witness for whose architecture this has no binary is not heard, and so skipped.</param>
     /// <param name="cancellationToken">Ends the attempt.</param>
     public static async Task<IReadOnlyList<UpgradeMachine>> WithWitnessesAsync(
-        this IReadOnlyList<UpgradeMachine> machines, IReadOnlyList<EtcdMember> members, IRevisionedStore? store, CancellationToken cancellationToken)
+        this IReadOnlyList<UpgradeMachine> machines, IReadOnlyList<EtcdMember> members, IRevisionedStore? store, UpgradeTarget target, CancellationToken cancellationToken)
     {
         var all = machines.ToList();
         foreach (var member in members.Where(member => machines.All(m => m.Name != member.Describe())))
         {
-            var report = store is null ? null : await WitnessUpgradeChannel.HearAsync(store, member, cancellationToken);
-            all.Add(new UpgradeMachine(member.Describe(), false, report) { IsWitness = true, Trouble = member.IsHealthy ? null : "its etcd member is not responding" });
+            var report = store is null ? null : await WitnessUpgradeChannel.HearAsync(store, member, target, cancellationToken);
+            all.Add(new UpgradeMachine(member.Describe(), false, report)
+            {
+                IsWitness = true,
+                Architecture = report?.Architecture,
+                Trouble = member.IsHealthy ? null : "its etcd member is not responding",
+            });
         }
 
         return all;

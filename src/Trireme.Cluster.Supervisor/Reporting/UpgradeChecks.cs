@@ -11,6 +11,9 @@ internal sealed record UpgradeCircumstances
 {
     public required ProgramId Program { get; init; }
 
+    /// <summary>See <see cref="UpgradeTarget.Builds"/>.</summary>
+    public IReadOnlyDictionary<string, ProgramId>? Builds { get; init; }
+
     public required IReadOnlyList<UpgradeMachine> Machines { get; init; }
 
     public required IReadOnlyList<EtcdMember> Members { get; init; }
@@ -43,14 +46,17 @@ internal static class UpgradeChecks
     public static readonly TimeSpan SnapshotAge = TimeSpan.FromHours(1);
 
     public static IReadOnlyList<UpgradeCheck> Of(UpgradeCircumstances seen) =>
-        [Order(seen), Versions(seen), Servers(seen), Workers(seen), Store(seen), Snapshot(seen), Room(seen), .. Witnesses(seen), .. Blockers(seen), .. Volumes(seen), .. seen.Routes];
+    [
+        Order(seen), Versions(seen), Servers(seen), Workers(seen), Store(seen), Snapshot(seen), Room(seen),
+        .. Witnesses(seen), .. Blockers(seen), .. Volumes(seen), .. Architectures(seen), .. seen.Routes,
+    ];
 
     /// <summary>Whether there is a young snapshot, proved by a restore.</summary>
     public static bool IsSaved(SnapshotRecord? last, DateTimeOffset now) => last is { Proved: { } proved } && now - last.Taken < SnapshotAge && now - proved < SnapshotAge;
 
     private static UpgradeCheck Order(UpgradeCircumstances seen) => seen.Order switch
     {
-        { State: UpgradeState.Rolling } order when order.Program.Hash != seen.Program.Hash => new(
+        { State: UpgradeState.Rolling } order when !order.Target().Includes(seen.Program.Hash) => new(
             "order", CheckResult.Refused, $"an upgrade to {order.Program.Describe()} is in progress: wait for it to finish, or run 'trireme upgrade rollback'"),
         { State: UpgradeState.Rolling } => new("order", CheckResult.Noted, "this upgrade is already in progress"),
         { State: UpgradeState.Failed } order => new("order", CheckResult.Noted, $"the last upgrade, to {order.Program.Describe()}, failed: {order.Reason}"),
@@ -60,7 +66,7 @@ internal static class UpgradeChecks
     private static IEnumerable<UpgradeCheck> Blockers(UpgradeCircumstances seen)
     {
         // A rollback must stay possible: the new version may be the cause of either.
-        var result = seen.Order?.Former?.Hash == seen.Program.Hash ? CheckResult.Noted : CheckResult.Refused;
+        var result = seen.Order?.FormerTarget()?.Includes(seen.Program.Hash) == true ? CheckResult.Noted : CheckResult.Refused;
         if (seen.IsRotatingCa)
         {
             yield return new("ca-rotation", result, "a CA rotation is in progress, which also restarts etcd members: let it finish before an upgrade");
@@ -81,6 +87,9 @@ internal static class UpgradeChecks
             yield return new("storage", result, $"Ceph and mounted volumes keep running; replicated storage is {storage.Summary}");
         }
     }
+
+    private static IEnumerable<UpgradeCheck> Architectures(UpgradeCircumstances seen) =>
+        UpgradeArchitectureCheck.Of(new(seen.Program) { Builds = seen.Builds }, seen.Machines) is { } check ? [check] : [];
 
     private static UpgradeCheck Versions(UpgradeCircumstances seen)
     {
@@ -160,5 +169,5 @@ internal static class UpgradeChecks
     }
 
     private static IEnumerable<UpgradeCheck> Witnesses(UpgradeCircumstances seen) => seen.Machines.Where(m => m is { IsWitness: true, Report: null }).Select(m => new UpgradeCheck(
-        "witness", CheckResult.Noted, $"{m.Name} has a different CPU architecture or is too old for rolling upgrades: install the new binary there manually and restart its service"));
+        "witness", CheckResult.Noted, $"{m.Name} has a different CPU architecture or is too old for rolling upgrades: add its tarball to --release, or upgrade it manually"));
 }

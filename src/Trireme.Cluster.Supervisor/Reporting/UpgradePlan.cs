@@ -25,7 +25,14 @@ public sealed record UpgradePlan
 /// <param name="ControlPlane">What runs its control plane; null when it has none, or does not say.</param>
 /// <param name="Node">What runs its kubelet and proxy; null when it does not say.</param>
 /// <param name="Turns">When its turns come, counted from 1; empty when it has none.</param>
-public sealed record PlannedMachine(string Name, string Role, ProgramId? ControlPlane, ProgramId? Node, IReadOnlyList<int> Turns);
+public sealed record PlannedMachine(string Name, string Role, ProgramId? ControlPlane, ProgramId? Node, IReadOnlyList<int> Turns)
+{
+    /// <summary>Its CPU architecture; null when it is unknown.</summary>
+    public string? Architecture { get; init; }
+
+    /// <summary>The binary for that architecture; null when there is none.</summary>
+    public ProgramId? Target { get; init; }
+}
 
 /// <summary>How a check went.</summary>
 public enum CheckResult

@@ -18,29 +18,30 @@ namespace Trireme.Cluster.Reporting;
 public sealed class UpgradePlanReader(IApiClient client, MachineDirectory directory, MachineConfig config, TimeProvider time)
 {
     /// <summary>Reads what an upgrade to a program would do; nothing is changed.</summary>
-    /// <param name="program">What machines are to run.</param>
-    /// <param name="bytes">Size of its file.</param>
+    /// <param name="target">What machines are to run.</param>
+    /// <param name="bytes">Size of its files.</param>
     /// <param name="cancellationToken">Ends it.</param>
     /// <exception cref="MembershipException">The store does not answer.</exception>
-    public async Task<UpgradePlan> ReadAsync(ProgramId program, long bytes, CancellationToken cancellationToken)
+    public async Task<UpgradePlan> ReadAsync(UpgradeTarget target, long bytes, CancellationToken cancellationToken)
     {
         var status = await ReadStatusAsync(cancellationToken);
-        var (machines, members) = await SurveyAsync(status, cancellationToken);
+        var (machines, members) = await SurveyAsync(status, target, cancellationToken);
         var order = (await new UpgradeOrders(client).ReadAsync(cancellationToken)).Order;
-        var turns = UpgradePlanner.Turns(program, machines);
+        var turns = UpgradePlanner.Turns(target, machines);
         return new UpgradePlan
         {
-            Program = program,
+            Program = target.Program,
             Order = order,
             Machines =
             [
                 .. machines.Select(m => new PlannedMachine(
                     m.Name, m.IsServer ? "server" : m.IsWitness ? "witness" : "worker", m.Report?.ControlPlane, m.Report?.Node,
-                    [.. turns.Index().Where(t => t.Item.Machine == m.Name).Select(t => t.Index + 1)])),
+                    [.. turns.Index().Where(t => t.Item.Machine == m.Name).Select(t => t.Index + 1)]) { Architecture = m.Architecture, Target = target.For(m.Architecture) }),
             ],
             Checks = UpgradeChecks.Of(new UpgradeCircumstances
             {
-                Program = program,
+                Program = target.Program,
+                Builds = target.Builds,
                 Machines = machines,
                 Members = members,
                 Order = order,
@@ -59,19 +60,19 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
     public async Task<bool> IsSavedAsync(CancellationToken cancellationToken) => UpgradeChecks.IsSaved(await SnapshotRecord.ReadAsync(client, cancellationToken), time.GetUtcNow());
 
     /// <summary>Every machine as it is now.</summary>
-    public async Task<(IReadOnlyList<UpgradeMachine> Machines, IReadOnlyList<EtcdMember> Members)> SurveyAsync(CancellationToken cancellationToken) =>
-        await SurveyAsync(await ReadStatusAsync(cancellationToken), cancellationToken);
+    public async Task<(IReadOnlyList<UpgradeMachine> Machines, IReadOnlyList<EtcdMember> Members)> SurveyAsync(UpgradeTarget target, CancellationToken cancellationToken) =>
+        await SurveyAsync(await ReadStatusAsync(cancellationToken), target, cancellationToken);
 
     private Task<ClusterStatus> ReadStatusAsync(CancellationToken cancellationToken) => new ClusterStatusReader(client, directory, time).ReadAsync(cancellationToken);
 
-    private async Task<(IReadOnlyList<UpgradeMachine> Machines, IReadOnlyList<EtcdMember> Members)> SurveyAsync(ClusterStatus status, CancellationToken cancellationToken)
+    private async Task<(IReadOnlyList<UpgradeMachine> Machines, IReadOnlyList<EtcdMember> Members)> SurveyAsync(ClusterStatus status, UpgradeTarget target, CancellationToken cancellationToken)
     {
         var nodes = await client.ListAsync<Node>(null, null, cancellationToken);
         var servers = status.ApiServers;
         var list = await EtcdMembers.ListOwnAsync(directory, config, time, cancellationToken);
         var machines = UpgradeSurvey.Of(nodes.Items, list, address => servers.Any(s => s.Ready && s.Address == new IPEndPoint(address, Ports.ApiServer).ToString()));
         await using var store = config.HoldsStore ? EtcdMembers.OpenStore(directory, config.AdvertiseAddress, time) : null;
-        return (await machines.WithWitnessesAsync(list, store, cancellationToken), list);
+        return (await machines.WithWitnessesAsync(list, store, target, cancellationToken), list);
     }
 
     private async Task<bool> IsRotatingCaAsync(CancellationToken cancellationToken)

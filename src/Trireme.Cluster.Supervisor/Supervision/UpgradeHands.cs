@@ -65,13 +65,36 @@ internal sealed class UpgradeHands(
         }
     }
 
-    public async Task<string?> RenewEnginesAsync(CancellationToken cancellationToken)
+    public async Task<string?> RenewEnginesAsync(string? archive, CancellationToken cancellationToken)
     {
         var folder = EngineFolder.Of(config());
         var before = folder.Installed()?.InstalledAt;
-        var reason = await RunPhaseAsync("engines", cancellationToken);
+        var reason = await InstallEnginesAsync(archive, cancellationToken) ?? await RunPhaseAsync("engines", cancellationToken);
         _hasOtherEngines = before != folder.Installed()?.InstalledAt;
         return reason is null ? null : $"its engines cannot be installed: {reason}";
+    }
+
+    private async Task<string?> InstallEnginesAsync(string? archive, CancellationToken cancellationToken)
+    {
+        var current = config();
+        if (archive is null || current.Engines is not null)
+        {
+            return null;
+        }
+
+        try
+        {
+            var installer = new EngineInstaller(EngineFolder.Of(current), time, text => logger.LogInformation("{Output}", text))
+            {
+                MemberEtcd = EngineInstaller.MemberEtcdOf(directory, current),
+            };
+            await installer.UpdateFromAsync(archive, cancellationToken);
+            return null;
+        }
+        catch (Exception e) when (ExpectedFailure.Is(e))
+        {
+            return e.Message;
+        }
     }
 
     public void KeepEngines() => _hasOtherEngines = false;

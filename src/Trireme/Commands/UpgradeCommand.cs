@@ -5,7 +5,7 @@ using Spectre.Console;
 using Trireme.Client;
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
-using Trireme.Cluster.Health;
+using Trireme.Cluster.Packaging;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Reporting;
 using Trireme.Cluster.Upgrades;
@@ -20,48 +20,43 @@ internal static class UpgradeCommand
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
 
-    public static Command Create() => new("upgrade", "Run or roll back a rolling upgrade of the cluster (on a server)") { Plan(), Apply(), Rollback() };
+    public static Command Create() => new("upgrade", "Run or roll back a rolling upgrade of the cluster (on a server)") { Plan(), Apply(), Rollback(), UpgradeTrustCommand.Create() };
 
     private static Command Plan()
     {
         var dataDirectory = MachineOptions.DataDirectory();
-        var program = ProgramOption();
+        var source = new UpgradeSource();
         var output = LabOptions.Output();
         var verbosity = ComponentFlags.Verbosity();
-        return new Command("plan", "Show the upgrade steps and preflight checks, without changing anything") { program, output, dataDirectory, verbosity }.Runs(
+        return new Command("plan", "Show the upgrade steps and preflight checks, without changing anything") { source.Release, source.Key, source.Program, output, dataDirectory, verbosity }.Runs(
             async (parsed, cancellationToken) =>
         {
             string[] arguments = ["upgrade", "plan", "--output", parsed.GetRequiredValue(output), "--data-dir", parsed.GetRequiredValue(dataDirectory)];
-            await HandOverAsync(MachineOptions.Directory(parsed, dataDirectory), parsed.GetValue(program), arguments, cancellationToken);
+            source.Validate(parsed);
             using var context = Open(parsed, dataDirectory, verbosity);
-            var plan = await ReadAsync(context, new MachinePrograms(context.Directory).This, cancellationToken);
-            if (parsed.GetValue(output) == "json")
-            {
-                Console.WriteLine(JsonSerializer.Serialize(plan, UpgradePlanJson.Default.UpgradePlan));
-            }
-            else
-            {
-                Write(plan);
-            }
-
-            return plan.IsPossible ? ExitCode.Done : CommandFailure.Report(Refusals(plan));
+            return await source.RunAsync(
+                parsed, context, arguments, (payload, _) => PlanAsync(context, payload, parsed.GetRequiredValue(output), cancellationToken), cancellationToken);
         });
     }
 
     private static Command Apply()
     {
         var dataDirectory = MachineOptions.DataDirectory();
-        var program = ProgramOption();
+        var source = new UpgradeSource();
         var replace = new Option<bool>("--replace") { Description = "Replace an upgrade that is in progress" };
         var verbosity = ComponentFlags.Verbosity();
-        return new Command("apply", "Upgrade every machine to this binary; the upgrade continues if this command is interrupted") { program, replace, dataDirectory, verbosity }.Runs(
+        return new Command("apply", "Upgrade every machine to a release or this binary; the upgrade continues if this command is interrupted")
+        {
+            source.Release, source.Key, source.Program, replace, dataDirectory, verbosity,
+        }.Runs(
             async (parsed, cancellationToken) =>
         {
             string[] arguments = ["upgrade", "apply", "--data-dir", parsed.GetRequiredValue(dataDirectory)];
-            await HandOverAsync(MachineOptions.Directory(parsed, dataDirectory), parsed.GetValue(program), parsed.GetValue(replace) ? [.. arguments, "--replace"] : arguments, cancellationToken);
+            source.Validate(parsed);
             using var context = Open(parsed, dataDirectory, verbosity);
-            await ApplyAsync(context, parsed.GetValue(replace), cancellationToken);
-            return ExitCode.Done;
+            return await source.RunAsync(
+                parsed, context, parsed.GetValue(replace) ? [.. arguments, "--replace"] : arguments,
+                (payload, staging) => ApplyAsync(context, payload, staging, parsed.GetValue(replace), cancellationToken), cancellationToken);
         });
     }
 
@@ -73,7 +68,7 @@ internal static class UpgradeCommand
             async (parsed, cancellationToken) =>
         {
             using var context = Open(parsed, dataDirectory, verbosity);
-            var former = (await new UpgradeOrders(context.Admin()).ReadAsync(cancellationToken)).Order?.Former
+            var former = (await new UpgradeOrders(context.Admin()).ReadAsync(cancellationToken)).Order?.FormerTarget()?.For(CpuArchitecture.This)
                 ?? throw new PhaseException("There is no upgrade to roll back: to downgrade, run 'upgrade apply' with the older binary");
             var shelf = new ProgramShelf(context.Directory);
             if (!shelf.Has(former.Hash))
@@ -82,17 +77,32 @@ internal static class UpgradeCommand
             }
 
             // An upgrade to a former version is one all the same, and that version knows best what it needs.
-            await HandOverAsync(context.Directory, shelf.PathOf(former.Hash), ["upgrade", "apply", "--replace", "--data-dir", context.Directory.Root], cancellationToken);
+            await UpgradeSource.HandOverAsync(context.Directory, shelf.PathOf(former.Hash), ["upgrade", "apply", "--replace", "--data-dir", context.Directory.Root], cancellationToken);
             return ExitCode.Done;
         });
     }
 
-    private static async Task ApplyAsync(PhaseContext context, bool replace, CancellationToken cancellationToken)
+    private static async Task<ExitCode> PlanAsync(PhaseContext context, UpgradePayload payload, string format, CancellationToken cancellationToken)
     {
-        var program = new MachinePrograms(context.Directory).This;
-        var plan = await ReadAsync(context, program, cancellationToken);
+        var plan = await ReadAsync(context, payload, cancellationToken);
+        if (format == "json")
+        {
+            Console.WriteLine(JsonSerializer.Serialize(plan, UpgradePlanJson.Default.UpgradePlan));
+        }
+        else
+        {
+            Write(plan);
+        }
+
+        return plan.IsPossible ? ExitCode.Done : CommandFailure.Report(Refusals(plan));
+    }
+
+    private static async Task<ExitCode> ApplyAsync(PhaseContext context, UpgradePayload payload, UpgradeStaging staging, bool replace, CancellationToken cancellationToken)
+    {
+        var program = payload.Target.Program;
+        var plan = await ReadAsync(context, payload, cancellationToken);
         var isUnderWay = plan.Order is { State: UpgradeState.Rolling };
-        var refusals = plan.Checks.Where(c => c.Result == CheckResult.Refused && !(isUnderWay && (replace || plan.Order!.Program.Hash == program.Hash))).ToList();
+        var refusals = plan.Checks.Where(c => c.Result == CheckResult.Refused && !(isUnderWay && (replace || plan.Order!.Target().Includes(program.Hash)))).ToList();
         if (refusals.Count > 0)
         {
             throw new PhaseException(string.Join("; ", refusals.Select(c => c.Text)));
@@ -102,7 +112,7 @@ internal static class UpgradeCommand
         if (turns == 0 && !isUnderWay)
         {
             Console.WriteLine($"Every machine runs {program.Describe()}");
-            return;
+            return ExitCode.Done;
         }
 
         foreach (var note in plan.Checks.Where(c => c is { Result: CheckResult.Noted, Name: not "snapshot" }))
@@ -111,7 +121,7 @@ internal static class UpgradeCommand
         }
 
         var shelf = new ProgramShelf(context.Directory);
-        await shelf.AddAsync("/proc/self/exe", cancellationToken);
+        await payload.StoreAsync(staging, cancellationToken);
         if (await shelf.WhyNotAsync(program.Hash, context.Time, cancellationToken) is { } why)
         {
             throw new PhaseException($"A copy of this binary failed to run: {why}");
@@ -125,13 +135,11 @@ internal static class UpgradeCommand
 
         var orders = new UpgradeOrders(context.Admin());
         await orders.AllowNodesAsync(cancellationToken);
-        var (machines, _) = await reader.SurveyAsync(cancellationToken);
-        var order = await orders.GiveAsync(program, machines, replace, cancellationToken);
-
-        // The machine tidies up while it follows an order, and knew nothing of this one until now.
-        await shelf.AddAsync("/proc/self/exe", cancellationToken);
+        var (machines, _) = await reader.SurveyAsync(payload.Target, cancellationToken);
+        var order = await orders.GiveAsync(payload.Target, machines, replace, cancellationToken);
         Console.WriteLine($"Upgrade to {program.Describe()}: {turns} steps. It continues if this command is interrupted");
-        await WatchAsync(orders, order, machines, context.Time, cancellationToken);
+        await WatchAsync(orders, order, payload, machines, context.Time, cancellationToken);
+        return ExitCode.Done;
     }
 
     // What a restore has proved is worth more than what was only written.
@@ -151,7 +159,8 @@ internal static class UpgradeCommand
         }
     }
 
-    private static async Task WatchAsync(UpgradeOrders orders, UpgradeOrder order, IReadOnlyList<UpgradeMachine> machines, TimeProvider time, CancellationToken cancellationToken)
+    private static async Task WatchAsync(
+        UpgradeOrders orders, UpgradeOrder order, UpgradePayload payload, IReadOnlyList<UpgradeMachine> machines, TimeProvider time, CancellationToken cancellationToken)
     {
         UpgradeTurn? turn = null;
         var since = time.GetTimestamp();
@@ -165,6 +174,7 @@ internal static class UpgradeCommand
                     throw new PhaseException("Another upgrade has replaced this one: see 'trireme upgrade plan'");
                 }
 
+                await payload.RestoreAsync(cancellationToken);
                 if (now.Turn != turn || now.State != UpgradeState.Rolling)
                 {
                     if (turn is not null && now.State != UpgradeState.Failed)
@@ -194,7 +204,7 @@ internal static class UpgradeCommand
         }
     }
 
-    private static PhaseContext Open(ParseResult parsed, Option<string> dataDirectory, Option<int> verbosity)
+    internal static PhaseContext Open(ParseResult parsed, Option<string> dataDirectory, Option<int> verbosity)
     {
         var directory = MachineOptions.Directory(parsed, dataDirectory);
         var config = MachineOptions.LoadConfig(directory);
@@ -203,24 +213,8 @@ internal static class UpgradeCommand
             : throw new PhaseException("This machine is not a server: run this on a server to upgrade all machines");
     }
 
-    private static Task<UpgradePlan> ReadAsync(PhaseContext context, ProgramId program, CancellationToken cancellationToken) =>
-        new UpgradePlanReader(context.Admin(), context.Directory, context.Config, context.Time).ReadAsync(program, new FileInfo(Programs.This()[0]).Length, cancellationToken);
-
-    private static Option<string?> ProgramOption() => new("--program") { Description = "Binary to upgrade to; this one by default", HelpName = "FILE" };
-
-    // The other program knows best what it needs.
-    private static async Task HandOverAsync(MachineDirectory directory, string? program, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
-    {
-        if (program is not null)
-        {
-            if (await StorageDowngrade.WhyNotAsync(directory, Path.GetFullPath(program), cancellationToken) is { } why)
-            {
-                throw new PhaseException($"Cannot switch to {program}: {why}");
-            }
-
-            ProgramImage.Become(Path.GetFullPath(program), arguments);
-        }
-    }
+    private static Task<UpgradePlan> ReadAsync(PhaseContext context, UpgradePayload payload, CancellationToken cancellationToken) =>
+        new UpgradePlanReader(context.Admin(), context.Directory, context.Config, context.Time).ReadAsync(payload.Target, payload.Bytes, cancellationToken);
 
     private static string Refusals(UpgradePlan plan) => string.Join("; ", plan.Checks.Where(c => c.Result == CheckResult.Refused).Select(c => c.Text));
 
@@ -230,7 +224,7 @@ internal static class UpgradeCommand
         foreach (var m in plan.Machines)
         {
             machines.AddRow(
-                Markup.Escape(m.Name), m.Role, m.ControlPlane?.Describe() ?? "-", m.Node?.Describe() ?? "?", m.Turns.Count > 0 ? plan.Program.Describe() : "-", string.Join(", ", m.Turns));
+                Markup.Escape(m.Name), m.Role, m.ControlPlane?.Describe() ?? "-", m.Node?.Describe() ?? "?", m.Turns.Count > 0 ? m.Target?.Describe() ?? "?" : "-", string.Join(", ", m.Turns));
         }
 
         AnsiConsole.Write(machines);

@@ -36,6 +36,8 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
+    private ProgramShelf Release => new(new MachineDirectory(_temporary["release"]));
+
     private UpgradeOrder Order => new UpgradeOrders(_api).ReadAsync(Token).GetAwaiter().GetResult().Order!;
 
     public async ValueTask DisposeAsync()
@@ -54,7 +56,7 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
         Assert.All(_cluster.Values, m => Assert.Equal(new ProgramPair(order.Program, order.Program), m.Programs.Choice.Chosen));
         Assert.Equal(before, order.Former);
 
-        await new UpgradeOrders(_api).GiveAsync(order.Former!, Survey(), replace: false, Token);
+        await new UpgradeOrders(_api).GiveAsync(order.FormerTarget()!, Survey(), replace: false, Token);
         await RunAsync();
         Assert.All(_cluster.Values, m => Assert.Equal(new ProgramPair(before, before), m.Programs.Choice.Chosen));
     }
@@ -114,11 +116,90 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
         Assert.NotEqual(first.Id, (await GiveAsync("exit 0 # newer", replace: true)).Id);
     }
 
+    [Theory]
+    [InlineData("server-2")]
+    [InlineData("worker-1")]
+    public async Task Each_architecture_gets_its_own_binary_and_engines_and_rolls_back(string arm)
+    {
+        _cluster[arm] = new StandIn(this, arm, isServer: arm == "server-2", "arm64");
+        var before = _cluster.Values.Select(m => m.Programs.Choice.Chosen).ToList();
+        var target = await GiveReleaseAsync("amd64", "arm64");
+        await RunAsync();
+
+        Assert.Equal(UpgradeState.Done, Order.State);
+        Assert.All(_cluster.Values, m => Assert.Equal(target.For(m.Architecture), m.Programs.Choice.Chosen.Node));
+        Assert.All(_cluster.Values, m => Assert.Equal(target.Engines[m.Architecture], m.Engines));
+        Assert.All(target.Files, file => Assert.True(_cluster["server-3"].Programs.Shelf.Has(file)));
+
+        await new UpgradeOrders(_api).GiveAsync(Order.TargetWith(before[0].Main)!, Survey(), replace: false, Token);
+        await RunAsync();
+        Assert.Equal(before, _cluster.Values.Select(m => m.Programs.Choice.Chosen));
+    }
+
+    [Fact]
+    public async Task Without_a_binary_for_one_architecture_no_machine_changes()
+    {
+        _cluster["worker-1"] = new StandIn(this, "worker-1", isServer: false, "arm64");
+        var before = _cluster.Values.Select(m => m.Programs.Choice.Chosen).ToList();
+        await GiveReleaseAsync("amd64");
+        await RunAsync();
+
+        Assert.StartsWith("worker-1 needs a binary for arm64", Order.Reason, StringComparison.Ordinal);
+        Assert.Equal(before, _cluster.Values.Select(m => m.Programs.Choice.Chosen));
+    }
+
+    [Fact]
+    public async Task A_machine_that_joins_later_catches_up_and_a_rollback_still_serves_all()
+    {
+        var before = _cluster["server-1"].Programs.This;
+        var target = await GiveReleaseAsync("amd64", "arm64");
+        await RunAsync();
+        Directory.Delete(_temporary["worker-1"], recursive: true);
+        var worker = _cluster["worker-1"] = new StandIn(this, "worker-1", isServer: false, "arm64");
+        var installed = worker.Programs.This;
+        await StepAsync();
+
+        await new UpgradeOrders(_api).GiveAsync(Order.TargetWith(target.Program)!, Survey(), replace: false, Token);
+        await RunAsync();
+
+        Assert.Equal((target.For("arm64"), target.Engines["arm64"]), (worker.Programs.Choice.Chosen.Node, worker.Engines));
+        Assert.Equal((before, installed), (Order.FormerBuilds!["amd64"], Order.FormerBuilds["arm64"]));
+    }
+
+    [Fact]
+    public async Task Engines_arrive_after_an_older_supervisor_has_downloaded_only_the_binary()
+    {
+        var target = await GiveReleaseAsync("amd64");
+        var server = _cluster["server-2"];
+        await server.FetchAsync(target.Program.Hash, Token);
+        server.Programs.Save(server.Programs.Choice.Try(new(target.Program, target.Program), Order.Id));
+
+        await server.StepAsync();
+
+        Assert.Equal(target.Engines["amd64"], server.Engines);
+    }
+
+    private async Task<UpgradeTarget> GiveReleaseAsync(params string[] architectures)
+    {
+        await StepAsync();
+        var (builds, engines) = (new Dictionary<string, ProgramId>(), new Dictionary<string, ProgramHash>());
+        foreach (var architecture in architectures)
+        {
+            var binary = await Release.AddAsync(TestPrograms.Write(_temporary["new"], $"exit 0 # new {architecture}"), Token);
+            builds[architecture] = new(binary, TestPrograms.Version(40));
+            engines[architecture] = await Release.AddAsync(TestPrograms.Write(_temporary["engines"], architecture), Token);
+        }
+
+        var target = new UpgradeTarget(builds[architectures[0]]) { Builds = builds, Engines = engines };
+        await new UpgradeOrders(_api).GiveAsync(target, Survey(), replace: false, Token);
+        return target;
+    }
+
     private async Task<UpgradeOrder> GiveAsync(string lines, bool replace = false)
     {
         await StepAsync(); // so that all have said what they run
         var program = new ProgramId(await new ProgramShelf(new MachineDirectory(_temporary["release"])).AddAsync(TestPrograms.Write(_temporary["new"], lines), Token), TestPrograms.Version(40));
-        return await new UpgradeOrders(_api).GiveAsync(program, Survey(), replace, Token);
+        return await new UpgradeOrders(_api).GiveAsync(new(program), Survey(), replace, Token);
     }
 
     private async Task RunAsync()
@@ -161,13 +242,19 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
         private CancellationTokenSource _process = new();
         private string _program;
 
-        public StandIn(ClusterUpgradeTests tests, string name, bool isServer)
+        public StandIn(ClusterUpgradeTests tests, string name, bool isServer, string architecture = "amd64")
         {
+            Architecture = architecture;
             (_tests, _name, _isServer) = (tests, name, isServer);
             _directory = new MachineDirectory(tests._temporary[name]);
-            _program = TestPrograms.Write(tests._temporary[name + "-installed"]);
+            _program = TestPrograms.Write(tests._temporary[name + "-installed"], $"exit 0 # {architecture}");
             Programs = new MachinePrograms(_directory, _program);
         }
+
+        public string Architecture { get; }
+
+        /// <summary>The last engines archive that it installed.</summary>
+        public ProgramHash? Engines { get; private set; }
 
         public MachinePrograms Programs { get; private set; }
 
@@ -187,6 +274,7 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
                 var channel = new NodeUpgradeChannel(_name, _tests._api, new NotedEvents(), TimeProvider.System);
                 var follower = new UpgradeFollower(_name, _isServer, Programs, channel, this, TimeProvider.System, NullLogger.Instance)
                 {
+                    Architecture = Architecture,
                     CheckBinary = (binary, stop) => StorageDowngrade.WhyNotAsync(_directory, binary, stop),
                 };
                 await follower.BeginAsync(_process.Token);
@@ -203,7 +291,13 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
 
         public async Task<string?> FetchAsync(ProgramHash program, CancellationToken cancellationToken)
         {
-            await Programs.Shelf.AddAsync(new ProgramShelf(new MachineDirectory(_tests._temporary["release"])).PathOf(program), cancellationToken);
+            var source = _tests.Release;
+            if (!source.Has(program))
+            {
+                return "no server has it";
+            }
+
+            await Programs.Shelf.AddAsync(source.PathOf(program), cancellationToken);
             return null;
         }
 
@@ -215,7 +309,11 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
 
         public Task RenewAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-        public Task<string?> RenewEnginesAsync(CancellationToken cancellationToken) => Task.FromResult<string?>(null);
+        public Task<string?> RenewEnginesAsync(string? archive, CancellationToken cancellationToken)
+        {
+            Engines = archive is null ? Engines : ProgramHash.Of(archive);
+            return Task.FromResult<string?>(null);
+        }
 
         public Task RevertEnginesAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Models.Networking.V1;
 using Trireme.Cluster.Reporting;
+using Trireme.Cluster.Upgrades;
 using Trireme.TestKit.Client;
 
 namespace Trireme.Cluster.Tests.Upgrades;
@@ -38,6 +39,36 @@ public sealed class UpgradeChecksTests
 
         Assert.Equal(CheckResult.Noted, check.Result);
         Assert.StartsWith("Ingress default/ours will be closed", check.Text, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(true, "amd64", CheckResult.Passed, "there is a binary")]
+    [InlineData(false, "amd64", CheckResult.Refused, "pi needs a binary for arm64")]
+    [InlineData(true, null, CheckResult.Refused, "server: too old")]
+    public void Two_architectures_need_two_binaries_and_servers_that_know_of_them(
+        bool hasArm,
+        string? serverReports,
+        CheckResult result,
+        string text
+    )
+    {
+        var builds = new Dictionary<string, ProgramId> { ["amd64"] = TestPrograms.Program(31) };
+        if (hasArm)
+        {
+            builds["arm64"] = TestPrograms.Program(31, 'b');
+        }
+
+        var report = new ProgramReport { Node = TestPrograms.Program(30), Architecture = "arm64" };
+        var check = UpgradeArchitectureCheck.Of(
+            new(builds["amd64"]) { Builds = builds },
+            [
+                new("server", true, report with { Architecture = serverReports }) { Architecture = "amd64" },
+                new("pi", false, report) { Architecture = "arm64" },
+            ]
+        );
+
+        Assert.Equal(result, check!.Result);
+        Assert.StartsWith(text, check.Text, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -10,7 +10,7 @@ public sealed class UpgradePlannerTests
     public void Servers_come_first_the_stores_leader_last_of_them_and_then_kubelets()
     {
         var leader = Server("a", Program(30)) with { LeadsStore = true };
-        var turns = UpgradePlanner.Turns(Program(31), [leader, Server("b", Program(30)), Server("c", Program(30)), Worker("w", Program(30))]);
+        var turns = UpgradePlanner.Turns(new(Program(31)), [leader, Server("b", Program(30)), Server("c", Program(30)), Worker("w", Program(30))]);
         Assert.Equal(["b", "c", "a"], turns.Where(t => t.Part == MachinePart.ControlPlane).Select(t => t.Machine));
         Assert.All(turns.Take(3), t => Assert.Equal(MachinePart.ControlPlane, t.Part));
         Assert.Equal(4, turns.Count(t => t.Part == MachinePart.Node));
@@ -19,7 +19,7 @@ public sealed class UpgradePlannerTests
     [Fact]
     public void On_the_way_down_kubelets_come_first()
     {
-        var turns = UpgradePlanner.Turns(Program(30), [Server("a", Program(31)), Worker("w", Program(31))]);
+        var turns = UpgradePlanner.Turns(new(Program(30)), [Server("a", Program(31)), Worker("w", Program(31))]);
         Assert.Equal([MachinePart.Node, MachinePart.Node, MachinePart.ControlPlane], turns.Select(t => t.Part));
     }
 
