@@ -39,7 +39,19 @@ public sealed record AutomationStatus(
     ActionRecord? Holder,
     IReadOnlyList<ActionRecord> Waiters,
     IReadOnlyList<ActionRecord> Recent
-);
+)
+{
+    /// <summary>The machine whose turn it is in a rollout.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public TurnReservation? Turn { get; init; }
+}
+
+/// <summary>Holds back maintenance during a machine's turn. Unlike the lock, it lets repairs pass.</summary>
+/// <param name="Machine">Whose turn it is.</param>
+/// <param name="Purpose">What messages call the rollout.</param>
+/// <param name="Conductor">The server that renews the reservation.</param>
+/// <param name="MayBeDown">Whether the machine may stop at any moment.</param>
+public sealed record TurnReservation(string Machine, string Purpose, string Conductor, bool MayBeDown);
 
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
@@ -48,6 +60,7 @@ public sealed record AutomationStatus(
 )]
 [JsonSerializable(typeof(ActionRecord[]))]
 [JsonSerializable(typeof(AutomationPause))]
+[JsonSerializable(typeof(TurnReservation))]
 internal sealed partial class DisruptionJson : JsonSerializerContext
 {
     /// <summary>Returns null for damaged input, which must not stop a repair.</summary>

@@ -17,6 +17,8 @@ internal sealed record ClusterView(IReadOnlyList<EtcdMember> Members)
     /// <summary>Another action that holds the lock.</summary>
     public ActionRecord? Holder { get; init; }
 
+    public TurnReservation? Turn { get; init; }
+
     /// <summary>
     /// The Raft index that a member must have applied to count as available. A member that is being defragmented by
     /// an older release or by etcdctl holds no lock and may answer probes, but it applies nothing.

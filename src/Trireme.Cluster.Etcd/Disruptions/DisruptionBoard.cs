@@ -17,11 +17,15 @@ internal sealed class DisruptionBoard(IRevisionedStore store, TimeProvider time)
 
     private const string GatePrefix = "trireme/disruptions/";
     private const string PauseKey = GatePrefix + "pause";
+    private const string TurnKey = GatePrefix + "turn";
     private const string WaiterPrefix = GatePrefix + "waiters/";
     private const string HistoryPrefix = "trireme/actions/";
 
     // Longer than the pause between two attempts of any loop, so that a waiter stays listed.
     private static readonly TimeSpan s_waiterExpiry = TimeSpan.FromSeconds(20);
+
+    // Outlasts a change of the conductor.
+    private static readonly TimeSpan s_turnExpiry = TimeSpan.FromMinutes(1);
 
     private Dictionary<(string Key, Revision Revision), long> _firstSeen = [];
 
@@ -38,7 +42,12 @@ internal sealed class DisruptionBoard(IRevisionedStore store, TimeProvider time)
         {
             var version = (entry.Key, entry.ModRevision);
             var since = _firstSeen[version] = before.GetValueOrDefault(version, time.GetTimestamp());
-            var expiry = entry.Key == LockKey ? LockExpiry : s_waiterExpiry;
+            var expiry = entry.Key switch
+            {
+                LockKey => LockExpiry,
+                TurnKey => s_turnExpiry,
+                _ => s_waiterExpiry,
+            };
             if (entry.Key != PauseKey && time.GetElapsedTime(since, asked) > expiry)
             {
                 await TryCommitAsync(Transaction.Delete(entry.Key, entry.ModRevision), cancellationToken);
@@ -54,7 +63,10 @@ internal sealed class DisruptionBoard(IRevisionedStore store, TimeProvider time)
             live.Where(e => e.Key == LockKey).Select(ReadAction).FirstOrDefault(),
             [.. live.Where(e => e.Key.StartsWith(WaiterPrefix, StringComparison.Ordinal)).Select(ReadAction)],
             Recent: []
-        );
+        )
+        {
+            Turn = live.Where(e => e.Key == TurnKey).Select(ReadTurn).FirstOrDefault(),
+        };
     }
 
     /// <summary>Takes the lock, or renews it when it is held under the same ID.</summary>
@@ -104,6 +116,20 @@ internal sealed class DisruptionBoard(IRevisionedStore store, TimeProvider time)
         await store.CommitAsync(new Transaction([], [operation]), cancellationToken);
     }
 
+    /// <summary>Writes or renews the reservation, or removes it when <paramref name="turn"/> is null.</summary>
+    public async Task SetTurnAsync(TurnReservation? turn, CancellationToken cancellationToken)
+    {
+        if (turn is not null)
+        {
+            var json = JsonSerializer.SerializeToUtf8Bytes(turn, DisruptionJson.Default.TurnReservation);
+            await store.CommitAsync(new Transaction([], [Operation.Put(TurnKey, json)]), cancellationToken);
+        }
+        else if ((await store.GetAsync(TurnKey, null, cancellationToken)).Entry is { } entry)
+        {
+            await store.CommitAsync(Transaction.Delete(TurnKey, entry.ModRevision), cancellationToken);
+        }
+    }
+
     public async Task PublishAsync(string machine, ActionRecord[] history, CancellationToken cancellationToken)
     {
         var json = JsonSerializer.SerializeToUtf8Bytes(history, DisruptionJson.Default.ActionRecordArray);
@@ -121,6 +147,9 @@ internal sealed class DisruptionBoard(IRevisionedStore store, TimeProvider time)
 
     private static byte[] Serialize(ActionRecord action) =>
         JsonSerializer.SerializeToUtf8Bytes(action, DisruptionJson.Default.ActionRecord);
+
+    private static TurnReservation? ReadTurn(StoredEntry entry) =>
+        DisruptionJson.TryRead(entry.Value, DisruptionJson.Default.TurnReservation);
 
     // An unreadable lock or pause still counts as one.
     private static ActionRecord ReadAction(StoredEntry entry) =>

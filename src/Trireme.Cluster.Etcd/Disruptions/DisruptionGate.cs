@@ -167,7 +167,14 @@ internal sealed class DisruptionGate(string machine, Func<GateConnection> connec
 
         // An upgrade's restart of etcd is unattended. A rejoin's removal was already judged with the rejoin.
         var isUnattended = isNested ? _enclosingId == UpgradeId : IsAutomatic;
-        return DisruptionPolicy.Decide(request, isUnattended, view with { IsPaused = isPaused });
+
+        // A machine that comes back from its reboot with damaged data must be able to replace its own member.
+        var isOwnRepair =
+            request.Kind == DisruptionKind.Remove
+            && view.Turn?.Machine == machine
+            && request.FindTarget(view.Members)?.Describe() == machine;
+        var turn = isOwnRepair ? null : view.Turn;
+        return DisruptionPolicy.Decide(request, isUnattended, view with { IsPaused = isPaused, Turn = turn });
     }
 
     private HeldLock Hold(GateConnection etcd, ActionRecord record, CancellationToken cancellationToken)
@@ -214,7 +221,11 @@ internal sealed class DisruptionGate(string machine, Func<GateConnection> connec
     }
 
     private static EtcdMember? NextLeader(DisruptionRequest request, ClusterView view) =>
-        request.Kind is DisruptionKind.MoveLeader or DisruptionKind.Upgrade or DisruptionKind.Storage
+        request.Kind
+            is DisruptionKind.MoveLeader
+                or DisruptionKind.Upgrade
+                or DisruptionKind.Storage
+                or DisruptionKind.Turn
             ? null
             : MembershipPlanner.HeirOf(request.FindTarget(view.Members), [.. view.Members.Where(view.IsAvailable)]);
 
@@ -240,7 +251,10 @@ internal sealed class DisruptionGate(string machine, Func<GateConnection> connec
     )
     {
         var enclosing = _enclosingId;
-        var journal = Directory is null || enclosing is not null ? null : new ActionJournal(Directory, time);
+
+        // A turn has only begun here. Its machine records how it ends.
+        var isRecorded = enclosing is null && request.Kind is not (DisruptionKind.Turn or DisruptionKind.Reboot);
+        var journal = Directory is null || !isRecorded ? null : new ActionJournal(Directory, time);
         logger.LogInformation("Starting {Action} of {Target}: {Cause}", record.Action, record.Target, record.Cause);
         _enclosingId = record.Id;
         try

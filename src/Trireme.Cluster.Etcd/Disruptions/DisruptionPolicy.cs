@@ -5,6 +5,8 @@ namespace Trireme.Cluster.Disruptions;
 /// <summary>Decides whether a disruptive action is safe now. A pure function of its arguments.</summary>
 internal static class DisruptionPolicy
 {
+    public const string PausedMessage = "automation is paused; run 'trireme automation resume'";
+
     private const int RedundantVoters = 3;
 
     private static readonly Verdict s_safe = Verdict.Allow(VerdictReason.QuorumSafe, "etcd keeps its quorum");
@@ -13,7 +15,7 @@ internal static class DisruptionPolicy
     {
         if (isAutomatic && view.IsPaused)
         {
-            return Verdict.Wait(VerdictReason.Paused, "automation is paused; run 'trireme automation resume'");
+            return Verdict.Wait(VerdictReason.Paused, PausedMessage);
         }
 
         if (view.Holder is { } holder)
@@ -38,6 +40,11 @@ internal static class DisruptionPolicy
             return DuringAlarm(request.Kind, isAutomatic, target, view) with { NeedsLock = false };
         }
 
+        if (view is { IsReadable: true, Turn: { } turn })
+        {
+            return DuringTurn(request.Kind, isAutomatic, target, turn, view);
+        }
+
         return view.IsReadable
             ? WithQuorum(request.Kind, target, view)
             : WithoutQuorum(request.Kind, isAutomatic, target);
@@ -51,6 +58,31 @@ internal static class DisruptionPolicy
             { RejectsWrites: true } => Verdict.Wait(VerdictReason.WritesRejected, "etcd rejects writes"),
             _ => s_safe,
         };
+
+    private static Verdict DuringTurn(
+        DisruptionKind kind,
+        bool isAutomatic,
+        EtcdMember? target,
+        TurnReservation turn,
+        ClusterView view
+    )
+    {
+        var isOwn = target?.Describe() == turn.Machine;
+        var isOtherMaintenance = kind is DisruptionKind.Defragment or DisruptionKind.Upgrade or DisruptionKind.Rotate;
+        var isTakenForFailed = isOwn && isAutomatic && kind == DisruptionKind.Remove;
+        var wouldLead = isOwn && turn.MayBeDown && kind == DisruptionKind.MoveLeader;
+        if (isOtherMaintenance || isTakenForFailed || wouldLead)
+        {
+            return Verdict.Wait(VerdictReason.Reserved, $"{turn.Machine} has its turn in a {turn.Purpose}");
+        }
+
+        // The machine's vote cannot be relied on. Repairing a member that is already down takes no vote away.
+        var countsAsDown = turn.MayBeDown && !isOwn && target is { IsHealthy: true };
+        var members = view.Members.Select(m =>
+            countsAsDown && m.Describe() == turn.Machine ? m with { IsHealthy = false } : m
+        );
+        return WithQuorum(kind, target, view with { Members = [.. members] });
+    }
 
     private static Verdict DuringAlarm(DisruptionKind kind, bool isAutomatic, EtcdMember? target, ClusterView view)
     {
@@ -82,6 +114,12 @@ internal static class DisruptionPolicy
 
     private static Verdict WithQuorum(DisruptionKind kind, EtcdMember? target, ClusterView view)
     {
+        var isTurn = kind is DisruptionKind.Turn or DisruptionKind.Reboot;
+        if (target is null && isTurn)
+        {
+            return s_safe;
+        }
+
         var needsMember = kind is not (DisruptionKind.Upgrade or DisruptionKind.Rejoin);
         if (target is null && needsMember)
         {
@@ -102,7 +140,8 @@ internal static class DisruptionPolicy
         }
 
         // Maintenance can wait for a healthy cluster. A repair cannot, so it only has to leave a quorum.
-        var isMaintenance = kind is DisruptionKind.Defragment or DisruptionKind.Upgrade or DisruptionKind.Rotate;
+        var isMaintenance =
+            isTurn || kind is DisruptionKind.Defragment or DisruptionKind.Upgrade or DisruptionKind.Rotate;
         var unavailable = others.Find(m => !view.IsAvailable(m));
         if (isMaintenance && unavailable is not null)
         {

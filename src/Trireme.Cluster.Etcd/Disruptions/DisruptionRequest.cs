@@ -19,6 +19,12 @@ internal enum DisruptionKind
 
     /// <summary>Stops or removes Ceph daemons, and leaves etcd alone. The action asks Ceph under the lock.</summary>
     Storage,
+
+    /// <summary>Admits a machine to its turn in a rollout. A <see cref="TurnReservation"/> covers the rest.</summary>
+    Turn,
+
+    /// <summary>The last check of a machine that is about to reboot in its turn. It moves leadership away.</summary>
+    Reboot,
 }
 
 /// <summary>An action that a loop or a command wants to run.</summary>
@@ -39,6 +45,13 @@ internal sealed record DisruptionRequest(DisruptionKind Kind, MachineRecord Targ
         {
             Timeout = TimeSpan.Zero,
         };
+
+    /// <summary>A request for the turn of a machine, which need not have a member. It does not wait either.</summary>
+    public static DisruptionRequest ForTurn(string machine, EtcdMember? member, string cause)
+    {
+        var request = ForStorage(machine, cause) with { Kind = DisruptionKind.Turn };
+        return member is null ? request : request with { Target = MachineRecord.Leaving(member) };
+    }
 
     public EtcdMember? FindTarget(IReadOnlyList<EtcdMember> members)
     {

@@ -27,6 +27,7 @@ internal sealed class GateConnection(IEtcdMembers members, IRevisionedStore stor
             {
                 IsReadable = view.Members.Count > 0,
                 IsPaused = state.Paused is not null,
+                Turn = state.Turn,
                 Holder = state.Holder?.Id == ownId ? null : state.Holder,
             };
         }

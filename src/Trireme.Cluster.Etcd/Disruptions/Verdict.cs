@@ -22,6 +22,7 @@ internal enum VerdictReason
     MemberRecovered,
     NotAMember,
     LastVoter,
+    Reserved,
 }
 
 /// <summary>The policy's answer to a request.</summary>
