@@ -6,6 +6,9 @@ namespace Trireme.Cluster.Joining;
 /// <summary>What machines that join may do, and nodes beyond what the API server grants them by itself.</summary>
 internal static class JoinRoles
 {
+    /// <summary>The ConfigMap of reboots and settings rollouts.</summary>
+    public const string RolloutName = "trireme-rollout";
+
     private const string Rbac = "/apis/rbac.authorization.k8s.io/v1";
     private const string Group = "rbac.authorization.k8s.io";
 
@@ -28,6 +31,7 @@ internal static class JoinRoles
         .. Read("kube-system", "trireme:join-certs", "secrets", JoinMaterial.CertificatesName, BootstrapToken.ServerGroup),
         .. Read("kube-public", "trireme:authorities", "configmaps", JoinMaterial.AuthoritiesName, WellKnownUsers.Nodes),
         .. ReadUpgrades(),
+        .. Allow(["get", "list", "watch"], "kube-system", "trireme:rollout", "configmaps", RolloutName, WellKnownUsers.Nodes),
         .. Read("kube-public", "trireme:cluster-info", "configmaps", JoinMaterial.ClusterInfoName, WellKnownUsers.Unauthenticated, WellKnownUsers.Authenticated),
     ];
 
@@ -40,12 +44,16 @@ internal static class JoinRoles
          "subjects":[{"apiGroup":"{{Group}}","kind":"Group","name":"{{group}}"}]}
         """);
 
-    private static IEnumerable<Manifest> Read(string @namespace, string name, string resource, string objectName, params string[] groups)
+    private static IEnumerable<Manifest> Read(string @namespace, string name, string resource, string objectName, params string[] groups) =>
+        Allow(["get"], @namespace, name, resource, objectName, groups);
+
+    private static IEnumerable<Manifest> Allow(string[] verbs, string @namespace, string name, string resource, string objectName, params string[] groups)
     {
+        var verbList = string.Join(',', verbs.Select(verb => $"\"{verb}\""));
         var subjects = string.Join(',', groups.Select(g => $$"""{"apiGroup":"{{Group}}","kind":"Group","name":"{{g}}"}"""));
         yield return Manifest.Parse($"{Rbac}/namespaces/{@namespace}/roles", $$"""
             {"apiVersion":"{{Group}}/v1","kind":"Role","metadata":{"name":"{{name}}","namespace":"{{@namespace}}"},
-             "rules":[{"apiGroups":[""],"resources":["{{resource}}"],"resourceNames":["{{objectName}}"],"verbs":["get"]}]}
+             "rules":[{"apiGroups":[""],"resources":["{{resource}}"],"resourceNames":["{{objectName}}"],"verbs":[{{verbList}}]}]}
             """);
         yield return Manifest.Parse($"{Rbac}/namespaces/{@namespace}/rolebindings", $$"""
             {"apiVersion":"{{Group}}/v1","kind":"RoleBinding","metadata":{"name":"{{name}}","namespace":"{{@namespace}}"},

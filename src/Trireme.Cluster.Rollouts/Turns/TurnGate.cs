@@ -1,0 +1,45 @@
+using Trireme.Cluster.Disruptions;
+using Trireme.Cluster.Membership;
+using Trireme.Storage;
+
+namespace Trireme.Cluster.Turns;
+
+/// <summary>The conductor's side of the disruption gate. It owns the etcd client.</summary>
+internal sealed class TurnGate(string conductor, IRevisionedStore store, Func<DisruptionGate> gate, TimeProvider time)
+    : IAsyncDisposable
+{
+    private readonly DisruptionBoard _board = new(store, time);
+
+    public IRevisionedStore Store => store;
+
+    public async Task<bool> IsPausedAsync(CancellationToken cancellationToken) =>
+        (await _board.ReadAsync(cancellationToken)).Paused is not null;
+
+    /// <summary>Reserves a turn under the lock, if the policy allows it now. Returns why not.</summary>
+    public async Task<string?> TryGrantAsync(
+        Rollout rollout,
+        Turn turn,
+        EtcdMember? member,
+        CancellationToken cancellationToken
+    )
+    {
+        var request = DisruptionRequest.ForTurn(turn.Machine, rollout.KeepsEtcdRunning ? null : member, rollout.Cause);
+        var verdict = await gate().RunAsync(request, stop => ReserveAsync(rollout.With(turn), stop), cancellationToken);
+        return verdict.IsAllowed ? null : verdict.Message;
+    }
+
+    /// <summary>Renews the reservation of the turn in progress, or removes it if there is none.</summary>
+    public Task ReserveAsync(Rollout? rollout, CancellationToken cancellationToken)
+    {
+        if (rollout?.Current is not { IsInProgress: true } turn)
+        {
+            return _board.SetTurnAsync(null, cancellationToken);
+        }
+
+        var mayBeDown = turn.Phase == TurnPhase.Acting && !rollout.KeepsEtcdRunning;
+        var reservation = new TurnReservation(turn.Machine, rollout.Title, conductor, mayBeDown);
+        return _board.SetTurnAsync(reservation, cancellationToken);
+    }
+
+    public ValueTask DisposeAsync() => store.DisposeAsync();
+}
