@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Validation;
+using Trireme.Cluster.Reboots;
 
 namespace Trireme.Cluster;
 
@@ -30,6 +31,8 @@ internal sealed class SettingSyntax
     public static SettingSyntax Cidrs { get; } = new() { IsList = true, Check = CheckCidr };
 
     public static SettingSyntax Endpoint { get; } = new() { Check = CheckEndpoint };
+
+    public static SettingSyntax Window { get; } = new() { Check = text => RebootWindow.Parse(text).ZoneError };
 
     public static SettingSyntax Urls { get; } =
         new() { IsList = true, Check = url => CheckEndpoint(url.Split("://")[^1]) };

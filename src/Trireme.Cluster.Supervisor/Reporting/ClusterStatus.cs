@@ -2,6 +2,7 @@ using System.Text.Json.Serialization;
 using Trireme.Api.Volumes;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.Turns;
 
 namespace Trireme.Cluster.Reporting;
 
@@ -32,6 +33,10 @@ public sealed record ClusterStatus
     /// <summary>Replicated storage; absent unless it is enabled.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public StorageReport? Storage { get; init; }
+
+    /// <summary>The current or last reboot or settings rollout; absent if there was none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Rollout? Rollout { get; init; }
 
     /// <summary>What a person should do something about.</summary>
     public IReadOnlyList<string> Warnings { get; init; } = [];

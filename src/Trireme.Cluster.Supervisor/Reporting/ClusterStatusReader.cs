@@ -16,6 +16,7 @@ using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Turns;
 using Trireme.Cluster.Upgrades;
 using Trireme.Primitives;
 
@@ -49,6 +50,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var membersTask = TryAsync(stop => MembersAsync(directory, time, stop), "etcd members", warnings, cancellationToken);
         var supervisorTask = TryAsync(SupervisorAsync, "This machine's supervisor", warnings, cancellationToken);
         var storageTask = TryAsync(stop => StorageHealth.ReadAsync(client, time, stop), "Replicated storage", [], cancellationToken);
+        var rolloutsTask = TryAsync<RolloutRecord>(async stop => await new RolloutStore(client).PeekAsync(stop), "Rollouts", [], cancellationToken);
         var automationTask = AutomationAsync(warnings, cancellationToken);
         var nodes = (await nodesTask ?? []).Select(Read).OrderBy(n => n.Name, StringComparer.Ordinal).ToList();
         var members = await membersTask;
@@ -89,6 +91,8 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             warnings.Add($"automation has been paused since {pause.Since:u} ({pause.Reason}): etcd is not repaired until you run 'trireme automation resume'");
         }
 
+        var rollouts = await rolloutsTask ?? new RolloutRecord();
+        warnings.AddRange(RebootStatus.Of(rollouts, await nodesTask ?? []).Warnings());
         var storage = await storageTask;
         if (storage is { State: not StorageState.Healthy })
         {
@@ -107,6 +111,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             Snapshot = snapshot,
             Automation = automation,
             Storage = storage,
+            Rollout = rollouts.Latest,
             Warnings = warnings,
         };
     }

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Reboots;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Resources;
 using Trireme.Lab.Network;
@@ -31,6 +32,8 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
 
     private WatchdogTimer Watchdog => new(_hostSide);
 
+    private LabReboot Reboot => new(_hostSide);
+
     private string Group => ControlGroups.NameOf(lab.Name, machine.Name);
 
     private string PowerCutScript => PowerCut.Script(DataDirectory, Groups.ThawScript(Group));
@@ -44,7 +47,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
     /// <summary>Whether the machine is switched on.</summary>
     public bool IsOn => FirstProcess() is not null;
 
-    /// <summary>Whether the machine is off because its watchdog reset it. It boots again by itself.</summary>
+    /// <summary>Whether the machine is off because its watchdog reset it, or for a reboot. It boots again by itself.</summary>
     public bool WasReset => Watchdog.HasFired;
 
     /// <summary>Switches the machine on; does nothing if it is on.</summary>
@@ -82,6 +85,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         await File.WriteAllTextAsync(script, InitScript(), cancellationToken);
         File.Delete(Path.Combine(_hostSide, "up"));
         Switches.Create();
+        Reboot.Prepare();
         Watchdog.Prepare(
             store.MachineLockOf(lab.Name, machine.Name),
             network.DisconnectScript(machine),
@@ -335,7 +339,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         ["-c", $"{Groups.EnterScript(Group)}\n{Switches.ExportScript}\nexec nsenter --target {FirstProcess() ?? throw IsOff()} --mount --uts --ipc --net --pid --cgroup -- \"$@\"", "lab", .. command];
 
     private LabException IsOff() => new(WasReset
-        ? $"machine {machine.Name} was reset by its watchdog: wait, or run 'trireme lab poweron {machine.Name}'"
+        ? $"machine {machine.Name} was reset by its watchdog or is rebooting: wait, or run 'trireme lab poweron {machine.Name}'"
         : $"machine {machine.Name} is powered off: run 'trireme lab poweron {machine.Name}'");
 
     /// <summary>Process id, on the host, of the machine's process 1; null when the machine is off.</summary>
@@ -394,6 +398,14 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
           [ -e "{DataDirectory}/run/supervisor.pid" ] && read -r id since < "{DataDirectory}/run/supervisor.pid"
           # By its start time: it has no command line while it becomes another program, and a second one would take its place.
           [ -n "$id" ] && [ -e "/proc/$id/stat" ] && read -r stat < "/proc/$id/stat"
+          if [ -e "{Reboot.RequestFile}" ]; then
+            # As systemd does: stop the service, within two minutes. The lab does the rest from outside.
+            case "$stat" in *") "*" 0 $since "*) kill -TERM "$id" ;; *) id=none ;; esac
+            i=0; while [ -e "/proc/$id/exe" ] && [ $((i+=1)) -le 480 ]; do sleep 0.25 & wait $!; done
+            {Watchdog.RebootScript}
+            sleep 60 & wait $!
+            continue
+          fi
           case "$stat" in
             *") "*" 0 $since "*) ;;
             *) if [ -e "{store.SetUpMarkOf(lab.Name, machine.Name)}" ]; then

@@ -15,6 +15,7 @@ internal sealed class WatchdogTimer(string hostSide)
 
     // Longer than a takeover, as the boot of most real servers is.
     private const int BootSeconds = 45;
+    private const int RebootSeconds = 3;
 
     private readonly string _pipe = LabWatchdog.PipeIn(hostSide);
     private readonly string _script = Path.Combine(hostSide, "watchdog.sh");
@@ -23,6 +24,9 @@ internal sealed class WatchdogTimer(string hostSide)
 
     /// <summary>Whether it has reset the machine, which has not been powered on or off since.</summary>
     public bool HasFired => File.Exists(_resetFile);
+
+    /// <summary>Shell line with which PID 1 has the machine powered off and on.</summary>
+    public string RebootScript => $"""echo reboot > "{_pipe}" """;
 
     /// <summary>Shell line that comes before the start of the machine.</summary>
     public string OpenPipeScript => $"""rm -f "{_pipe}"; mkfifo -m 600 "{_pipe}"; exec 9<> "{_pipe}" """;
@@ -41,9 +45,10 @@ internal sealed class WatchdogTimer(string hostSide)
             seconds=0
             while :; do
               while [ "$seconds" = 0 ]; do read -r seconds || exit 0; done
+              [ "$seconds" != reboot ] || break
               seconds=$(timeout --foreground "$seconds" /bin/sh -c 'read -r line && echo "$line"') || break
             done
-            # The pipe has closed or the time is up. Only in the second case does the machine still run.
+            # The pipe has closed, the time is up or the machine reboots. In the first case it no longer runs.
             running() { init=; read -r init rest < "/proc/$1/task/$1/children"; [ -n "$init" ]; } 2> /dev/null
             running "$1" || exit 0
             {
@@ -53,8 +58,13 @@ internal sealed class WatchdogTimer(string hostSide)
               {{disconnect}}
               {{powerCut}}
             } 8< "{{lockFile}}" || exit 1
-            echo "$(date -u +%FT%TZ) the watchdog was not fed and reset the machine"
-            sleep {{BootSeconds}}
+            if [ "$seconds" = reboot ]; then
+              echo "$(date -u +%FT%TZ) the machine shut down to reboot"
+              sleep {{RebootSeconds}}
+            else
+              echo "$(date -u +%FT%TZ) the watchdog was not fed and reset the machine"
+              sleep {{BootSeconds}}
+            fi
             [ "$(cat "{{_resetFile}}")" = $$ ] && exec {{powerOn}} < /dev/null
 
             """

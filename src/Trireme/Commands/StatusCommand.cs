@@ -7,6 +7,7 @@ using Trireme.Client;
 using Trireme.Client.LeaderElection;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Reporting;
+using Trireme.Cluster.Turns;
 using Trireme.Output;
 
 namespace Trireme.Commands;
@@ -117,6 +118,11 @@ internal static class StatusCommand
 
         WriteRows(console, zones);
         WriteRows(console, AutomationTable.Create(status.Automation));
+        if (status.Rollout is { } rollout and ({ IsActive: true } or { IsReboot: false, State: RolloutState.Failed }))
+        {
+            RolloutText.Write(console, rollout);
+        }
+
         if (status.Storage is { } storage)
         {
             StorageText.WriteSummary(console, storage);
