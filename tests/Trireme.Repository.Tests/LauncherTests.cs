@@ -20,6 +20,7 @@ public sealed class LauncherTests : IDisposable
         Write("Directory.Build.props", "");
         Write("Directory.Packages.props", "");
         Script("eng/install", "echo install >> calls");
+        Script("eng/engines", "true");
         Script("tools/dotnet",
             "echo dotnet >> calls; [ \"$1\" = publish ] && mkdir -p artifacts/trireme.new && printf '#!/bin/sh\\n' > artifacts/trireme.new/trireme && chmod +x artifacts/trireme.new/trireme");
         Script("artifacts/trireme/trireme", "echo \"program $*\" >> calls");

@@ -37,6 +37,7 @@ internal static class CommandTable
         [
             StatusCommand.Create(),
             UpgradeCommand.Create(),
+            RebootCommand.Create(),
             CertsCommand.Create(),
             SecretsEncryptCommand.Create(),
             AutomationCommand.Create(),
