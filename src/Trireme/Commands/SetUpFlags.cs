@@ -51,7 +51,7 @@ internal sealed class SetUpFlags
         var present = MachineConfig.TryLoad(Directory(parsed));
         var name = parsed.GetResult(_name) is { Implicit: false } ? null : file.Name.Length > 0 ? file.Name : present?.Name;
         var address = file.AdvertiseAddress.Equals(IPAddress.None) ? MachineAddresses.All().FirstOrDefault(a => a.Equals(present?.AdvertiseAddress)) : file.AdvertiseAddress;
-        return file with
+        var wanted = file with
         {
             Name = name ?? parsed.GetRequiredValue(_name),
             AdvertiseAddress = parsed.GetValue(_address)?.FirstOrDefault() ?? address ?? MachineOptions.DefaultAddress(),
@@ -61,6 +61,7 @@ internal sealed class SetUpFlags
             Engines = parsed.GetValue(_engines) ?? file.Engines,
             EngineFolder = EngineFolder.Given() ?? file.EngineFolder,
         };
+        return wanted.WithProxyFrom(Environment.GetEnvironmentVariable);
     }
 
     /// <summary>For the phases; the caller disposes it.</summary>

@@ -1,0 +1,287 @@
+using Trireme.Cluster.Reporting;
+
+namespace Trireme.Cluster.Apply;
+
+/// <summary>Decides what brings the hosts to the state in the file. It is pure and remembers no earlier run.</summary>
+internal sealed class ApplyPlanner
+{
+    private readonly ApplyFacts _facts;
+    private readonly List<ApplyStep> _steps = [];
+    private readonly List<ApplyFinding> _problems = [];
+    private readonly List<ApplyFinding> _warnings = [];
+
+    private ApplyPlanner(ApplyFacts facts) => _facts = facts;
+
+    public static ApplyPlan Plan(ApplyFacts facts) => new ApplyPlanner(facts).Build();
+
+    private ApplyPlan Build()
+    {
+        _problems.AddRange(_facts.Failures);
+        var unseen = _facts.File.Hosts.Where(spec =>
+            spec.Presence != HostPresence.Lost && _facts.Hosts.All(host => host.Name != spec.Name)
+        );
+        if (_problems.Count == 0)
+        {
+            _problems.AddRange(unseen.Select(spec => new ApplyFinding(spec.Name, "it was not inspected")));
+        }
+
+        // A host that was not seen may hold the cluster.
+        var founder = _problems.Count == 0 && _facts.Cluster is null ? ChooseFounder() : null;
+        _problems.AddRange(CrossHostChecks.Problems(_facts));
+        _warnings.AddRange(CrossHostChecks.Warnings(_facts));
+        foreach (var host in _facts.Hosts)
+        {
+            PlanHost(host, isFounder: host.Name == founder);
+        }
+
+        PlanLostHosts();
+        PlanUpgrade();
+        PlanSettings();
+        return new(_problems.Count > 0 ? [] : [.. _steps.OrderBy(step => step.Action)], _problems, _warnings);
+    }
+
+    /// <summary>A cluster is created only if nothing suggests that one exists.</summary>
+    private string? ChooseFounder()
+    {
+        var members = _facts.Hosts.Where(host => host.Member is not null).ToList();
+        if (members is [{ Stays: true, Member: { CreatedCluster: true, IsIncomplete: true } } interrupted])
+        {
+            return interrupted.Name;
+        }
+
+        if (members.Count > 0)
+        {
+            Refuse(
+                members[0].Name,
+                "it belongs to a cluster, but the file lists no working server of it that stays a server. "
+                    + "Add one, or see 'trireme restore' if all are lost"
+            );
+        }
+        else if (_facts.KnownClusterId is not null)
+        {
+            Refuse(
+                null,
+                $"{_facts.Options.Kubeconfig} already has a cluster \"{_facts.File.Name}\", but no host belongs to it. "
+                    + "List one of its servers, or use 'trireme restore'. "
+                    + "To create a new, empty cluster, use another name or --kubeconfig"
+            );
+        }
+        else if (_facts.Options.Replace.Count > 0 || _facts.File.Hosts.Any(host => host.Presence == HostPresence.Lost))
+        {
+            Refuse(null, "no host belongs to a cluster, and none is created while a host is lost or being replaced");
+        }
+        else
+        {
+            // By name, so that the order in the file does not matter.
+            return _facts
+                .Hosts.Where(host => host is { Stays: true, Spec.Role: MachineRole.Server })
+                .Select(host => host.Name)
+                .Min(StringComparer.Ordinal);
+        }
+
+        return null;
+    }
+
+    private void PlanHost(HostFacts host, bool isFounder)
+    {
+        if (host.Member is { } other && other.Name != host.Name)
+        {
+            Refuse(host.Name, $"it is set up as {other.Name}: check its ssh address, or use that name");
+            return;
+        }
+
+        if (!host.Stays)
+        {
+            PlanRemoval(host);
+            return;
+        }
+
+        if (host.ToInstall is { } packages)
+        {
+            _steps.Add(new(ApplyAction.Install, host.Name, $"install {packages}"));
+        }
+
+        if (host.Member is { } member)
+        {
+            PlanMember(host, member);
+        }
+        else
+        {
+            PlanNewHost(host, isFounder);
+        }
+
+        // A finding on a running machine must not block the change that may fix it.
+        var needsSetup = _steps.Exists(step =>
+            step.Host == host.Name && step.Action is ApplyAction.Create or ApplyAction.Join
+        );
+        foreach (var item in host.Preflight)
+        {
+            var findings = item.Severity == "error" && needsSetup ? _problems : _warnings;
+            findings.Add(new(host.Name, string.Join('\n', item.Fix.Prepend(item.Message))));
+        }
+    }
+
+    private void PlanNewHost(HostFacts host, bool isFounder)
+    {
+        if (_facts.Listed(host.Name) is not null && _facts.Options.Replace.Contains(host.Name))
+        {
+            ForgetIfDown(host.Name);
+        }
+        else if (_facts.Listed(host.Name) is not null)
+        {
+            Refuse(
+                host.Name,
+                $"the cluster has a machine of this name, but {host.Spec.DataDirectory} on this host does not. "
+                    + $"If it was wiped or replaced, pass --replace {host.Name}"
+            );
+        }
+
+        var zone = host.Spec.Settings.GetValueOrDefault("zone") is { Length: > 0 } name ? $" in zone {name}" : "";
+        var place = $"as {host.Spec.RoleName} at {host.Machine.Address}{zone}";
+        _steps.Add(
+            isFounder
+                ? new(ApplyAction.Create, host.Name, $"create the cluster {place}")
+                : new(ApplyAction.Join, host.Name, $"join {place}")
+        );
+    }
+
+    private void PlanMember(HostFacts host, MemberFacts member)
+    {
+        var role = host.Spec.Role;
+        if (member.Role == MachineRole.Worker && role == MachineRole.Server)
+        {
+            _steps.Add(new(ApplyAction.Join, host.Name, "promote to server"));
+        }
+        else if (role == MachineRole.Worker && member is { HasServerKeys: true, IsIncomplete: false })
+        {
+            _steps.Add(new(ApplyAction.Demote, host.Name, "demote to worker, and delete its etcd data"));
+        }
+        else if (member.Role != role)
+        {
+            var current = member.Role.ToString().ToLowerInvariant();
+            Refuse(
+                host.Name,
+                $"this {current} cannot become a {host.Spec.RoleName}: remove it with 'state: absent' first"
+            );
+        }
+        else if (member.IsIncomplete)
+        {
+            _steps.Add(
+                member.CreatedCluster
+                    ? new(ApplyAction.Create, host.Name, "finish creating the cluster")
+                    : new(ApplyAction.Join, host.Name, $"finish joining as {host.Spec.RoleName}")
+            );
+        }
+        else if (_facts.Cluster is not null && _facts.Listed(host.Name) is not { IsReady: true })
+        {
+            _warnings.Add(new(host.Name, "it is set up but not Ready: see 'trireme logs' there"));
+        }
+
+        foreach (var key in member.DifferingSettings)
+        {
+            if (ClusterSetting.Find(key)?.FixedBecause is { } reason)
+            {
+                Refuse(host.Name, $"{key} differs from the file and cannot be changed by this command: {reason}");
+            }
+        }
+    }
+
+    private void PlanRemoval(HostFacts host)
+    {
+        if (host.Member is not null)
+        {
+            _steps.Add(
+                new(
+                    ApplyAction.Remove,
+                    host.Name,
+                    "drain and remove it, and DELETE its local volumes and any pods without a controller"
+                )
+            );
+        }
+        else if (_facts.Listed(host.Name) is not null)
+        {
+            Forget(host.Name);
+        }
+    }
+
+    private void PlanLostHosts()
+    {
+        foreach (
+            var host in _facts.File.Hosts.Where(host =>
+                host.Presence == HostPresence.Lost && _facts.Listed(host.Name) is not null
+            )
+        )
+        {
+            ForgetIfDown(host.Name);
+        }
+    }
+
+    private void ForgetIfDown(string name)
+    {
+        if (_facts.Listed(name) is { IsReady: true } machine)
+        {
+            Refuse(
+                name,
+                $"the machine of this name at {machine.Address} is still Ready: if it just failed, retry in 30 s"
+            );
+        }
+
+        Forget(name);
+    }
+
+    private void Forget(string name) =>
+        _steps.Add(new(ApplyAction.Forget, name, "remove the former machine's Node and etcd member"));
+
+    private void PlanUpgrade()
+    {
+        if (_facts is not { NeedsUpgrade: true, Upgrade: { } upgrade })
+        {
+            return;
+        }
+
+        var machines = upgrade.Machines.Where(machine => machine.Turns.Count > 0).ToList();
+        var newest = machines
+            .SelectMany(machine => new[] { machine.ControlPlane?.Version, machine.Node?.Version })
+            .Max();
+        if (newest is not null && newest > upgrade.Program.Version && !_facts.Options.AllowDowngrade)
+        {
+            Refuse(
+                null,
+                $"the release is older than the cluster's {newest}: update the file, or pass --allow-downgrade"
+            );
+        }
+
+        // The upgrade checks again when it starts. By then lost machines are gone, and a running upgrade is resumed.
+        var mayClear =
+            upgrade.Order is { State: Upgrades.UpgradeState.Rolling }
+            || _steps.Exists(step => step.Action == ApplyAction.Forget);
+        foreach (var check in upgrade.Checks.Where(check => check.Result != CheckResult.Passed))
+        {
+            var findings = check.Result == CheckResult.Refused && !mayClear ? _problems : _warnings;
+            findings.Add(new(null, $"upgrade: {check.Text}"));
+        }
+
+        var names = string.Join(", ", machines.Select(machine => machine.Name));
+        _steps.Add(new(ApplyAction.Upgrade, null, $"upgrade to {upgrade.Program.Describe()}, one at a time: {names}"));
+    }
+
+    private void PlanSettings()
+    {
+        // A fresh init takes the plain cluster settings, but no files and no defaults for machines.
+        var isNew = _facts.Hosts.All(host => host.Member is null);
+        var keys = _facts
+            .SettingsToApply()
+            .Keys.Where(key => !isNew || ClusterSetting.Find(key)?.Kind != SettingKind.Cluster);
+        var descriptions = _facts.SettingChanges?.Select(Describe) ?? keys.Select(key => $"set {key}");
+        _steps.AddRange(descriptions.Select(description => new ApplyStep(ApplyAction.Configure, null, description)));
+
+        static string Describe(ConfigOutputChange change) =>
+            ClusterSetting.Find(change.Key) is { IsSecret: true } or { Kind: SettingKind.File }
+                ? $"change {change.Key}"
+                : $"change {change.Key} from {OrDefault(change.From)} to {OrDefault(change.To)}";
+
+        static string OrDefault(string value) => string.IsNullOrEmpty(value) ? "the default" : value;
+    }
+
+    private void Refuse(string? host, string message) => _problems.Add(new(host, message));
+}

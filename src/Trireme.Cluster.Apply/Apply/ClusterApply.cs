@@ -1,0 +1,196 @@
+using Trireme.Cluster.Packaging;
+
+namespace Trireme.Cluster.Apply;
+
+/// <summary>One run of <c>cluster apply</c>. It holds every host's lock from the plan until it is disposed.</summary>
+public sealed class ClusterApply : IAsyncDisposable
+{
+    private readonly HostSet _hosts;
+    private readonly CredentialFiles _credentials;
+    private ApplyFacts _facts;
+    private RemoteHost? _admin;
+
+    /// <param name="file">What is wanted.</param>
+    /// <param name="options">What is allowed.</param>
+    /// <param name="say">Receives progress, from several threads.</param>
+    /// <param name="time">The workstation's clock.</param>
+    public ClusterApply(ClusterFile file, ApplyOptions options, Action<string> say, TimeProvider time)
+    {
+        var reachable = file.Hosts.Where(host => host.Presence != HostPresence.Lost);
+        _hosts = new([
+            .. reachable.Select(host => new RemoteHost(host, file.MachineDocument(host), options.Verbose, say, time)),
+        ]);
+        _credentials = new(options.Kubeconfig, file.Name);
+        _facts = new(file, options, []);
+    }
+
+    /// <summary>Where the recovery key is saved, even if a later step failed.</summary>
+    public string? RecoveryKeyFile => _credentials.RecoveryKeyFile;
+
+    private RemoteHost Admin => _admin ?? throw new InvalidOperationException("The plan has no server");
+
+    /// <summary>Checks every host and changes none.</summary>
+    /// <exception cref="Primitives.ExpectedException">The release or the kubeconfig cannot be used.</exception>
+    public async Task<ApplyPlan> PlanAsync(CancellationToken stop)
+    {
+        var release = ReleaseFolder.Open(
+            _facts.File.Release,
+            _facts.File.PublicKey is { } key ? [ReleaseKey.Read(key)] : []
+        );
+        _facts = _facts with { KnownClusterId = _credentials.KnownClusterId() };
+        if (await _hosts.OpenAsync(release, _facts.Options.MayPrompt, stop) is { Count: > 0 } failures)
+        {
+            return new([], failures, []);
+        }
+
+        var gatherer = new FactGatherer(_hosts, release);
+        _facts = await gatherer.GatherAsync(_facts, stop);
+        _admin = gatherer.Admin;
+        return ApplyPlanner.Plan(_facts);
+    }
+
+    /// <summary>Carries out a plan without problems, and saves the credentials.</summary>
+    /// <exception cref="PhaseException">A step failed. The steps before it stay done.</exception>
+    public async Task ExecuteAsync(ApplyPlan plan, CancellationToken stop)
+    {
+        ArgumentOutOfRangeException.ThrowIfNotEqual(plan.Problems.Count, 0);
+        if (_facts.KnownClusterId is null)
+        {
+            _credentials.EnsureWritable();
+        }
+
+        foreach (var steps in plan.Steps.GroupBy(step => step.Action))
+        {
+            await ExecuteAsync(steps.Key, [.. steps.Select(step => step.Host).OfType<string>()], stop);
+        }
+
+        await EachAsync(_hosts.All, host => host.Installer.WriteReceiptAsync(stop), stop);
+        await SaveCredentialsAsync(stop);
+    }
+
+    public ValueTask DisposeAsync() => _hosts.DisposeAsync();
+
+    private async Task ExecuteAsync(ApplyAction action, IReadOnlyList<string> names, CancellationToken stop)
+    {
+        var hosts = names.Select(name => _hosts[name]);
+        switch (action)
+        {
+            case ApplyAction.Upgrade:
+                await Admin.RunAsync(
+                    ["upgrade", "apply", "--release", await Admin.Installer.StageUpgradeAsync(stop)],
+                    "",
+                    stop
+                );
+                break;
+            case ApplyAction.Install:
+                await EachAsync(hosts, host => InstallAsync(host, stop), stop);
+                break;
+            case ApplyAction.Create:
+                await EachAsync(hosts, host => CreateAsync(host, stop), stop);
+                break;
+            case ApplyAction.Configure:
+                Admin.Say("applying the cluster's settings");
+                await Admin.RunAsync(["config", "apply", "-f", "-"], FactGatherer.SettingsInput(_facts), stop);
+                break;
+            case ApplyAction.Join:
+                await JoinAsync([.. hosts], stop);
+                break;
+            default:
+                foreach (var name in names)
+                {
+                    await ShrinkAsync(action, name, stop);
+                }
+
+                break;
+        }
+    }
+
+    private static async Task InstallAsync(RemoteHost host, CancellationToken stop)
+    {
+        host.Say($"installing {host.Installer.Package.Name}");
+        await host.Installer.InstallAsync(stop);
+    }
+
+    private async Task CreateAsync(RemoteHost host, CancellationToken stop)
+    {
+        host.Say("creating the cluster");
+        await host.AskAsync(AgentAction.Init, stop);
+        _admin ??= host;
+        await SaveCredentialsAsync(stop);
+        await Admin.AskAsync(AgentAction.Wait, [host.Spec.Name], null, stop);
+    }
+
+    // Workers get a token of their own, which cannot read the CAs.
+    private async Task JoinAsync(IReadOnlyList<RemoteHost> hosts, CancellationToken stop)
+    {
+        var invitations = new Dictionary<AgentAction, Invitation>();
+        foreach (var kind in hosts.Select(KindOf).Distinct())
+        {
+            invitations[kind] = (await Admin.AskAsync(kind, stop)).Invitation!;
+        }
+
+        var failures = await HostSet.TryEachAsync(hosts, JoinOneAsync, stop);
+        foreach (var invitation in invitations.Values)
+        {
+            failures.AddRange(
+                await HostSet.TryEachAsync(
+                    [Admin],
+                    admin => admin.AskAsync(AgentAction.Revoke, [], invitation, stop),
+                    stop
+                )
+            );
+        }
+
+        ThrowIfAny(failures);
+        var nodes = hosts.Where(host => host.Spec.Role != MachineRole.Witness).Select(host => host.Spec.Name);
+        await Admin.AskAsync(AgentAction.Wait, [.. nodes], null, stop);
+
+        async Task JoinOneAsync(RemoteHost host)
+        {
+            host.Say($"joining as {host.Spec.RoleName}");
+            await host.AskAsync(AgentAction.Join, [], invitations[KindOf(host)], stop);
+            host.Say("joined");
+        }
+
+        static AgentAction KindOf(RemoteHost host) =>
+            host.Spec.Role == MachineRole.Worker ? AgentAction.InviteWorkers : AgentAction.InviteServers;
+    }
+
+    private async Task ShrinkAsync(ApplyAction action, string name, CancellationToken stop)
+    {
+        if (action == ApplyAction.Demote)
+        {
+            await EachAsync([_hosts[name]], host => host.RunAsync(["demote"], "", stop), stop);
+            return;
+        }
+
+        if (action == ApplyAction.Remove)
+        {
+            _hosts[name].Say("draining");
+            await Admin.AskAsync(AgentAction.Drain, [name], null, stop);
+            await EachAsync([_hosts[name]], host => host.RunAsync(["reset", "--force"], "", stop), stop);
+        }
+
+        Admin.Say($"removing {name} from the cluster");
+        await Admin.AskAsync(AgentAction.Forget, [name], null, stop);
+    }
+
+    private async Task SaveCredentialsAsync(CancellationToken stop) =>
+        _credentials.Save((await Admin.AskAsync(AgentAction.Credentials, stop)).Credentials!);
+
+    private static async Task EachAsync(
+        IEnumerable<RemoteHost> hosts,
+        Func<RemoteHost, Task> action,
+        CancellationToken stop
+    ) => ThrowIfAny(await HostSet.TryEachAsync(hosts, action, stop));
+
+    private static void ThrowIfAny(List<ApplyFinding> failures)
+    {
+        if (failures.Count > 0)
+        {
+            throw new PhaseException(
+                string.Join("; ", failures.Select(failure => $"{failure.Host}: {failure.Message}"))
+            );
+        }
+    }
+}

@@ -1,0 +1,127 @@
+using System.Collections.Concurrent;
+using Trireme.Api.Documents;
+using Trireme.Cluster.Packaging;
+using Trireme.Cluster.Reporting;
+
+namespace Trireme.Cluster.Apply;
+
+/// <summary>Reads the state of the hosts and their cluster, and changes neither.</summary>
+internal sealed class FactGatherer(HostSet hosts, ReleaseFolder release)
+{
+    /// <summary>The server that answered for the cluster.</summary>
+    public RemoteHost? Admin { get; private set; }
+
+    public async Task<ApplyFacts> GatherAsync(ApplyFacts facts, CancellationToken stop)
+    {
+        var servers = hosts.All.Where(host => host.Spec.Role == MachineRole.Server);
+        if (await HostSet.TryEachAsync(servers, host => CheckTrustAsync(host, stop), stop) is [var untrusted, ..])
+        {
+            return facts with { Failures = [untrusted] };
+        }
+
+        var found = new ConcurrentBag<HostFacts>();
+        var failures = await HostSet.TryEachAsync(
+            hosts.All,
+            async host => found.Add(await host.InspectAsync(stop)),
+            stop
+        );
+        facts = facts with
+        {
+            Hosts = [.. found.OrderBy(host => host.Name, StringComparer.Ordinal)],
+            Failures = failures,
+        };
+        return failures.Count > 0 ? facts : await SurveyAsync(facts, stop);
+    }
+
+    /// <summary>The input of <c>config apply</c>, on one line.</summary>
+    public static string SettingsInput(ApplyFacts facts)
+    {
+        var root = new ApiObject();
+        foreach (var (key, value) in facts.SettingsToApply())
+        {
+            root.Set(key, value);
+        }
+
+        return root.ToString();
+    }
+
+    // Asked of the installed binary: an inspection already runs the release as root.
+    private async Task CheckTrustAsync(RemoteHost host, CancellationToken stop)
+    {
+        var keys = await host.TryInstalledAsync(["upgrade", "trust", "list", "-o", "json"], stop);
+        var requiresSignature = keys.Succeeded && keys.Output.Contains("\"fingerprint\"", StringComparison.Ordinal);
+        var isTrusted = release.Signer is { } key && keys.Output.Contains(key.Fingerprint, StringComparison.Ordinal);
+        if (requiresSignature && !isTrusted)
+        {
+            throw new PhaseException(
+                "its cluster accepts only signed releases: set publicKey to a key in 'trireme upgrade trust list'"
+            );
+        }
+    }
+
+    private async Task<ApplyFacts> SurveyAsync(ApplyFacts facts, CancellationToken stop)
+    {
+        var silent = new List<ApplyFinding>();
+        foreach (var server in facts.Hosts.Where(host => host.CanAdminister))
+        {
+            try
+            {
+                facts = facts with { Cluster = (await hosts[server.Name].AskAsync(AgentAction.Survey, stop)).Cluster };
+            }
+            catch (PhaseException e)
+            {
+                silent.Add(new(server.Name, $"its cluster does not answer; see 'trireme status' there: {e.Message}"));
+                continue;
+            }
+
+            Admin = hosts[server.Name];
+            return await PreviewRolloutsAsync(Admin, facts, stop);
+        }
+
+        return facts with
+        {
+            Failures = silent,
+        };
+    }
+
+    private static async Task<ApplyFacts> PreviewRolloutsAsync(
+        RemoteHost admin,
+        ApplyFacts facts,
+        CancellationToken stop
+    )
+    {
+        try
+        {
+            if (facts.Hosts.Any(MayBeOutdated))
+            {
+                string[] command = ["upgrade", "plan", "--release", await admin.Installer.StageUpgradeAsync(stop)];
+                facts = facts with
+                {
+                    Upgrade = await admin.QueryAsync(command, "", UpgradePlanJson.Default.UpgradePlan, stop),
+                };
+            }
+
+            if (facts.SettingsToApply().Count > 0)
+            {
+                var preview = await admin.QueryAsync(
+                    ["config", "apply", "-f", "-", "--dry-run"],
+                    SettingsInput(facts),
+                    AgentJson.Default.ConfigOutput,
+                    stop
+                );
+                facts = facts with { SettingChanges = preview.Changes };
+            }
+
+            return facts;
+        }
+        catch (PhaseException e)
+        {
+            // An older version may be unable to preview settings. They are checked when they are applied.
+            return facts.NeedsUpgrade ? facts : facts with { Failures = [new(null, e.Message)] };
+        }
+
+        bool MayBeOutdated(HostFacts host) =>
+            host.Stays
+            && facts.Listed(host.Name)?.Binaries.Any(binary => binary.Hash != host.Machine.Binary.Hash) == true;
+    }
+}
