@@ -80,9 +80,9 @@ internal sealed class UpgradeConductor(
         // The Nodes are read after the order: whoever changes itself has said so before it looked at the order for the last time.
         var nodes = await client.Confirmed().ListAsync<Node>(null, null, cancellationToken);
         await using var notes = OpenStore?.Invoke();
-        if (notes is not null && await new DisruptionBoard(notes, time).ReadAsync(cancellationToken) is { Paused: not null })
+        if (notes is not null && await new DisruptionBoard(notes, time).ReadAsync(cancellationToken) is { Paused: not null } or { Turn: not null })
         {
-            // Time spent paused does not count as a stalled upgrade.
+            // Time spent paused, or waiting for a reboot or settings change, does not count as a stalled upgrade.
             _situation = default;
             return true;
         }

@@ -2,6 +2,7 @@ using System.Globalization;
 using Trireme.Api.Volumes;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.Turns;
 using Trireme.Cluster.Upgrades;
 
 namespace Trireme.Cluster.Reporting;
@@ -27,6 +28,9 @@ internal sealed record UpgradeCircumstances
 
     /// <summary>Whether a CA rotation has steps left.</summary>
     public bool IsRotatingCa { get; init; }
+
+    /// <summary>The last reboot or settings rollout.</summary>
+    public Rollout? Rollout { get; init; }
 
     /// <summary>Whether an operator has paused automation.</summary>
     public bool IsPaused { get; init; }
@@ -70,6 +74,11 @@ internal static class UpgradeChecks
         if (seen.IsRotatingCa)
         {
             yield return new("ca-rotation", result, "a CA rotation is in progress, which also restarts etcd members: let it finish before an upgrade");
+        }
+
+        if (seen.Rollout is { IsActive: true } rollout)
+        {
+            yield return new("rollout", rollout.IsReboot ? CheckResult.Refused : result, $"a {rollout.Title} is in progress: see 'trireme status'");
         }
 
         if (seen.IsPaused)

@@ -5,6 +5,7 @@ using Trireme.Client;
 using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.Turns;
 using Trireme.Cluster.Upgrades;
 using Trireme.Primitives;
 
@@ -48,6 +49,7 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
                 Snapshot = await SnapshotRecord.ReadAsync(client, cancellationToken),
                 Room = (new DriveInfo(directory.Root).AvailableFreeSpace, bytes),
                 IsRotatingCa = await IsRotatingCaAsync(cancellationToken),
+                Rollout = await new RolloutStore(client).ReadAsync(cancellationToken),
                 IsPaused = status.Automation?.Paused is not null,
                 Routes = config.ServesIngress ? await UpgradeRouteChecks.ReadAsync(client, cancellationToken) : [],
                 Storage = status.Storage,

@@ -8,6 +8,7 @@ using Trireme.Cluster.Engines;
 using Trireme.Cluster.Packaging;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Reporting;
+using Trireme.Cluster.Turns;
 using Trireme.Cluster.Upgrades;
 using Trireme.Component.Flags;
 using Trireme.Output;
@@ -74,6 +75,12 @@ internal static class UpgradeCommand
             if (!shelf.Has(former.Hash))
             {
                 throw new PhaseException($"This machine does not have the previous binary {former.Describe()}: run this on another server, or run 'upgrade apply' with that binary");
+            }
+
+            // The previous version may know nothing of reboots, and would leave a node cordoned.
+            if (await new RolloutStore(context.Admin()).ReadAsync(cancellationToken) is { IsActive: true, IsReboot: true })
+            {
+                throw new PhaseException("A reboot is in progress: see 'trireme status'");
             }
 
             // An upgrade to a former version is one all the same, and that version knows best what it needs.

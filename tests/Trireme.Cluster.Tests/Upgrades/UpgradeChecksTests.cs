@@ -90,11 +90,18 @@ public sealed class UpgradeChecksTests
                 Members = [],
                 IsRotatingCa = true,
                 IsPaused = true,
+                Rollout = new()
+                {
+                    Id = "1",
+                    Kind = "Settings",
+                    Cause = "test",
+                },
                 Now = DateTimeOffset.UnixEpoch,
             }
         );
 
         Assert.Equal(result, checks.Single(check => check.Name == "ca-rotation").Result);
         Assert.Equal(result, checks.Single(check => check.Name == "automation").Result);
+        Assert.Equal(result, checks.Single(check => check.Name == "rollout").Result);
     }
 }
