@@ -33,12 +33,7 @@ public sealed partial record ClusterSetting(string Key, SettingKind Kind)
         ApiServerFile(AuthorizationKey, "authorization.yaml"),
         ApiServerFile("auditPolicy", "audit-policy.yaml"),
         ApiServerFile("tracingConfig", "tracing.yaml"),
-        new(RegistriesKey, SettingKind.File)
-        {
-            FileName = "registries.yaml",
-            IsSecret = true,
-            Restarts = ["containerd"],
-        },
+        new(RegistriesKey, SettingKind.File) { FileName = "registries.yaml", IsSecret = true },
         new(S3CredentialsKey, SettingKind.File)
         {
             FileName = "s3-credentials",

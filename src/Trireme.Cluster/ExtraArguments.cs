@@ -1,5 +1,6 @@
 using System.IO.Enumeration;
 using System.Text.RegularExpressions;
+using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster;
 
@@ -74,6 +75,20 @@ internal static partial class ExtraArguments
         }
 
         return [.. extra, .. merged];
+    }
+
+    /// <summary>The flags that another version accepts. In an upgrade or rollback, others would stop its start.</summary>
+    public static string[] KnownTo(string binary, string component, string[] extra)
+    {
+        if (extra.Length == 0)
+        {
+            return extra;
+        }
+
+        var child = new ChildProcess(binary, [component, "--help"], TimeSpan.FromSeconds(30));
+        var help = child.RunAsync(CancellationToken.None).GetAwaiter().GetResult();
+        var words = Split(help.Output.Replace(',', ' ')).ToHashSet();
+        return help.Succeeded ? Array.FindAll(extra, flag => words.Contains(NameOf(flag))) : extra;
     }
 
     private static bool Matches(string patterns, string flag) =>

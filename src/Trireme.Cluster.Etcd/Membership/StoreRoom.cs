@@ -51,6 +51,9 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
     /// <summary>How long a member has led before its machine begins: the last leader's may still be at it, and has handed over for that very reason.</summary>
     internal TimeSpan Term { get; init; } = TimeSpan.FromMinutes(1);
 
+    /// <summary>The quota, which a settings change may replace.</summary>
+    public long QuotaBytes { get; set; } = quotaBytes;
+
     /// <summary>Bytes in use from which on API servers refuse ordinary writes.</summary>
     public static long Usable(long quotaBytes) => (long)(quotaBytes * Ordinary);
 
@@ -69,7 +72,7 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
 
         _leadsSince ??= time.GetTimestamp();
         var (members, alarms) = await LookAsync(client, cancellationToken);
-        if (alarms.Count == 0 && Fullest(members) < quotaBytes * Warning)
+        if (alarms.Count == 0 && Fullest(members) < QuotaBytes * Warning)
         {
             (_mark, _contents) = (null, null);
             return null;
@@ -98,7 +101,7 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
     // It reads every object: not again for an hour, unless much has changed.
     private async Task<string> ContentsAsync(EtcdClusterClient client, Uri own, List<Room> members, CancellationToken cancellationToken)
     {
-        var tenths = InUse(members) * 10 / quotaBytes;
+        var tenths = InUse(members) * 10 / QuotaBytes;
         if (_contents is not { } known || known.Tenths != tenths || time.GetElapsedTime(known.At) > TimeSpan.FromHours(1))
         {
             var sizes = await client.SizesAsync(own, cancellationToken);
@@ -147,7 +150,7 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
         }
 
         (members, alarms) = await LookAsync(client, cancellationToken);
-        return alarms.Count > 0 || Fullest(members) >= quotaBytes * Warning ? $"{Describe(members, alarms)} after defragmentation: {Remedy}" : null;
+        return alarms.Count > 0 || Fullest(members) >= QuotaBytes * Warning ? $"{Describe(members, alarms)} after defragmentation: {Remedy}" : null;
     }
 
     /// <summary>Compacts if the store is full, defragments every member from which anything is to be gained, and ends the alarm.</summary>
@@ -183,7 +186,7 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
         }
 
         (members, alarms) = await LookAsync(client, cancellationToken);
-        if (alarms.Count > 0 && Fullest(members) < HardLimit(quotaBytes))
+        if (alarms.Count > 0 && Fullest(members) < HardLimit(QuotaBytes))
         {
             foreach (var alarm in alarms)
             {
@@ -237,16 +240,16 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
 
     private static long InUse(List<Room> members) => members.Max(m => m.Status?.DbSizeInUseBytes ?? 0);
 
-    private bool IsInReserve(List<Room> members) => InUse(members) >= Usable(quotaBytes);
+    private bool IsInReserve(List<Room> members) => InUse(members) >= Usable(QuotaBytes);
 
     private static long Mebibytes(long bytes) => bytes >> 20;
 
-    private bool IsWorth(EtcdStatus status, double part) => status.DbSizeBytes - status.DbSizeInUseBytes > quotaBytes * part;
+    private bool IsWorth(EtcdStatus status, double part) => status.DbSizeBytes - status.DbSizeInUseBytes > QuotaBytes * part;
 
     private string Describe(List<Room> members, List<EtcdAlarm> alarms) => alarms.Count > 0
         ? "etcd is over its quota (NOSPACE) and rejects writes"
         : IsInReserve(members) ? "etcd is full and accepts only deletes, leases and internal cluster writes"
-        : $"etcd has used {Fullest(members) * 10 / quotaBytes * 10}% of its {Mebibytes(quotaBytes)} MiB quota"; // in steps: each text is said once
+        : $"etcd has used {Fullest(members) * 10 / QuotaBytes * 10}% of its {Mebibytes(QuotaBytes)} MiB quota"; // in steps: each text is said once
 
     private sealed record Room(EtcdMemberId Id, string Name, Uri Url, EtcdStatus? Status);
 }

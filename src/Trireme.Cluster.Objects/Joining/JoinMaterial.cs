@@ -18,6 +18,7 @@ internal static class JoinMaterial
     public const string System = "kube-system";
     public const string Public = "kube-public";
     public const string ConfigName = "trireme-config";
+    public const string NodeSettingsName = "trireme-node-settings";
     public const string CertificatesName = "trireme-certs";
     public const string ClusterInfoName = "cluster-info";
     public const string AuthoritiesName = "trireme-authorities";

@@ -32,6 +32,7 @@ internal static class JoinRoles
         .. Read("kube-public", "trireme:authorities", "configmaps", JoinMaterial.AuthoritiesName, WellKnownUsers.Nodes),
         .. ReadUpgrades(),
         .. Allow(["get", "list", "watch"], "kube-system", "trireme:rollout", "configmaps", RolloutName, WellKnownUsers.Nodes),
+        .. Allow(["get", "list", "watch"], "kube-system", "trireme:node-settings", "secrets", JoinMaterial.NodeSettingsName, WellKnownUsers.Nodes, BootstrapToken.Group),
         .. Read("kube-public", "trireme:cluster-info", "configmaps", JoinMaterial.ClusterInfoName, WellKnownUsers.Unauthenticated, WellKnownUsers.Authenticated),
     ];
 

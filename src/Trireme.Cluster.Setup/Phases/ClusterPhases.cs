@@ -1,6 +1,7 @@
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Reconciling;
+using Trireme.Cluster.Settings;
 
 namespace Trireme.Cluster.Phases;
 
@@ -15,6 +16,7 @@ internal static class ClusterPhases
         {
             var objects = new ClusterObjects(context.Admin(), context.Pki.PathOf("ca.crt"));
             await ApiRetry.RunAsync(token => objects.AdoptAsync(context.Config, isInit: true, token), context.Time, stop);
+            await ApiRetry.RunAsync(new SettingsPublisher(context.Directory, context.Admin(), context.Time).PublishAsync, context.Time, stop);
             await ApplyAsync(context, [Manifest.Of(JoinMaterial.Config(context.Config))], stop);
         });
 

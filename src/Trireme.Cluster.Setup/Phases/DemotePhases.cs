@@ -5,6 +5,7 @@ using Trireme.Client;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Settings;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Supervision;
 
@@ -74,6 +75,7 @@ internal static class DemotePhases
             ComponentKubeconfigs.Write(directory, context.Config);
             await ComponentPhases.TellAsync(context, "restart", [MachineComponents.Proxy], cancellationToken);
             MemberData.Forget(directory);
+            new LocalSettings(directory).ForgetServerSettings();
             string[] files =
             [
                 .. Directory.GetFiles(directory.Pki, "*", SearchOption.AllDirectories).Except(s_workerFiles.Select(context.Pki.PathOf)),

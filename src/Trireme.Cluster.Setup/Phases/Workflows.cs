@@ -23,6 +23,8 @@ public static class Workflows
         .. Enter(JoinPhases.DownloadCertificates()),
         [CertificatePhases.Certificates()],
         [NodeNamePhases.Claim()],
+        [SettingsPhases.Download()],
+        [ClusterEnginesPhase.Create()],
         [CertificatePhases.Kubeconfigs(), ContainerdPhase.Configuration(), ServicePhase.Create()],
         [ComponentPhases.Start("start-node", s_node)],
         [EtcdJoinPhase.Create(), ContainerdPhase.Images()],
@@ -35,6 +37,8 @@ public static class Workflows
     [
         .. Enter(JoinPhases.DownloadCertificates()),
         [CertificatePhases.Certificates(), ServicePhase.Create()],
+        [SettingsPhases.Download()],
+        [ClusterEnginesPhase.Create()],
         [EtcdJoinPhase.Create()],
     ];
 
@@ -43,6 +47,8 @@ public static class Workflows
     [
         .. Enter(),
         [JoinPhases.KubeletBootstrap()],
+        [SettingsPhases.Download()],
+        [ClusterEnginesPhase.Create()],
         [CertificatePhases.Kubeconfigs(), ContainerdPhase.Configuration(), ServicePhase.Create()],
         [ComponentPhases.Start("start-node", s_node)],
         [ContainerdPhase.Images(), NodeNamePhases.Mark()],

@@ -144,8 +144,14 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     private ComponentSpec Own(string name, IReadOnlyList<string> arguments, int oomScoreAdjust)
     {
         var program = name is Kubelet or Proxy && programs.TriremeOfNode is { } other ? other : programs.Trireme;
+        var extra = config.ExtraArgumentsOf(name);
+        if (!program.SequenceEqual(programs.Trireme))
+        {
+            extra = ExtraArguments.KnownTo(program[0], name, extra);
+        }
+
         var reserved = CephComponents.AddReservation(config.Reserved(s_capacity), s_capacity, directory);
-        return new(name, program[0], [.. program.Skip(1), name, .. arguments])
+        return new(name, program[0], [.. program.Skip(1), name, .. ExtraArguments.Merge(arguments, extra)])
         {
             OomScoreAdjust = oomScoreAdjust,
             FollowsUpgrade = true,
@@ -209,7 +215,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             { Major: 3, Minor: <= 5 } => ["--experimental-initial-corrupt-check", "--experimental-watch-progress-notify-interval", "5s"],
             _ => ["--feature-gates", "InitialCorruptCheck=true", "--watch-progress-notify-interval", "5s"],
         });
-        return new ComponentSpec(Etcd, programs.Etcd, arguments)
+        return new ComponentSpec(Etcd, programs.Etcd, ExtraArguments.Merge(arguments, config.ExtraArgumentsOf(Etcd)))
         {
             OomScoreAdjust = -999,
             Nice = Urgent,

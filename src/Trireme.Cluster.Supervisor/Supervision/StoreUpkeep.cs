@@ -21,10 +21,16 @@ internal sealed class StoreUpkeep(MachineDirectory directory, EndpointBook endpo
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        var quota = config().EtcdQuota;
         while (true)
         {
             await Task.Delay(s_interval, time, cancellationToken);
             var current = config();
+            if (current.EtcdQuota != quota)
+            {
+                (quota, room.QuotaBytes) = (current.EtcdQuota, current.EtcdQuotaBytes);
+            }
+
             if (current.EtcdMember.Length == 0 || !Directory.Exists(directory.Etcd))
             {
                 continue;

@@ -6,6 +6,7 @@ using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Reconciling;
+using Trireme.Cluster.Settings;
 using Trireme.Cluster.Upgrades;
 using Trireme.Component.Lifetime;
 using Trireme.Primitives;
@@ -35,6 +36,7 @@ public sealed partial class SupervisorHost
             [
                 MachineFacts.Annotation,
                 ProgramReport.Annotation,
+                SettingsReport.Annotation,
                 AuthorityConductor.TakenUp,
                 .. new CertificateFacts(null, null).ToAnnotations().Keys,
             ]

@@ -22,7 +22,7 @@ public sealed partial class SupervisorHost
 
     private static readonly TimeSpan s_handoverTime = TimeSpan.FromSeconds(1);
 
-    private ITurnAction[] TurnActions() => [CreateRebootAction()];
+    private ITurnAction[] TurnActions() => [CreateRebootAction(), _settings];
 
     private RebootAction CreateRebootAction() =>
         new(_directory, MachineReboot.Find(_directory), BootClock.ReadBootId(), _time)

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Settings;
 using Trireme.Cluster.Upgrades;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Primitives;
@@ -58,6 +59,8 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         _endpoints = new EndpointBook(directory, _logger);
         _loops = new LoopKeeper(time, _logger);
         _members = CreateMemberWatch();
+        _settings = new SettingsFollower(new LocalSettings(directory), this, time, _logger);
+        _settingsHealth = new SettingsHealth(directory, time);
         (_engines, _programs) = FindPrograms();
     }
 
@@ -126,6 +129,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
             StartUnits();
         }
 
+        _unitsStarted.SetResult();
         _logger.LogInformation("Supervisor of {Name} runs {Components}", _config.Name, string.Join(", ", MachineComponents.Due(_config)));
         foreach (var problem in MachineConfig.Warnings(_directory))
         {
@@ -293,9 +297,9 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
                 ContainerdConfig.Write(_directory, engines);
             }
         }
-        catch (IOException e)
+        catch (Exception e) when (ExpectedFailure.Is(e))
         {
-            // No room left: containerd also reads the format of the version before.
+            // No room left, or an invalid registries.yaml: containerd also reads the format of the version before.
             _logger.LogWarning("Failed to update the containerd configuration: {Reason}", e.Message);
         }
 

@@ -209,7 +209,7 @@ internal static class ApiServerCommand
         }
     }
 
-    private static ApiServerOptions Options(ParseResult result)
+    internal static ApiServerOptions Options(ParseResult result)
     {
         List<IPAddress> addresses =
             [.. result.GetValue(s_bindAddresses)!.Select(a => IPAddress.TryParse(a, out var address) ? address : throw new UsageException($"--bind-address {a} is not an IP address"))];

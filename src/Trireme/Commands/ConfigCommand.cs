@@ -10,13 +10,33 @@ namespace Trireme.Commands;
 /// <summary><c>trireme config</c>: the file that <c>init --config</c> and <c>join --config</c> take, and that each machine keeps.</summary>
 internal static class ConfigCommand
 {
-    public static Command Create() => new("config", "Print, validate and migrate configuration files")
+    public static Command Create() => new("config", "Change the cluster's settings; print, validate and migrate configuration files")
     {
+        SettingsCommands.Get(),
+        SettingsCommands.Set(),
+        SettingsCommands.Unset(),
+        SettingsCommands.Apply(),
+        SettingsCommands.Status(),
+        SettingsCommands.Rollback(),
+        Check(),
         Print(),
         OfFile("validate", "Report all errors in a configuration file", Validate),
         OfFile("migrate", "Print a configuration file in the current format, including new settings", Migrate),
         State(),
     };
+
+    private static Command Check()
+    {
+        var dataDirectory = MachineOptions.DataDirectory();
+        var command = new Command("check", "Check this machine's component flags and API server files") { dataDirectory };
+        return command.Runs(async (parsed, stop) =>
+        {
+            var directory = MachineOptions.Directory(parsed, dataDirectory);
+            await ComponentValidation.RunAsync(parsed.RootCommandResult.Command, directory, MachineOptions.LoadConfig(directory), stop);
+            Console.WriteLine("The components accept their flags and files.");
+            return ExitCode.Done;
+        });
+    }
 
     private static string Validate(string yaml, string path)
     {

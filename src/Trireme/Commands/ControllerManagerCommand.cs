@@ -159,7 +159,7 @@ internal static class ControllerManagerCommand
             s_kubeconfigFlag, s_verbosity, (parsed, process, stop) => ControllerManager.RunAsync(Options(parsed), process.Client, process.Loggers, process.Time, stop));
     }
 
-    private static ControllerManagerOptions Options(ParseResult result) => new()
+    internal static ControllerManagerOptions Options(ParseResult result) => new()
     {
         Controllers = result.GetValue(s_controllers) is { Length: > 0 } chosen ? chosen : s_defaults.Controllers,
         LeaderElect = result.GetValue(s_election.Enabled),

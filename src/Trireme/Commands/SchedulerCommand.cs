@@ -43,7 +43,7 @@ internal static class SchedulerCommand
             s_kubeconfigFlag, s_verbosity, (parsed, process, stop) => SchedulerHost.RunAsync(Options(parsed), process.Client, process.Loggers, process.Time, stop));
     }
 
-    private static SchedulerOptions Options(ParseResult result) => new()
+    internal static SchedulerOptions Options(ParseResult result) => new()
     {
         SchedulerName = result.GetValue(s_schedulerName)!,
         LeaderElect = result.GetValue(s_election.Enabled),

@@ -1,0 +1,172 @@
+using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Cluster.Disruptions;
+using Trireme.Cluster.Joining;
+using Trireme.Cluster.Manifests;
+using Trireme.Cluster.Membership;
+using Trireme.Cluster.Pki;
+using Trireme.Cluster.Registries;
+using Trireme.Cluster.Settings;
+
+namespace Trireme.Cluster.Supervision;
+
+/// <content>Applies the cluster's settings to the running components.</content>
+public sealed partial class SupervisorHost : ISettingsTarget
+{
+    private readonly TaskCompletionSource _unitsStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly SettingsFollower _settings;
+    private readonly SettingsHealth _settingsHealth;
+
+    Task ISettingsTarget.CheckAsync(SettingsPlan plan, CancellationToken cancellationToken) =>
+        _settingsHealth.CheckBeforeAsync(plan, cancellationToken);
+
+    async Task ISettingsTarget.ActivateAsync(
+        IReadOnlyList<ClusterSetting> changed,
+        bool isUndo,
+        CancellationToken cancellationToken
+    )
+    {
+        // A running API server ignores an invalid file, and would fail only at its next start. The parsers are in
+        // the components, which the supervisor does not reference.
+        var changesApiFiles = _config.IsServer && changed.Any(setting => setting.IsApiServerFile);
+        var names = changed.SelectMany(setting => setting.Restarts).ToHashSet();
+        var touchesApiServer = changesApiFiles || (_config.IsServer && names.Contains(MachineComponents.ApiServer));
+        if (touchesApiServer && !isUndo)
+        {
+            await OwnCommand.RunAsync(
+                _programs.Trireme,
+                _directory,
+                ["config", "check"],
+                cancellationToken,
+                TimeSpan.FromMinutes(2),
+                _time
+            );
+        }
+
+        Reload();
+        foreach (var setting in changed)
+        {
+            await RefreshAsync(setting.Key, cancellationToken);
+        }
+
+        var units = Units().Where(unit => names.Contains(unit.Name)).ToList();
+        foreach (var unit in units)
+        {
+            await RestartForSettingsAsync(unit, isUndo, cancellationToken);
+
+            // An undo must reach every component, even if one of them stays unhealthy.
+            if (!isUndo && unit != units[^1])
+            {
+                await _settingsHealth.WaitAsync(_config, [unit], checksAccess: false, cancellationToken);
+            }
+        }
+
+        if (units.Count > 0 || changesApiFiles)
+        {
+            await _settingsHealth.WaitAsync(_config, units, changesApiFiles, cancellationToken);
+        }
+    }
+
+    private async Task FollowSettingsAsync(CancellationToken cancellationToken)
+    {
+        await _unitsStarted.Task.WaitAsync(cancellationToken);
+        if (_config.IsNode)
+        {
+            using var client = CreateClient(
+                _config.IsServer ? ServerCertificates.Admin : ServerCertificates.KubeletClient
+            );
+            var secret = _config.IsServer ? SettingsSecret.OfServers(client) : SettingsSecret.OfNodes(client);
+            await _settings.FollowAsync(
+                new NodeSettingsChannel(_config.Name, client, secret),
+                _config.Role,
+                cancellationToken
+            );
+            return;
+        }
+
+        // A joining witness has no member name yet.
+        while (!_config.Components.Contains(MachineComponents.Etcd))
+        {
+            await Task.Delay(TimeSpan.FromSeconds(1), _time, cancellationToken);
+        }
+
+        await using var store = EtcdMembers.OpenStore(_directory, _config.AdvertiseAddress, _time);
+        await _settings.FollowAsync(
+            new WitnessSettingsChannel(_config.EtcdMember, store, _time),
+            _config.Role,
+            cancellationToken
+        );
+    }
+
+    private async Task PublishSettingsAsync(CancellationToken cancellationToken)
+    {
+        using var admin = CreateClient(ServerCertificates.Admin);
+        await new SettingsPublisher(_directory, admin, _time).RunAsync(_logger, cancellationToken);
+    }
+
+    private async Task RestartForSettingsAsync(ComponentUnit unit, bool isUndo, CancellationToken cancellationToken)
+    {
+        if (unit.Name == MachineComponents.Etcd && unit.Status().Pid is not null)
+        {
+            var request = new DisruptionRequest(
+                DisruptionKind.Restart,
+                MachineRecord.Of(_directory, _config),
+                "its settings changed"
+            );
+            var gate = DisruptionGate.Of(_directory, _config, _time, _logger, isAutomatic: false);
+            var verdict = await gate.RunAsync(request, unit.RestartAsync, cancellationToken);
+
+            // A member that keeps exiting takes the restored flags at its next start.
+            if (!verdict.IsAllowed && !isUndo)
+            {
+                throw new PhaseException($"etcd cannot be restarted: {verdict.Message}");
+            }
+
+            return;
+        }
+
+        await unit.RestartAsync(cancellationToken);
+    }
+
+    /// <summary>Updates what is derived from a setting, other than command lines.</summary>
+    private async Task RefreshAsync(string key, CancellationToken cancellationToken)
+    {
+        if (key == ClusterSetting.RegistriesKey && _config.IsNode)
+        {
+            RegistryFiles.Write(_directory);
+        }
+        else if (key == "controlPlaneEndpoint" && _config.IsServer)
+        {
+            await new CertificateRenewal(_directory, _config, _time, _logger).RunAsync(cancellationToken);
+            using var admin = CreateClient(ServerCertificates.Admin);
+            var ca = await File.ReadAllTextAsync(Path.Combine(_directory.Pki, "ca.crt"), cancellationToken);
+            await Manifest.Of(JoinMaterial.ClusterInfo(_config, ca)).ApplyAsync(admin, cancellationToken);
+        }
+        else if (key is "zone" or "schedulable" && _config.IsNode)
+        {
+            await ApiRetry.RunAsync(stop => UpdateNodeSettingAsync(key, stop), _time, cancellationToken);
+        }
+    }
+
+    // The Node's reconciler only adds a missing label or taint.
+    private async Task UpdateNodeSettingAsync(string key, CancellationToken cancellationToken)
+    {
+        using var client = CreateClient(_config.IsServer ? ServerCertificates.Admin : ServerCertificates.KubeletClient);
+        var node = await client.GetAsync<Node>(null, _config.Name, cancellationToken);
+        if (key == "zone")
+        {
+            var labels = node.Metadata.Labels ??= [];
+            labels.Remove(WellKnownLabels.Zone);
+            if (_config.Zone is { } zone)
+            {
+                labels[WellKnownLabels.Zone] = zone;
+            }
+        }
+        else if (_config is { IsServer: true, Schedulable: true })
+        {
+            node.Spec?.Taints?.RemoveAll(taint => taint.Key == WellKnownLabels.ControlPlane);
+        }
+
+        await client.UpdateAsync(node, cancellationToken);
+    }
+}
