@@ -159,7 +159,7 @@ internal static class KubeletCommand
         return KubeletHost.RunAsync(OptionsOf(parsed), process.Client, cri => new StreamingEndpoints(cri, process.Time, logger), process.Loggers, process.Time, stop);
     });
 
-    private static KubeletOptions OptionsOf(ParseResult parsed)
+    internal static KubeletOptions OptionsOf(ParseResult parsed)
     {
         var root = parsed.GetRequiredValue(s_root);
         return new KubeletOptions
