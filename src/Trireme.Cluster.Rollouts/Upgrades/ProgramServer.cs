@@ -35,7 +35,7 @@ internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndP
     {
         using var listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         listener.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.ReuseAddress, true);
-        listener.Bind(address);
+        await BindAsync(listener, cancellationToken);
         listener.Listen(MaxConnections);
         _bound.TrySetResult((IPEndPoint)listener.LocalEndPoint!);
         var connections = new List<Task>();
@@ -60,6 +60,23 @@ internal sealed class ProgramServer(ProgramShelf shelf, PkiDirectory pki, IPEndP
         finally
         {
             await Task.WhenAll(connections);
+        }
+    }
+
+    private async Task BindAsync(Socket listener, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            try
+            {
+                listener.Bind(address);
+                return;
+            }
+            catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressNotAvailable)
+            {
+                // The address can appear late during boot. The address watch reports it if it stays away.
+                await Task.Delay(TimeSpan.FromSeconds(1), time, cancellationToken);
+            }
         }
     }
 
