@@ -95,7 +95,7 @@ public sealed class EngineInstallerTests : IDisposable
         }
     });
 
-    /// <summary>A folder as <c>trireme engines download</c> makes it.</summary>
+    /// <summary>A folder as <c>trireme engines download</c> made it before there were bundles.</summary>
     private string Packages(string etcd)
     {
         var folder = _temporary["packages"];
