@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.RegularExpressions;
+using Trireme.Cluster.Ssh;
 using Trireme.Primitives;
 
 namespace Trireme.Lab.Remote;
@@ -7,9 +8,6 @@ namespace Trireme.Lab.Remote;
 /// <summary>A way to be root on machines that are no lab's, by the system's ssh with the keys, known hosts and settings of whoever runs this. It never asks a question.</summary>
 public sealed partial class SshLogin
 {
-    // By which ssh says that the failure is its own, and not the command's.
-    private const int NotConnected = 255;
-
     private readonly string _user;
     private readonly string? _settings;
 
@@ -18,7 +16,7 @@ public sealed partial class SshLogin
     /// <exception cref="ConfigurationException">That is no name of a user.</exception>
     public SshLogin(string user, string? settings = null)
     {
-        _user = UserName().IsMatch(user) ? user : throw new ConfigurationException($"\"{user}\" is not a valid user name: use a name such as root or ubuntu, without a host");
+        _user = SshTarget.IsUserName(user) ? user : throw new ConfigurationException($"\"{user}\" is not a valid user name: use a name such as root or ubuntu, without a host");
         _settings = settings is null ? null : Path.GetFullPath(settings);
     }
 
@@ -38,16 +36,14 @@ public sealed partial class SshLogin
 
         string[] words =
         [
-            .. _settings is null ? [] : (string[])["-F", _settings],
-            "-T", "-o", "BatchMode=yes", "-o", "LogLevel=ERROR", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5", "-l", _user, machine.ToString(),
+            // ssh takes the first value of an option. A machine that a fault has cut off must be given up soon.
+            "-o", "ConnectTimeout=10", "-o", "ServerAliveCountMax=3",
+            .. new SshTarget(machine.ToString()) { User = _user, ConfigFile = _settings }.Arguments(mayPrompt: false),
             .. _user == "root" ? [] : (string[])["sudo", "-n"], "sh", "-s", "--", .. arguments,
         ];
         var (code, output) = await HostCommand.TryRunAsync("ssh", words, script, cancellationToken);
-        return code == NotConnected ? throw new LabException($"ssh to {_user}@{machine} failed: {output.Split('\n')[^1]}") : (code == 0, output);
+        return code == SshTarget.ConnectionFailed ? throw new LabException($"ssh to {_user}@{machine} failed: {output.Split('\n')[^1]}") : (code == 0, output);
     }
-
-    [GeneratedRegex(@"^[A-Za-z_][A-Za-z0-9_.-]{0,31}\z")]
-    private static partial Regex UserName();
 
     [GeneratedRegex(@"^[A-Za-z0-9.:-]+\z")]
     private static partial Regex PlainWord();

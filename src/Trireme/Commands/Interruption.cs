@@ -40,6 +40,8 @@ internal static class Interruption
     [
         "check",
         "advise",
+        "preflight",
+        "reboot",
         "status",
         "config",
         "token",
