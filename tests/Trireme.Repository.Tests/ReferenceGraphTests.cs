@@ -40,7 +40,8 @@ public class ReferenceGraphTests
         ["Cluster.Ceph"] = ["Cluster.Backup", "Ceph"],
         ["Cluster.Supervisor"] = ["Cluster.Ceph", "Cluster.Rollouts"],
         ["Cluster.Setup"] = ["Cluster.Supervisor"],
-        ["Lab"] = ["Cluster.Setup", "Client", "Api", "Primitives"],
+        ["Cluster.Apply"] = ["Cluster.Setup"],
+        ["Lab"] = ["Cluster.Apply", "Client", "Api", "Primitives"],
     };
 
     public static TheoryData<string> Projects() => [.. Directory.EnumerateDirectories(Path.Combine(Checkout.Root, "src")).Select(d => Path.GetFileName(d)!)];

@@ -24,6 +24,7 @@ internal static class CommandTable
     [
         new("Cluster setup",
         [
+            ClusterCommand.Create(),
             InitCommand.Create(),
             JoinCommand.Create(),
             PreflightCommand.Create(),

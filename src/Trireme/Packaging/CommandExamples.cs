@@ -12,6 +12,8 @@ internal static class CommandExamples
 
     public static IReadOnlyList<CommandExample> All { get; } =
     [
+        new("Check all hosts and show the plan", "trireme cluster apply -f cluster.yaml --dry-run"),
+        new("Create or update the cluster without a prompt", "trireme cluster apply -f cluster.yaml --yes"),
         new("Create a cluster whose API fails over between servers", "trireme init --virtual-ip 192.0.2.10"),
         new("Preview the setup from a configuration file", "trireme init --config config.yaml --dry-run"),
         new("Add a worker ('token create --print-join-command' prints the values)", Join),

@@ -15,7 +15,7 @@ public sealed class CommandHelpTests
         var help = HelpOf("");
 
         Assert.All(s_root.Children(), command => Assert.Matches($"\n  {command.Name}  +[A-Z]", help));
-        Assert.Matches("(?s)Cluster setup:\n  init .*\nComponents.*\n  proxy ", help);
+        Assert.Matches("(?s)Cluster setup:\n  cluster [^\n]*\n  init .*\nComponents.*\n  proxy ", help);
         Assert.DoesNotContain("packaging", help, StringComparison.Ordinal);
     }
 
