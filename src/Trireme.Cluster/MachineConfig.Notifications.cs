@@ -31,7 +31,11 @@ public sealed partial record MachineConfig
                 "URL to which servers post notifications about quorum, snapshots, certificates and rollouts",
                 c => c.NotifyWebhook,
                 (c, v) => c with { NotifyWebhook = Checked(v, HttpUrl, IsReceiverUrl) }
-            ),
+            )
+            {
+                IsSecret = true,
+                ServersOnly = true,
+            },
             new(
                 "notifyAlertmanager",
                 Scope.Cluster,
@@ -41,6 +45,8 @@ public sealed partial record MachineConfig
             )
             {
                 Syntax = SettingSyntax.List,
+                IsSecret = true,
+                ServersOnly = true,
             },
             new(
                 "notifyToken",
@@ -48,7 +54,11 @@ public sealed partial record MachineConfig
                 "Bearer token for notifyWebhook and notifyAlertmanager",
                 c => c.NotifyToken,
                 (c, v) => c with { NotifyToken = Checked(v, "ASCII without spaces", IsBearerToken) }
-            ),
+            )
+            {
+                IsSecret = true,
+                ServersOnly = true,
+            },
             new(
                 "notifyAfter",
                 Scope.Cluster,
@@ -58,6 +68,7 @@ public sealed partial record MachineConfig
             )
             {
                 Syntax = SettingSyntax.Duration,
+                ServersOnly = true,
             },
             new(
                 "notifyClusterName",
@@ -65,7 +76,10 @@ public sealed partial record MachineConfig
                 "The cluster label of notifications; the API endpoint or virtual IP by default",
                 c => c.NotifyClusterName,
                 (c, v) => c with { NotifyClusterName = Checked(v, "a label value such as production", IsZone) }
-            ),
+            )
+            {
+                ServersOnly = true,
+            },
         ];
 
     private static bool IsReceiverUrl(string text) =>

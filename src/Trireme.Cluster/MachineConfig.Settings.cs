@@ -112,6 +112,7 @@ public sealed partial record MachineConfig
         new("snapshotTarget", Scope.Cluster, "Where snapshots are stored: a directory or s3://BUCKET/PREFIX; DATA-DIR/snapshots by default",
             c => c.SnapshotTarget, (c, v) => c with { SnapshotTarget = Checked(v, "an absolute path or s3://BUCKET", IsTarget) }),
         .. ProxySettings(),
+        .. NotificationSettings(),
         .. RebootSettings(),
 
         new("formerAddress", Scope.State, "", c => c.FormerAddress?.ToString(), (c, v) => c with { FormerAddress = IPAddress.Parse(v) }),

@@ -23,18 +23,26 @@ public sealed class BearerTokens(IApiClient client, TimeProvider time)
     /// <exception cref="ApiUnavailableException">No API server answers.</exception>
     public async Task<Caller?> OwnerAsync(string header, CancellationToken cancellationToken)
     {
-        if (!header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) || header[Scheme.Length..].Trim() is not { Length: > 0 } token)
+        if (
+            !header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
+            || header[Scheme.Length..].Trim() is not { Length: > 0 } token
+        )
         {
             return null;
         }
 
         var key = Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
-        if (_good.TryGetValue(key, out var known) ? time.GetElapsedTime(known.At) < s_goodFor : !_strangers.TryAcquire())
+        if (
+            _good.TryGetValue(key, out var known) ? time.GetElapsedTime(known.At) < s_goodFor : !_strangers.TryAcquire()
+        )
         {
             return known.Owner;
         }
 
-        var review = await client.CreateAsync(new TokenReview { Spec = new TokenReviewSpec { Token = token } }, cancellationToken);
+        var review = await client.CreateAsync(
+            new TokenReview { Spec = new TokenReviewSpec { Token = token } },
+            cancellationToken
+        );
         if (review.Status is not { Authenticated: true, User: { Username: { } name } user })
         {
             _good.TryRemove(key, out _);

@@ -31,7 +31,8 @@ public sealed class NodeAccess(IApiClient client, string node, TimeProvider time
 
         // No name of a group holds a line break.
         var question = new Question(who.Name, string.Join('\n', who.Groups), verb, subresource);
-        return await AskAsync(question, who, cancellationToken) || (subresource != Proxy && await AskAsync(question with { Subresource = Proxy }, who, cancellationToken));
+        return await AskAsync(question, who, cancellationToken)
+            || (subresource != Proxy && await AskAsync(question with { Subresource = Proxy }, who, cancellationToken));
     }
 
     /// <summary>The right that a request needs: a verb on a subresource of the node.</summary>
@@ -56,7 +57,10 @@ public sealed class NodeAccess(IApiClient client, string node, TimeProvider time
 
     private async Task<bool> AskAsync(Question question, Caller who, CancellationToken cancellationToken)
     {
-        if (_answers.TryGetValue(question, out var known) && time.GetElapsedTime(known.At) < (known.Allowed ? s_allowedFor : s_refusedFor))
+        if (
+            _answers.TryGetValue(question, out var known)
+            && time.GetElapsedTime(known.At) < (known.Allowed ? s_allowedFor : s_refusedFor)
+        )
         {
             return known.Allowed;
         }
@@ -68,10 +72,18 @@ public sealed class NodeAccess(IApiClient client, string node, TimeProvider time
                 {
                     User = who.Name,
                     Groups = [.. who.Groups.Union([WellKnownUsers.Authenticated])],
-                    ResourceAttributes = new ResourceAttributes { Verb = question.Verb, Version = "v1", Resource = "nodes", Subresource = question.Subresource, Name = node },
+                    ResourceAttributes = new ResourceAttributes
+                    {
+                        Verb = question.Verb,
+                        Version = "v1",
+                        Resource = "nodes",
+                        Subresource = question.Subresource,
+                        Name = node,
+                    },
                 },
             },
-            cancellationToken);
+            cancellationToken
+        );
         if (_answers.Count >= MaxRemembered)
         {
             _answers.Clear();

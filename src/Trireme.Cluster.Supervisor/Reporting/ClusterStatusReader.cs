@@ -41,6 +41,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             warnings.Add(wrongClock);
         }
 
+        warnings.AddRange(directory is null ? [] : Notifications.NotifierState.Warnings(directory));
         var nodesTask = TryAsync(async stop => (await client.ListAsync<Node>(null, null, stop)).Items, "Nodes", warnings, cancellationToken);
         var leasesTask = TryAsync(async stop => (await client.ListAsync<Lease>("kube-system", null, stop)).Items, "Leases", warnings, cancellationToken);
         var sliceTask = TryAsync(stop => client.FindAsync<EndpointSlice>("default", "kubernetes", stop), "API servers", warnings, cancellationToken);

@@ -21,6 +21,9 @@ internal sealed class SnapshotKeeper(
 
     private long _databaseBytes;
 
+    /// <summary>Called with the reason when a scheduled snapshot fails.</summary>
+    public Action<string>? Failed { get; init; }
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var hasLed = false;
@@ -91,6 +94,7 @@ internal sealed class SnapshotKeeper(
         {
             logger.LogError("The scheduled snapshot failed, retrying in {Retry} minutes: {Reason}", s_retry.TotalMinutes, e.Message);
             events.OfNode(config().Name, "Warning", "SnapshotFailed", e.Message);
+            Failed?.Invoke(e.Message);
             return false;
         }
     }

@@ -57,6 +57,11 @@ public sealed class StorageAgentHost(
         );
         await Task.WhenAll(
             KeepAsync(NodePart, node, ceph, cancellationToken),
+            _loops.KeepAsync(
+                "metrics server",
+                stop => LoopbackMetrics.ServeAsync(Api.Ports.StorageMetrics, new(), loggers, time, stop),
+                cancellationToken
+            ),
             _loops.KeepAsync("local daemons", stop => RepeatAsync(agent.RoundAsync, stop), cancellationToken),
             _loops.KeepAsync(
                 "stale connections",

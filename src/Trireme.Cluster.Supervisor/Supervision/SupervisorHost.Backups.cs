@@ -29,15 +29,10 @@ public sealed partial class SupervisorHost
         using var client = CreateClient(ServerCertificates.Admin);
         await WithEventsAsync(
             (events, stop) =>
-                new SnapshotKeeper(
-                    _directory,
-                    () => _config,
-                    () => _programs.Trireme,
-                    client,
-                    events,
-                    _time,
-                    _logger
-                ).RunAsync(stop),
+                new SnapshotKeeper(_directory, () => _config, () => _programs.Trireme, client, events, _time, _logger)
+                {
+                    Failed = reason => _snapshotFailure = new(_config.Name, _time.GetUtcNow(), reason),
+                }.RunAsync(stop),
             cancellationToken
         );
     }

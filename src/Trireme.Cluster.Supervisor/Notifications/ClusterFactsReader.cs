@@ -1,0 +1,130 @@
+using Microsoft.Extensions.Logging;
+using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
+using Trireme.Cluster.Diagnostics;
+using Trireme.Cluster.Pki;
+using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.Turns;
+using Trireme.Primitives;
+
+namespace Trireme.Cluster.Notifications;
+
+/// <summary>Reads <see cref="ClusterFacts"/>, and keeps the list of machines on disk.</summary>
+internal sealed class ClusterFactsReader(
+    MachineDirectory directory,
+    IApiClient client,
+    MachineClient machines,
+    TimeProvider time,
+    ILogger logger
+)
+{
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan s_nodesInterval = TimeSpan.FromMinutes(1);
+
+    private ClusterFacts _facts = new();
+    private long? _nodesRead;
+
+    public async Task<ClusterFacts> ReadAsync(
+        MachineConfig config,
+        IReadOnlyList<KnownMachine> witnesses,
+        CancellationToken cancellationToken
+    )
+    {
+        var isCurrent = await TryAsync(ReadRecordsAsync, cancellationToken);
+        if (_nodesRead is not { } last || time.GetElapsedTime(last) >= s_nodesInterval)
+        {
+            isCurrent = isCurrent && await TryAsync(stop => ReadNodesAsync(witnesses, stop), cancellationToken);
+            _nodesRead = isCurrent ? time.GetTimestamp() : null;
+
+            // An expired certificate may be the reason why the API does not answer.
+            _facts = With(
+                config.Name,
+                CertificateFacts.Of(CertificateInventory.Read(directory, config, time.GetUtcNow()))
+            );
+            foreach (var witness in witnesses)
+            {
+                await TryAsync(stop => ReadWitnessAsync(witness, stop), cancellationToken);
+            }
+        }
+
+        return _facts with
+        {
+            IsCurrent = isCurrent,
+        };
+    }
+
+    private async Task<bool> TryAsync(
+        Func<CancellationToken, Task<ClusterFacts>> read,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            _facts = await Deadline.RunAsync(s_timeout, time, read, cancellationToken);
+            return true;
+        }
+        catch (Exception error) when (ExpectedFailure.Is(error))
+        {
+            logger.LogDebug("Failed to read the cluster's state for alerts: {Error}", error.Message);
+            return false;
+        }
+    }
+
+    private async Task<ClusterFacts> ReadRecordsAsync(CancellationToken cancellationToken)
+    {
+        var rollouts = await new RolloutStore(client).PeekAsync(cancellationToken);
+        var latest = rollouts.Latest;
+        return _facts with
+        {
+            Snapshot = await SnapshotRecord.ReadAsync(client, cancellationToken),
+            InMaintenance = latest?.Current is { IsInProgress: true } turn ? turn.Machine : null,
+            RebootProblem = rollouts.RebootFailure,
+            SettingsProblem = latest is { Kind: Rollout.Settings, State: RolloutState.Failed } ? latest.Message : null,
+        };
+    }
+
+    private async Task<ClusterFacts> ReadNodesAsync(
+        IReadOnlyList<KnownMachine> witnesses,
+        CancellationToken cancellationToken
+    )
+    {
+        // The limit is for load tests with thousands of simulated nodes.
+        var nodes = (await client.ListAsync<Node>(null, new ListOptions { Limit = 250 }, cancellationToken)).Items;
+        try
+        {
+            KnownMachine.Save(directory, KnownMachine.Of(nodes).Concat(witnesses));
+        }
+        catch (IOException error)
+        {
+            logger.LogDebug("Failed to save the list of machines: {Error}", error.Message);
+        }
+
+        var certificates = _facts.Certificates.Where(known => witnesses.Any(w => w.Name == known.Key)).ToDictionary();
+        foreach (var node in nodes)
+        {
+            certificates[node.Metadata.Name ?? ""] = CertificateFacts.Of(node);
+        }
+
+        var servers = nodes.Count(node => node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true);
+        return _facts with { Certificates = certificates, Servers = servers };
+    }
+
+    private async Task<ClusterFacts> ReadWitnessAsync(KnownMachine witness, CancellationToken cancellationToken)
+    {
+        var json = await machines.ReadAsync(
+            witness.Address,
+            DiagnosticsServer.CertificatesPath,
+            null,
+            s_timeout,
+            cancellationToken
+        );
+        return With(witness.Name, MachineClient.Parse(json, DiagnosticsJson.Default.CertificateFacts));
+    }
+
+    private ClusterFacts With(string machine, CertificateFacts found) =>
+        _facts with
+        {
+            Certificates = new Dictionary<string, CertificateFacts>(_facts.Certificates) { [machine] = found },
+        };
+}

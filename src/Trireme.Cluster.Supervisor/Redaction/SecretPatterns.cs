@@ -1,0 +1,76 @@
+using System.Text.RegularExpressions;
+
+namespace Trireme.Cluster.Redaction;
+
+/// <summary>Masks what looks like a credential, for values that are not known: expired, deleted or foreign.</summary>
+internal static partial class SecretPatterns
+{
+    private const string KeepPrefix = "${keep}" + KnownSecrets.Mask;
+
+    /// <summary>Masks private keys, which span lines.</summary>
+    public static string RedactKeys(string text) => PrivateKey().Replace(text, KnownSecrets.Mask);
+
+    public static string Redact(string line)
+    {
+        line = WorkloadText().Replace(line, KeepPrefix);
+        line = UrlCredential().Replace(line, KeepPrefix);
+        line = AuthorizationValue().Replace(line, KeepPrefix);
+        line = NamedCredential().Replace(line, KeepPrefix);
+        line = TokenShape().Replace(line, KnownSecrets.Mask);
+        return Base64Run().Replace(line, run => LooksRandom(run.Value) ? KnownSecrets.Mask : run.Value);
+    }
+
+    /// <summary>Also masks long words of letters and digits, for when the Secrets cannot be read.</summary>
+    public static string RedactStrictly(string line) =>
+        LongWord()
+            .Replace(Redact(line), word =>
+            {
+                var isMixed = word.Value.Any(char.IsAsciiDigit) && word.Value.Any(char.IsAsciiLetter);
+                var isEtcdMemberId = word.Length is 15 or 16 && word.Value.All(char.IsAsciiHexDigitLower);
+                return isMixed && !isEtcdMemberId ? KnownSecrets.Mask : word.Value;
+            });
+
+    // Paths and type names have few capitals; two in five characters of base64 are capitals.
+    private static bool LooksRandom(string run) =>
+        run.Count(char.IsAsciiLetterUpper) * 4 >= run.Length && run.Any(char.IsAsciiLetterLower);
+
+    [GeneratedRegex(@"-----BEGIN [A-Z ]*PRIVATE KEY-----[\w\s+/=\\]*(-----END [A-Z ]*-----)?")]
+    private static partial Regex PrivateKey();
+
+    // Command lines, environments, and the output of probes and hooks belong to the workload.
+    [GeneratedRegex(
+        """(?<keep>\b(?:command|cmd|args|envs?|annotations)[\\"]*[ :=]+(?=\[|\{|map\[)"""
+            + @"|(?:probe|(?<!web)hook)\b[^:]{0,200}(?:failed|errored|warning): |\bInvalid value: ).+",
+        RegexOptions.IgnoreCase | RegexOptions.Singleline
+    )]
+    private static partial Regex WorkloadText();
+
+    [GeneratedRegex("""(?<keep>://)[^\s/"]+(?=@)|(?<keep>[\w/]\?)[\w.%-]+=[^\s"]*""")]
+    private static partial Regex UrlCredential();
+
+    [GeneratedRegex(@"(?<keep>\b(?:Bearer|Basic) +)[\w.~+/=-]{8,}")]
+    private static partial Regex AuthorizationValue();
+
+    // After "token: " comes an error's cause more often than a token, so a capitalized word stays.
+    [GeneratedRegex(
+        """(?<keep>(?:passw(?:or)?d|passphrase|secret|token|credentials?|signature|cookie|\bauth"""
+            + """|(?:api|access|secret|private|recovery|certificate)[-_ ]?key(?:[-_]?(?:id|data))?)"""
+            + """[\\"']*(?: ?= ?|: ?(?!(?-i:[A-Z][a-z]+ )))|--[a-z-]*(?:password|secret|token|key) )"""
+            + """(?:\\*"[^"]*"|'[^']*'|[^\s"]+)""",
+        RegexOptions.IgnoreCase | RegexOptions.Singleline
+    )]
+    private static partial Regex NamedCredential();
+
+    // JSON Web Tokens, bootstrap tokens, recovery keys, AWS access keys and Ceph keys.
+    [GeneratedRegex(
+        @"\beyJ[\w-]{8,}\.[\w.-]+|\b[a-z0-9]{6}\.[a-z0-9]{16}\b|\b(?:[0-9a-f]{8}-){7}[0-9a-f]{8}\b"
+            + @"|\bA[KS]IA[A-Z0-9]{16}\b|\bAQ[A-Za-z0-9+/]{36}=="
+    )]
+    private static partial Regex TokenShape();
+
+    [GeneratedRegex("[A-Za-z0-9+/]{24,}")]
+    private static partial Regex Base64Run();
+
+    [GeneratedRegex("[A-Za-z0-9]{11,}")]
+    private static partial Regex LongWord();
+}
