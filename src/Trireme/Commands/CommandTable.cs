@@ -37,6 +37,9 @@ internal static class CommandTable
         new("Operations",
         [
             StatusCommand.Create(),
+            LogsCommand.Create(),
+            NotificationsCommand.Create(),
+            SupportBundleCommand.Create(),
             UpgradeCommand.Create(),
             RebootCommand.Create(),
             CertsCommand.Create(),
