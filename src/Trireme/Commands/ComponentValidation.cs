@@ -28,7 +28,7 @@ internal static class ComponentValidation
         );
         Check(MachineComponents.ControllerManager, parsed => ControllerManagerCommand.Options(parsed));
         Check(MachineComponents.Scheduler, parsed => SchedulerCommand.Options(parsed));
-        Check(MachineComponents.Kubelet, null);
+        Check(MachineComponents.Kubelet, parsed => KubeletCommand.OptionsOf(parsed));
         Check(MachineComponents.Proxy, null);
 
         if (
