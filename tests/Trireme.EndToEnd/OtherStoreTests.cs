@@ -84,6 +84,9 @@ public class OtherStoreTests
         await lab.RefusedAsync("uses external etcd", "worker-1", "snapshot", "save");
         await lab.RefusedAsync("uses external etcd", "worker-1", "etcd", "defrag");
         Assert.Contains("\"voters\": 1", await lab.RunAsync("worker-2", "status", "-o", "json"));
+        await lab.RunAsync("worker-1", "config", "set", $"etcdCertFile={tls}/peer.crt", $"etcdKeyFile={tls}/peer.key", "--dry-run");
+        await lab.RunAsync("worker-1", "config", "set", "maxPods@worker-2=50");
+        await lab.KubectlAsync("wait", "node/worker-2", "--for=jsonpath={.status.capacity.pods}=50", "--timeout=120s");
 
         await using var writer = new Writer(lab.Kubeconfig);
         await writer.AwaitWritesAsync(20);

@@ -21,6 +21,9 @@ public class WitnessTests
             ["ca.crt", "etcd/ca.crt", "etcd/ca.key", "etcd/healthcheck-client.crt", "etcd/healthcheck-client.key", "etcd/peer.crt", "etcd/peer.key", "etcd/server.crt", "etcd/server.key"],
             Directory.GetFiles(pki, "*", SearchOption.AllDirectories).Select(f => Path.GetRelativePath(pki, f)).Order(StringComparer.Ordinal));
 
+        await using var writer = new Writer(lab.Kubeconfig);
+        await SettingsSteps.RunAsync(lab, writer);
+
         // The switch of the other machine is in this test's hand: the program asks for it, and waits.
         var fence = lab.PathOn("server-1", "fence");
         await File.WriteAllTextAsync(fence, "#!/bin/sh\ntouch \"$0.$1\"\nuntil [ -e \"$0.off\" ]; do sleep 0.2; done\n");
@@ -28,7 +31,6 @@ public class WitnessTests
         lab.Set("server-1", "fenceProgram", fence);
         lab.Set("server-1", "fenceAfter", "1s");
 
-        await using var writer = new Writer(lab.Kubeconfig);
         await UpgradeAsync(lab);
         await writer.ConcludeAsync("two servers and a witness are upgraded");
 

@@ -111,6 +111,7 @@ public sealed class ObjectWatcherTests : IAsyncDisposable
         foreach (
             var manifest in JoinRoles
                 .All()
+                .Where(role => role.Name is not ("trireme:rollout" or "trireme:node-settings"))
                 .Concat(ClusterDns.Manifests(s_config))
                 .Append(Manifest.Of(JoinMaterial.Config(s_config)))
         )
