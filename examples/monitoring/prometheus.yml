@@ -1,5 +1,4 @@
 # For a Prometheus in the cluster, with the service account of rbac.yaml.
-# Outside the cluster, change the two file paths and add kubeconfig_file beside each role.
 global:
   scrape_interval: 30s
   evaluation_interval: 30s
@@ -94,16 +93,6 @@ scrape_configs:
     relabel_configs: [*name, *supervisor_port, *servers_only]
 
   - job_name: coredns
-    kubernetes_sd_configs:
-      - role: pod
-        namespaces:
-          names: [kube-system]
-    relabel_configs:
-      - source_labels:
-          - __meta_kubernetes_pod_label_k8s_app
-          - __meta_kubernetes_pod_container_port_name
-          - __meta_kubernetes_pod_phase
-        regex: kube-dns;metrics;Running
-        action: keep
-      - source_labels: [__meta_kubernetes_pod_node_name]
-        target_label: node
+    metrics_path: /metrics/dns
+    <<: *nodes
+    relabel_configs: [*name, *supervisor_port]

@@ -16,7 +16,7 @@ metadata:
   name: trireme-prometheus
 rules:
   - apiGroups: [""]
-    resources: [nodes, pods]
+    resources: [nodes]
     verbs: [list, watch]
   - apiGroups: [""]
     resources: [nodes/metrics]

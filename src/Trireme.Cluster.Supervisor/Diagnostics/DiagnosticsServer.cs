@@ -168,6 +168,10 @@ internal sealed class DiagnosticsServer(
                 var facts = CertificateFacts.Of(CertificateInventory.Read(directory, config, time.GetUtcNow()));
                 await JsonSerializer.SerializeAsync(response.Body, facts, json.CertificateFacts, stop);
                 break;
+            case "/metrics/targets" when config.IsServer:
+                response.ContentType = "application/json";
+                await response.WriteAsync(ScrapeTargets.ToJson(KnownMachine.Load(directory)), stop);
+                break;
             case var path
                 when path.Split('/') is ["", "metrics", var name] && await Metrics.ReadAsync(name, stop) is { } page:
                 response.ContentType = MetricsRegistry.ContentType;
@@ -175,7 +179,11 @@ internal sealed class DiagnosticsServer(
                 break;
             default:
                 var names = string.Join(", ", Metrics.Sources.Keys);
-                await FailAsync(http, HttpStatusCode.NotFound, $"Use /metrics/NAME with one of: {names}, witnesses");
+                await FailAsync(
+                    http,
+                    HttpStatusCode.NotFound,
+                    $"Use /metrics/NAME with one of: {names}, dns, witnesses"
+                );
                 break;
         }
     }

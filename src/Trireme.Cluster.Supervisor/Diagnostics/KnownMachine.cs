@@ -11,7 +11,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Diagnostics;
 
 /// <summary>A machine of the cluster. Servers keep the list on disk, for when the API is down.</summary>
-public sealed record KnownMachine(string Name, string Address)
+public sealed record KnownMachine(string Name, string Address, bool IsNode = false, bool IsServer = false)
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(4);
 
@@ -71,7 +71,9 @@ public sealed record KnownMachine(string Name, string Address)
     internal static IEnumerable<KnownMachine> Of(IEnumerable<Node> nodes) =>
         nodes.Select(node => new KnownMachine(
             node.Metadata.Name ?? "",
-            node.Status?.Addresses?.FirstOrDefault(address => address.Type == "InternalIP")?.Address ?? ""
+            node.Status?.Addresses?.FirstOrDefault(address => address.Type == "InternalIP")?.Address ?? "",
+            IsNode: true,
+            IsServer: node.Metadata.Labels?.ContainsKey(Api.WellKnownLabels.ControlPlane) == true
         ));
 
     internal static IEnumerable<KnownMachine> Of(IEnumerable<EtcdMember> members) =>
@@ -83,7 +85,7 @@ public sealed record KnownMachine(string Name, string Address)
             JsonSerializer.Serialize(Distinct(machines), DiagnosticsJson.Default.KnownMachineArray)
         );
 
-    private static KnownMachine[] Load(MachineDirectory directory)
+    internal static KnownMachine[] Load(MachineDirectory directory)
     {
         try
         {

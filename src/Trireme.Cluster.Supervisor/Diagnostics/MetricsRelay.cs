@@ -1,11 +1,13 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Net;
 using System.Net.Security;
 using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Diagnostics;
 
-/// <summary>Fetches the metrics that components serve on loopback, and those of witnesses.</summary>
+/// <summary>Fetches the metrics that components serve on loopback, and those of DNS pods and witnesses.</summary>
 /// <param name="isRunning">Whether a component runs; null if this machine does not have it.</param>
 /// <param name="witnesses">The witnesses that this machine relays.</param>
 /// <param name="machines">Reaches them.</param>
@@ -20,7 +22,7 @@ internal sealed class MetricsRelay(
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
     private static readonly string[] s_witnessComponents = ["supervisor", "etcd"];
 
-    private readonly HttpClient _loopback = CreateLoopbackClient();
+    private readonly HttpClient _client = CreateClient();
 
     public IReadOnlyDictionary<string, string> Sources { get; init; } =
         new Dictionary<string, string>
@@ -35,6 +37,9 @@ internal sealed class MetricsRelay(
             ["storage-agent"] = $"http://127.0.0.1:{Ports.StorageMetrics}/metrics",
         };
 
+    /// <summary>Lists the cluster DNS pods of this node.</summary>
+    public Func<CancellationToken, Task<IReadOnlyList<Pod>>>? DnsPods { get; init; }
+
     /// <summary>Null for an unknown name. Empty for a component that is not in use, which is no failure.</summary>
     public async Task<string?> ReadAsync(string component, CancellationToken cancellationToken)
     {
@@ -43,6 +48,11 @@ internal sealed class MetricsRelay(
             var pages = witnesses()
                 .SelectMany(w => s_witnessComponents.Select(name => ReadWitnessAsync(w, name, cancellationToken)));
             return string.Concat(await Task.WhenAll(pages));
+        }
+
+        if (component == "dns")
+        {
+            return await Deadline.RunAsync(s_timeout, time, ReadDnsAsync, cancellationToken);
         }
 
         if (!Sources.TryGetValue(component, out var url))
@@ -60,7 +70,7 @@ internal sealed class MetricsRelay(
             return await Deadline.RunAsync(
                 s_timeout,
                 time,
-                stop => _loopback.GetStringAsync(url, stop),
+                stop => _client.GetStringAsync(url, stop),
                 cancellationToken
             );
         }
@@ -72,7 +82,7 @@ internal sealed class MetricsRelay(
         }
     }
 
-    public void Dispose() => _loopback.Dispose();
+    public void Dispose() => _client.Dispose();
 
     /// <summary>Adds labels to each sample. Comments are dropped, since they must not repeat on one page.</summary>
     internal static string AddLabels(string page, string labels) =>
@@ -90,7 +100,7 @@ internal sealed class MetricsRelay(
         );
 
     [SuppressMessage("Security", "CA5359", Justification = "Self-signed, on loopback, and no credential is sent.")]
-    private static HttpClient CreateLoopbackClient()
+    private static HttpClient CreateClient()
     {
         var tls = new SslClientAuthenticationOptions
         {
@@ -104,6 +114,23 @@ internal sealed class MetricsRelay(
             SslOptions = tls,
         };
         return new HttpClient(handler) { MaxResponseContentBufferSize = 16 << 20 };
+    }
+
+    private async Task<string> ReadDnsAsync(CancellationToken cancellationToken)
+    {
+        var pages = new List<string>();
+        foreach (var pod in DnsPods is null ? [] : await DnsPods(cancellationToken))
+        {
+            var port = pod.Spec?.Containers?.SelectMany(c => c.Ports ?? []).FirstOrDefault(p => p.Name == "metrics");
+            if (port?.ContainerPortValue is { } number && IPAddress.TryParse(pod.Status?.PodIP, out var address))
+            {
+                var url = new UriBuilder(Uri.UriSchemeHttp, address.ToString(), number, "/metrics").Uri;
+                var page = await _client.GetStringAsync(url, cancellationToken);
+                pages.Add(AddLabels(page, $"pod=\"{pod.Metadata.Name}\""));
+            }
+        }
+
+        return string.Concat(pages);
     }
 
     private async Task<string> ReadWitnessAsync(KnownMachine witness, string name, CancellationToken cancellationToken)

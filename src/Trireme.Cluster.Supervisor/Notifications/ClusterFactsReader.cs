@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Diagnostics;
@@ -106,7 +105,7 @@ internal sealed class ClusterFactsReader(
             certificates[node.Metadata.Name ?? ""] = CertificateFacts.Of(node);
         }
 
-        var servers = nodes.Count(node => node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true);
+        var servers = KnownMachine.Of(nodes).Count(machine => machine.IsServer);
         return _facts with { Certificates = certificates, Servers = servers };
     }
 

@@ -1,6 +1,8 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Pki;
 using Trireme.Primitives;
@@ -39,12 +41,23 @@ public sealed partial class SupervisorHost
     {
         using var client = config.IsNode ? CreateClient(ServerCertificates.KubeletClient) : null;
         using var machines = new MachineClient(_directory, _time);
+        var dns = new ListOptions
+        {
+            LabelSelector = "k8s-app=kube-dns",
+            FieldSelector = $"spec.nodeName={config.Name},status.phase=Running",
+            ResourceVersion = "0",
+        };
         using var relay = new MetricsRelay(
             name => LocalDiagnostics.IsRunning(List(), name),
             KnownWitnesses,
             machines,
             _time
-        );
+        )
+        {
+            DnsPods = client is null
+                ? null
+                : async stop => (await client.ListAsync<Pod>("kube-system", dns, stop)).Items,
+        };
         await using var server = new DiagnosticsServer(_directory, config, _loggerFactory, _time)
         {
             Logs = LocalDiagnostics.Logs(_directory, config.Name, _time),

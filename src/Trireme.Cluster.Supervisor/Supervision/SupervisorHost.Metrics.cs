@@ -61,6 +61,4 @@ public sealed partial class SupervisorHost
             await Task.Delay(StorageReport.MaxAge / 6, _time, cancellationToken);
         }
     }
-
-    private Task TrackSnapshotAgeAsync(CancellationToken stop) => TrackClusterFactsAsync(stop);
 }

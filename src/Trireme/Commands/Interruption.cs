@@ -68,6 +68,8 @@ internal static class Interruption
         "etcd snapshot ls",
         "snapshot ls",
         "lab ls",
+        "logs",
+        "notifications",
         "load draw",
         "upgrade plan",
     ];
