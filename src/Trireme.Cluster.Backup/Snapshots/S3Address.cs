@@ -4,8 +4,9 @@ namespace Trireme.Cluster.Snapshots;
 /// <param name="Bucket">The bucket's name.</param>
 /// <param name="Prefix">Empty, or ends with a slash.</param>
 /// <param name="Region">Part of each signature.</param>
-/// <param name="BucketUrl">Where the bucket is listed; its objects are below.</param>
-internal sealed record S3Address(string Bucket, string Prefix, string Region, Uri BucketUrl)
+/// <param name="Endpoint">The service, without the bucket.</param>
+/// <param name="IsVirtualHosted">Whether the bucket goes into the host name instead of the path.</param>
+internal sealed record S3Address(string Bucket, string Prefix, string Region, Uri Endpoint, bool IsVirtualHosted)
 {
     /// <exception cref="SnapshotException">The text is not a valid address.</exception>
     public static S3Address Parse(string place)
@@ -28,30 +29,21 @@ internal sealed record S3Address(string Bucket, string Prefix, string Region, Ur
         // An endpoint that just repeats the bucket worked in earlier versions, which ignored its path.
         var path = endpoint.AbsolutePath.TrimEnd('/');
         var root = path == $"/{bucket}" ? "" : path;
-        var bucketUrl = Option(url, "addressing") switch
+        var isVirtualHosted = Option(url, "addressing") switch
         {
-            null or "path" => new UriBuilder(endpoint) { Path = $"{root}/{Uri.EscapeDataString(bucket)}" },
-            "virtual" when endpoint.HostNameType == UriHostNameType.Dns => new UriBuilder(endpoint)
-            {
-                Host = $"{bucket}.{endpoint.Host}",
-                Path = $"{root}/",
-            },
+            null or "path" => false,
+            "virtual" when endpoint.HostNameType == UriHostNameType.Dns => true,
             "virtual" => throw new SnapshotException($"addressing=virtual needs a host name, not {endpoint.Host}"),
             var other => throw new SnapshotException($"addressing must be path or virtual, not '{other}'"),
         };
         var prefix = Uri.UnescapeDataString(url.AbsolutePath).Trim('/');
-        return new(bucket, prefix.Length > 0 ? prefix + "/" : "", region, bucketUrl.Uri);
-    }
-
-    /// <summary>The URL of an object below the prefix, or of the bucket if the name is empty.</summary>
-    public Uri UrlOf(string name, IEnumerable<(string Name, string Value)> query)
-    {
-        var key = string.Join('/', (Prefix + name).Split('/').Select(Uri.EscapeDataString));
-        return new UriBuilder(BucketUrl)
-        {
-            Path = name.Length == 0 ? BucketUrl.AbsolutePath : $"{BucketUrl.AbsolutePath.TrimEnd('/')}/{key}",
-            Query = string.Join('&', query.Select(q => $"{q.Name}={Uri.EscapeDataString(q.Value)}")),
-        }.Uri;
+        return new(
+            bucket,
+            prefix.Length > 0 ? prefix + "/" : "",
+            region,
+            new Uri(endpoint, root + "/"),
+            isVirtualHosted
+        );
     }
 
     private static string? Option(Uri url, string name)

@@ -1,14 +1,13 @@
-using System.Globalization;
 using System.Net;
-using System.Text;
+using System.Net.Sockets;
 using System.Xml;
-using System.Xml.Linq;
+using Amazon.Runtime;
+using Amazon.S3.Model;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Snapshots;
 
 /// <summary>Snapshots in a bucket of an S3-compatible service, at an <see cref="S3Address"/>.</summary>
-/// <remarks>Six calls of a stable protocol: a client library would be larger than all the rest of this program's snapshots.</remarks>
 internal sealed class S3Target : ISnapshotTarget
 {
     /// <summary>Beginning of such a place.</summary>
@@ -19,14 +18,13 @@ internal sealed class S3Target : ISnapshotTarget
 
     private const int Attempts = 4;
     private const int MaxStalls = 2;
-    private const int MaxAnswerBytes = 16 << 20;
 
     // Joining the parts of a large upload can take a service minutes.
     private static readonly TimeSpan s_completeTimeout = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan s_abortTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly HttpClient _http;
-    private readonly S3Signer _signer;
+    private readonly SocketsHttpHandler _handler;
+    private readonly S3Client _client;
     private readonly TimeProvider _time;
     private readonly S3Address _address;
     private readonly string _prefix;
@@ -40,18 +38,17 @@ internal sealed class S3Target : ISnapshotTarget
         _credentials = credentials;
         _prefix = address.Prefix;
         Place = $"{Scheme}{address.Bucket}/{_prefix}";
-        _signer = new S3Signer(credentials, address.Region, time);
         _time = time;
-
-        // HttpClient's own timeout would not cover bodies.
-        var handler = new SocketsHttpHandler { UseProxy = false, ConnectTimeout = StallGuard.DefaultTimeout };
-        _http = new HttpClient(proxy.Configure(handler)) { Timeout = Timeout.InfiniteTimeSpan };
+        _handler = proxy.Configure(
+            new SocketsHttpHandler { UseProxy = false, ConnectTimeout = StallGuard.DefaultTimeout }
+        );
+        _client = new S3Client(address, credentials, _handler);
     }
 
     /// <inheritdoc/>
     public string Place { get; }
 
-    /// <summary>How much is sent at once. S3 takes no less than 5 MiB but for the last part, and no more than 10,000 parts.</summary>
+    /// <summary>Bytes per part. S3 takes at most 10,000 parts, all but the last of at least 5 MiB.</summary>
     internal int PartLength { get; init; } = 32 << 20;
 
     private string Extension { get; init; } = SnapshotName.Ending;
@@ -61,61 +58,85 @@ internal sealed class S3Target : ISnapshotTarget
     public static S3Target Open(MachineDirectory directory, string place, TimeProvider time) =>
         Open(place, S3Credentials.Read(Path.Combine(directory.Root, CredentialsFile)), time, proxy: ProxyOf(directory));
 
-    internal static S3Target Open(string place, S3Credentials credentials, TimeProvider time, int? partLength = null, OutboundProxy? proxy = null)
+    internal static S3Target Open(
+        string place,
+        S3Credentials credentials,
+        TimeProvider time,
+        int? partLength = null,
+        OutboundProxy? proxy = null
+    )
     {
         proxy ??= OutboundProxy.None;
         var url = S3Address.Parse(place);
-        return partLength is { } length ? new S3Target(url, credentials, proxy, time) { PartLength = length } : new S3Target(url, credentials, proxy, time);
+        return partLength is { } length
+            ? new S3Target(url, credentials, proxy, time) { PartLength = length }
+            : new S3Target(url, credentials, proxy, time);
     }
 
     /// <inheritdoc/>
     public ISnapshotTarget OpenFolder(string folder, string extension) =>
-        new S3Target(_address with { Prefix = $"{_prefix}{folder}/" }, _credentials, _proxy, _time) { Extension = extension };
+        new S3Target(_address with { Prefix = $"{_prefix}{folder}/" }, _credentials, _proxy, _time)
+        {
+            Extension = extension,
+        };
 
     /// <inheritdoc/>
     public async Task<IReadOnlyList<StoredSnapshot>> ListAsync(CancellationToken cancellationToken)
     {
-        // The delimiter leaves out folders, which can hold millions of objects.
-        (string, string)[] query = [("delimiter", "/"), ("list-type", "2"), ("prefix", _prefix)];
         var found = new List<StoredSnapshot>();
         var tokens = new HashSet<string>();
         string? next = null;
         do
         {
-            var answer = await AskAsync(HttpMethod.Get, "", next is null ? query : [("continuation-token", next), .. query], default, cancellationToken);
-            foreach (var item in Named(answer, "Contents"))
+            // The delimiter leaves out folders, which can hold millions of objects.
+            var request = new ListObjectsV2Request
             {
-                var key = Text(item, "Key");
+                BucketName = _address.Bucket,
+                Prefix = _prefix,
+                Delimiter = "/",
+                ContinuationToken = next,
+            };
+            var page = await CallAsync((_, stop) => _client.ListObjectsV2Async(request, stop), cancellationToken);
+            foreach (var item in page.S3Objects ?? [])
+            {
+                var key = item.Key ?? throw new SnapshotException($"{Place} lists an object without a key");
                 var name = key.StartsWith(_prefix, StringComparison.Ordinal) ? key[_prefix.Length..] : "";
                 if (!name.Contains('/', StringComparison.Ordinal) && name.EndsWith(Extension, StringComparison.Ordinal))
                 {
-                    found.Add(long.TryParse(Text(item, "Size"), CultureInfo.InvariantCulture, out var size)
-                        ? new StoredSnapshot(name, size)
-                        : throw new SnapshotException($"{Place} lists {name} with an invalid size"));
+                    found.Add(
+                        item.Size is { } size
+                            ? new StoredSnapshot(name, size)
+                            : throw new SnapshotException($"{Place} lists {name} with an invalid size")
+                    );
                 }
             }
 
-            next = NextToken(answer);
+            next = NextToken(page);
             if (next is not null && (next.Length == 0 || !tokens.Add(next)))
             {
                 // A partial list would make an old snapshot the latest.
                 throw new SnapshotException($"{Place} sent a truncated list without a new continuation token");
             }
-        }
-        while (next is not null);
+        } while (next is not null);
         return [.. found.OrderBy(s => s.Name, StringComparer.Ordinal)];
     }
 
     /// <inheritdoc/>
     public async Task<Stream> OpenAsync(string name, CancellationToken cancellationToken)
     {
-        var response = await SendAsync(HttpMethod.Get, name, [], default, cancellationToken);
-        var body = await response.Content.ReadAsStreamAsync(cancellationToken);
-        return new GuardedStream(body, new StallGuard(Place, StallGuard.DefaultTimeout, _time));
+        var response = await CallAsync(
+            (_, stop) => _client.GetObjectAsync(_address.Bucket, _prefix + name, stop),
+            cancellationToken
+        );
+        return new GuardedStream(response.ResponseStream, new StallGuard(Place, StallGuard.DefaultTimeout, _time));
     }
 
     /// <inheritdoc/>
-    public async Task WriteAsync(string name, Func<Stream, CancellationToken, Task> write, CancellationToken cancellationToken)
+    public async Task WriteAsync(
+        string name,
+        Func<Stream, CancellationToken, Task> write,
+        CancellationToken cancellationToken
+    )
     {
         await using var upload = new Upload(this, name);
         try
@@ -131,9 +152,14 @@ internal sealed class S3Target : ISnapshotTarget
     }
 
     /// <inheritdoc/>
-    public async Task DeleteAsync(string name, CancellationToken cancellationToken) => (await SendAsync(HttpMethod.Delete, name, [], default, cancellationToken)).Dispose();
+    public Task DeleteAsync(string name, CancellationToken cancellationToken) =>
+        CallAsync((_, stop) => _client.DeleteObjectAsync(_address.Bucket, _prefix + name, stop), cancellationToken);
 
-    public void Dispose() => _http.Dispose();
+    public void Dispose()
+    {
+        _client.Dispose();
+        _handler.Dispose();
+    }
 
     private static OutboundProxy ProxyOf(MachineDirectory directory)
     {
@@ -148,65 +174,53 @@ internal sealed class S3Target : ISnapshotTarget
         }
     }
 
-    private static IEnumerable<XElement> Named(XElement element, string name) => element.Descendants().Where(e => e.Name.LocalName == name);
-
-    private static string Text(XElement element, string name) => Named(element, name).FirstOrDefault()?.Value ?? throw new SnapshotException($"The S3 response is missing {name}");
-
     // Null on the last page, where some services still send a token.
-    private static string? NextToken(XElement page)
+    private static string? NextToken(ListObjectsV2Response page)
     {
-        var token = Named(page, "NextContinuationToken").FirstOrDefault()?.Value ?? "";
-        var isStated = bool.TryParse(Named(page, "IsTruncated").FirstOrDefault()?.Value, out var isTruncated);
-        var hasMore = isStated ? isTruncated : token.Length > 0;
+        var token = page.NextContinuationToken ?? "";
+        var hasMore = page.IsTruncated ?? (token.Length > 0);
         return hasMore ? token : null;
     }
 
-    private async Task<XElement> AskAsync(HttpMethod method, string name, (string Name, string Value)[] query, ReadOnlyMemory<byte> body, CancellationToken cancellationToken)
+    // The SDK's own timeout does not cover response bodies, and would cut off an upload that is merely slow.
+    private async Task<T> CallAsync<T>(
+        Func<Action, CancellationToken, Task<T>> call,
+        CancellationToken cancellationToken,
+        TimeSpan? timeout = null
+    )
     {
-        using var response = await SendAsync(method, name, query, body, cancellationToken);
-        var text = await response.Content.ReadAsStringAsync(cancellationToken);
-        try
-        {
-            // What is finished late fails with a success of HTTP.
-            var answer = XElement.Parse(text);
-            return answer.Name.LocalName == "Error" ? throw new SnapshotException($"{Place} rejected the request: {Text(answer, "Message")}") : answer;
-        }
-        catch (XmlException e)
-        {
-            throw new SnapshotException($"{Place} returned an invalid S3 response: {e.Message}", e);
-        }
-    }
-
-    private async Task<HttpResponseMessage> SendAsync(HttpMethod method, string name, (string Name, string Value)[] query, ReadOnlyMemory<byte> body, CancellationToken cancellationToken)
-    {
-        var isDownload = method == HttpMethod.Get && name.Length > 0;
-        var completesUpload = method == HttpMethod.Post && !body.IsEmpty;
-        var guard = new StallGuard("the service", completesUpload ? s_completeTimeout : StallGuard.DefaultTimeout, _time);
+        var guard = new StallGuard("the service", timeout ?? StallGuard.DefaultTimeout, _time);
         var stalls = 0;
         for (var attempt = 1; ; attempt++)
         {
             string reason;
             try
             {
-                var response = await guard.RunAsync(SendOnceAsync, cancellationToken);
-                if (response.IsSuccessStatusCode)
-                {
-                    return response;
-                }
-
-                using (response)
-                {
-                    reason = await ReasonAsync(response, cancellationToken);
-                    if (response.StatusCode < HttpStatusCode.InternalServerError && response.StatusCode != HttpStatusCode.TooManyRequests)
-                    {
-                        throw new SnapshotException($"{Place} rejected the request: {reason}");
-                    }
-                }
+                return await guard.RunAsync(call, cancellationToken);
             }
-            catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+            catch (AmazonServiceException e)
             {
                 reason = e.Message;
-                stalls += e is StalledException or OperationCanceledException ? 1 : 0;
+                if (e.StatusCode is > 0 and < HttpStatusCode.InternalServerError and not HttpStatusCode.TooManyRequests)
+                {
+                    throw new SnapshotException($"{Place} rejected the request: {reason}");
+                }
+            }
+            catch (Exception e) when (e is XmlException or FormatException or OverflowException)
+            {
+                throw new SnapshotException($"{Place} returned an invalid S3 response: {e.Message}", e);
+            }
+            catch (AmazonClientException e)
+            {
+                throw new SnapshotException($"{Place} cannot be used: {e.Message}", e);
+            }
+            catch (Exception e)
+                when (e is HttpRequestException or IOException or TimeoutException or SocketException
+                    || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested)
+                )
+            {
+                reason = e.Message;
+                stalls += e is StalledException or TimeoutException or OperationCanceledException ? 1 : 0;
             }
 
             if (attempt == Attempts || stalls == MaxStalls)
@@ -216,59 +230,25 @@ internal sealed class S3Target : ISnapshotTarget
 
             await Task.Delay(TimeSpan.FromSeconds(1 << (attempt - 1)), _time, cancellationToken);
         }
-
-        async Task<HttpResponseMessage> SendOnceAsync(Action progress, CancellationToken stop)
-        {
-            using var request = new HttpRequestMessage(method, _address.UrlOf(name, query));
-            if (method == HttpMethod.Put || method == HttpMethod.Post)
-            {
-                request.Content = new S3Content(body, progress);
-            }
-
-            _signer.Sign(request, body.Span);
-            progress();
-            var response = await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, stop);
-            try
-            {
-                if (!isDownload || !response.IsSuccessStatusCode)
-                {
-                    await response.Content.LoadIntoBufferAsync(MaxAnswerBytes, stop);
-                }
-
-                return response;
-            }
-            catch
-            {
-                response.Dispose();
-                throw;
-            }
-        }
-    }
-
-    private static async Task<string> ReasonAsync(HttpResponseMessage response, CancellationToken cancellationToken)
-    {
-        var text = await response.Content.ReadAsStringAsync(cancellationToken);
-        try
-        {
-            return Named(XElement.Parse(text), "Message").FirstOrDefault()?.Value ?? $"{(int)response.StatusCode}";
-        }
-        catch (XmlException)
-        {
-            return $"{(int)response.StatusCode} {response.ReasonPhrase}";
-        }
     }
 
     /// <summary>Takes a snapshot as it is written, and sends it part by part; it appears with its last one.</summary>
     private sealed class Upload(S3Target target, string name) : WriteOnlyStream
     {
-        private readonly List<string> _tags = [];
+        private readonly List<PartETag> _tags = [];
+        private readonly string _bucket = target._address.Bucket;
+        private readonly string _key = target._prefix + name;
         private byte[] _part = [];
         private string? _id;
         private int _length;
 
-        public override void Write(ReadOnlySpan<byte> buffer) => throw new NotSupportedException("Synchronous writes are not supported");
+        public override void Write(ReadOnlySpan<byte> buffer) =>
+            throw new NotSupportedException("Synchronous writes are not supported");
 
-        public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+        public override async ValueTask WriteAsync(
+            ReadOnlyMemory<byte> buffer,
+            CancellationToken cancellationToken = default
+        )
         {
             while (buffer.Length > 0)
             {
@@ -293,13 +273,23 @@ internal sealed class S3Target : ISnapshotTarget
         {
             if (_id is null)
             {
-                (await target.SendAsync(HttpMethod.Put, name, [], _part.AsMemory(0, _length), cancellationToken)).Dispose();
+                await target.CallAsync(PutObjectAsync, cancellationToken);
                 return;
             }
 
             await SendPartAsync(cancellationToken);
-            var parts = new XElement("CompleteMultipartUpload", _tags.Select((tag, i) => new XElement("Part", new XElement("PartNumber", i + 1), new XElement("ETag", tag))));
-            await target.AskAsync(HttpMethod.Post, name, [("uploadId", _id)], Encoding.UTF8.GetBytes(parts.ToString(SaveOptions.DisableFormatting)), cancellationToken);
+            var request = new CompleteMultipartUploadRequest
+            {
+                BucketName = _bucket,
+                Key = _key,
+                UploadId = _id,
+                PartETags = _tags,
+            };
+            await target.CallAsync(
+                (_, stop) => target._client.CompleteMultipartUploadAsync(request, stop),
+                cancellationToken,
+                s_completeTimeout
+            );
         }
 
         /// <summary>Removes the parts that were sent, which would cost money for ever.</summary>
@@ -310,7 +300,10 @@ internal sealed class S3Target : ISnapshotTarget
                 try
                 {
                     using var deadline = new CancellationTokenSource(s_abortTimeout, target._time);
-                    (await target.SendAsync(HttpMethod.Delete, name, [("uploadId", _id)], default, deadline.Token)).Dispose();
+                    await target.CallAsync(
+                        (_, stop) => target._client.AbortMultipartUploadAsync(_bucket, _key, _id, stop),
+                        deadline.Token
+                    );
                 }
                 catch (Exception e) when (e is SnapshotException or OperationCanceledException)
                 {
@@ -321,11 +314,49 @@ internal sealed class S3Target : ISnapshotTarget
 
         private async Task SendPartAsync(CancellationToken cancellationToken)
         {
-            _id ??= Text(await target.AskAsync(HttpMethod.Post, name, [("uploads", "")], default, cancellationToken), "UploadId");
-            using var response = await target.SendAsync(
-                HttpMethod.Put, name, [("partNumber", (_tags.Count + 1).ToString(CultureInfo.InvariantCulture)), ("uploadId", _id)], _part.AsMemory(0, _length), cancellationToken);
-            _tags.Add(response.Headers.ETag?.ToString() ?? throw new SnapshotException("The S3 service returned no ETag for an uploaded part"));
+            if (_id is null)
+            {
+                var upload = await target.CallAsync(
+                    (_, stop) => target._client.InitiateMultipartUploadAsync(_bucket, _key, stop),
+                    cancellationToken
+                );
+                _id = upload.UploadId ?? throw new SnapshotException("The S3 response is missing UploadId");
+            }
+
+            var part = await target.CallAsync(PutPartAsync, cancellationToken);
+            var tag = part.ETag ?? throw new SnapshotException("The S3 service returned no ETag for an uploaded part");
+            _tags.Add(new PartETag(_tags.Count + 1, tag));
             _length = 0;
+        }
+
+        private async Task<PutObjectResponse> PutObjectAsync(Action progress, CancellationToken stop)
+        {
+            using var body = new S3Body(new(_part, 0, _length), progress);
+            var request = new PutObjectRequest
+            {
+                BucketName = _bucket,
+                Key = _key,
+                InputStream = body,
+                MD5Digest = body.Md5,
+                UseChunkEncoding = false,
+            };
+            return await target._client.PutObjectAsync(request, stop);
+        }
+
+        private async Task<UploadPartResponse> PutPartAsync(Action progress, CancellationToken stop)
+        {
+            using var body = new S3Body(new(_part, 0, _length), progress);
+            var request = new UploadPartRequest
+            {
+                BucketName = _bucket,
+                Key = _key,
+                UploadId = _id,
+                PartNumber = _tags.Count + 1,
+                InputStream = body,
+                MD5Digest = body.Md5,
+                UseChunkEncoding = false,
+            };
+            return await target._client.UploadPartAsync(request, stop);
         }
     }
 }

@@ -21,6 +21,8 @@ internal sealed partial class S3StandIn : IAsyncDisposable
 
     public S3StandIn()
     {
+        // Whatever a later SDK does by default, a test must stay on this machine.
+        Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
         Endpoint = new UriBuilder("http", "127.0.0.1", FreePort.Next()).Uri;
         _listener.Prefixes.Add(Endpoint.ToString());
         _listener.Start();
@@ -43,6 +45,9 @@ internal sealed partial class S3StandIn : IAsyncDisposable
 
     /// <summary>Replaces the content of every page of a listing.</summary>
     public string? Page { get; set; }
+
+    /// <summary>Chooses requests that get status 200 with this body.</summary>
+    public Func<HttpListenerRequest, string?> Override { get; set; } = _ => null;
 
     /// <summary>Whether uploads are refused.</summary>
     public bool IsReadOnly { get; set; }
@@ -101,7 +106,17 @@ internal sealed partial class S3StandIn : IAsyncDisposable
             return (403, "<Error><Code>SignatureDoesNotMatch</Code><Message>The request signature does not match</Message></Error>"u8.ToArray(), null);
         }
 
-        var path = Uri.UnescapeDataString(request.Url!.AbsolutePath.TrimStart('/'));
+        if (request.QueryString["x-id"] is not null)
+        {
+            return (400, "<Error><Message>Invalid query parameter: x-id</Message></Error>"u8.ToArray(), null);
+        }
+
+        if (Override(request) is { } text)
+        {
+            return (200, Encoding.UTF8.GetBytes(text), null);
+        }
+
+        var path = Uri.UnescapeDataString(request.Url!.AbsolutePath.Trim('/'));
         var upload = request.QueryString["uploadId"];
         switch (request.HttpMethod)
         {
@@ -121,7 +136,7 @@ internal sealed partial class S3StandIn : IAsyncDisposable
                 return (200, [], "\"one\"");
             case "POST" when upload is not null:
                 var parts = _parts.Where(p => p.Key.StartsWith(upload + "/", StringComparison.Ordinal)).OrderBy(p => p.Key, StringComparer.Ordinal).ToList();
-                var named = Tag().Matches(Encoding.UTF8.GetString(body)).Select(m => m.Groups[1].Value);
+                var named = Tag().Matches(WebUtility.HtmlDecode(Encoding.UTF8.GetString(body))).Select(m => m.Groups[1].Value);
                 if (!named.SequenceEqual(parts.Select(p => Convert.ToHexStringLower(SHA256.HashData(p.Value)))))
                 {
                     return (400, "<Error><Message>InvalidPart</Message></Error>"u8.ToArray(), null);
@@ -141,7 +156,7 @@ internal sealed partial class S3StandIn : IAsyncDisposable
             case "GET" when request.QueryString["list-type"] is not null:
                 return (200, Encoding.UTF8.GetBytes(List(path, request.QueryString["prefix"]!, request.QueryString["continuation-token"])), null);
             default:
-                return Objects.TryGetValue(path, out var found) ? (200, found, null) : (404, "<Error><Message>no such key</Message></Error>"u8.ToArray(), null);
+                return Objects.TryGetValue(path, out var found) ? (200, found, "\"0123456789abcdef0123456789abcdef\"") : (404, "<Error><Message>no such key</Message></Error>"u8.ToArray(), null);
         }
     }
 
@@ -164,7 +179,7 @@ internal sealed partial class S3StandIn : IAsyncDisposable
         }
 
         var (path, query) = request.RawUrl!.Split('?') is [var p, var q] ? (p, q) : (request.RawUrl, "");
-        var sorted = string.Join('&', query.Split('&').Order(StringComparer.Ordinal));
+        var sorted = string.Join('&', query.Split('&', StringSplitOptions.RemoveEmptyEntries).Select(pair => pair.Contains('=', StringComparison.Ordinal) ? pair : pair + "=").Order(StringComparer.Ordinal));
         var signed = match.Groups["headers"].Value;
         var canonical = new StringBuilder($"{request.HttpMethod}\n{path}\n{sorted}\n");
         foreach (var name in signed.Split(';'))

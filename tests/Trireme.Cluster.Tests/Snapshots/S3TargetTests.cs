@@ -1,5 +1,7 @@
+using System.Net;
 using System.Security.Cryptography;
 using Trireme.Cluster.Snapshots;
+using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Snapshots;
 
@@ -63,16 +65,21 @@ public class S3TargetTests
         Assert.Contains("signature does not match", failure.Message, StringComparison.Ordinal);
     }
 
-    /// <summary>The example of Amazon's own documentation.</summary>
     [Fact]
-    public void A_request_is_signed_as_Amazon_signs_it()
+    public async Task Requests_go_through_the_proxy_of_the_machines_settings()
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, "https://examplebucket.s3.amazonaws.com/?max-keys=2&prefix=J");
+        Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
+        await using var proxy = new StubProxy("<ListBucketResult/>");
+        using var folder = new TempDirectory();
+        var directory = new MachineDirectory(folder.Path);
+        new MachineConfig { Name = "a", AdvertiseAddress = IPAddress.Loopback, HttpProxy = proxy.Url }.Save(directory);
+        File.WriteAllText(folder[S3Target.CredentialsFile], "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b\n");
+        using var target = S3Target.Open(directory, "s3://backups?endpoint=http://s3.invalid", TimeProvider.System);
 
-        new S3Signer(new S3Credentials("AKIAIOSFODNN7EXAMPLE", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY", null), "us-east-1", new Friday()).Sign(request, default);
+        Assert.Empty(await target.ListAsync(Cancelled));
+        await WriteAsync(target, First, [1, 2, 3]);
 
-        Assert.EndsWith(
-            "Signature=34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7", Assert.Single(request.Headers.GetValues("Authorization")), StringComparison.Ordinal);
+        Assert.Equal($"PUT http://s3.invalid/backups/{First}", proxy.Requests.Last());
     }
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -81,9 +88,4 @@ public class S3TargetTests
         $"s3://backups/of%20us?endpoint={Uri.EscapeDataString(service.Endpoint.ToString())}&region=eu-1", new S3Credentials(S3StandIn.KeyId, secret, null), TimeProvider.System, partLength: 1000);
 
     private static Task WriteAsync(S3Target target, string name, byte[] content) => target.WriteAsync(name, (stream, stop) => stream.WriteAsync(content, stop).AsTask(), Cancelled);
-
-    private sealed class Friday : TimeProvider
-    {
-        public override DateTimeOffset GetUtcNow() => new(2013, 5, 24, 0, 0, 0, TimeSpan.Zero);
-    }
 }

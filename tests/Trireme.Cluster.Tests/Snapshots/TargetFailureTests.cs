@@ -77,11 +77,12 @@ public sealed class TargetFailureTests : IAsyncDisposable
 
         async Task<int> SendAsync(Action progress, CancellationToken stop)
         {
-            using var content = new S3Content(new byte[8 << 20], () =>
+            using var body = new S3Body(new byte[8 << 20], () =>
             {
                 _time.Advance(StallGuard.DefaultTimeout / 2);
                 progress();
             });
+            using var content = new StreamContent(body);
             return (await content.ReadAsByteArrayAsync(stop)).Length;
         }
     }
@@ -121,16 +122,36 @@ public sealed class TargetFailureTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData("endpoint=https://s3.test", "https://s3.test/b")]
-    [InlineData("endpoint=https://s3.test/b/", "https://s3.test/b")]
-    [InlineData("endpoint=http://s3.test:9000&addressing=virtual", "http://b.s3.test:9000/")]
-    [InlineData("endpoint=https://s3.test/api&addressing=virtual", "https://b.s3.test/api/")]
-    public void The_bucket_goes_into_the_path_or_the_host_name(string options, string bucket)
+    [InlineData("endpoint=https://s3.test", "https://s3.test/bucket")]
+    [InlineData("endpoint=https://s3.test/bucket/", "https://s3.test/bucket")]
+    [InlineData("endpoint=http://s3.test:9000&addressing=virtual", "http://bucket.s3.test:9000")]
+    [InlineData("endpoint=https://s3.test/api&addressing=virtual", "https://bucket.s3.test/api")]
+    [InlineData("region=eu-west-1", "https://s3.eu-west-1.amazonaws.com/bucket")]
+    public async Task The_bucket_goes_into_the_path_or_the_host_name(string options, string bucket)
     {
-        var address = S3Address.Parse($"s3://b/of%20us?{options}");
+        var address = S3Address.Parse($"s3://bucket/of%20us?{options}");
+        using var recorder = new Recorder();
+        using var client = new S3Client(address, new S3Credentials("id", "secret", null), recorder);
 
-        Assert.Equal(bucket, address.UrlOf("", []).AbsoluteUri);
-        Assert.Equal($"{bucket.TrimEnd('/')}/of%20us/x", address.UrlOf("x", []).AbsoluteUri);
+        await client.DeleteObjectAsync(address.Bucket, address.Prefix + "x", Token);
+
+        Assert.Equal($"{bucket}/of%20us/x", recorder.Request?.RequestUri?.AbsoluteUri);
+        Assert.Contains($"/{address.Region}/s3/", $"{recorder.Request?.Headers}", StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("<Error><Code>InternalError</Code><Message>late</Message></Error>")]
+    [InlineData("<html>Log in<br></html>")]
+    [InlineData("")]
+    public async Task Status_200_without_a_result_is_neither_an_empty_list_nor_a_finished_upload(string body)
+    {
+        _service.Override = request =>
+            request.HttpMethod == "GET" || (request.HttpMethod == "POST" && request.HasEntityBody) ? body : null;
+        using var target = Open();
+
+        await Assert.ThrowsAsync<SnapshotException>(() => target.ListAsync(Token).WaitAsync(Eventually.Limit, Token));
+        var upload = target.WriteAsync(Name, (stream, stop) => stream.WriteAsync(new byte[1500], stop).AsTask(), Token);
+        await Assert.ThrowsAsync<SnapshotException>(() => upload.WaitAsync(Eventually.Limit, Token));
     }
 
     [Theory]
@@ -151,7 +172,8 @@ public sealed class TargetFailureTests : IAsyncDisposable
         S3Target.Open(
             $"s3://backups?endpoint={_service.Endpoint}{path}",
             new S3Credentials(S3StandIn.KeyId, S3StandIn.Secret, null),
-            _time
+            _time,
+            partLength: 1000
         );
 
     private async Task AssertTimesOutAsync<T>(Task call)
@@ -170,5 +192,19 @@ public sealed class TargetFailureTests : IAsyncDisposable
             (await Assert.ThrowsAnyAsync<T>(() => call)).Message,
             StringComparison.Ordinal
         );
+    }
+
+    private sealed class Recorder : HttpMessageHandler
+    {
+        public HttpRequestMessage? Request { get; private set; }
+
+        protected override Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
+        {
+            Request = request;
+            return Task.FromResult(new HttpResponseMessage(System.Net.HttpStatusCode.NoContent));
+        }
     }
 }
