@@ -23,6 +23,12 @@ internal sealed class OutsideServer : IAsyncDisposable
         _app = builder.Build();
         _app.Run(async http =>
         {
+            if (http.Request.Query["redirect"] is [{ } target])
+            {
+                http.Response.Redirect(target);
+                return;
+            }
+
             using var body = new StreamReader(http.Request.Body);
             await http.Response.WriteAsync(answer(http.Request.Path, await body.ReadToEndAsync() is [_, ..] json ? ApiNode.Parse(json) : null));
         });

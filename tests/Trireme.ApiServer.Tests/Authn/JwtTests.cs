@@ -59,6 +59,18 @@ public sealed class JwtTests : IAsyncDisposable
     public async Task A_token_that_breaks_a_rule_is_nobody(string claims, string why) =>
         Assert.Contains(why, (await AskAsync(Open(Mapped + Rules), Token(claims))).Failure, StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("https", 1)]
+    [InlineData("http", 0)]
+    public async Task Redirects_are_followed_only_to_https(string scheme, int count)
+    {
+        var discovery = new Uri($"{_provider.Url}/?redirect={new UriBuilder(_provider.Url) { Scheme = scheme }}");
+        var keys = new IssuerKeys(_provider.Url, discovery, OutsideServer.Authority, _time);
+
+        Assert.Equal(count, (await keys.GetAsync("", TestContext.Current.CancellationToken)).Count);
+        Assert.Equal(count == 0, keys.Failure?.Contains("302", StringComparison.Ordinal) == true);
+    }
+
     [Fact]
     public async Task Only_the_keys_of_the_provider_sign()
     {

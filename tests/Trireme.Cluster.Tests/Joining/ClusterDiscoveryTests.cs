@@ -50,6 +50,16 @@ public sealed class ClusterDiscoveryTests : IAsyncLifetime
         Assert.Equal(_authority.Pem.CertificatePem, (await Discover(url, _authority)).AuthorityPem);
     }
 
+    [Fact]
+    public async Task The_servers_time_is_known_even_if_its_certificate_is_rejected()
+    {
+        var url = await Serve(serving: _other, _authority);
+        DateTimeOffset? seen = null;
+        var discovery = new ClusterDiscovery([CertificateInspection.PublicKeyHash(_authority.Certificate)]) { CheckClock = (_, date) => seen = date };
+        await Assert.ThrowsAsync<HttpRequestException>(() => discovery.DiscoverAsync(url, TestContext.Current.CancellationToken));
+        Assert.NotNull(seen);
+    }
+
     public async ValueTask DisposeAsync()
     {
         if (_server is not null)

@@ -146,6 +146,38 @@ public sealed class ImageMirrorTests : IAsyncLifetime
         await Eventually.HoldsAsync(async () => (await c.PullAsync(image)).Image is not null, "the copy is pulled");
     }
 
+    [Fact]
+    public async Task Registry_settings_give_every_pod_a_mirror_and_its_login_and_a_proxied_node_relays_copies()
+    {
+        var (a, c) = (_nodes[0], _nodes[2]);
+        await _registry.StartAsync(requireLogin: true);
+        var digest = await _registry.PushAsync("cache/app", "1");
+        var origin = $"127.0.0.1:{FreePort.Next()}";
+        var image = $"{origin}/app:1";
+
+        // The origin's login is not sent to its mirror.
+        a.SetRegistries(Settings(loginFor: origin));
+        Assert.Null((await a.PullAsync(image)).Image);
+        a.SetRegistries(Settings(loginFor: $"{_registry.Endpoint}"));
+        AssertPulled(digest, await a.PullAsync(image));
+        await a.UntilCopiedAsync(image, "b");
+
+        await c.StartAsync(behindProxy: true);
+        AssertPulled(digest, await c.PullAsync(image));
+
+        string Settings(string loginFor) =>
+            $"""
+                mirrors:
+                  "{origin}":
+                    endpoint: ["http://{_registry.Endpoint}/v2/cache"]
+                configs:
+                  "{loginFor}":
+                    auth:
+                      username: {RegistryProcess.User}
+                      password: {RegistryProcess.Password}
+                """;
+    }
+
     private void AssertPulled(string digest, ImageResult result) =>
         Assert.True(
             result.Image?.RepoDigests.Any(d => d.EndsWith(digest, StringComparison.Ordinal)),

@@ -8,6 +8,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Events;
 using Trireme.Cluster;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Registries;
 using Trireme.Component.Checkpoints;
 using Trireme.Component.Metrics;
 using Trireme.Kubelet.Cri;
@@ -82,10 +83,16 @@ internal sealed class MirrorNode(string name, TestApi api, ContainerdProcess con
         }
     }
 
+    public void SetRegistries(string yaml)
+    {
+        File.WriteAllText(RegistryFiles.SettingsPath(containerd.Machine), yaml);
+        RegistryFiles.Write(containerd.Machine);
+    }
+
     public string PathOf(string file) => Path.Combine(containerd.Directory, file);
 
     /// <summary>Starts or restarts it. No timeout can expire unless the test sets one.</summary>
-    public async Task StartAsync(bool enabled = true, TimeSpan? registryTimeout = null)
+    public async Task StartAsync(bool enabled = true, TimeSpan? registryTimeout = null, bool behindProxy = false)
     {
         await StopAsync();
         var machine = new MachineDirectory(containerd.Directory);
@@ -98,6 +105,7 @@ internal sealed class MirrorNode(string name, TestApi api, ContainerdProcess con
         )
         {
             RegistryTimeout = registryTimeout ?? Eventually.Limit,
+            RuntimeUsesProxy = behindProxy,
             PeerTimeout = Eventually.Limit,
             CheckPeriod = TimeSpan.FromMilliseconds(200),
         };
@@ -126,7 +134,7 @@ internal sealed class MirrorNode(string name, TestApi api, ContainerdProcess con
             s_time,
             NullLogger.Instance
         );
-        _images = new ImageManager(Cri, this, pulled, this, s_time, 2, mirror);
+        _images = new ImageManager(Cri, this, pulled, this, s_time, 2, mirror, RegistryFiles.CredentialsPath(machine));
         var endpoints = new KubeletEndpoints(
             null!,
             null!,
