@@ -8,7 +8,11 @@ namespace Trireme.Cluster.Upgrades;
 public sealed class UpgradePayload(UpgradeTarget target, ProgramShelf shelf)
 {
     private readonly Dictionary<string, ProgramId> _builds = target.Builds?.ToDictionary() ?? [];
-    private readonly Dictionary<string, ProgramHash> _engines = target.Engines.ToDictionary();
+
+    // After a restore the order may name archives that no server has.
+    private readonly Dictionary<string, ProgramHash> _engines = target
+        .Engines.Where(archive => shelf.Has(archive.Value))
+        .ToDictionary();
     private readonly Dictionary<string, EngineBundle> _bundles = [];
     private readonly Dictionary<ProgramHash, string> _files = [];
 
