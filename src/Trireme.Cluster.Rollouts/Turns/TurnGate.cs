@@ -4,13 +4,33 @@ using Trireme.Storage;
 
 namespace Trireme.Cluster.Turns;
 
-/// <summary>The conductor's side of the disruption gate. It owns the etcd client.</summary>
+/// <summary>Passes turns through the disruption gate. It owns the etcd client.</summary>
 internal sealed class TurnGate(string conductor, IRevisionedStore store, Func<DisruptionGate> gate, TimeProvider time)
     : IAsyncDisposable
 {
     private readonly DisruptionBoard _board = new(store, time);
 
     public IRevisionedStore Store => store;
+
+    /// <summary>The check of a machine itself, just before it acts. Returns why it must not.</summary>
+    /// <remarks>Afterwards the reservation excludes other actions, because a lock cannot outlast a reboot.</remarks>
+    public static async Task<string?> ConfirmAsync(
+        DisruptionGate ownGate,
+        MachineRecord machine,
+        Rollout rollout,
+        CancellationToken cancellationToken
+    )
+    {
+        if (rollout.KeepsEtcdRunning)
+        {
+            return null;
+        }
+
+        var kind = rollout.IsReboot ? DisruptionKind.Reboot : DisruptionKind.Turn;
+        var request = new DisruptionRequest(kind, machine, rollout.Cause) { Timeout = TimeSpan.Zero };
+        var verdict = await ownGate.RunAsync(request, _ => Task.CompletedTask, cancellationToken);
+        return verdict.IsAllowed ? null : verdict.Message;
+    }
 
     public async Task<bool> IsPausedAsync(CancellationToken cancellationToken) =>
         (await _board.ReadAsync(cancellationToken)).Paused is not null;

@@ -51,20 +51,10 @@ public sealed partial class SupervisorHost
 
     private async Task<string?> ConfirmTurnAsync(Rollout rollout, CancellationToken cancellationToken)
     {
-        if (!_config.HoldsStore || rollout.KeepsEtcdRunning)
-        {
-            return null;
-        }
-
-        // From here on the conductor's reservation excludes other actions, because a lock cannot outlast a reboot.
-        var kind = rollout.IsReboot ? DisruptionKind.Reboot : DisruptionKind.Turn;
-        var request = new DisruptionRequest(kind, MachineRecord.Of(_directory, _config), rollout.Cause)
-        {
-            Timeout = TimeSpan.Zero,
-        };
         var gate = DisruptionGate.Of(_directory, _config, _time, _logger);
-        var verdict = await gate.RunAsync(request, _ => Task.CompletedTask, cancellationToken);
-        return verdict.IsAllowed ? null : verdict.Message;
+        return _config.HoldsStore
+            ? await TurnGate.ConfirmAsync(gate, MachineRecord.Of(_directory, _config), rollout, cancellationToken)
+            : null;
     }
 
     private Task ConductRolloutsAsync(CancellationToken cancellationToken) =>
