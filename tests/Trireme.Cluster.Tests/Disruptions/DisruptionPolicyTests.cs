@@ -37,6 +37,9 @@ public sealed class DisruptionPolicyTests
     [InlineData("Remove", "LU", "Allow QuorumSafe")]
     [InlineData("MoveLeader", "UUD", "Allow QuorumSafe")]
     [InlineData("MoveLeader", "BUU", "Wait MemberUnavailable")]
+    [InlineData("Turn", "UUUUD", "Wait MemberUnavailable")]
+    [InlineData("Reboot", "DUU", "Allow QuorumSafe")]
+    [InlineData("Reboot", "NDD", "Wait NoQuorum")]
     [InlineData("Storage", "UUD", "Allow QuorumSafe")]
     [InlineData("Storage", "NDD", "Wait NoQuorum")]
     [InlineData("Storage", "FFF", "Wait WritesRejected")]
@@ -46,6 +49,32 @@ public sealed class DisruptionPolicyTests
 
         var suffix = verdict is { IsAllowed: true, NeedsLock: false } ? " without lock" : "";
         Assert.Equal(expected, $"{verdict.Decision} {verdict.Reason}{suffix}");
+    }
+
+    [Theory]
+    [InlineData("Upgrade", "UUU", "server-2", "Wait Reserved")]
+    [InlineData("Rotate", "UUU", "worker-1", "Wait Reserved")]
+    [InlineData("Defragment", "UUU", "server-2", "Wait Reserved")]
+    [InlineData("Defragment", "FFF", "server-2", "Allow WritesRejected")]
+    [InlineData("Remove", "DUUUU", "server-1", "Wait Reserved")]
+    [InlineData("MoveLeader", "UUU", "server-1", "Wait Reserved")]
+    [InlineData("Restart", "UUU", "server-2", "Wait QuorumAtRisk")]
+    [InlineData("Restart", "UUU", "server-1", "Allow QuorumSafe")]
+    [InlineData("Restart", "UUU", "worker-1", "Allow QuorumSafe")]
+    [InlineData("Rejoin", "DUU", "server-2", "Allow QuorumSafe")]
+    [InlineData("Rejoin", "DUU", "server-1", "Allow QuorumSafe")]
+    public void A_turn_holds_back_maintenance_but_no_safe_repair(
+        string kind,
+        string members,
+        string machine,
+        string expected
+    )
+    {
+        var view = View(members) with { Turn = new TurnReservation(machine, "reboot", "server-3", MayBeDown: true) };
+
+        var verdict = DisruptionPolicy.Decide(Request(Enum.Parse<DisruptionKind>(kind)), true, view);
+
+        Assert.Equal(expected, $"{verdict.Decision} {verdict.Reason}");
     }
 
     [Theory]

@@ -1,10 +1,11 @@
+using Trireme.Cluster.Reboots;
 using Trireme.Cluster.Watchdogs;
 using Trireme.Lab.Machines;
 using Trireme.TestKit;
 
 namespace Trireme.Lab.Tests.Machines;
 
-/// <summary>Each test has a machine of its own.</summary>
+/// <summary>A test that leaves its machine off has that machine to itself.</summary>
 public sealed class WatchdogTimerTests(SmallLab fixture) : IClassFixture<SmallLab>
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -47,6 +48,21 @@ public sealed class WatchdogTimerTests(SmallLab fixture) : IClassFixture<SmallLa
         await TimerEndsAsync("server-3");
         Assert.False(machine.WasReset);
         await Eventually.HoldsAsync(() => Record.Exception(watchdog.Feed) is IOException, "feeding fails");
+    }
+
+    [Fact]
+    public async Task A_machine_that_asks_for_a_reboot_is_powered_off_and_boots_without_the_request()
+    {
+        var machine = fixture.Lab.Machine("server-1");
+        var reboot = new LabReboot(HostSideOf("server-1"));
+        await File.WriteAllTextAsync(reboot.RequiredFile, "", Cancelled);
+
+        await File.WriteAllTextAsync(reboot.RequestFile, "", Cancelled);
+        await Eventually.HoldsAsync(() => machine is { WasReset: true, IsOn: false }, "it is off");
+        await machine.PowerOnAsync(Cancelled);
+
+        Assert.Empty(Directory.GetFiles(reboot.Folder));
+        Assert.Equal("server-1", await machine.RunAsync(["hostname"], Cancelled));
     }
 
     private string HostSideOf(string name) => fixture.Lab.Store.HostSideOf(fixture.Lab.Spec.Name, name);
