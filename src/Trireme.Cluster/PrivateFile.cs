@@ -118,6 +118,15 @@ public static partial class PrivateFile
     /// <exception cref="IOException">The disk is full or broken.</exception>
     internal static void FlushFileSystem(string directory) => Flush(directory, SyncFileSystem);
 
+    /// <summary>Flushes a directory and everything in it, without waiting for other writers on the file system.</summary>
+    internal static void FlushTree(string directory)
+    {
+        foreach (var path in Directory.GetFileSystemEntries(directory, "*", SearchOption.AllDirectories).Append(directory))
+        {
+            Flush(path, FSync);
+        }
+    }
+
     // The new name is in the directory, which has a place of its own on the disk: without this a power cut may bring the old file back, or none.
     private static void FlushDirectory(string path) => Flush(path, FSync);
 

@@ -145,7 +145,7 @@ public sealed class EngineInstaller(EngineFolder folder, TimeProvider time, Acti
         await File.WriteAllBytesAsync(manifest, EngineManifest.Serialize(set), cancellationToken);
 
         // A power cut must not leave files that have their names and not their content.
-        PrivateFile.FlushFileSystem(staged.Root);
+        PrivateFile.FlushTree(staged.Root);
         folder.Adopt(staged.Root);
         say($"installed {set.Describe()} in {folder.Root}");
     }
