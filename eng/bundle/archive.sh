@@ -80,9 +80,9 @@ open_suite() {
   index=$work/index-$1-$type-$arch
   [ ! -d "$index" ] || { [ -e "$index/verified" ]; return; }
   mkdir -p "$index"/{lists,archives}/partial
-  cp "${TRIREME_DEBIAN_KEYRING:-$(keyring)}" "$index/keyring.gpg" || return 1
+  cp "${TRIREME_DEBIAN_KEYRING:-$(keyring)}" "$trusted_keys" || return 1
   for mirror in $mirrors; do
-    echo "$type [signed-by=${index// /%20}/keyring.gpg] $mirror $1 main" > "$index/list"
+    echo "$type [signed-by=$trusted_keys] $mirror $1 main" > "$index/list"
     if apt_in_suite apt-get update > "$work/log" 2>&1; then
       touch "$index/verified"
       return 0

@@ -98,7 +98,7 @@ public sealed class BundleScriptTests : IDisposable
     private Task<ProcessResult> RunAsync(string script, string[] arguments)
     {
         var child = new ChildProcess(script, arguments, TimeSpan.FromMinutes(5)) { WorkingDirectory = _temporary.Path };
-        child.Environment["XDG_CACHE_HOME"] = _temporary["cache"];
+        child.Environment["XDG_CACHE_HOME"] = _temporary["my cache"];
         child.Environment["TRIREME_DEBIAN_MIRRORS"] = $"file:{_temporary["archive"]}";
         child.Environment["TRIREME_DEBIAN_SUITES"] = "";
         child.Environment["TRIREME_DEBIAN_KEYRING"] = "";
