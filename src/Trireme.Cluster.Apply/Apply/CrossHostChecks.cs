@@ -85,6 +85,11 @@ internal static class CrossHostChecks
             );
         }
 
+        foreach (var host in facts.Hosts.Where(host => host.Member is { Authorities.Count: 0, IsIncomplete: false }))
+        {
+            yield return new(host.Name, "it is set up but has no CA certificate, so its cluster is unknown");
+        }
+
         if (facts is { KnownClusterId: { } known, Cluster.Id: var found } && known != found)
         {
             yield return new(

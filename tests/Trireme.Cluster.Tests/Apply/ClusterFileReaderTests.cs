@@ -1,0 +1,108 @@
+using Trireme.Cluster.Apply;
+using Trireme.Cluster.Ssh;
+using Trireme.Primitives;
+using Trireme.TestKit;
+
+namespace Trireme.Cluster.Tests.Apply;
+
+public class ClusterFileReaderTests
+{
+    private const string Valid = """
+        apiVersion: trireme.dev/v1alpha1
+        kind: Cluster
+        name: shop
+        release: release
+        settings: {virtualIP: 192.0.2.10, maxPods: 60}
+        hosts:
+          - {name: b, role: worker, ssh: alias, settings: {maxPods: 200}}
+          - {name: a, role: server, ssh: "admin@192.0.2.11:2222", zone: 007}
+        """;
+
+    [Fact]
+    public void Hosts_are_ordered_by_name_and_paths_start_at_the_file()
+    {
+        var file = Read(Valid);
+
+        Assert.Equal("/base/release", file.Release);
+        Assert.Equal(["a", "b"], file.Hosts.Select(host => host.Name));
+        Assert.Equal(new SshTarget("192.0.2.11") { User = "admin", Port = 2222 }, file.Hosts[0].Ssh);
+        var (server, worker) = (ConfigOf(file, 0), ConfigOf(file, 1));
+        Assert.Equal("007", server.Zone);
+        Assert.Equal("192.0.2.10", server.VirtualIP?.ToString());
+        Assert.Equal("200", worker.MaxPods);
+
+        // In config.yaml it would hide every later change of the cluster's default.
+        Assert.Null(server.MaxPods);
+    }
+
+    [Theory]
+    [InlineData("kind: Cluster", "kind: MachineConfig", "and kind Cluster")]
+    [InlineData("name: shop", "name: ../shop", "line 3: name \"../shop\" must be")]
+    [InlineData("name: shop", "name: shop\nname: other", "line 4: duplicate key")]
+    [InlineData("name: shop", "name: shop\npublicKey:", "line 4: publicKey must be one line")]
+    [InlineData("name: shop", "name: shop\npodCIDR: x", "move it under settings")]
+    [InlineData("release: release", "", "release is missing")]
+    [InlineData("name: b", "name: a", "line 8: two hosts are named a")]
+    [InlineData("role: worker", "role: 1", "line 7: role \"1\" must be one of server, worker, witness")]
+    [InlineData("role: worker", "role: worker, stat: absent", "line 7: unknown field \"stat\"")]
+    [InlineData("role: worker", "role: worker, dataDir: data", "absolute path")]
+    [InlineData("role: server", "role: server, state: absent", "at least one host must be a server")]
+    [InlineData("ssh: alias", "ssh: alias -v", "line 7: ssh must be")]
+    [InlineData("zone: 007", "zone: a b", "line 8: zone")]
+    [InlineData("maxPods: 60", "maxpods: 60", "did you mean \"maxPods\"")]
+    [InlineData("maxPods: 60", "advertiseAddress: 192.0.2.1", "settings of a host")]
+    [InlineData("maxPods: 60", "podCIDR: 192.0.0.0/16", "is inside podCIDR")]
+    [InlineData("maxPods: 200", "podCIDR: 10.0.0.0/16", "the cluster's settings")]
+    [InlineData("{maxPods: 200}", "[maxPods]", "settings must be a mapping")]
+    [InlineData("hosts:", "hosts:\n  - text", "hosts must be a list of mappings")]
+    public void A_mistake_is_named(string text, string mistake, string expected) =>
+        Assert.Contains(
+            expected,
+            Assert.Throws<ConfigurationException>(() => Read(Edited(text, mistake))).Message,
+            StringComparison.Ordinal
+        );
+
+    [Theory]
+    [InlineData("maxPods: 60", "httpProxy: \"ftp://user:hunter2@proxy\"")]
+    [InlineData("ssh: alias", "ssh: \"user:hunter2@alias\"")]
+    public void An_error_does_not_repeat_a_password(string text, string mistake) =>
+        Assert.DoesNotContain(
+            "hunter2",
+            Assert.Throws<ConfigurationException>(() => Read(Edited(text, mistake))).Message,
+            StringComparison.Ordinal
+        );
+
+    [Fact]
+    public void A_value_comes_from_a_file_and_null_restores_a_default()
+    {
+        using var folder = new TempDirectory();
+        File.WriteAllText(folder["proxy"], "http://user:secret@proxy:3128\n");
+
+        var file = ClusterFileReader.Read(
+            Edited("maxPods: 60", "httpProxy: {file: proxy}, maxPods: null"),
+            "cluster.yaml",
+            folder.Path
+        );
+
+        Assert.Equal("http://user:secret@proxy:3128", ConfigOf(file, 0).HttpProxy);
+        Assert.Equal("", file.Settings["maxPods"]);
+    }
+
+    [Theory]
+    [InlineData("ingress: yes, overlay: auto, snapshotKeepFor: 30d, podCIDR: null")]
+    [InlineData("ingress: no, podCIDR: 10.7.0.0/16", "ingress", "podCIDR")]
+    public void Defaults_and_other_spellings_are_no_difference(string settings, params string[] expected)
+    {
+        var present = ConfigOf(Read(Valid), 0) with { AdvertiseAddress = System.Net.IPAddress.Parse("192.0.2.11") };
+        var file = Read(Edited("maxPods: 60", settings));
+
+        Assert.Equal(expected, HostAgent.DifferingSettings(present, file.MachineDocument(file.Hosts[0])));
+    }
+
+    private static string Edited(string text, string other) => Valid.Replace(text, other, StringComparison.Ordinal);
+
+    private static ClusterFile Read(string yaml) => ClusterFileReader.Read(yaml, "cluster.yaml", "/base");
+
+    private static MachineConfig ConfigOf(ClusterFile file, int host) =>
+        MachineConfig.ParseWishes(file.MachineDocument(file.Hosts[host]), "test");
+}
