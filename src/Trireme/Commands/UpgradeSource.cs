@@ -10,7 +10,7 @@ using Trireme.Primitives.Processes;
 
 namespace Trireme.Commands;
 
-/// <summary>Where an upgrade comes from: a release, another binary or this one. It is verified before it runs.</summary>
+/// <summary>Selects and verifies the source of an upgrade: a release, another binary or this one.</summary>
 internal sealed class UpgradeSource
 {
     public Option<string?> Program { get; } =
