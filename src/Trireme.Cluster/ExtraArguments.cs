@@ -77,7 +77,7 @@ internal static partial class ExtraArguments
         return [.. extra, .. merged];
     }
 
-    /// <summary>The flags that another version accepts. In an upgrade or rollback, others would stop its start.</summary>
+    /// <summary>The flags that another version accepts. During a rollback, others would stop its start.</summary>
     public static string[] KnownTo(string binary, string component, string[] extra)
     {
         if (extra.Length == 0)

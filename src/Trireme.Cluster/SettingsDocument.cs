@@ -153,7 +153,7 @@ public static class SettingsDocument
         };
     }
 
-    // An authorization configuration names kubeconfigs in webhooks/, and those name certificates and tokens beside them.
+    // An authorization file names kubeconfigs in webhooks/, and those name certificates and tokens beside them.
     private static void AddNamedFiles(Dictionary<string, string> values, string key, string folder)
     {
         var isWebhook = key.StartsWith("webhooks/", StringComparison.Ordinal);

@@ -8,6 +8,9 @@ internal sealed class LocalSettings(MachineDirectory directory)
 {
     private readonly string _path = Path.Combine(directory.Root, "settings.json");
 
+    /// <summary>What the components use. It lacks edits of <c>config.yaml</c> that await a restart.</summary>
+    public Func<MachineConfig>? Running { get; init; }
+
     public MachineConfig Config =>
         MachineConfig.TryLoad(directory) ?? throw new ConfigurationException($"{directory.Config} does not exist");
 
@@ -79,14 +82,15 @@ internal sealed class LocalSettings(MachineDirectory directory)
         }
 
         var after = Configure(values, writes, save: false);
-        var changed = settings.Where(s =>
-            Read(s, config) != (s.FileName is null ? after.ValueOf(s.Key) : writes[s.Key])
-        );
+        var changed = settings.Where(s => Differs(s, config) || Differs(s, Running?.Invoke() ?? config));
         var undo = new SettingsUndo(applied.Revision.Id, target.Id, before, [.. changed.Select(s => s.Key).Distinct()]);
 
         // A joining or restored machine has no record, but already has values of later revisions.
         var hasHistory = !isJoining && File.Exists(_path);
         return new(new(target, values, originals, hasHistory ? undo : null), writes, undo, after);
+
+        bool Differs(ClusterSetting s, MachineConfig from) =>
+            Read(s, from) != (s.FileName is null ? after.ValueOf(s.Key) : writes[s.Key]);
 
         bool Concerns(string key) => ClusterSetting.Concerns(key, config.Name, config.Role);
     }
@@ -163,7 +167,9 @@ internal sealed class LocalSettings(MachineDirectory directory)
         var defaults = Defaults(applied.Values);
         var expected = config.WithValues(
             ClusterSetting
-                .All.Where(s => s.Kind == SettingKind.MachineDefault)
+                .All.Where(s =>
+                    s is { Kind: SettingKind.MachineDefault } or { Kind: SettingKind.Cluster, IsSecret: true }
+                )
                 .Select(s => KeyValuePair.Create(s.Key, ""))
                 .Concat(defaults)
         );
@@ -178,6 +184,7 @@ internal sealed class LocalSettings(MachineDirectory directory)
             applied.Revision.Id,
             applied.Revision.Number,
             [.. overrides.Order(StringComparer.Ordinal)],
+            SettingsReport.FingerprintsOf(config),
             applied.Failure
         );
 

@@ -29,7 +29,11 @@ public sealed class SettingsAdmin(MachineDirectory directory, IApiClient admin, 
     {
         var joined = await JoinedAsync(cancellationToken);
         var values = new SortedDictionary<string, string>(StringComparer.Ordinal);
-        foreach (var setting in ClusterSetting.All.Where(s => s.Kind != SettingKind.Machine))
+        foreach (
+            var setting in ClusterSetting.All.Where(s =>
+                s is { Kind: SettingKind.Cluster } or { Kind: not SettingKind.Machine, FixedBecause: null }
+            )
+        )
         {
             values[setting.Key] = setting.Kind == SettingKind.Cluster ? joined.ValueOf(setting.Key) : "";
         }
@@ -42,10 +46,14 @@ public sealed class SettingsAdmin(MachineDirectory directory, IApiClient admin, 
         return values;
     }
 
-    public Task<IReadOnlyList<MachineSettings>> MachinesAsync(
+    public async Task<IReadOnlyList<MachineSettings>> MachinesAsync(
         SettingsRevision wanted,
         CancellationToken cancellationToken
-    ) => new SettingsSurvey(directory, _local.Config, admin, time).ReadAsync(wanted, cancellationToken);
+    ) =>
+        await new SettingsSurvey(directory, await JoinedAsync(cancellationToken), admin, time).ReadAsync(
+            wanted,
+            cancellationToken
+        );
 
     /// <summary>The rollout of settings that is running; null if there is none.</summary>
     public async Task<Rollout?> ActiveRolloutAsync(CancellationToken cancellationToken) =>

@@ -46,7 +46,7 @@ internal sealed class SettingsApplier(LocalSettings local, ISettingsTarget targe
         }
     }
 
-    /// <summary>Undoes a change that a crash or power failure interrupted. The change may have been the cause.</summary>
+    /// <summary>Undoes a change that a crash or power failure interrupted: it may have been the cause.</summary>
     public Task RecoverAsync(CancellationToken cancellationToken) =>
         local.Load().Trial is { } trial
             ? UndoAsync(trial.To, "the change was interrupted before it passed its health check", cancellationToken)

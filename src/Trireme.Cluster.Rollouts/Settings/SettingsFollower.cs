@@ -6,7 +6,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Settings;
 
-/// <summary>Keeps a machine on the cluster's settings. It applies harmless changes at once, and others in its turn.</summary>
+/// <summary>Keeps a machine on the cluster's settings: harmless changes at once, and others in its turn.</summary>
 internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget target, TimeProvider time, ILogger logger)
     : ITurnAction
 {

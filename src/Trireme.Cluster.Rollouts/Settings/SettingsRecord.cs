@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -68,9 +70,31 @@ public sealed record SettingsRecord(
 }
 
 /// <summary>What a machine reports. It holds keys, and no values.</summary>
-internal sealed record SettingsReport(string Id, int Number, string[] Overrides, SettingsFailure? Failure = null)
+internal sealed record SettingsReport(
+    string Id,
+    int Number,
+    string[] Overrides,
+    Dictionary<string, string> Fingerprints,
+    SettingsFailure? Failure = null
+)
 {
     public const string Annotation = "trireme.dev/settings";
+
+    /// <summary>
+    /// Hashes of the cluster settings that are not at their defaults. They reveal edits of settings that date from
+    /// <c>trireme init</c>, which no revision has.
+    /// </summary>
+    public static Dictionary<string, string> FingerprintsOf(MachineConfig config)
+    {
+        var defaults = MachineConfig.ParseWishes(null, "", config.Role);
+        return ClusterSetting
+            .All.Where(s => s is { Kind: SettingKind.Cluster, IsSecret: false } && s.IsSentTo(config.Role))
+            .Where(s => config.ValueOf(s.Key) != defaults.ValueOf(s.Key))
+            .ToDictionary(
+                s => s.Key,
+                s => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(config.ValueOf(s.Key))))[..8]
+            );
+    }
 }
 
 /// <summary>Why a machine did not keep a revision.</summary>

@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Upgrades;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Settings;
@@ -27,7 +28,7 @@ public sealed record MachineSettings(
     string? Message
 );
 
-/// <summary>Collects the reports of all machines.</summary>
+/// <summary>Collects the reports of all machines, and compares them with what a joining server gets.</summary>
 internal sealed class SettingsSurvey(
     MachineDirectory directory,
     MachineConfig config,
@@ -47,7 +48,10 @@ internal sealed class SettingsSurvey(
                 node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true
                     ? MachineRole.Server
                     : MachineRole.Worker;
-            var report = node.Metadata.Annotations?.GetValueOrDefault(SettingsReport.Annotation);
+
+            // After an upgrade is rolled back, the newer version's annotation stays. Older ones name no architecture.
+            var isOlder = UpgradeOrders.ReportOf(node) is { Architecture: null };
+            var report = isOlder ? null : node.Metadata.Annotations?.GetValueOrDefault(SettingsReport.Annotation);
             machines.Add(Describe(node.Metadata.Name!, role, node.IsReady(), report, wanted));
         }
 
@@ -62,13 +66,7 @@ internal sealed class SettingsSurvey(
         return machines;
     }
 
-    private static MachineSettings Describe(
-        string name,
-        MachineRole role,
-        bool isUp,
-        string? json,
-        SettingsRevision wanted
-    )
+    private MachineSettings Describe(string name, MachineRole role, bool isUp, string? json, SettingsRevision wanted)
     {
         var report = TryParse(json);
         (SettingsState State, string? Message) status = report switch
@@ -77,9 +75,20 @@ internal sealed class SettingsSurvey(
             not null when report.Id == wanted.Id => (SettingsState.Current, null),
             _ when !isUp => (SettingsState.Unavailable, "it is down, and will catch up when it returns"),
             null => (SettingsState.Unsupported, "it reports no settings: upgrade it if it runs an older version"),
-            _ => (SettingsState.Pending, "it waits for its turn, or was rolled back to an older version"),
+            _ => (SettingsState.Pending, "it has not had its turn yet"),
         };
-        return new(name, role, status.State, report?.Number, report?.Overrides ?? [], status.Message);
+        var expected = SettingsReport.FingerprintsOf(config with { Role = role });
+        var edited = SettingsRevision
+            .ChangedKeys(expected, report?.Fingerprints ?? expected)
+            .Except(wanted.Values.Keys);
+        return new(
+            name,
+            role,
+            status.State,
+            report?.Number,
+            [.. edited.Union(report?.Overrides ?? [])],
+            status.Message
+        );
     }
 
     private static SettingsReport? TryParse(string? json)

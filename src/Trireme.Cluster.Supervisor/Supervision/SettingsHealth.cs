@@ -38,7 +38,7 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
     private bool _hadAccess;
     private List<string>? _nodeProblems;
 
-    /// <summary>Refuses limits that would evict pods, which no rollback undoes, and notes what is wrong already.</summary>
+    /// <summary>Refuses limits that would evict pods, which no rollback undoes, and notes existing problems.</summary>
     /// <exception cref="PhaseException">The machine is too small for the limits.</exception>
     public async Task CheckBeforeAsync(SettingsPlan plan, CancellationToken cancellationToken)
     {

@@ -44,11 +44,6 @@ public sealed partial class SupervisorHost : ISettingsTarget
         }
 
         Reload();
-        foreach (var setting in changed)
-        {
-            await RefreshAsync(setting.Key, cancellationToken);
-        }
-
         var units = Units().Where(unit => names.Contains(unit.Name)).ToList();
         foreach (var unit in units)
         {
@@ -59,6 +54,12 @@ public sealed partial class SupervisorHost : ISettingsTarget
             {
                 await _settingsHealth.WaitAsync(_config, [unit], checksAccess: false, cancellationToken);
             }
+        }
+
+        // This may need the API, so an undo must have restarted it first.
+        foreach (var setting in changed)
+        {
+            await RefreshAsync(setting.Key, cancellationToken);
         }
 
         if (units.Count > 0 || changesApiFiles)
@@ -140,7 +141,8 @@ public sealed partial class SupervisorHost : ISettingsTarget
             await new CertificateRenewal(_directory, _config, _time, _logger).RunAsync(cancellationToken);
             using var admin = CreateClient(ServerCertificates.Admin);
             var ca = await File.ReadAllTextAsync(Path.Combine(_directory.Pki, "ca.crt"), cancellationToken);
-            await Manifest.Of(JoinMaterial.ClusterInfo(_config, ca)).ApplyAsync(admin, cancellationToken);
+            var clusterInfo = Manifest.Of(JoinMaterial.ClusterInfo(_config, ca));
+            await ApiRetry.RunAsync(stop => clusterInfo.ApplyAsync(admin, stop), _time, cancellationToken);
         }
         else if (key is "zone" or "schedulable" && _config.IsNode)
         {

@@ -59,7 +59,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         _endpoints = new EndpointBook(directory, _logger);
         _loops = new LoopKeeper(time, _logger);
         _members = CreateMemberWatch();
-        _settings = new SettingsFollower(new LocalSettings(directory), this, time, _logger);
+        _settings = new SettingsFollower(new LocalSettings(directory) { Running = () => _config }, this, time, _logger);
         _settingsHealth = new SettingsHealth(directory, time);
         (_engines, _programs) = FindPrograms();
     }

@@ -63,6 +63,20 @@ public sealed class LocalSettingsTests : IDisposable
         Assert.Equal(("60", "9", "new"), Values);
     }
 
+    [Fact]
+    public void An_edit_that_awaits_a_restart_does_not_hide_the_same_change_of_the_cluster()
+    {
+        var (running, revision) = (_machine.Config, _machine.Propose("overlay: always").To);
+        _machine.ConfigText += "overlay: always\n";
+
+        Assert.True(
+            new LocalSettings(_machine.Directory) { Running = () => running }
+                .Plan(revision)
+                .NeedsTurn
+        );
+        Assert.Equal(["overlay", "snapshotKeep"], _machine.Local.Report().Fingerprints.Keys);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -125,7 +139,7 @@ public sealed class LocalSettingsTests : IDisposable
     public async Task Secrets_are_not_printed_and_reach_only_those_who_need_them()
     {
         var proposal = _machine.Propose(
-            "{httpProxy: 'http://u:planted-node@proxy:3128', notifyToken: planted-server, webhooks/a.conf: planted-server}"
+            "{httpProxy: 'http://u:planted-node@p:1', notifyToken: planted-server, webhooks/a.conf: planted-server}"
         );
         await _machine.ApplyAsync(proposal.To);
         var record = new SettingsRecord(proposal.To, proposal.To, proposal.To);
