@@ -71,6 +71,7 @@ internal sealed class RolloutConductor(
         var active = stored.Record.Latest is { IsActive: true } latest ? latest : null;
         if ((active is null && !MayLead()) || await SurveyIfLeadingAsync(cancellationToken) is not { } machines)
         {
+            _timer.Restart();
             return stored;
         }
 

@@ -167,6 +167,13 @@ internal sealed class TurnRunner(
 
     private async Task<string?> WhyNeededAsync(TurnMachine machine, CancellationToken cancellationToken)
     {
+        // A bad kernel may take a while to crash.
+        var rebooted = rollout.Turns.Where(t => t.Phase == TurnPhase.Done).Select(t => machines.Named(t.Machine));
+        if (rebooted.FirstOrDefault(other => other?.Trouble is not null) is { } relapsed)
+        {
+            return $"{relapsed.Name} has failed since its reboot: {relapsed.Trouble}";
+        }
+
         var others = machines.Where(other => other.IsServer && other.Name != machine.Name).ToList();
         if (machine.IsServer && others.Count > 0 && others.TrueForAll(other => other.Trouble is not null))
         {

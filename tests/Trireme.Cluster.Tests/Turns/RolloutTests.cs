@@ -76,6 +76,18 @@ public sealed class RolloutTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_machine_that_fails_after_its_turn_holds_back_the_next()
+    {
+        await StartAsync(Reboot(Worker, "server-2"));
+        await _cluster.RunUntilAsync(rollout => rollout.Current?.Machine == "server-2");
+        _cluster[Worker].StaysOff = true;
+        _cluster[Worker].PowerOff();
+        _cluster.Actions.Clear();
+
+        await AssertWaitsAsync("worker-1 has failed since its reboot: its node is not ready");
+    }
+
+    [Fact]
     public async Task With_two_voters_a_reboot_needs_consent_to_the_outage()
     {
         _cluster.Etcd.Members.RemoveAt(2);
