@@ -98,7 +98,7 @@ groups:
         annotations:
           description: "Automatic repairs are paused. Run 'trireme automation resume'."
       - alert: TriremeEtcdNearQuota
-        expr: max by (node) (etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes) > 0.6
+        expr: max by (node) (etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes) > 0.75
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -79,8 +79,23 @@ internal sealed class ClusterFactsReader(
             Snapshot = await SnapshotRecord.ReadAsync(client, cancellationToken),
             InMaintenance = latest?.Current is { IsInProgress: true } turn ? turn.Machine : null,
             RebootProblem = rollouts.RebootFailure,
-            SettingsProblem = latest is { Kind: Rollout.Settings, State: RolloutState.Failed } ? latest.Message : null,
+            SettingsProblem = SettingsProblemOf(latest, time.GetUtcNow()),
         };
+    }
+
+    // After a complete rollback nothing is left to fix, so the alert ends by itself.
+    private static string? SettingsProblemOf(Rollout? rollout, DateTimeOffset now)
+    {
+        if (rollout is not { Kind: Rollout.Settings, State: RolloutState.Failed })
+        {
+            return null;
+        }
+
+        var isUndone =
+            rollout.RevertArgument is not null
+            && (!rollout.IsReverting || rollout.Turns.All(turn => turn.Phase == TurnPhase.Done));
+        var isOld = now - rollout.Turns.Max(turn => turn.Since) > TimeSpan.FromHours(1);
+        return isUndone && isOld ? null : rollout.Message;
     }
 
     private async Task<ClusterFacts> ReadNodesAsync(

@@ -109,6 +109,7 @@ internal sealed partial class KnownSecrets
                 Assigned()
                     .Matches(line)
                     .Concat(RestOfLine().Matches(line))
+                    .Concat(LastUrlSegment().Matches(line))
                     .Select(match => match.Groups["value"].Value)
                     .Concat(Word().Matches(line).Select(match => match.Value).Where(IsUnusualWord))
                     .Prepend(line)
@@ -202,6 +203,10 @@ internal sealed partial class KnownSecrets
 
     [GeneratedRegex(@"^[\w .-]+[=:]\s*(?<value>[^/].*)")]
     private static partial Regex RestOfLine();
+
+    // For many webhooks, this is the credential.
+    [GeneratedRegex("""https?://[^\s"?]{1,500}/(?<value>[\w-]{10,})""")]
+    private static partial Regex LastUrlSegment();
 
     [GeneratedRegex(@"[\w+-]{8,}")]
     private static partial Regex Word();

@@ -55,7 +55,7 @@ internal static partial class SecretPatterns
     [GeneratedRegex(
         """(?<keep>(?:passw(?:or)?d|passphrase|secret|token|credentials?|signature|cookie|\bauth"""
             + """|(?:api|access|secret|private|recovery|certificate)[-_ ]?key(?:[-_]?(?:id|data))?)"""
-            + """[\\"']*(?: ?= ?|: ?(?!(?-i:[A-Z][a-z]+ )))|--[a-z-]*(?:password|secret|token|key) )"""
+            + """[\\"']*(?: ?= ?|: ?(?!(?<=token: )(?-i:[A-Z][a-z]+ )))|--[a-z-]*(?:password|secret|token|key) )"""
             + """(?:\\*"[^"]*"|'[^']*'|[^\s"]+)""",
         RegexOptions.IgnoreCase | RegexOptions.Singleline
     )]
