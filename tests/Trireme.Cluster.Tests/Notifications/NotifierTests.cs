@@ -1,0 +1,146 @@
+using System.Collections.Concurrent;
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+using Trireme.Api.Documents;
+using Trireme.Cluster.Diagnostics;
+using Trireme.Cluster.Notifications;
+using Trireme.Cluster.Tests.Diagnostics;
+using Trireme.Component.Lifetime;
+using Trireme.TestKit;
+
+namespace Trireme.Cluster.Tests.Notifications;
+
+/// <summary>Servers a, b and c notify a real listener. Each uses its name as its token.</summary>
+public sealed class NotifierTests : IAsyncLifetime
+{
+    private readonly TempDirectory _root = new();
+    private readonly FakeTimeProvider _time = new();
+    private readonly Dictionary<char, Notifier> _servers = [];
+    private readonly ConcurrentQueue<(string Login, string Path, ApiNode Body)> _received = new();
+    private WebApplication _listener = null!;
+    private MachineConfig _config = ServedMachine.Server;
+    private string _refused = "";
+
+    private string Sent => string.Join(", ", _received.Select(r => $"{r.Login[^1]} {r.Body["status"]?.AsString()}"));
+
+    public async ValueTask InitializeAsync()
+    {
+        var builder = Listening.CreateBuilder(NullLoggerFactory.Instance, TimeProvider.System);
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        _listener = builder.Build();
+        _listener.Run(async http =>
+        {
+            var login = http.Request.Headers.Authorization.ToString();
+            var body = await new StreamReader(http.Request.Body).ReadToEndAsync(http.RequestAborted);
+            if (_refused.Contains(login[^1], StringComparison.Ordinal))
+            {
+                http.Response.Redirect("/login");
+                return;
+            }
+
+            _received.Enqueue((login, http.Request.Path.ToString(), ApiNode.Parse(body)));
+        });
+        await _listener.StartAsync(TestContext.Current.CancellationToken);
+        _config = _config with { NotifyWebhook = _listener.Urls.First() + "/private" };
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _listener.DisposeAsync();
+        _root.Dispose();
+    }
+
+    [Fact]
+    public async Task Each_change_is_delivered_once_although_the_sender_dies_and_returns()
+    {
+        await RunAsync("abc", seeing: "abc");
+        await RunAsync("bc", seeing: "bc");
+        await RunAsync("bc", seeing: "");
+        await RunAsync("abc", seeing: "");
+        await RunAsync("c", seeing: "c");
+
+        Assert.Equal("a firing, b resolved, c firing", Sent);
+    }
+
+    [Fact]
+    public async Task Neither_disagreement_nor_a_restart_of_all_servers_resolves_or_repeats_an_alert()
+    {
+        await RunAsync("abc", seeing: "c");
+        _servers.Clear();
+        await RunAsync("abc", seeing: null);
+        Assert.Equal("a firing", Sent);
+
+        await RunAsync("abc", seeing: "");
+        Assert.Equal("a firing, a resolved", Sent);
+    }
+
+    [Fact]
+    public async Task A_failed_delivery_is_shown_and_retried_from_other_servers()
+    {
+        _refused = "abc";
+        await RunAsync("abc", seeing: "abc");
+        Assert.Matches(
+            @"webhook 127.0.0.1:\d+ are failing: HTTP 302$",
+            Assert.Single(NotifierState.Warnings(new(_root["a"])))
+        );
+
+        _refused = "ab";
+        await RunAsync("abc", seeing: "abc", rounds: 30);
+
+        Assert.Equal("c firing", Sent);
+        Assert.Empty(NotifierState.Warnings(new(_root["a"])));
+    }
+
+    [Fact]
+    public async Task Alertmanager_gets_repeats_and_then_an_end_with_the_same_labels()
+    {
+        var url = new UriBuilder(_config.NotifyWebhook!) { UserName = "u", Password = "p%40" }.ToString();
+        _config = _config with { NotifyWebhook = null, NotifyAlertmanager = url };
+        await RunAsync("abc", seeing: "abc", rounds: 9);
+        _config = _config with { NotifyClusterName = "renamed" };
+        await RunAsync("abc", seeing: "");
+
+        var ends = _received.Select(r =>
+            DateTimeOffset.Parse(r.Body[0]!["endsAt"]!.AsString()!, System.Globalization.CultureInfo.InvariantCulture)
+        );
+        Assert.Equal([false, false, true], ends.Select(end => end <= _time.GetUtcNow()));
+        Assert.Single(_received.DistinctBy(r => r.Body[0]!["labels"]!.ToString()));
+        Assert.All(_received, r => Assert.Equal(("Basic dTpwQA==", "/private/api/v2/alerts"), (r.Login, r.Path)));
+    }
+
+    // All servers read before any acts, which is the order most likely to deliver twice.
+    private async Task RunAsync(string running, string? seeing, int rounds = 6)
+    {
+        _servers.Keys.Except(running).ToList().ForEach(name => _servers.Remove(name));
+        foreach (var name in running)
+        {
+            var directory = new MachineDirectory(Directory.CreateDirectory(_root[$"{name}"]).FullName);
+            _servers.TryAdd(name, new Notifier(directory, _time, NullLogger.Instance));
+        }
+
+        for (var round = 0; round < rounds; round++)
+        {
+            var answers = _servers
+                .Values.Where(server => server.Published.Length > 0)
+                .Select(server => MachineClient.Parse(server.Published, NotificationsJson.Default.NotifierState))
+                .ToList();
+            foreach (var (name, server) in _servers)
+            {
+                var sees = seeing?.Contains(name, StringComparison.Ordinal);
+                Alert[] firing = sees == true ? [new("X", "warning", "a \"problem\"", _time.Start)] : [];
+                var seen = new NotifierState($"{name}", firing, sees == false ? ["X"] : [], [], null);
+                await server.RoundAsync(
+                    seen,
+                    Receiver.Of(_config with { NotifyToken = $"{name}" }),
+                    answers,
+                    TestContext.Current.CancellationToken
+                );
+            }
+
+            _time.Advance(Notifier.Interval);
+        }
+    }
+}
