@@ -103,9 +103,15 @@ internal sealed record ConfigOutput(IReadOnlyList<ConfigOutputChange> Changes);
 
 internal sealed record ConfigOutputChange(string Key, string From, string To);
 
+/// <summary>The part of <c>trireme upgrade trust list -o json</c> that a plan needs.</summary>
+internal sealed record TrustOutput(IReadOnlyList<TrustOutputKey> Keys);
+
+internal sealed record TrustOutputKey(string Fingerprint);
+
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, UseStringEnumConverter = true)]
 [JsonSerializable(typeof(AgentRequest))]
 [JsonSerializable(typeof(AgentReply))]
 [JsonSerializable(typeof(PreflightOutput))]
 [JsonSerializable(typeof(ConfigOutput))]
+[JsonSerializable(typeof(TrustOutput))]
 internal sealed partial class AgentJson : JsonSerializerContext;

@@ -63,6 +63,9 @@ internal sealed record ApplyFacts(ClusterFile File, ApplyOptions Options, IReadO
     /// <summary>Null if there is no cluster yet, or it must be upgraded before it can tell.</summary>
     public IReadOnlyList<ConfigOutputChange>? SettingChanges { get; init; }
 
+    /// <summary>The fingerprint of the file's key, if the cluster does not trust it yet.</summary>
+    public string? KeyToTrust { get; init; }
+
     /// <summary>What went wrong while these facts were gathered.</summary>
     public IReadOnlyList<ApplyFinding> Failures { get; init; } = [];
 

@@ -13,6 +13,9 @@ public enum ApplyAction
     Install,
     Create,
 
+    /// <summary>Makes the cluster require the file's key for every later upgrade.</summary>
+    Trust,
+
     /// <summary>Comes before <see cref="Join"/>, so that new machines start with the settings.</summary>
     Configure,
     Join,

@@ -37,6 +37,11 @@ internal sealed class ApplyPlanner
         PlanLostHosts();
         PlanUpgrade();
         PlanSettings();
+        if (_facts.KeyToTrust is { } key)
+        {
+            _steps.Add(new(ApplyAction.Trust, null, $"require upgrades to be signed with the key {key}"));
+        }
+
         return new(_problems.Count > 0 ? [] : [.. _steps.OrderBy(step => step.Action)], _problems, _warnings);
     }
 

@@ -9,6 +9,7 @@ public sealed class ClusterApply : IAsyncDisposable
     private readonly CredentialFiles _credentials;
     private ApplyFacts _facts;
     private RemoteHost? _admin;
+    private ReleaseKey? _signer;
 
     /// <param name="file">What is wanted.</param>
     /// <param name="options">What is allowed.</param>
@@ -37,6 +38,7 @@ public sealed class ClusterApply : IAsyncDisposable
             _facts.File.Release,
             _facts.File.PublicKey is { } key ? [ReleaseKey.Read(key)] : []
         );
+        _signer = release.Signer;
         _facts = _facts with { KnownClusterId = _credentials.KnownClusterId() };
         if (await _hosts.OpenAsync(release, _facts.Options.MayPrompt, stop) is { Count: > 0 } failures)
         {
@@ -87,6 +89,10 @@ public sealed class ClusterApply : IAsyncDisposable
                 break;
             case ApplyAction.Create:
                 await EachAsync(hosts, host => CreateAsync(host, stop), stop);
+                break;
+            case ApplyAction.Trust:
+                // A request is one line, and PEM allows any white space.
+                await Admin.RunAsync(["upgrade", "trust", "add", "-"], _signer!.Pem.ReplaceLineEndings(" "), stop);
                 break;
             case ApplyAction.Configure:
                 Admin.Say("applying the cluster's settings");

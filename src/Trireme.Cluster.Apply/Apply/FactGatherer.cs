@@ -8,13 +8,18 @@ namespace Trireme.Cluster.Apply;
 /// <summary>Reads the state of the hosts and their cluster, and changes neither.</summary>
 internal sealed class FactGatherer(HostSet hosts, ReleaseFolder release)
 {
+    private static readonly string[] s_listKeys = ["upgrade", "trust", "list"];
+
     /// <summary>The server that answered for the cluster.</summary>
     public RemoteHost? Admin { get; private set; }
 
     public async Task<ApplyFacts> GatherAsync(ApplyFacts facts, CancellationToken stop)
     {
         var servers = hosts.All.Where(host => host.Spec.Role == MachineRole.Server);
-        if (await HostSet.TryEachAsync(servers, host => CheckTrustAsync(host, stop), stop) is [var untrusted, ..])
+        if (
+            await HostSet.TryEachAsync(servers, host => CheckInstalledTrustAsync(host, stop), stop)
+            is [var untrusted, ..]
+        )
         {
             return facts with { Failures = [untrusted] };
         }
@@ -28,6 +33,7 @@ internal sealed class FactGatherer(HostSet hosts, ReleaseFolder release)
         facts = facts with
         {
             Hosts = [.. found.OrderBy(host => host.Name, StringComparer.Ordinal)],
+            KeyToTrust = release.Signer?.Fingerprint,
             Failures = failures,
         };
         return failures.Count > 0 ? facts : await SurveyAsync(facts, stop);
@@ -45,16 +51,21 @@ internal sealed class FactGatherer(HostSet hosts, ReleaseFolder release)
         return root.ToString();
     }
 
-    // Asked of the installed binary: an inspection already runs the release as root.
-    private async Task CheckTrustAsync(RemoteHost host, CancellationToken stop)
+    // Asked of the installed binary first, because an inspection already runs the release as root.
+    private async Task CheckInstalledTrustAsync(RemoteHost host, CancellationToken stop)
     {
-        var keys = await host.TryInstalledAsync(["upgrade", "trust", "list", "-o", "json"], stop);
-        var requiresSignature = keys.Succeeded && keys.Output.Contains("\"fingerprint\"", StringComparison.Ordinal);
-        var isTrusted = release.Signer is { } key && keys.Output.Contains(key.Fingerprint, StringComparison.Ordinal);
-        if (requiresSignature && !isTrusted)
+        if (await host.TryQueryInstalledAsync(s_listKeys, AgentJson.Default.TrustOutput, stop) is { } trust)
+        {
+            CheckTrust(trust);
+        }
+    }
+
+    private void CheckTrust(TrustOutput trust)
+    {
+        if (trust.Keys.Count > 0 && trust.Keys.All(key => key.Fingerprint != release.Signer?.Fingerprint))
         {
             throw new PhaseException(
-                "its cluster accepts only signed releases: set publicKey to a key in 'trireme upgrade trust list'"
+                "the cluster accepts only signed releases: set publicKey to a key in 'trireme upgrade trust list'"
             );
         }
     }
@@ -84,14 +95,13 @@ internal sealed class FactGatherer(HostSet hosts, ReleaseFolder release)
         };
     }
 
-    private static async Task<ApplyFacts> PreviewRolloutsAsync(
-        RemoteHost admin,
-        ApplyFacts facts,
-        CancellationToken stop
-    )
+    private async Task<ApplyFacts> PreviewRolloutsAsync(RemoteHost admin, ApplyFacts facts, CancellationToken stop)
     {
         try
         {
+            var trust = await admin.QueryAsync(s_listKeys, "", AgentJson.Default.TrustOutput, stop);
+            CheckTrust(trust);
+            facts = trust.Keys.Count > 0 ? facts with { KeyToTrust = null } : facts;
             if (facts.Hosts.Any(MayBeOutdated))
             {
                 string[] command = ["upgrade", "plan", "--release", await admin.Installer.StageUpgradeAsync(stop)];

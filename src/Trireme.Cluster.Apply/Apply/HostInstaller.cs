@@ -57,6 +57,9 @@ internal sealed class HostInstaller
     /// <summary>The release's binary.</summary>
     public string Binary => IsCurrent ? InstalledBinary : $"{Stage}/root{InstalledBinary}";
 
+    /// <summary>Recommended packages that the host lacks and will not get.</summary>
+    public IReadOnlyList<string> Skipped { get; private set; } = [];
+
     public bool InstallsDependencies => _format != ReleaseFormat.Tarball;
 
     private string Prefix => _format == ReleaseFormat.Tarball ? "/usr/local" : "/usr";
@@ -174,6 +177,12 @@ internal sealed class HostInstaller
             }
         }
 
+        // An unreachable archive takes minutes to fail, so it is not asked for recommended packages alone.
+        if (required.Count == 0 && await CanInstallAsync(required))
+        {
+            return;
+        }
+
         await _session.TryAsync(new("use_host_archive"), stop);
         if (!await CanInstallAsync(all) && !await CanInstallAsync(required))
         {
@@ -186,6 +195,7 @@ internal sealed class HostInstaller
         async Task<bool> CanInstallAsync(IReadOnlyList<string> packages)
         {
             _extraPackages = packages;
+            Skipped = [.. all.Except(packages)];
             var result = await _session.TryAsync(Request("can_install"), stop);
             error = result.Errors;
             return result.Succeeded;

@@ -86,13 +86,26 @@ internal sealed partial class RemoteHost(
         // A running machine is checked with its own settings, of which the file may name only a few.
         string[] config = facts.Member?.Role == spec.Role ? [] : ["--config", "-"];
         var preflight = await QueryAsync(["preflight", .. config], document, AgentJson.Default.PreflightOutput, stop);
+        var toInstall = await Installer.PrepareAsync(preflight.MissingPackages, stop);
+        var findings = preflight
+            .Findings.Where(item => item.Check != "packages" || !Installer.InstallsDependencies)
+            .ToList();
+        if (Installer.Skipped is { Count: > 0 } skipped)
+        {
+            findings.Add(
+                new(
+                    "packages",
+                    "warning",
+                    "It lacks recommended packages:",
+                    [$"apt-get install {string.Join(' ', skipped)}"]
+                )
+            );
+        }
+
         return facts with
         {
-            ToInstall = await Installer.PrepareAsync(preflight.MissingPackages, stop),
-            Preflight =
-            [
-                .. preflight.Findings.Where(item => item.Check != "packages" || !Installer.InstallsDependencies),
-            ],
+            ToInstall = toInstall,
+            Preflight = findings,
         };
     }
 
@@ -131,10 +144,17 @@ internal sealed partial class RemoteHost(
     /// <summary>Runs a command of the release's binary and shows its output.</summary>
     public async Task RunAsync(string[] arguments, string input, CancellationToken stop)
     {
-        var result = await Session.TryAsync(Command(Installer.Binary, arguments, input) with { Progress = Say }, stop);
+        var result = await Session.TryAsync(
+            Command(Installer.Binary, arguments, input) with
+            {
+                Verb = "follow",
+                Progress = Say,
+            },
+            stop
+        );
         if (!result.Succeeded)
         {
-            throw Failure(result);
+            throw Failure(result with { Errors = result.Output.Split('\n')[^1] });
         }
     }
 
@@ -145,9 +165,13 @@ internal sealed partial class RemoteHost(
         return result.Output.StartsWith('{') ? Parse(result.Output, type) : throw Failure(result);
     }
 
-    /// <summary>Runs a command of whichever version is installed; it fails if none is.</summary>
-    public Task<ProcessResult> TryInstalledAsync(string[] arguments, CancellationToken stop) =>
-        Session.TryAsync(Command(Installer.InstalledBinary, arguments, ""), stop);
+    /// <summary>Asks whichever version is installed; null if there is none, or it cannot answer.</summary>
+    public async Task<T?> TryQueryInstalledAsync<T>(string[] arguments, JsonTypeInfo<T> type, CancellationToken stop)
+        where T : class
+    {
+        var result = await Session.TryAsync(Command(Installer.InstalledBinary, [.. arguments, "-o", "json"], ""), stop);
+        return result.Succeeded ? Parse(result.Output, type) : null;
+    }
 
     public ValueTask DisposeAsync() =>
         Interlocked.Exchange(ref _session, null)?.DisposeAsync() ?? ValueTask.CompletedTask;

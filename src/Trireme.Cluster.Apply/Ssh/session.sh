@@ -77,9 +77,10 @@ do_is_installed() {
   find lib/trireme* -type f -exec sha256sum {} + | (cd "$2" && sha256sum --check --status)
 }
 
-# Private package lists, so that planning leaves the host's own untouched.
+# Private package lists, so that planning leaves the host's own untouched. Its sources are the last resort.
 apt() {
-  [ ! -e $stage/bundled.list ] ||
+  mkdir -p $stage/lists/partial $stage/none && : >> $stage/bundled.list
+  [ -e $stage/use-archive ] ||
     set -- -o Dir::Etc::SourceList=$stage/bundled.list -o Dir::Etc::SourceParts=$stage/none "$@"
   quietly apt-get -q -y -o Dir::State::Lists=$stage/lists -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache= \
     -o Acquire::Languages=none -o DPkg::Lock::Timeout=300 -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confold "$@"
@@ -98,7 +99,7 @@ do_can_install() {
   format=$1 file=$stage/$3
   shift 3
   case $format in
-    deb) mkdir -p $stage/lists/partial && apt_install --simulate "$file" "$@" ;;
+    deb) apt_install --simulate "$file" "$@" ;;
     rpm)
       if has dnf || has zypper; then return; fi
       [ $# = 0 ] || fail "install $* first"
@@ -108,7 +109,6 @@ do_can_install() {
 
 # apt picks what the host lacks from the uploaded packages, and checks their versions before dpkg changes anything.
 do_use_bundled_packages() {
-  mkdir -p $stage/none
   cd $stage/dependencies
   for file in *.deb; do
     dpkg-deb --field "$file"
@@ -119,7 +119,7 @@ do_use_bundled_packages() {
 }
 
 do_use_host_archive() {
-  rm -f $stage/bundled.list
+  : > $stage/use-archive
   apt -o Acquire::Retries=0 update
 }
 
@@ -148,6 +148,9 @@ do_run() {
   shift
   printf '%s\n' "$input" | "$@"
 }
+
+# The same for a command that reports its progress on standard error.
+do_follow() { do_run "$@" 2>&1; }
 
 # lock SECONDS
 lock() {
