@@ -29,6 +29,15 @@ public partial class OutgoingCallRulesTests
         Assert.Empty(FilesWhere(text => NewHandler().Count(text) > text.AsSpan().Count("UseProxy = ")));
     }
 
+    /// <summary>Cluster traffic uses no proxy. ConnectionPool takes one only from a user's kubeconfig.</summary>
+    [Theory]
+    [InlineData(@"\bUseProxy = (?!false)", "ConnectionPool.cs", "OutboundProxy.cs")]
+    [InlineData(@"[pP]roxy\b[^;]*\.Configure\(", "IssuerKeys.cs", "Receiver.cs", "S3Target.cs")]
+    [InlineData(@"[pP]roxy\b[^;]*\.Variables\(", "MachineComponents.cs")]
+    [InlineData(@"ClientWebSocket|DefaultProxy|WebRequest\b|AddHttpClient|AmazonS3Client", "S3Client.cs")]
+    public void Only_clients_of_outside_services_can_use_a_proxy(string pattern, params string[] allowed) =>
+        Assert.Equal(allowed, FilesWhere(text => Regex.IsMatch(text, pattern)));
+
     private static string[] FilesWhere(Func<string, bool> matches) =>
         [
             .. Checkout
