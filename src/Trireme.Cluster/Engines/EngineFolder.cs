@@ -62,6 +62,13 @@ public sealed partial record EngineFolder(string Root)
             throw new PhaseException($"etcd {old} cannot read data written by {now}: restore an earlier snapshot to roll back");
         }
 
+        // After a downgrade, or a join with a newer bundle, the previous set has the newer etcd.
+        if (former.VersionOf(Engine.Etcd) is { } newer && newer.Minor > Installed()?.VersionOf(Engine.Etcd)?.Minor)
+        {
+            throw new PhaseException(
+                $"Rolling back would upgrade etcd to {newer}: run 'trireme engines install --from {Former}' to keep etcd");
+        }
+
         Use(new FileInfo(Former).LinkTarget!);
         return former;
     }

@@ -65,7 +65,12 @@ public sealed class EngineInstaller(EngineFolder folder, TimeProvider time, Acti
     {
         using var held = await LockAsync(cancellationToken);
         var staged = await StageAsync(await open(Path.Combine(folder.Work, "incoming")), cancellationToken);
-        if (folder.Installed() is { } present && present.HasSameFiles(staged.Set) && folder.Damaged(present).Count == 0)
+        var isInstalled =
+            folder.Installed() is { } present
+            && present.HasSameFiles(staged.Set)
+            && present.HasSameVersions(staged.Set)
+            && folder.Damaged(present).Count == 0;
+        if (isInstalled)
         {
             return false;
         }

@@ -23,6 +23,9 @@ public sealed class EngineFolderTests
         Install("3.6.1");
         Assert.Contains("snapshot", Assert.Throws<PhaseException>(folder.GoBack).Message, StringComparison.Ordinal);
 
+        Install("3.5.31");
+        Assert.Contains("would upgrade etcd", Assert.Throws<PhaseException>(folder.GoBack).Message, StringComparison.Ordinal);
+
         void Install(string etcd)
         {
             var set = Directory.CreateDirectory(temporary[etcd]).FullName;
