@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Trireme.Cluster.Diagnostics;
 
-/// <summary>Reads a log and its rotated copy, and on later calls what has been appended since.</summary>
+/// <summary>Reads a log and its rotated copies, and on later calls what has been appended since.</summary>
 internal sealed class LogFileReader(string path, int? tail, bool follow)
 {
     /// <summary>Ends a line that was longer than the buffer.</summary>
@@ -23,27 +23,32 @@ internal sealed class LogFileReader(string path, int? tail, bool follow)
 
         // Rotation truncates in place, and the file may have outgrown the old offset already.
         var wasRotated = _head is not null && (current.Length < _offset || !head.AsSpan().StartsWith(_head));
-        using var rotated = _head is null || wasRotated ? Open(path + ".1") : Stream.Null;
-        var rotatedOffset = 0L;
+        IEnumerable<(string Text, long End)> rotated = [];
         if (wasRotated)
         {
-            rotatedOffset = HeadOf(rotated).AsSpan().StartsWith(_head) ? _offset : rotated.Length;
+            using var copy = Open(path + ".1");
+            rotated = HeadOf(copy).AsSpan().StartsWith(_head) ? LinesOf(path + ".1", _offset) : [];
             _offset = 0;
         }
-        else if (_head is null && tail is { } wanted)
+        else if (_head is null)
         {
-            _offset = StartOfLast(current, ref wanted);
-            rotatedOffset = StartOfLast(rotated, ref wanted);
+            var wanted = tail ?? 0;
+            _offset = tail is null ? 0 : StartOfLast(current, ref wanted);
+            for (var number = 1; File.Exists($"{path}.{number}"); number++)
+            {
+                using var copy = Open($"{path}.{number}");
+                rotated = LinesOf($"{path}.{number}", tail is null ? 0 : StartOfLast(copy, ref wanted)).Concat(rotated);
+            }
         }
 
         _head = head;
-        _time ??= Lines(rotated, rotatedOffset, withPartial: true)
+        _time ??= rotated
             .Concat(Lines(current, _offset, withPartial: true))
             .Take(LookAheadLines)
             .Select(line => LogTimestamp.Of(line.Text))
             .FirstOrDefault(time => time is not null);
         var written = new DateTimeOffset(File.GetLastWriteTimeUtc(path));
-        foreach (var (text, _) in Lines(rotated, rotatedOffset, withPartial: true))
+        foreach (var (text, _) in rotated)
         {
             _time = LogTimestamp.Of(text) ?? _time;
             yield return (_time ?? written, text);
@@ -81,7 +86,7 @@ internal sealed class LogFileReader(string path, int? tail, bool follow)
         return file.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
     }
 
-    /// <summary>Finds where the last lines begin, and subtracts those that the file has.</summary>
+    /// <summary>Finds where the last non-empty lines begin, and subtracts those that the file has.</summary>
     private static long StartOfLast(Stream file, ref int lines)
     {
         var length = file.Length;
@@ -91,13 +96,16 @@ internal sealed class LogFileReader(string path, int? tail, bool follow)
         }
 
         var buffer = new byte[BufferBytes];
+        var lineEnd = length - 1;
         for (var end = length - 1; end > 0; end -= BufferBytes)
         {
             var start = Math.Max(0, end - BufferBytes);
             var block = buffer.AsSpan(0, ReadAt(file, start, buffer.AsSpan(0, (int)(end - start))));
             while (block.LastIndexOf((byte)'\n') is >= 0 and var index)
             {
-                if (--lines == 0)
+                var isEmpty = start + index + 1 == lineEnd;
+                lineEnd = start + index;
+                if (!isEmpty && --lines == 0)
                 {
                     return start + index + 1;
                 }
@@ -108,6 +116,15 @@ internal sealed class LogFileReader(string path, int? tail, bool follow)
 
         lines--;
         return 0;
+    }
+
+    private static IEnumerable<(string Text, long End)> LinesOf(string name, long offset)
+    {
+        using var file = Open(name);
+        foreach (var line in Lines(file, offset, withPartial: true))
+        {
+            yield return line;
+        }
     }
 
     private static IEnumerable<(string Text, long End)> Lines(Stream file, long offset, bool withPartial)

@@ -88,7 +88,8 @@ public sealed class MachineLogs(MachineDirectory directory, string machine, stri
                     cancellationToken.ThrowIfCancellationRequested();
                 }
 
-                if (query.Since is null || written >= query.Since)
+                // Ceph follows every line with an empty one.
+                if (line.Length > 0 && (query.Since is null || written >= query.Since))
                 {
                     yield return new LogEntry(written.ToUniversalTime(), machine, name, line);
                 }

@@ -31,7 +31,8 @@ public sealed class LogTests : IDisposable
     [InlineData(0, 0, "")]
     public async Task Components_rotated_files_and_machines_are_merged(int? tail, int since, string expected)
     {
-        Write("a/logs/etcd.log.1", Line(1) + Line(3) + "  trace\n");
+        Write("a/logs/etcd.log.2", Line(1));
+        Write("a/logs/etcd.log.1", Line(3) + "  trace\n\n\n\n\n");
         Write("a/logs/etcd.log", Line(6).TrimEnd());
         Write("a/logs/proxy.log", "\0\0" + Line(4));
         Write("a/logs/audit.log", Line(7));
