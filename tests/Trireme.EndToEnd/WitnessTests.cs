@@ -40,6 +40,7 @@ public class WitnessTests
         await lab.AwaitAsync(voters: 3, servers: 2);
         await writer.ConcludeAsync("one of two servers with a witness loses power");
         await FenceAsync(lab, fence, writer);
+        await DiagnosticsSteps.RunAsync(lab);
     }
 
     private static async Task UpgradeAsync(OwnLab lab)
