@@ -182,6 +182,13 @@ internal sealed class ApplyPlanner
             _warnings.Add(new(host.Name, "it is set up but not Ready: see 'trireme logs' there"));
         }
 
+        if (host.ToInstall is not null && _facts.Listed(host.Name) is { IsReady: true, Binaries.Count: 0 })
+        {
+            _warnings.Add(
+                new(host.Name, "it reports no version, so it runs the new one only after its service is restarted")
+            );
+        }
+
         foreach (var key in member.DifferingSettings)
         {
             if (ClusterSetting.Find(key)?.FixedBecause is { } reason)
@@ -193,7 +200,11 @@ internal sealed class ApplyPlanner
 
     private void PlanRemoval(HostFacts host)
     {
-        if (host.Member is not null)
+        if (_facts.Listed(host.Name) is { IsReady: true } live && live.Address != host.Machine.Address)
+        {
+            Refuse(host.Name, $"the machine of this name runs at {live.Address}, not at {host.Machine.Address}");
+        }
+        else if (host.Member is not null)
         {
             _steps.Add(
                 new(

@@ -68,10 +68,19 @@ public sealed class HostAgent(
             MachineRole.Worker => present.Components.Contains(MachineComponents.Kubelet),
             _ => present.StandsBy || present.Components.Contains(MachineComponents.Etcd),
         };
+        var isPending = File.Exists(PendingFile(directory));
+        if (present.CreatedCluster && !hasStarted && !isPending)
+        {
+            // Finishing a restore as if it were an init would start an empty cluster.
+            throw new PhaseException(
+                "an init, restore or migrate by hand is unfinished: repeat it, or run 'trireme reset'"
+            );
+        }
+
         var member = new MemberFacts(present.Name, present.Role, [.. authorities])
         {
             CreatedCluster = present.CreatedCluster,
-            IsIncomplete = !hasStarted || File.Exists(PendingFile(directory)),
+            IsIncomplete = !hasStarted || isPending,
             HasServerKeys = File.Exists(Path.Combine(directory.Pki, "ca.key")),
             DifferingSettings = DifferingSettings(present, document),
         };

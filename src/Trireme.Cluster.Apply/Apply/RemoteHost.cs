@@ -26,6 +26,7 @@ internal sealed partial class RemoteHost(
 
     private SshSession? _session;
     private HostInstaller? _installer;
+    private IReadOnlyList<string> _shownInPlan = [];
 
     public HostSpec Spec => spec;
 
@@ -102,11 +103,8 @@ internal sealed partial class RemoteHost(
             );
         }
 
-        return facts with
-        {
-            ToInstall = toInstall,
-            Preflight = findings,
-        };
+        _shownInPlan = [.. findings.SelectMany(item => item.Fix.Prepend(item.Message))];
+        return facts with { ToInstall = toInstall, Preflight = findings };
     }
 
     public Task<AgentReply> AskAsync(AgentAction action, CancellationToken stop) => AskAsync(action, [], null, stop);
@@ -181,7 +179,9 @@ internal sealed partial class RemoteHost(
 
     private void Report(string line)
     {
-        if (!line.Contains(AgentReply.Prefix, StringComparison.Ordinal) && (verbose || !FinishedPhase().IsMatch(line)))
+        var isDetail =
+            FinishedPhase().IsMatch(line) || _shownInPlan.Any(text => line.Contains(text, StringComparison.Ordinal));
+        if (!line.Contains(AgentReply.Prefix, StringComparison.Ordinal) && (verbose || !isDetail))
         {
             Say(line);
         }

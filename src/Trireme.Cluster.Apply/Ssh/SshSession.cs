@@ -206,9 +206,10 @@ internal sealed class SshSession : IAsyncDisposable
 
         var reason = (await _ssh).Error ?? "the connection was closed";
         stop.ThrowIfCancellationRequested();
-        var advice = reason.Contains("sudo:", StringComparison.Ordinal)
-            ? ". Log in as root, or as a user who may use sudo without a password"
-            : "";
+        var advice =
+            request.Verb == "login" && reason.Contains("sudo:", StringComparison.Ordinal)
+                ? ". Log in as root, or as a user who may use sudo without a password"
+                : "";
         throw new PhaseException($"ssh to {_target} failed: {reason.ReplaceLineEndings(" ")}{advice}");
     }
 }

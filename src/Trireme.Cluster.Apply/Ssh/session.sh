@@ -29,7 +29,7 @@ do_probe() {
   echo "machine=$(uname -m)"
   echo "id=${ID:-linux}"
   echo "version=${VERSION_ID:-}"
-  [ -e /usr/lib/trireme/trireme ] || [ -e /usr/local/lib/trireme/trireme ] && echo installed=true || echo installed=false
+  echo "installed=$([ -e /usr/lib/trireme/trireme ] || [ -e /usr/local/lib/trireme/trireme ] && echo true)"
   if [ -e /usr/local/lib/trireme/trireme ]; then echo format=tarball
   elif has apt-get && has dpkg; then echo format=deb
   elif has rpm; then echo format=rpm

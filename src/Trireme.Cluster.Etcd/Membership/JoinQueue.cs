@@ -56,7 +56,7 @@ internal sealed class JoinQueue(IRevisionedStore store, TimeProvider time)
                     return;
                 }
 
-                waiting($"{Encoding.UTF8.GetString(first.Value.Span)}, which is ahead in the join queue");
+                waiting($"waiting for {Encoding.UTF8.GetString(first.Value.Span)}, which is ahead in the join queue");
                 if (first.ModRevision != seen)
                 {
                     (seen, since) = (first.ModRevision, time.GetTimestamp());

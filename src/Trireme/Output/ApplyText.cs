@@ -14,9 +14,17 @@ internal sealed class ApplyText(TextWriter output, TimeProvider time)
 
     public void WritePlan(ApplyPlan plan)
     {
-        WriteSection("Warnings", plan.Warnings);
-        WriteSection("Problems", plan.Problems);
-        WriteSection("Plan", [.. plan.Steps.Select(step => new ApplyFinding(step.Host, step.Description))]);
+        WriteFindings("Warning", plan.Warnings);
+        WriteFindings("Problem", plan.Problems);
+        if (plan.Steps.Count > 0)
+        {
+            var width = plan.Steps.Max(step => (step.Host ?? WholeCluster).Length);
+            var rows = plan.Steps.Select(step =>
+                $"  {(step.Host ?? WholeCluster).PadRight(width)}  {step.Description}"
+            );
+            Write($"\nPlan:\n{string.Join('\n', rows)}");
+        }
+
         Write("");
     }
 
@@ -51,20 +59,13 @@ internal sealed class ApplyText(TextWriter output, TimeProvider time)
         }
     }
 
-    private void WriteSection(string title, IReadOnlyList<ApplyFinding> rows)
+    // Hosts of one kind tend to have the same findings.
+    private void WriteFindings(string title, IReadOnlyList<ApplyFinding> findings)
     {
-        if (rows.Count == 0)
+        foreach (var hosts in findings.GroupBy(finding => finding.Message, finding => finding.Host))
         {
-            return;
-        }
-
-        Write($"\n{title}:");
-        var width = rows.Max(row => (row.Host ?? WholeCluster).Length);
-        foreach (var (host, message) in rows)
-        {
-            Write(
-                $"  {(host ?? WholeCluster).PadRight(width)}  {message.ReplaceLineEndings("\n".PadRight(width + 7))}"
-            );
+            var subject = string.Join(", ", hosts) is { Length: > 0 } names ? $" ({names})" : "";
+            Write($"\n{title}{subject}: {hosts.Key.ReplaceLineEndings("\n    ")}");
         }
     }
 

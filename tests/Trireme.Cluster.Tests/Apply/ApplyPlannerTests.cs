@@ -87,6 +87,21 @@ public class ApplyPlannerTests
         AssertSteps(Running("a", Member("a"), lost));
     }
 
+    [Fact]
+    public void Removing_a_former_machine_does_not_drain_its_successor()
+    {
+        var former = Marked(Member("b"), HostPresence.Absent);
+
+        AssertRefused(
+            Running("ab", Member("a"), former with { Machine = former.Machine with { Address = "old" } }),
+            "not at old"
+        );
+    }
+
+    [Fact]
+    public void The_key_is_trusted_as_soon_as_the_cluster_exists() =>
+        AssertSteps(Facts(Blank("a"), Blank("b")) with { KeyToTrust = "key" }, "Create a", "Trust ", "Join b");
+
     [Theory]
     [InlineData(HostPresence.Present)]
     [InlineData(HostPresence.Absent)]
