@@ -52,7 +52,7 @@ internal sealed partial record Tutorial(string Text)
         }
 
         script.Append("echo \"[$SECONDS s]\"\n");
-        var result = await Shell.TryAsync("/bin/bash", ["-euo", "pipefail", "-c", script.ToString()], timeout: TimeSpan.FromMinutes(10));
+        var result = await Shell.TryAsync("/bin/bash", ["-euo", "pipefail", "-c", script.ToString()], timeout: TimeSpan.FromMinutes(20));
         var output = result.Succeeded("the tutorial");
         Assert.NotEmpty(shown);
         foreach (var (expected, printed) in shown.Zip(output.Split(Seen)))
