@@ -115,6 +115,9 @@ internal static partial class PreflightPhase
             HostClock.Unset(context.Time.GetUtcNow()),
             .. ResourceChecks.MissingControllers(context.Config, Cgroup.Root, "/"),
             new HostPackages(context.Config, context.FindProgram).Finding(),
+            context.Config.IsNode && !File.Exists("/etc/hosts")
+                ? new PreflightFinding(PreflightFinding.Host, true, "/etc/hosts is missing, so no pod can start", ["echo '127.0.0.1 localhost' > /etc/hosts"])
+                : null,
             .. EngineProblems(context).Select(problem => new PreflightFinding(PreflightFinding.Engines, true, problem, [])),
             .. HostProblems(context).Concat(ResourceChecks.Problems(context.Config, MachineResources.Capacity()))
                 .Select(problem => new PreflightFinding(PreflightFinding.Host, true, problem, [])),
