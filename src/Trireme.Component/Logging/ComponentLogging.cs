@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 
 namespace Trireme.Component.Logging;
@@ -8,7 +9,10 @@ public static class ComponentLogging
     /// <summary>A logger factory that writes to standard error.</summary>
     /// <param name="minimum">Least level that is written.</param>
     /// <param name="time">Clock of the time stamps.</param>
-    public static ILoggerFactory Create(LogLevel minimum, TimeProvider time) => LoggerFactory.Create(logging =>
+    public static ILoggerFactory Create(LogLevel minimum, TimeProvider time) =>
+        Create(minimum, time, Console.OpenStandardError);
+
+    internal static ILoggerFactory Create(LogLevel minimum, TimeProvider time, Func<Stream> open) => LoggerFactory.Create(logging =>
     {
         logging.SetMinimumLevel(minimum);
         logging.AddFilter("Microsoft", LogLevel.Warning);
@@ -17,9 +21,9 @@ public static class ComponentLogging
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Error);
         logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.None);
         logging.AddFilter("Yarp", LogLevel.Warning);
-#pragma warning disable CA2000 // The factory owns and disposes its providers.
-        logging.AddProvider(new LineLoggerProvider(Console.OpenStandardError(), time));
-#pragma warning restore CA2000
+
+        // A provider given to AddProvider is never disposed, so a process that exits would lose its queued lines.
+        logging.Services.AddSingleton<ILoggerProvider>(_ => new LineLoggerProvider(open(), time));
     });
 
     /// <summary>The level that Kubernetes' <c>-v</c> number stands for: 0 to 3 information, 4 and 5 debug, above everything.</summary>

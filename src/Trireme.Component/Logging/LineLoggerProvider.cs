@@ -63,7 +63,7 @@ internal sealed class LineLoggerProvider : ILoggerProvider
                     await _output.WriteAsync(Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{dropped} log lines were dropped\n")), CancellationToken.None);
                 }
             }
-            catch (IOException)
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
                 // The disk is full, and may have space again; or nobody reads any more, which costs nothing. Meanwhile the queue overflows, and counts.
                 Interlocked.Add(ref _dropped, dropped > 0 ? dropped : 1);
