@@ -108,11 +108,6 @@ internal sealed class RebootCommand
     private Rollout ReadRollout(ParseResult parsed)
     {
         var names = parsed.GetValue(_names) ?? [];
-        if (Array.Find(names, name => name.StartsWith('-')) is { } flag)
-        {
-            throw new UsageException($"Unknown option {TerminalText.Escape(flag)}: see 'trireme reboot --help'");
-        }
-
         bool[] modes = [names.Length > 0, parsed.GetValue(_all), parsed.GetValue(_status), parsed.GetValue(_cancel)];
         if (modes.Count(isChosen => isChosen) != 1)
         {
