@@ -7,7 +7,7 @@ using Trireme.Primitives;
 namespace Trireme.Client.Access;
 
 /// <summary>Asks the API whose a token is: Prometheus and metrics-server show that of their service account.</summary>
-/// <remarks>Strangers must not fill the node's share of the API with questions, so only a few new tokens are asked about in a second. Those that were good before do not count.</remarks>
+/// <remarks>Reviews of unknown tokens are rate-limited, so that strangers cannot flood the API.</remarks>
 public sealed class BearerTokens(IApiClient client, TimeProvider time)
 {
     private const string Scheme = "Bearer ";
@@ -18,7 +18,7 @@ public sealed class BearerTokens(IApiClient client, TimeProvider time)
     private readonly ConcurrentDictionary<string, (Caller Owner, long At)> _good = new(StringComparer.Ordinal);
     private readonly RateLimiter _strangers = new(5, 20, time);
 
-    /// <summary>Who sent an Authorization header; null without a token, with a bad one, and with a new one while too many come.</summary>
+    /// <summary>Who sent an Authorization header; null for a missing, invalid or rate-limited token.</summary>
     /// <exception cref="ApiException">The API refuses to say.</exception>
     /// <exception cref="ApiUnavailableException">No API server answers.</exception>
     public async Task<Caller?> OwnerAsync(string header, CancellationToken cancellationToken)

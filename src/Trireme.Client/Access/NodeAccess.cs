@@ -7,10 +7,11 @@ namespace Trireme.Client.Access;
 /// <summary>A client, as its certificate or token says.</summary>
 public sealed record Caller(string Name, IReadOnlyList<string> Groups);
 
-/// <summary>Asks the API whether a client may have what it asks this node for: a right to the node's subresources, given and withdrawn by RBAC.</summary>
+/// <summary>Asks the API whether a client may access a subresource of this node.</summary>
 /// <remarks>
-/// https://kubernetes.io/docs/reference/access-authn-authz/kubelet-authn-authz/#kubelet-authorization, with its times for remembering an answer. Whoever runs
-/// something in a container needs <c>create</c>, also where the protocol begins with a GET.
+/// https://kubernetes.io/docs/reference/access-authn-authz/kubelet-authn-authz/#kubelet-authorization,
+/// with its cache durations.
+/// Running something in a container needs <c>create</c>, also where the protocol begins with a GET.
 /// </remarks>
 public sealed class NodeAccess(IApiClient client, string node, TimeProvider time)
 {

@@ -5,7 +5,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;
 
-/// <summary>What a server sees and knows to be delivered. Servers read each other's, and keep their own on disk.</summary>
+/// <summary>What a server sees and knows to be delivered. Servers read each other's, and save their own.</summary>
 /// <param name="Machine">The server.</param>
 /// <param name="Firing">The alerts that it sees.</param>
 /// <param name="Clear">The alerts whose problem it knows to be absent.</param>

@@ -7,7 +7,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Support;
 
-/// <summary>Lists API objects for a support bundle. Secrets and ConfigMaps are read only to mask their values.</summary>
+/// <summary>Lists API objects for a support bundle. Secrets and ConfigMaps are read only for masking.</summary>
 internal sealed class ApiCollector(IApiClient client, TimeProvider time)
 {
     private const int MaxListBytes = 128 << 20;

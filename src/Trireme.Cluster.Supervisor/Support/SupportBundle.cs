@@ -15,7 +15,7 @@ namespace Trireme.Cluster.Support;
 /// <param name="IsLocal">Whether to leave out other machines and API objects.</param>
 public sealed record BundleOptions(int Tail, long MaxBytes, TimeSpan Timeout, bool IsLocal);
 
-/// <summary>Collects a support bundle from this machine and, on a server, from the API and all other machines.</summary>
+/// <summary>Collects a support bundle from this machine and, on a server, from the API and the others.</summary>
 public sealed class SupportBundle(MachineDirectory directory, string machine, BundleOptions options, TimeProvider time)
 {
     private const long MaxLogBytesOfMachine = 16 << 20;

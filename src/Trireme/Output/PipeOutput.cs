@@ -2,7 +2,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Trireme.Output;
 
-/// <summary>Standard output that fails once its reader is gone. Console ignores that, so <c>| head</c> would hang.</summary>
+/// <summary>Standard output that fails without a reader. Console ignores that, so <c>| head</c> hangs.</summary>
 internal static class PipeOutput
 {
     /// <summary>EPIPE, as the HResult of an <see cref="IOException"/>.</summary>
