@@ -82,7 +82,7 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
             foreach (var unit in units)
             {
                 var (status, log) = (unit.Status(), directory.LogOf(unit.Name));
-                if (status.Restarts - restarts[unit] > MaxExits)
+                if (status.Pid is null && status.Restarts - restarts[unit] > MaxExits)
                 {
                     throw new PhaseException($"{unit.Name} keeps exiting with {status.LastExit} (see {log})");
                 }

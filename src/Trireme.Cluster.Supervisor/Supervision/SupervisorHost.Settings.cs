@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster.Disruptions;
@@ -7,6 +8,7 @@ using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Registries;
 using Trireme.Cluster.Settings;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -107,26 +109,56 @@ public sealed partial class SupervisorHost : ISettingsTarget
 
     private async Task RestartForSettingsAsync(ComponentUnit unit, bool isUndo, CancellationToken cancellationToken)
     {
-        if (unit.Name == MachineComponents.Etcd && unit.Status().Pid is not null)
+        // A component that was stopped on purpose, as in a shutdown, takes the settings at its next start.
+        var status = unit.Status();
+        if (status.State == ComponentStatus.Stopped || _shutdown.Task.IsCompleted)
         {
-            var request = new DisruptionRequest(
-                DisruptionKind.Restart,
-                MachineRecord.Of(_directory, _config),
-                "its settings changed"
-            );
-            var gate = DisruptionGate.Of(_directory, _config, _time, _logger, isAutomatic: false);
-            var verdict = await gate.RunAsync(request, unit.RestartAsync, cancellationToken);
+            return;
+        }
 
-            // A member that keeps exiting takes the restored flags at its next start.
-            if (!verdict.IsAllowed && !isUndo)
-            {
-                throw new PhaseException($"etcd cannot be restarted: {verdict.Message}");
-            }
-
+        if (unit.Name == MachineComponents.Etcd && status.Pid is not null)
+        {
+            await RestartMemberForSettingsAsync(unit, isUndo, cancellationToken);
             return;
         }
 
         await unit.RestartAsync(cancellationToken);
+    }
+
+    private async Task RestartMemberForSettingsAsync(
+        ComponentUnit unit,
+        bool isUndo,
+        CancellationToken cancellationToken
+    )
+    {
+        var request = new DisruptionRequest(
+            DisruptionKind.Restart,
+            MachineRecord.Of(_directory, _config),
+            "its settings changed"
+        );
+        var gate = DisruptionGate.Of(_directory, _config, _time, _logger, isAutomatic: false);
+        try
+        {
+            var verdict = await gate.RunAsync(
+                request,
+                async stop =>
+                {
+                    await unit.RestartAsync(stop);
+
+                    // The gate would wait two minutes for a member that exits at once.
+                    await _settingsHealth.WaitAsync(_config, [unit], checksAccess: false, stop);
+                },
+                cancellationToken
+            );
+            if (!verdict.IsAllowed)
+            {
+                throw new PhaseException($"etcd cannot be restarted: {verdict.Message}");
+            }
+        }
+        catch (Exception e) when (isUndo && ExpectedFailure.Is(e))
+        {
+            _logger.LogWarning("etcd may keep the rejected settings until its next start: {Reason}", e.Message);
+        }
     }
 
     /// <summary>Updates what is derived from a setting, other than command lines.</summary>
