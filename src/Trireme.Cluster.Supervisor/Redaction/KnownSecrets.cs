@@ -25,7 +25,8 @@ internal sealed partial class KnownSecrets
     private readonly Dictionary<string, int> _lengths = new(StringComparer.Ordinal);
 
     /// <summary>Names of objects and the like. They are masked only if given to <see cref="AddExact"/>.</summary>
-    public HashSet<string> Public { get; } = new(StringComparer.Ordinal);
+    public HashSet<string> Public { get; } =
+    ["trireme", "kubernetes", "cluster", "system", "default", "Config", "initial"];
 
     /// <summary>Whether values were dropped to bound memory.</summary>
     public bool IsFull => _chunks.Count >= MaxChunks;
@@ -105,6 +106,7 @@ internal sealed partial class KnownSecrets
         value
             .Split('\n', StringSplitOptions.TrimEntries)
             .Where(line => !line.StartsWith("-----", StringComparison.Ordinal) && !line.EndsWith(':'))
+            .Where(line => !Timestamp().IsMatch(line))
             .SelectMany(line =>
                 Assigned()
                     .Matches(line)
@@ -140,7 +142,9 @@ internal sealed partial class KnownSecrets
 
     private void AddUnlessPublic(string part)
     {
-        var isAddress = part.AsSpan().ContainsAny('.', ':') && IPEndPoint.TryParse(part, out _);
+        var isAddress =
+            part.AsSpan().ContainsAny('.', ':')
+            && (IPEndPoint.TryParse(part, out _) || IPNetwork.TryParse(part, out _));
         if (!Public.Contains(part) && !isAddress && !Timestamp().IsMatch(part))
         {
             AddExact(part);

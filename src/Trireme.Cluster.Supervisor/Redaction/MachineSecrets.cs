@@ -42,6 +42,8 @@ internal static class MachineSecrets
     public static List<string> AddTo(KnownSecrets secrets, MachineDirectory directory, TimeProvider time)
     {
         var unreadable = new List<string>();
+        Read(directory.Config, content => AddSettings(secrets, content));
+        Read(directory.State, content => AddSettings(secrets, content));
         var objects = new ObjectFilter();
         var checkpoints = Path.Combine(directory.Kubelet, "checkpoints");
         foreach (var file in FilesIn($"{checkpoints}/pods").Concat(FilesIn($"{checkpoints}/objects/configmaps")))
@@ -61,8 +63,6 @@ internal static class MachineSecrets
             Read(file, secrets.Add);
         }
 
-        Read(directory.Config, content => AddSettings(secrets, content));
-        Read(directory.State, content => AddSettings(secrets, content));
         Read(Path.Combine(directory.Pki, "ca.key"), _ => AddRecoveryKey());
         return unreadable;
 

@@ -105,6 +105,17 @@ public sealed class SupportBundleTests
     public void Ordinary_messages_stay(string text) => Assert.Equal(text, SecretPatterns.RedactStrictly(text));
 
     [Fact]
+    public void The_clusters_own_values_do_not_blank_names_times_and_networks()
+    {
+        const string Line = "2026-01-01T03:04:05Z trireme routes 192.0.2.0/24";
+        var secrets = new KnownSecrets();
+
+        secrets.Add("2026-01-02T03:04:05Z\nname: trireme\n--cidr=192.0.2.0/24");
+
+        Assert.Equal(Line, secrets.Redact(Line));
+    }
+
+    [Fact]
     public async Task What_hangs_is_too_large_or_has_a_bad_name_is_listed_as_missing()
     {
         var time = new FakeTimeProvider();
