@@ -50,8 +50,13 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
         var mayBeDeadlocked =
             elapsed > s_dependencyTimeout && states.Exists(s => s is { Ready: 0, Unschedulable: > 0 });
         var paced = mayBeDeadlocked ? [] : states;
+
+        // Pods with claims go last. They may be down until the node is back, so nothing else should block by then.
+        var active = pods.FindAll(pod => pod.IsActive());
+        var early = active.FindAll(pod => !pod.IsReady() || !HasClaim(pod));
+        var due = early.Count > 0 || paced.Exists(state => state.Starting > 0) ? early : active;
         string? refusal = null;
-        foreach (var group in pods.Where(pod => pod.IsActive()).GroupBy(WorkloadState.OwnerOf))
+        foreach (var group in due.GroupBy(WorkloadState.OwnerOf))
         {
             var allowed = paced.Find(s => (s.Workload with { Ready = 0 }) == group.Key)?.AllowedEvictions
                 ?? int.MaxValue;
@@ -62,7 +67,7 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
         }
 
         // A kubelet that is not ready cannot confirm that its pods have stopped.
-        var remaining = pods.Find(pod => pod.IsActive() || node.IsReady());
+        var remaining = due.FirstOrDefault() ?? pods.Find(pod => pod.IsActive() || node.IsReady());
         return refusal
             ?? paced.Find(state => state.Starting > 0)?.Summary
             ?? (remaining is null ? null : $"pod {NameOf(remaining)} is stopping");
@@ -116,6 +121,9 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
             ? await storage.FindUnrecoveredAsync(node.Metadata.Name!, copies, backSince, cancellationToken)
             : null;
     }
+
+    private static bool HasClaim(Pod pod) =>
+        pod.Spec?.Volumes?.Exists(volume => volume.PersistentVolumeClaim is not null) == true;
 
     private static bool IsEvictable(Pod pod) =>
         !pod.IsTerminal()

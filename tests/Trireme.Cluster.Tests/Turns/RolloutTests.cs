@@ -189,8 +189,19 @@ public sealed class RolloutTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_budget_that_never_allows_the_eviction_stops_the_reboot_and_undoes_the_cordon()
+    public async Task A_budget_that_never_allows_the_eviction_spares_the_database_and_undoes_the_cordon()
     {
+        var database = SeedPod("db", Worker, "StatefulSet");
+        database.Metadata.Labels = null;
+        database.Spec!.Volumes =
+        [
+            new()
+            {
+                Name = "data",
+                PersistentVolumeClaim = new() { ClaimName = "data" },
+            },
+        ];
+        _cluster.Api.Seed(database);
         SeedPod("a", Worker);
         _cluster.Api.Seed(
             new PodDisruptionBudget
@@ -371,7 +382,7 @@ public sealed class RolloutTests : IAsyncDisposable
             }
         );
 
-    private void SeedPod(string name, string? node, string? owner = "ReplicaSet")
+    private Pod SeedPod(string name, string? node, string? owner = "ReplicaSet")
     {
         var condition = node is null
             ? new PodCondition
@@ -381,7 +392,7 @@ public sealed class RolloutTests : IAsyncDisposable
                 Reason = "Unschedulable",
             }
             : new PodCondition { Type = "Ready", Status = "True" };
-        _cluster.Api.Seed(
+        return _cluster.Api.Seed(
             new Pod
             {
                 Metadata = new()
