@@ -36,6 +36,7 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
     private static readonly TimeSpan s_stable = TimeSpan.FromSeconds(2);
 
     private bool _hadAccess;
+    private bool _wasIngressReady;
     private List<string>? _nodeProblems;
 
     /// <summary>Refuses limits that would evict pods, which no rollback undoes, and notes existing problems.</summary>
@@ -56,6 +57,11 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
 
             _nodeProblems = await NodeProblemsAsync(config, cancellationToken);
         }
+
+        // The ingress opens its health port only while it has routes to serve.
+        var restartsIngress =
+            config.IsServer && plan.Changed.Exists(setting => setting.Restarts.Contains(MachineComponents.Ingress));
+        _wasIngressReady = restartsIngress && await TryAsync(IngressAsync, cancellationToken) is null;
 
         var changesAccess = config.IsServer && plan.Changed.Exists(setting => setting.IsApiServerFile);
         _hadAccess = changesAccess && await TryAsync(AccessAsync, cancellationToken) is null;
@@ -153,6 +159,8 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
         return response.IsSuccessStatusCode ? null : $"/{path} returns {(int)response.StatusCode}";
     }
 
+    private static Task<string?> IngressAsync(CancellationToken stop) => GetAsync(Ports.IngressHealthz, "readyz", stop);
+
     private static async Task<string?> ConnectAsync(EndPoint endpoint, CancellationToken cancellationToken)
     {
         using var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Unspecified);
@@ -169,7 +177,7 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
             // Unlike /health, this ignores the NOSPACE alarm, which a larger quota is meant to end.
             MachineComponents.Etcd => GetAsync(Ports.EtcdMetrics, "readyz", stop),
             MachineComponents.Proxy => GetAsync(Ports.ProxyHealthz, "healthz", stop),
-            MachineComponents.Ingress => GetAsync(Ports.IngressHealthz, "readyz", stop),
+            MachineComponents.Ingress when _wasIngressReady => IngressAsync(stop),
             MachineComponents.Scheduler => ConnectAsync(new IPEndPoint(IPAddress.Loopback, Ports.Scheduler), stop),
             MachineComponents.ControllerManager => ConnectAsync(
                 new IPEndPoint(IPAddress.Loopback, Ports.ControllerManager),
