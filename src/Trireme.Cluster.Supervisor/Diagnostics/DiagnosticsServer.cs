@@ -59,6 +59,7 @@ internal sealed class DiagnosticsServer(
         var https = new HttpsConnectionAdapterOptions
         {
             ServerCertificateSelector = (_, _) => certificate.Current.Certificate,
+            HandshakeTimeout = TimeSpan.FromSeconds(30),
             ClientCertificateMode = ClientCertificateMode.AllowCertificate,
 
             // Verified for each request, so that open connections follow a CA rotation.

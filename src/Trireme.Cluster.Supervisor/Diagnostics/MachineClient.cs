@@ -25,6 +25,8 @@ public sealed class MachineClient(MachineDirectory directory, TimeProvider time)
 
     internal int Port { get; init; } = Ports.SupervisorMetrics;
 
+    internal TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
+
     /// <summary>As <see cref="MachineLogs.ReadAsync"/>, for another machine.</summary>
     public async IAsyncEnumerable<LogEntry?> ReadLogsAsync(
         KnownMachine machine,
@@ -152,7 +154,7 @@ public sealed class MachineClient(MachineDirectory directory, TimeProvider time)
             {
                 UseProxy = false,
                 AllowAutoRedirect = false,
-                ConnectTimeout = TimeSpan.FromSeconds(5),
+                ConnectTimeout = ConnectTimeout,
                 SslOptions = new SslClientAuthenticationOptions
                 {
                     ClientCertificateContext = SslStreamCertificateContext.Create(

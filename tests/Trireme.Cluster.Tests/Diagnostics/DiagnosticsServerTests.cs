@@ -1,7 +1,14 @@
 using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Api.Documents;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Access;
 using Trireme.Cluster.Diagnostics;
+using Trireme.Component.Lifetime;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
 
@@ -50,6 +57,51 @@ public sealed class DiagnosticsServerTests
         );
 
         Assert.EndsWith($"HTTP {status}", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Targets_follow_each_machines_role()
+    {
+        await using var machine = new ServedMachine(ServedMachine.Server);
+        KnownMachine.Save(
+            machine.Data,
+            [new("server", "192.0.2.1", true, true), new("worker", "2001:db8::2", true), new("witness", "192.0.2.3")]
+        );
+        using var client = await machine.ServeAsync();
+
+        var json = await client.ReadAsync(s_machine.Address, "/metrics/targets", null, Eventually.Limit, Stop);
+
+        var jobs = ApiNode
+            .Parse(json)
+            .AsArray()!
+            .ToLookup(group => group.Find("labels", "job")!.AsString(), group => group["targets"]![0]!.AsString());
+        Assert.Equal(["192.0.2.1:7446"], jobs["etcd"]);
+        Assert.Equal(["192.0.2.1:7446", "[2001:db8::2]:7446"], jobs["supervisor"]);
+    }
+
+    [Fact]
+    public async Task The_metrics_of_DNS_pods_are_relayed()
+    {
+        var builder = Listening.CreateBuilder(NullLoggerFactory.Instance, TimeProvider.System);
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        await using var dns = builder.Build();
+        dns.Run(http => http.Response.WriteAsync("queries 3\n", http.RequestAborted));
+        await dns.StartAsync(Stop);
+        var port = new ContainerPort { Name = "metrics", ContainerPortValue = new Uri(dns.Urls.First()).Port };
+        var pod = new Pod
+        {
+            Metadata = new() { Name = "dns-1" },
+            Spec = new() { Containers = [new() { Name = "dns", Ports = [port] }] },
+            Status = new() { PodIP = "127.0.0.1" },
+        };
+        var time = new FakeTimeProvider();
+        using var machines = new MachineClient(new("/unused"), time);
+        using var relay = new MetricsRelay(_ => null, () => [], machines, time)
+        {
+            DnsPods = _ => Task.FromResult<IReadOnlyList<Pod>>([pod]),
+        };
+
+        Assert.Equal("queries{pod=\"dns-1\"} 3\n", await relay.ReadAsync("dns", Stop));
     }
 
     [Fact]

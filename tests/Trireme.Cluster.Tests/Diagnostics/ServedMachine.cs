@@ -45,7 +45,11 @@ internal sealed class ServedMachine : IAsyncDisposable
             Report = (request, stop) => LocalDiagnostics.ReportAsync(Data, Config.Name, request, Time, stop),
             Alerts = () => "",
         };
-        return new MachineClient(Data, Time) { Port = await _server.StartAsync(0, CancellationToken.None) };
+        return new MachineClient(Data, Time)
+        {
+            ConnectTimeout = Eventually.Limit,
+            Port = await _server.StartAsync(0, CancellationToken.None),
+        };
     }
 
     public async ValueTask DisposeAsync()
