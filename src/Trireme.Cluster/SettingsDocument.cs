@@ -12,6 +12,11 @@ public static class SettingsDocument
     /// <exception cref="ConfigurationException">It is invalid. The message quotes no secret.</exception>
     public static Dictionary<string, string> Parse(string yaml, string source, string baseDirectory)
     {
+        if (string.IsNullOrWhiteSpace(yaml))
+        {
+            throw new ConfigurationException($"{source} is empty");
+        }
+
         InputDocument document;
         try
         {
@@ -23,6 +28,7 @@ public static class SettingsDocument
             var line = e.Message.Split(": ").FirstOrDefault(part => part.StartsWith("line ", StringComparison.Ordinal));
             throw new ConfigurationException(
                 $"{source}: {line ?? "line 1"}: expected one YAML document of \"key: value\" pairs"
+                    + ", with plain spaces and no tabs"
             );
         }
 

@@ -12,6 +12,7 @@ public sealed class SettingsDocumentTests : IDisposable
 
     [Theory]
     [InlineData("max-pods: 5", "did you mean \"maxPods\"")]
+    [InlineData("", "input is empty")]
     [InlineData("maxPods: 0", "from 1 to 250")]
     [InlineData("maxPods: 5\nmaxPods: 6", "duplicate key")]
     [InlineData("podCIDR: 10.9.0.0/16", "running pods have addresses")]
@@ -55,6 +56,7 @@ public sealed class SettingsDocumentTests : IDisposable
         var values = SettingsDocument.Parse("authorizationConfig: {file: a.yaml}", "input", folder["."]);
 
         Assert.Equal(["authorizationConfig", "webhooks/a.conf", "webhooks/token"], values.Keys);
+        Assert.Empty(SettingsDocument.Parse(SettingsDocument.ToYaml([]), "input", ""));
         Assert.Equal(values, SettingsDocument.Parse(SettingsDocument.ToYaml(values), "input", ""));
     }
 
