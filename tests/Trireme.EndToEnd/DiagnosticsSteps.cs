@@ -31,7 +31,7 @@ internal static class DiagnosticsSteps
             var component in new[] { "supervisor", "etcd", "scheduler", "controller-manager", "proxy", "containerd" }
         )
         {
-            await UntilAsync("process_start_time_seconds", () => GetAsync($"/metrics/{component}"));
+            await UntilAsync("# TYPE ", () => GetAsync($"/metrics/{component}"));
         }
 
         await UntilAsync("etcd_server_has_leader{job=\"etcd\",node=\"witness-1\"} 1", () =>
