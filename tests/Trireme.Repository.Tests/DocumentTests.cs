@@ -84,8 +84,8 @@ public partial class DocumentTests
     [Fact]
     public void Every_command_of_the_runbooks_is_given_by_an_end_to_end_test()
     {
-        // Only the machines of the tutorial run systemd: there init runs that phase, and the service the supervisor.
-        string[] elsewhere = ["phase service", "supervisor"];
+        // Only the machines of the tutorial run systemd: there init runs that phase, the service the supervisor, and the page a reboot.
+        string[] elsewhere = ["phase service", "supervisor", "reboot"];
         var tests = string.Join('\n', Checkout.Sources("tests/Trireme.EndToEnd").Select(File.ReadAllText));
         var ofPages = PageCommandTests.TakenByTests().Select(taken => Step().Match(taken.Command).Groups[1].Value);
         var index = File.ReadAllText(Path.Combine(Checkout.Root, "docs", "operations.md"));
