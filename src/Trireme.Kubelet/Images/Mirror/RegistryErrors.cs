@@ -15,9 +15,12 @@ internal static partial class RegistryErrors
     private static partial Regex Refusal();
 
     [GeneratedRegex(
-        @"(dial|read|write|proxyconnect) tcp|handshake timeout|timeout awaiting|connection lost| EOF"
+        @"(dial|read|write|proxyconnect|socks connect) tcp|handshake timeout|timeout awaiting|connection lost| EOF"
             + "|certificate has expired"
-            + @"|: (5\d\d|429)( |$)|: (Bad Gateway|Service Unavailable|Gateway Time)"
+            + @"|: (5\d\d|429)( |$)"
+            // Of a proxy's answer to CONNECT, Go reports only the reason phrase.
+            + "|: (?i:Bad Gateway|Service Unavailable|Gateway Time|Internal Server Error|Unable to connect"
+            + "|Connect(ion)? (failed|timed out)|No such domain|Host not found)"
     )]
     private static partial Regex Outage();
 }

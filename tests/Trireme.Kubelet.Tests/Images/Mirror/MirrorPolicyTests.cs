@@ -128,6 +128,8 @@ public sealed class MirrorPolicyTests
     [InlineData("unexpected status from HEAD request to https://registry.test/v2/: 503 Service Unavailable", true)]
     [InlineData("unexpected status from HEAD request to https://registry.test/v2/: 429 Too Many Requests", true)]
     [InlineData("unexpected status from HEAD request to https://registry.test/v2/: 403 Forbidden", false)]
+    [InlineData("failed to do request: Head \"https://registry.test/v2/app/manifests/1\": Unable to connect", true)]
+    [InlineData("failed to do request: Head \"https://registry.test/v2/app/manifests/1\": Forbidden", false)]
     [InlineData("registry.test:503/app:EOF: not found", false)]
     [InlineData("x509: certificate signed by unknown authority", false)]
     [InlineData("no space left on device", false)]
