@@ -275,5 +275,5 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
 
     /// <summary>Runs lines of bash in the checkout, with the test's own folder as <c>$0</c>.</summary>
     private Task<string> ScriptAsync(string script, params string[] arguments) =>
-        Shell.RunAsync("bash", ["-eo", "pipefail", "-c", script, _scratch.Path, .. arguments], ReleaseFixture.Date);
+        Shell.RunAsync("bash", ["-eo", "pipefail", "-c", script, _scratch.Path, .. arguments], ReleaseFixture.Date, timeout: TimeSpan.FromMinutes(15));
 }
