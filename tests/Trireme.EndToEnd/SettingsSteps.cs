@@ -31,6 +31,7 @@ internal static class SettingsSteps
             "--timeout=120s"
         );
         Assert.Equal(Policy, await File.ReadAllTextAsync(lab.PathOn("server-2", "audit-policy.yaml")));
+        await lab.RunAsync("server-2", "config", "check");
         var after = await ProcessesAsync(lab);
         Assert.Equal(["kubelet", "kubelet"], after.Except(before).Select(process => process.Name));
 

@@ -5,7 +5,6 @@ using Trireme.Cluster;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Settings;
 using Trireme.Output;
-using Trireme.Primitives;
 
 namespace Trireme.Commands;
 
