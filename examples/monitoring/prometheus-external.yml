@@ -13,6 +13,7 @@ scrape_configs:
     honor_labels: true
     <<: &credentials
       authorization:
+        type: Bearer # Prometheus 2.42 has no default for this in service discovery
         credentials_file: token
       tls_config:
         ca_file: ca.crt
