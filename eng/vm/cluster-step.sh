@@ -13,7 +13,9 @@ create_lab() {
   dpkg-deb --extract "$package" "$out/package"
   if lab ls &> /dev/null; then fail "the lab $lab_name exists: remove it, or set LAB to another name"; fi
   owns_lab=true
-  "$binary" up --name "$lab_name" --servers 2 --no-egress --no-install > "$out/up.log"
+  # The engines that other labs on this host use stay as they are.
+  export TRIREME_ENGINES=$out/package/engines
+  "$binary" up --name "$lab_name" --servers 2 --no-egress > "$out/up.log"
   lab load "$out/busybox.tar" > /dev/null
 }
 
@@ -22,8 +24,8 @@ use_lab_network() {
   kubeconfig=$(about_lab .kubeconfig)
   gateway=$(lab exec server-1 -- ip -json route show default | jq -r '.[0].gateway')
   switch=trireme-$lab_name-switch address=${virtual_ip%.*}.250 client=()
-  # Its peers expect heartbeats in real time, so the guest needs a CPU to itself. Its writes are discarded afterwards.
-  clock=() disk_options=,snapshot=on
+  # Its peers expect heartbeats in real time, which one emulated CPU cannot deliver. Disk writes are discarded.
+  clock=() cpus=2 disk_options=,snapshot=on
 }
 
 remove_lab() {
@@ -35,11 +37,21 @@ remove_lab() {
 }
 
 join_lab() {
-  local hash secrets
+  local hash secrets join attempt
   hash=$(on_first_server token create --print-join-command | grep -o 'sha256:[0-9a-f]*')
   secrets=$(on_first_server certs upload | grep '^--token')
-  guest "trireme join --control-plane --server $virtual_ip:6443 --ca-cert-hash $hash $secrets"
-  guest trireme phase images --image-tar busybox.tar
+  # An emulated server has no time to spare for the system images, which 'init' covers. It gets busybox as its pause
+  # image, and a cordon keeps the DNS replicas away.
+  eng/guest/busybox-image "$out/package/system.tar" localhost/trireme-pause:1 localhost/busybox:1
+  scp -q -F "$out/ssh_config" "$out/package/system.tar" "root@$address:"
+  join="trireme join --control-plane --server $virtual_ip:6443 --ca-cert-hash $hash $secrets"
+  await k cordon guest &
+  for attempt in 1 2 3; do
+    if guest "$join --image-tar system.tar"; then break; fi
+    [ $attempt != 3 ] || fail "the guest has not joined"
+    say "repeating the join, whose phases can time out under emulation"
+  done
+  wait $!
   await is_ready guest
   await can_lose_one
 }

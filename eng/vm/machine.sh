@@ -6,7 +6,7 @@ use_private_network() {
   switch=trireme-vm-test-guest address=192.0.2.11 gateway=192.0.2.1 virtual_ip=192.0.2.10
   client=(ip netns exec "$switch") kubeconfig=$out/kubeconfig
   # The emulated clock counts instructions, so a busy host causes no timeouts in the guest.
-  clock=(-icount shift=1) disk_options=
+  clock=(-icount shift=1) cpus=1 disk_options=
   [ ! -e "/run/netns/$switch" ] || return 0
   ip netns add "$switch"
   ip -n "$switch" -batch - << BATCH
@@ -51,7 +51,7 @@ ControlPersist 600
 CONFIG
   [ -p "$out/monitor.in" ] || mkfifo "$out/monitor.in"
   : > "$out/monitor.out"
-  ip netns exec "$switch" qemu-system-x86_64 "${cpu[@]}" -m 2048 -nodefaults -display none \
+  ip netns exec "$switch" qemu-system-x86_64 "${cpu[@]}" -smp "$cpus" -m 2048 -nodefaults -display none \
     -kernel "$image/vmlinuz" -initrd "$image/initrd.img" \
     -append "root=/dev/vda ro console=ttyS0 quiet $faster $network" \
     -drive "file=$out/disk.qcow2,if=virtio,cache=unsafe$disk_options" \

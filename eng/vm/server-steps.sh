@@ -196,6 +196,7 @@ step_watchdog() {
   guest systemctl stop trireme
   await watchdog_is inactive
   guest '! pgrep -x httpd'
+  await guest 'grep "Killed the fenced pods" /var/lib/trireme/logs/fencing-guard.log'
   guest systemctl start trireme
   await serves
   prints "$boot" boot_id

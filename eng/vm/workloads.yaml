@@ -72,6 +72,7 @@ spec:
     metadata: {labels: {app: web}}
     spec:
       terminationGracePeriodSeconds: 1
+      tolerations: [{operator: Exists}]
       containers:
         - name: web
           image: localhost/busybox:1
