@@ -14,7 +14,7 @@ namespace Trireme.Cluster.Phases;
 internal static class ComponentPhases
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan s_patience = PhaseContext.StartupTimeout;
 
     /// <summary>Makes the supervisor run these components beside those that it runs already.</summary>
     /// <param name="name">Name of the phase.</param>

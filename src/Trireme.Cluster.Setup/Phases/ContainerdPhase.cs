@@ -40,11 +40,12 @@ internal static class ContainerdPhase
         }
 
         var images = new ContainerdImages(context.Engines.Find("ctr") ?? "ctr", context.Directory.ContainerdSocket);
+        await WaitForSocketAsync(context, cancellationToken);
         var start = context.Time.GetTimestamp();
         while (true)
         {
             // The socket is there before every plugin behind it works, so success is the only sign.
-            var failure = File.Exists(context.Directory.ContainerdSocket) ? await images.ImportAsync(archive, cancellationToken) : "containerd is not running";
+            var failure = await images.ImportAsync(archive, cancellationToken);
             if (failure is null)
             {
                 return;
@@ -53,6 +54,21 @@ internal static class ContainerdPhase
             if (context.Time.GetElapsedTime(start) > s_patience)
             {
                 throw new PhaseException($"[images] Importing {archive} failed: {failure} (see {context.Directory.LogOf(MachineComponents.Containerd)})");
+            }
+
+            await Task.Delay(s_poll, context.Time, cancellationToken);
+        }
+    }
+
+    private static async Task WaitForSocketAsync(PhaseContext context, CancellationToken cancellationToken)
+    {
+        var start = context.Time.GetTimestamp();
+        while (!File.Exists(context.Directory.ContainerdSocket))
+        {
+            if (context.Time.GetElapsedTime(start) > PhaseContext.StartupTimeout)
+            {
+                var log = context.Directory.LogOf(MachineComponents.Containerd);
+                throw new PhaseException($"[images] containerd is not running (see {log})");
             }
 
             await Task.Delay(s_poll, context.Time, cancellationToken);

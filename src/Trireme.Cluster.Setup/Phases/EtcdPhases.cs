@@ -12,7 +12,7 @@ namespace Trireme.Cluster.Phases;
 internal static class EtcdPhases
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(50);
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan s_patience = PhaseContext.StartupTimeout;
 
     /// <summary>Prepares the first member of a new store.</summary>
     public static Phase Bootstrap() => new(

@@ -16,7 +16,7 @@ internal static class NodeNamePhases
 {
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_releasePatience = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan s_patience = PhaseContext.StartupTimeout;
 
     public static Phase Check() => new(
         "node-name",

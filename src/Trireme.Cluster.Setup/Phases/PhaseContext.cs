@@ -14,6 +14,9 @@ namespace Trireme.Cluster.Phases;
 /// <summary>What phases know and share: the machine, what the user asked for, and ways to reach the cluster.</summary>
 public sealed class PhaseContext : IDisposable
 {
+    /// <summary>How long a phase waits for a component. On a slow machine, all of them start at once.</summary>
+    internal static readonly TimeSpan StartupTimeout = TimeSpan.FromMinutes(4);
+
     private readonly Lock _lock = new(); // guards Config between phases that run side by side
     private readonly List<IDisposable> _kept = [];
     private ApiClient? _admin;
