@@ -95,7 +95,8 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
     {
         Claim = new NamespacedName(volume.Spec?.ClaimRef?.Namespace ?? "", volume.Spec?.ClaimRef?.Name ?? ""),
         IsBlock = volume.Spec?.VolumeMode == PersistentVolumeMode.Block,
-        MountOptions = NfsExport.Of(volume)?.Options ?? string.Join(',', volume.Spec?.MountOptions ?? []),
+        MountOptions = NfsExport.Of(volume)?.Options
+            ?? (volume.Spec?.MountOptions is { Count: > 0 } options ? string.Join(',', options) : null),
     };
 
     private static HostVolume SourceOf(PersistentVolume volume) =>
