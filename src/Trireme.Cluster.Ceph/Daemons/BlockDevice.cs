@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Component.Mounts;
 
 namespace Trireme.Cluster.Daemons;
 
@@ -14,7 +15,6 @@ internal sealed partial record BlockDevice(string Name)
     private const int ReadWriteExclusive = 0x80082;
     private const int Busy = 16;
     private const int Chunk = 1 << 20;
-    private const int Samples = 64;
 
     public string Path => $"/dev/{Name}";
 
@@ -115,20 +115,8 @@ internal sealed partial record BlockDevice(string Name)
             return string.Join(", ", types.Distinct());
         }
 
-        // Plain dm-crypt and databases on raw devices have no signature.
         using var handle = OpenDevice(ReadOnly);
-        var buffer = new byte[Chunk];
-        var last = SizeBytes - Chunk;
-        for (var sample = 0; sample <= Samples; sample++)
-        {
-            var length = await RandomAccess.ReadAsync(handle, buffer, last / Samples * sample, cancellationToken);
-            if (buffer.AsSpan(0, length).ContainsAnyExcept((byte)0, (byte)0xFF))
-            {
-                return "unknown format";
-            }
-        }
-
-        return null;
+        return await DeviceSamples.AreBlankAsync(handle, SizeBytes, cancellationToken) ? null : "unknown format";
     }
 
     /// <summary>Erases signatures and BlueStore's labels. The rest of the data stays readable.</summary>

@@ -3,6 +3,7 @@ using System.Text.Json;
 using Trireme.Api;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Redaction;
+using Trireme.Component.Logging;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Diagnostics;

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Trireme.Component.Logging;
 
 namespace Trireme.Cluster.Diagnostics;
 

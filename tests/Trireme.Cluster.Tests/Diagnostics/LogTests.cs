@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Supervision;
+using Trireme.Component.Logging;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Diagnostics;

@@ -1,10 +1,10 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 
-namespace Trireme.Cluster.Diagnostics;
+namespace Trireme.Component.Logging;
 
 /// <summary>Reads the timestamps of Trireme, etcd, containerd, Ceph, BIRD, keepalived and the audit log.</summary>
-internal static partial class LogTimestamp
+public static partial class LogTimestamp
 {
     private const DateTimeStyles Styles = DateTimeStyles.AssumeLocal | DateTimeStyles.AllowInnerWhite;
 

@@ -1,9 +1,9 @@
 using System.Text;
 
-namespace Trireme.Cluster.Diagnostics;
+namespace Trireme.Component.Logging;
 
 /// <summary>Reads a log and its rotated copies, and on later calls what has been appended since.</summary>
-internal sealed class LogFileReader(string path, int? tail, bool follow)
+public sealed class LogFileReader(string path, int? tail, bool follow)
 {
     /// <summary>Ends a line that was longer than the buffer.</summary>
     public const string Truncated = " [truncated]";
