@@ -17,6 +17,12 @@ public static class ClusterDefaults
     /// <summary>Zone in which cluster DNS answers.</summary>
     public const string Domain = "cluster.local";
 
+    /// <summary>The image of Trireme itself, which every node has without a registry.</summary>
+    public const string TriremeImage = "localhost/trireme:dev";
+
+    /// <summary>Where a recycler pod mounts the volume that it empties.</summary>
+    public const string RecyclerMountPath = "/trireme-recycled-volume";
+
     /// <summary>What an IngressClass names to be served by Trireme.</summary>
     public const string IngressController = "trireme.dev/ingress-controller";
 

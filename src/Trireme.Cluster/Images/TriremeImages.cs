@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
+using Trireme.Api;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Images;
@@ -15,7 +16,7 @@ public static class TriremeImages
     public const string PauseReference = "localhost/trireme-pause:1";
 
     /// <summary>Name of the image of Trireme itself.</summary>
-    public const string TriremeReference = "localhost/trireme:dev";
+    public const string TriremeReference = ClusterDefaults.TriremeImage;
 
     // Loaded at run time and therefore not among the program's dependencies.
     private static readonly string[] s_runtimeLibraries = ["libssl.so.3", "libcrypto.so.3", "libgcc_s.so.1", "libz.so.1"];

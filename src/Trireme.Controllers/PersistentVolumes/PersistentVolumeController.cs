@@ -32,6 +32,7 @@ internal sealed class PersistentVolumeController : Controller
     private readonly ISharedInformer<PersistentVolume> _volumes;
     private readonly ISharedInformer<StorageClass> _classes;
     private readonly LostLocalVolumes _lost;
+    private readonly VolumeRecycler _recycler;
     private readonly IEventRecorder _events;
 
     public PersistentVolumeController(ControllerContext context)
@@ -42,6 +43,7 @@ internal sealed class PersistentVolumeController : Controller
         _volumes = context.Informers.For<PersistentVolume>();
         _classes = context.Informers.For<StorageClass>();
         _lost = new LostLocalVolumes(context, _volumes, _events, Enqueue);
+        _recycler = new VolumeRecycler(context, _events, OnVolume);
         _volumes.Indexer.AddIndex(ByClaim, static v => v.Spec?.ClaimRef is { } claim ? [$"{claim.Namespace}/{claim.Name}"] : []);
         _claims.AddEventHandler(new ResourceEventHandler<PersistentVolumeClaim>(EnqueueBoth, (_, now) => EnqueueBoth(now), EnqueueBoth));
         _volumes.AddEventHandler(new ResourceEventHandler<PersistentVolume>(OnVolume, (_, now) => OnVolume(now), OnVolume));
@@ -54,6 +56,7 @@ internal sealed class PersistentVolumeController : Controller
         {
             if (_volumes.Indexer.Get(null, key.Name) is { Spec: not null } volume)
             {
+                await _recycler.CleanUpAsync(volume, cancellationToken);
                 await SyncVolumeAsync(volume, cancellationToken);
                 return await _lost.ReportAsync(volume, cancellationToken);
             }
@@ -150,6 +153,11 @@ internal sealed class PersistentVolumeController : Controller
     /// <summary>Writes what is still missing of a binding.</summary>
     private async Task BindAsync(PersistentVolume volume, PersistentVolumeClaim claim, CancellationToken cancellationToken)
     {
+        if (_recycler.IsBusy(volume))
+        {
+            return;
+        }
+
         // 1.
         if (volume.Spec!.ClaimRef is not { Uid.Length: > 0 })
         {
@@ -231,6 +239,13 @@ internal sealed class PersistentVolumeController : Controller
         if (volume.Spec!.PersistentVolumeReclaimPolicy is null or PersistentVolumeReclaimPolicy.Retain || IsProvisionedElsewhere(volume))
         {
             return SetPhaseAsync(volume, PersistentVolumePhase.Released, null, cancellationToken);
+        }
+
+        if (volume.Spec.PersistentVolumeReclaimPolicy == PersistentVolumeReclaimPolicy.Recycle)
+        {
+            return volume.Status?.Phase == PersistentVolumePhase.Bound
+                ? SetPhaseAsync(volume, PersistentVolumePhase.Released, null, cancellationToken)
+                : _recycler.RecycleAsync(volume, delay => Queue.AddAfter(NamespacedName.Of(volume), delay), cancellationToken);
         }
 
         var message = $"error getting deleter volume plugin for volume \"{volume.Metadata.Name}\": no deletable volume plugin matched";

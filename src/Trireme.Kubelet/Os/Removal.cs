@@ -20,25 +20,29 @@ internal static class Removal
             return true;
         }
 
-        using (var top = HeldFile.Open(directory))
+        if (!TryEmpty(directory))
         {
-            var stays = new HashSet<string>(StringComparer.Ordinal);
-            while (top.Names().Where(n => !stays.Contains(Convert.ToHexString(n))).ToList() is { Count: > 0 } names)
-            {
-                foreach (var name in names.Where(n => !TryRemove(top, n)))
-                {
-                    stays.Add(Convert.ToHexString(name));
-                }
-            }
-
-            if (stays.Count > 0)
-            {
-                return false;
-            }
+            return false;
         }
 
         Directory.Delete(directory);
         return true;
+    }
+
+    /// <summary>Like <see cref="TryRemove(string)"/>, but keeps the directory itself.</summary>
+    public static bool TryEmpty(string directory)
+    {
+        using var top = HeldFile.Open(directory);
+        var stays = new HashSet<string>(StringComparer.Ordinal);
+        while (top.Names().Where(n => !stays.Contains(Convert.ToHexString(n))).ToList() is { Count: > 0 } names)
+        {
+            foreach (var name in names.Where(n => !TryRemove(top, n)))
+            {
+                stays.Add(Convert.ToHexString(name));
+            }
+        }
+
+        return stays.Count == 0;
     }
 
     private static bool TryRemove(HeldFile top, byte[] name)

@@ -78,6 +78,7 @@ internal static class CommandTable
         [
             SupervisorCommand.Create(),
             FencingGuardCommand.Create(),
+            RecycleVolumeCommand.Create(),
             StorageAgentCommand.Create(),
             ApiServerCommand.Create(),
             ControllerManagerCommand.Create(),
