@@ -34,6 +34,7 @@ using Trireme.Kubelet.Streaming;
 using Trireme.Kubelet.Variables;
 using Trireme.Kubelet.Volumes;
 using Trireme.Kubelet.Volumes.Csi;
+using Trireme.Kubelet.Volumes.Local;
 using Trireme.Kubelet.Workers;
 
 namespace Trireme.Kubelet;
@@ -129,7 +130,7 @@ public static class KubeletHost
         var dns = new PodDns(options.ClusterDns, options.ClusterDomain, options.ResolvConf);
         var users = new UserNamespaces(paths);
         var logLinks = new LogLinks(options.ContainerLogDirectory, loggers.CreateLogger<LogLinks>());
-        var persistent = new PersistentVolumes(client, store);
+        var persistent = new PersistentVolumes(client, store) { NodeName = options.NodeName };
         var monitor = new RuntimeMonitor(cri, time, loggers.CreateLogger<RuntimeMonitor>()) { SandboxImage = options.SandboxImage };
         var configs = new RuntimeConfigFactory(paths, dns, cgroups, new EnvironmentBuilder(objects, () => allocatable), users, machine.MemoryBytes, options.SeccompDefault)
         {
@@ -146,6 +147,7 @@ public static class KubeletHost
             paths, new VolumePayload(objects, () => allocatable), persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())
         {
             Drivers = csi.Volumes,
+            Local = new LocalVolumeMounts(paths, events),
         };
         var localVolumes = new LocalVolumeProvisioner(
             options.NodeName, new LocalVolumeDirectories(paths.LocalVolumes, total => options.Reserved(EvictionSignal.NodeFsAvailable, total)),
@@ -267,6 +269,7 @@ public static class KubeletHost
             streaming?.Invoke(cri))
         {
             Mirror = mirror?.Endpoints,
+            NodeLogs = options.ServesNodeLogs ? new NodeLogs("/var/log", options.ComponentLogDirectory) : null,
         };
         await using var server = await KubeletServer.StartAsync(options, paths, client, endpoints, loggers, time, cancellationToken);
         await using var health = options.HealthzPort == 0 ? null : await HealthServer.StartAsync(
@@ -287,6 +290,7 @@ public static class KubeletHost
             objects.RunAsync,
             objects.FollowTokenKeyAsync,
             localVolumes.RunAsync,
+            new LocalVolumeExpansion(volumes.Local, paths, client, events, time, log).RunAsync,
             csi.RunAsync,
             statuses.RunAsync,
             pods.RunAsync,
@@ -299,7 +303,7 @@ public static class KubeletHost
             imageCollector.RunAsync,
             stop => mirror?.RunAsync(() => pods.Pods, images.AdoptAsync, stop) ?? Task.CompletedTask,
             logManager.RunAsync,
-            new VolumeMetrics(metrics, persistent, paths, time) { OfDrivers = () => csi.Upkeep.Usage }.RunAsync,
+            new VolumeMetrics(metrics, persistent, paths, time) { OfDrivers = () => csi.Upkeep.Usage, DirectoryOf = volumes.Local.DirectoryOf }.RunAsync,
             eviction.RunAsync,
             stop => budget.RunAsync(events, stop),
             stop => oomGroups.RunAsync(uid => pods.Find(uid) is not null, stop),

@@ -70,6 +70,12 @@ public sealed record KubeletOptions
     /// <summary>Directory of links to them, under names that tell pod, namespace and container.</summary>
     public string ContainerLogDirectory { get; init; } = "/var/log/containers";
 
+    /// <summary>Whether <c>/logs/</c> serves /var/log and log queries.</summary>
+    public bool ServesNodeLogs { get; init; } = true;
+
+    /// <summary>Where log queries find the logs of Trireme's components; null for none.</summary>
+    public string? ComponentLogDirectory { get; init; }
+
     /// <summary>Cgroup under which <c>kubepods</c> is made; empty for the root.</summary>
     public string CgroupRoot { get; init; } = "";
 

@@ -53,6 +53,9 @@ public sealed record KubeletPaths(string Root, string PodLogs)
     /// <summary>Holds a mount point for each of the pod's NFS volumes.</summary>
     public string NfsVolumes(string uid) => Path.Combine(Volumes(uid), "kubernetes.io~nfs");
 
+    /// <summary>Holds a mount point for each of the pod's local volumes on a block device.</summary>
+    public string LocalDevices(string uid) => Path.Combine(Volumes(uid), "kubernetes.io~local-device");
+
     /// <summary>Volumes of a pod that may hold secrets.</summary>
     public string SecretVolumes(string uid) => Path.Combine(Memory, "volumes", uid);
 

@@ -68,10 +68,11 @@ public static class LocalVolumes
         },
     };
 
-    /// <summary>Whether a volume is the one that this node makes for the claim, apart from its place there and from what becomes of it.</summary>
+    /// <summary>Whether a volume is the one that this node makes for the claim, apart from its place and mount options there and from what becomes of it.</summary>
     public static bool IsMadeFor(PersistentVolume volume, PersistentVolumeClaim claim, string node)
     {
         var expected = Make(claim, node, volume.Spec?.Local?.Path ?? "", volume.Spec?.PersistentVolumeReclaimPolicy ?? "");
+        expected.Spec!.MountOptions = volume.Spec?.MountOptions;
         return volume.Metadata is { Labels: null or { Count: 0 }, OwnerReferences: null or { Count: 0 } }
             && volume.Metadata.Name == expected.Metadata.Name
             && NodeOf(volume) == node

@@ -53,7 +53,12 @@ public sealed class NodeAccess(IApiClient client, string node, TimeProvider time
             "DELETE" => "delete",
             _ => "get",
         };
-        return (verb, first is "healthz" or "pods" or "metrics" or "stats" ? first : Proxy);
+        return first switch
+        {
+            "healthz" or "pods" or "metrics" or "stats" => (verb, first),
+            "logs" => (verb, "log"),
+            _ => (verb, Proxy),
+        };
     }
 
     private async Task<bool> AskAsync(Question question, Caller who, CancellationToken cancellationToken)

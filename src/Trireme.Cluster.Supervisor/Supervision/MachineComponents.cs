@@ -58,6 +58,9 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     /// <summary>Stands for the kubelet's <c>--sandbox-image</c>, for the same reason.</summary>
     public const string SandboxImageVariable = "TRIREME_SANDBOX_IMAGE";
 
+    /// <summary>Tells the kubelet where the components' logs are, for log queries.</summary>
+    public const string LogDirectoryVariable = "TRIREME_COMPONENT_LOG_DIR";
+
     /// <summary>Stands for the kubelet's <c>--image-mirror-data-dir</c>, for the same reason.</summary>
     public const string ImageMirrorVariable = "TRIREME_IMAGE_MIRROR_DATA_DIR";
 
@@ -170,6 +173,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 [CniBinVariable] = name == Proxy ? new EngineChoice(config.Engines, EngineFolder.Of(config)).CniPlugins ?? "" : "",
                 [NodeKubeconfigVariable] = config.IsServer ? directory.KubeletKubeconfig : "",
                 [SecretsKeyVariable] = config.KeepsPodSecrets ? Pki(name == Ingress ? PkiDirectory.IngressSecretsKey : PkiDirectory.PodSecretsKey) : "",
+                [LogDirectoryVariable] = directory.Logs,
                 [FencingDirectoryVariable] = directory.Run,
                 [PauseMarker.PathVariable] = PauseMarker.PathIn(directory),
                 [ImageMirrorVariable] = name == Kubelet && config.ImageMirror ? directory.Root : "",

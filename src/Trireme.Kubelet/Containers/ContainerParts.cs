@@ -9,6 +9,8 @@ internal sealed record ContainerParts(Cri.V1.Image Image, int Attempt, IReadOnly
     /// <summary>Volumes that are images, by name.</summary>
     public IReadOnlyDictionary<string, ImageVolume> ImageVolumes { get; init; } = new Dictionary<string, ImageVolume>();
 
+    public bool SupportsRecursiveReadOnly { get; init; }
+
     /// <summary>Id of the container whose processes it shall see; null for none but its own.</summary>
     public string? Target { get; init; }
 }

@@ -8,7 +8,7 @@ using Container = Trireme.Api.Models.Core.V1.Container;
 
 namespace Trireme.Kubelet.Containers;
 
-/// <summary>Enforces the mount options nodev, noexec and nosuid of PersistentVolumes inside containers.</summary>
+/// <summary>Applies the generic mount options of PersistentVolumes, such as ro and noexec, inside containers.</summary>
 /// <remarks>
 /// runc clears these flags when it binds a volume, and a CRI mount cannot ask for them. A mount in a Container Device
 /// Interface (CDI) spec can, and it replaces the CRI mount at the same path.
@@ -20,8 +20,6 @@ internal sealed class MountRestrictions(
 )
 {
     private const string Kind = "trireme.dev/mounts";
-
-    private static readonly string[] s_flags = ["nodev", "noexec", "nosuid"];
 
     /// <summary>Restricts the container's mounts. The spec file stays until <see cref="Release"/>.</summary>
     /// <exception cref="ContainerConfigException">A restriction cannot be enforced.</exception>
@@ -37,9 +35,24 @@ internal sealed class MountRestrictions(
         // The CRI mounts start with the container's volume mounts, in the same order.
         foreach (var (requested, mount) in (container.VolumeMounts ?? []).Zip(config.Mounts))
         {
-            if (await FlagsOfAsync(pod, requested.Name, cancellationToken) is [var first, ..] flags)
+            if (await SourceOfAsync(pod, requested.Name, cancellationToken) is not { } source)
             {
-                RequireSupport(mount, $"mount option {first} of volume \"{requested.Name}\"");
+                continue;
+            }
+
+            var options = new MountOptions(source.MountOptions);
+            mount.Readonly |= options.IsReadOnly;
+            var obstacle = ObstacleTo(mount);
+            if (obstacle is not null && options.Restrictions is [var first, ..])
+            {
+                throw new ContainerConfigException($"mount option {first} of volume \"{requested.Name}\" {obstacle}");
+            }
+
+            // A directory has no mount of its own from which the container could inherit these.
+            var accessTime = source is { OfDriver: null, Nfs: null } ? options.AccessTime : [];
+            string[] flags = [.. options.Restrictions, .. accessTime];
+            if (obstacle is null && flags.Length > 0)
+            {
                 restricted.Add((JsonNode)CdiMount(mount, flags));
             }
         }
@@ -69,7 +82,8 @@ internal sealed class MountRestrictions(
             MountPropagation.PropagationBidirectional => "rshared",
             _ => "rprivate",
         };
-        string[] options = ["rbind", propagation, mount.Readonly ? "ro" : "rw", .. flags];
+        var readOnly = mount.RecursiveReadOnly ? "rro" : "ro";
+        string[] options = ["rbind", propagation, mount.Readonly ? readOnly : "rw", .. flags];
         return new JsonObject
         {
             ["hostPath"] = mount.HostPath,
@@ -79,35 +93,23 @@ internal sealed class MountRestrictions(
         };
     }
 
-    private async Task<string[]> FlagsOfAsync(Pod pod, string? name, CancellationToken cancellationToken)
-    {
-        var volume = pod.Spec?.Volumes?.Find(v => v.Name == name);
-        if (volume is null || VolumeClaims.NameOf(pod, volume) is not { } claim)
-        {
-            return [];
-        }
+    private async Task<HostVolume?> SourceOfAsync(Pod pod, string? name, CancellationToken cancellationToken) =>
+        pod.Spec?.Volumes?.Find(v => v.Name == name) is { } volume && VolumeClaims.NameOf(pod, volume) is { } claim
+            ? await claims.FindPathAsync(pod, claim, volume.Ephemeral is not null, cancellationToken)
+            : null;
 
-        var source = await claims.FindPathAsync(pod, claim, volume.Ephemeral is not null, cancellationToken);
-        var options = (source.MountOptions ?? "").Split(',', StringSplitOptions.TrimEntries);
-
-        // As in mount(8), the later of "noexec" and "exec" applies.
-        return Array.FindAll(s_flags, flag => Array.LastIndexOf(options, flag) > Array.LastIndexOf(options, flag[2..]));
-    }
-
-    private void RequireSupport(Mount mount, string option)
+    private string? ObstacleTo(Mount mount)
     {
         // A CDI mount has no ID mappings.
         if (mount.UidMappings.Count > 0)
         {
-            throw new ContainerConfigException($"{option} cannot be enforced with hostUsers: false");
+            return "cannot be enforced with hostUsers: false";
         }
 
         // containerd 1 ignores CDI devices by default. The version is empty until the runtime has answered.
         var runtime = runtimeVersion();
-        if (runtime.Length == 0 || runtime.StartsWith("containerd://1.", StringComparison.Ordinal))
-        {
-            throw new ContainerConfigException($"{option} can be enforced only by containerd 2 or later");
-        }
+        var lacksCdi = runtime.Length == 0 || runtime.StartsWith("containerd://1.", StringComparison.Ordinal);
+        return lacksCdi ? "can be enforced only by containerd 2 or later" : null;
     }
 
     private void WriteSpec(string file, string name, JsonArray mounts)

@@ -56,6 +56,8 @@ internal sealed class PodRuntime(
 
     private readonly ImageVolumes _imageVolumes = new(cri, images);
 
+    private readonly RuntimeSupport _support = new(cri, runtimeClasses);
+
     private readonly ContainerStopper _stopper = new(cri, hooks, events, time, logger);
 
     /// <summary>Holds back the containers of self-fenced pods; null for none.</summary>
@@ -386,6 +388,7 @@ internal sealed class PodRuntime(
         Cri.V1.ContainerConfig config;
         try
         {
+            parts = await _support.ResolveAsync(pod, container, parts, cancellationToken);
             config = await configs.ContainerAsync(pod, container, parts, cancellationToken);
             Directory.CreateDirectory(Path.Combine(sandboxConfig.LogDirectory, container.Name!));
         }

@@ -79,6 +79,12 @@ internal sealed class RuntimeConfigFactory(
         var space = new ArgumentSpace();
         var variables = await environment.BuildAsync(pod, container, parts.Volumes, space, cancellationToken);
         string Expand(string text) => space.Take(VariableExpansion.Expand(text, name => variables.GetValueOrDefault(name)));
+
+        // With an empty value, the container would get the parent directory and other pods' files.
+        string ExpandSubPath(string text) => VariableExpansion.Expand(text, name =>
+            variables.GetValueOrDefault(name) is { Length: > 0 } value
+                ? value
+                : throw new ContainerConfigException($"subPathExpr: missing value for {name}"));
         var config = new ContainerConfig
         {
             Metadata = new ContainerMetadata { Name = container.Name, Attempt = (uint)attempt },
@@ -99,11 +105,11 @@ internal sealed class RuntimeConfigFactory(
         config.Envs.AddRange(variables.Select(v => new KeyValue { Key = v.Key, Value = v.Value }));
         if (container.VolumeMounts?.Exists(m => m is { SubPath.Length: > 0 } or { SubPathExpr.Length: > 0 }) == true)
         {
-            await BlockingCall.RunAsync(() => AddMounts(config, pod, container, parts, Expand));
+            await BlockingCall.RunAsync(() => AddMounts(config, pod, container, parts, ExpandSubPath));
         }
         else
         {
-            AddMounts(config, pod, container, parts, Expand);
+            AddMounts(config, pod, container, parts, ExpandSubPath);
         }
 
         config.Devices.AddRange((container.VolumeDevices ?? []).Select(device => DeviceOf(pod, container, device, parts)));
@@ -164,11 +170,13 @@ internal sealed class RuntimeConfigFactory(
         {
             var subPath = mount.SubPathExpr is { Length: > 0 } expression ? expand(expression) : mount.SubPath;
             var containerPath = Path.IsPathRooted(mount.MountPath) ? mount.MountPath : "/" + mount.MountPath;
+            var isRecursive = parts.SupportsRecursiveReadOnly && RuntimeSupport.WantsRecursiveReadOnly(mount);
             if (parts.ImageVolumes.TryGetValue(mount.Name!, out var image))
             {
                 config.Mounts.Add(string.IsNullOrEmpty(subPath)
                     ? new Mount { ContainerPath = containerPath, Image = new ImageSpec { Image = image.Image.Id }, Readonly = true }
                     : new Mount { ContainerPath = containerPath, HostPath = BindPart(pod, container, index++, image, subPath), Readonly = true });
+                config.Mounts[^1].RecursiveReadOnly = isRecursive;
                 continue;
             }
 
@@ -182,6 +190,7 @@ internal sealed class RuntimeConfigFactory(
                 ContainerPath = containerPath,
                 HostPath = string.IsNullOrEmpty(subPath) ? place : Bind(pod, container, index++, place, subPath, mount.MountPropagation),
                 Readonly = mount.ReadOnly || IsReadOnly(pod.Spec?.Volumes?.Find(v => v.Name == mount.Name)),
+                RecursiveReadOnly = isRecursive,
                 Propagation = mount.MountPropagation switch
                 {
                     MountPropagationMode.HostToContainer => MountPropagation.PropagationHostToContainer,

@@ -93,6 +93,11 @@ internal static class SecurityContexts
         {
             result.RunAsUser = Wrap(imageUser.Value);
         }
+        else if (image is { Username: "" } && result.RunAsGroup is not null)
+        {
+            // The runtime refuses a group without a user, and an image without a user runs as root.
+            result.RunAsUser = Wrap(0);
+        }
         else
         {
             result.RunAsUsername = image?.Username ?? "";

@@ -51,7 +51,8 @@ internal sealed class DiskUsage(ICri cri, KubeletPaths paths, IPersistentVolumes
             .ToDictionary(v => v.Name!, v => paths.Volume(pod.Uid(), "empty-dir", v.Name!), StringComparer.Ordinal);
 
         // All that a pod can fill, its /etc/hosts included; parts of other volumes that are bound for a moment do not count.
-        var others = SizeOf(paths.Pod(pod.Uid()), [paths.SubPaths(pod.Uid()), paths.DriverVolumes(pod.Uid()), paths.NfsVolumes(pod.Uid()), .. emptyDirs.Values])
+        string[] persistent = [paths.DriverVolumes(pod.Uid()), paths.NfsVolumes(pod.Uid()), paths.LocalDevices(pod.Uid())];
+        var others = SizeOf(paths.Pod(pod.Uid()), [paths.SubPaths(pod.Uid()), .. persistent, .. emptyDirs.Values])
             + SizeOf(logs, [.. containers.Select(c => Path.Combine(logs, c.Name))]);
         var claims = volumes.Found(pod.Uid()).Where(v => Path.GetDirectoryName(v.Path) == paths.LocalVolumes).Select(v => (Size: SizeOf(v.Path), v.CapacityBytes)).ToList();
         return new PodDisk(

@@ -49,6 +49,8 @@ internal sealed class Machine(string rootDirectory)
         }
     }
 
+    public static long SwapBytes => Field(Text("/proc/meminfo"), "SwapTotal:") * 1024 ?? 0;
+
     /// <summary>Processor time that everything on this machine has used since it began; null when the kernel does not say.</summary>
     public static TimeSpan? CpuTime => CgroupManager.CpuTimeOf("/sys/fs/cgroup", "");
 

@@ -81,11 +81,12 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
                 KubeProxyVersion = "",
                 OperatingSystem = "linux",
                 Architecture = machine.Architecture,
+                Swap = Machine.SwapBytes is > 0 and var swap ? new NodeSwapStatus { Capacity = swap } : null,
             },
             Images = images ?? old?.Images,
             VolumesAttached = old?.VolumesAttached,
             Config = old?.Config,
-            DeclaredFeatures = options.FencingDirectory is null ? null : [FencingGate.NodeFeature],
+            DeclaredFeatures = DeclaredFeatures.Of(options),
         };
         status.Conditions =
         [

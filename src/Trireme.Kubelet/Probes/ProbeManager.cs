@@ -33,7 +33,8 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
     /// <param name="pod">The pod with its last status; what that says of a container that still runs is believed until probed.</param>
     /// <param name="runtime">The pod at the runtime.</param>
     /// <param name="podIP">Address for HTTP, TCP and gRPC.</param>
-    public void Observe(Pod pod, PodRuntimeStatus runtime, string podIP)
+    /// <param name="isTerminating">Whether only readiness is still probed.</param>
+    public void Observe(Pod pod, PodRuntimeStatus runtime, string podIP, bool isTerminating = false)
     {
         lock (_lock)
         {
@@ -46,8 +47,12 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
 
             foreach (var container in pod.AllContainers())
             {
-                ObserveLocked(workers!, pod, container, ProbeType.Startup, container.StartupProbe, runtime, podIP);
-                ObserveLocked(workers!, pod, container, ProbeType.Liveness, container.LivenessProbe, runtime, podIP);
+                if (!isTerminating)
+                {
+                    ObserveLocked(workers!, pod, container, ProbeType.Startup, container.StartupProbe, runtime, podIP);
+                    ObserveLocked(workers!, pod, container, ProbeType.Liveness, container.LivenessProbe, runtime, podIP);
+                }
+
                 ObserveLocked(workers!, pod, container, ProbeType.Readiness, container.ReadinessProbe, runtime, podIP);
             }
         }
@@ -188,6 +193,6 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
         }
 
         var active = runtime.Active(container.Name!);
-        worker.Observe(pod, container, active is { IsRunning: true } ? active : null, podIP);
+        worker.Observe(pod, container, active is { IsRunning: true } ? active : null, podIP, runtime.Containers.Count(c => c.IsRunning));
     }
 }

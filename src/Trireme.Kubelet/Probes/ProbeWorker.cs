@@ -41,12 +41,16 @@ internal sealed class ProbeWorker
     public void Stop() => _stopping.Cancel();
 
     /// <summary>Tells the worker how its pod is now.</summary>
-    public void Observe(Pod pod, Container container, RuntimeContainer? running, string podIP)
+    public void Observe(Pod pod, Container container, RuntimeContainer? running, string podIP, int runningInPod)
     {
         var hasStarted = running is not null && _manager.HasStarted(container, running);
         var isDue = running is not null && (_observed?.Running?.Id != running.Id || (_type == ProbeType.Readiness && hasStarted && !_observed.HasStarted));
-        _observed = new Observation(pod, container, running, podIP, hasStarted);
-        if (isDue)
+
+        // A sidecar's first probe runs just before the next container starts, which it may depend on or compete with.
+        var isUnready = _type == ProbeType.Readiness && hasStarted && !_manager.IsReady(container, running!);
+        var hasNewNeighbour = runningInPod > _observed?.RunningInPod;
+        _observed = new Observation(pod, container, running, podIP, hasStarted, runningInPod);
+        if (isDue || (isUnready && hasNewNeighbour))
         {
             _wake.Writer.TryWrite(true);
         }
@@ -149,5 +153,5 @@ internal sealed class ProbeWorker
         }
     }
 
-    private sealed record Observation(Pod Pod, Container Container, RuntimeContainer? Running, string PodIP, bool HasStarted);
+    private sealed record Observation(Pod Pod, Container Container, RuntimeContainer? Running, string PodIP, bool HasStarted, int RunningInPod);
 }

@@ -31,6 +31,9 @@ internal sealed class KubeletEndpoints(
     /// <summary>The image mirror, which authenticates its own clients; null when it is off.</summary>
     public MirrorEndpoints? Mirror { get; init; }
 
+    /// <summary>Serves <c>/logs/</c>; null when that is off.</summary>
+    public NodeLogs? NodeLogs { get; init; }
+
     /// <summary>Answers one request, whatever it is.</summary>
     public async Task HandleAsync(HttpContext http)
     {
@@ -47,6 +50,7 @@ internal sealed class KubeletEndpoints(
                 ["metrics", "cadvisor"] => CadvisorMetrics.WriteAsync(http.Response, cri, usage, machine, cancellationToken),
                 ["metrics", "resource"] => ResourceMetrics.WriteAsync(http.Response, usage, cancellationToken),
                 ["stats", "summary"] => StatsSummary.WriteAsync(http.Response, usage, cancellationToken),
+                ["logs", .. var path] when NodeLogs is not null => NodeLogs.HandleAsync(http, string.Join('/', path)),
                 ["containerLogs", var ns, var pod, var container] => LogsAsync(http, ns, pod, container),
                 ["exec", var ns, var pod, var container] => StreamAsync(http, StreamingVerb.Exec, ns, pod, container),
                 ["exec", var ns, var pod, _, var container] => StreamAsync(http, StreamingVerb.Exec, ns, pod, container),

@@ -28,6 +28,9 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
     /// <summary>What CSI drivers say of their volumes, in the order of the metrics.</summary>
     public Func<IEnumerable<(NamespacedName Claim, long[] Figures)>> OfDrivers { get; init; } = () => [];
 
+    /// <summary>Where a volume's files are; null while its device is not mounted.</summary>
+    public Func<HostVolume, string?> DirectoryOf { get; init; } = volume => volume.Path;
+
     /// <summary>Counts now and then, until cancelled: no scrape waits for a million files.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -58,9 +61,14 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
 
     private long[] Figures(HostVolume volume)
     {
+        if (DirectoryOf(volume) is not { } directory)
+        {
+            return [];
+        }
+
         try
         {
-            var ((bytes, freeBytes), (files, freeFiles)) = (Linux.DiskSpace(volume.Path), Linux.Inodes(volume.Path));
+            var ((bytes, freeBytes), (files, freeFiles)) = (Linux.DiskSpace(directory), Linux.Inodes(directory));
             if (Path.GetDirectoryName(volume.Path) != paths.LocalVolumes)
             {
                 return [bytes, bytes - freeBytes, freeBytes, files, files - freeFiles, freeFiles];

@@ -162,6 +162,8 @@ internal static class PodStatusGenerator
     {
         var latest = input.Runtime.Latest(container.Name!);
         var status = latest is null ? WithoutContainer(pod, container, isInit, old, input) : FromContainer(container, latest, isInit, old, input);
+        status.User = ContainerDetails.UserOf(latest) ?? old?.User;
+        status.VolumeMounts = (latest is null ? old?.VolumeMounts : null) ?? ContainerDetails.MountsOf(container, latest);
         if (input.Waiting.TryGetValue(container.Name!, out var reason) && status.State?.Running is null)
         {
             status.LastState = status.State?.Terminated is { } ended ? new ContainerState { Terminated = ended } : status.LastState;

@@ -29,6 +29,12 @@ internal readonly record struct HostVolume(string Path, string? Type, bool IsMan
 
     /// <summary>The PersistentVolume's mount options, comma-separated.</summary>
     public string? MountOptions { get; init; }
+
+    /// <summary>The file system of a local device; null accepts whichever it has.</summary>
+    public string? FsType { get; init; }
+
+    /// <summary>Whether ReadOnlyMany is its only access mode.</summary>
+    public bool IsReadOnlyMany { get; init; }
 }
 
 /// <summary>Finds what stands behind a pod's persistentVolumeClaim.</summary>
@@ -59,6 +65,9 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
 
     private readonly ConcurrentDictionary<(string Uid, string Claim), HostVolume> _found = new();
 
+    /// <summary>The node that a volume's node affinity must select; null skips that check.</summary>
+    public string? NodeName { get; init; }
+
     public async Task<HostVolume> FindPathAsync(Pod pod, string claimName, bool isEphemeral, CancellationToken cancellationToken)
     {
         if (_found.TryGetValue((pod.Uid(), claimName), out var known))
@@ -74,6 +83,7 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
 
         var volume = await FindAsync(pod, claimName, isEphemeral, cancellationToken);
         var place = PlaceOf(volume);
+        await CheckNodeAffinityAsync(volume, cancellationToken);
         store.TrySave(checkpoint, ModelJson.ToUtf8(volume));
         return _found[(pod.Uid(), claimName)] = place;
     }
@@ -95,6 +105,8 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
     {
         Claim = new NamespacedName(volume.Spec?.ClaimRef?.Namespace ?? "", volume.Spec?.ClaimRef?.Name ?? ""),
         IsBlock = volume.Spec?.VolumeMode == PersistentVolumeMode.Block,
+        FsType = volume.Spec?.Local?.FsType is { Length: > 0 } type ? type : null,
+        IsReadOnlyMany = volume.Spec?.AccessModes is [PersistentVolumeAccessMode.ReadOnlyMany],
         MountOptions = NfsExport.Of(volume)?.Options
             ?? (volume.Spec?.MountOptions is { Count: > 0 } options ? string.Join(',', options) : null),
     };
@@ -104,7 +116,23 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
         : volume.Spec?.Local is { Path: { } local } ? new HostVolume(local, HostPathType.Directory, IsManaged: true, volume.Spec.Capacity?.GetValueOrDefault("storage").LongValue ?? 0)
         : volume.Spec?.Csi is not null ? new HostVolume("", null, IsManaged: false) { OfDriver = volume }
         : NfsExport.Of(volume) is { } export ? new HostVolume("", null, IsManaged: false) { Nfs = export }
-        : throw new VolumeException($"persistentvolume \"{volume.Metadata.Name}\" needs a driver that is not installed");
+        : throw UnsupportedVolumes.Error(ModelJson.ToUtf8(volume.Spec ?? new()));
+
+    /// <summary>A pod with nodeName bypasses the scheduler, and on another node the path is another disk.</summary>
+    private async Task CheckNodeAffinityAsync(PersistentVolume volume, CancellationToken cancellationToken)
+    {
+        if (NodeName is null || volume.Spec?.NodeAffinity?.Required is not { } required)
+        {
+            return;
+        }
+
+        var node = await client.GetAsync<Node>(null, NodeName, cancellationToken);
+        if (!new NodeTerms(required).Match(NodeName, node.Metadata.Labels))
+        {
+            throw new VolumeException(
+                $"the nodeAffinity of persistentvolume \"{volume.Metadata.Name}\" does not select node {NodeName}");
+        }
+    }
 
     private PersistentVolume? Recall(string checkpoint)
     {

@@ -122,7 +122,9 @@ internal sealed class LocalVolumeProvisioner
         var path = _directories.Create(name);
         try
         {
-            await _client.CreateAsync(LocalVolumes.Make(claim, _node, path, storageClass!.ReclaimPolicy ?? PersistentVolumeReclaimPolicy.Delete), cancellationToken);
+            var volume = LocalVolumes.Make(claim, _node, path, storageClass!.ReclaimPolicy ?? PersistentVolumeReclaimPolicy.Delete);
+            volume.Spec!.MountOptions = storageClass.MountOptions;
+            await _client.CreateAsync(volume, cancellationToken);
             _events.Event(claim, "Normal", "ProvisioningSucceeded", $"Successfully provisioned volume {name}");
         }
         catch (ApiException e) when (e.IsAlreadyExists)

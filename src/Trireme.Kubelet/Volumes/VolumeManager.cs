@@ -1,11 +1,13 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Volumes.Csi;
+using Trireme.Kubelet.Volumes.Local;
 
 namespace Trireme.Kubelet.Volumes;
 
@@ -29,6 +31,8 @@ internal sealed class VolumeManager(
     public CsiVolumes? Drivers { get; init; }
 
     public NfsVolumes Nfs { get; init; } = new(paths, time);
+
+    public LocalVolumeMounts Local { get; init; } = new(paths);
 
     /// <summary>Makes every volume that a container uses ready and returns where each lies on the machine.</summary>
     /// <remarks>
@@ -73,7 +77,7 @@ internal sealed class VolumeManager(
     /// <param name="podUid">Uid of the pod.</param>
     /// <param name="wholePod">Whether its termination messages and /etc/hosts go too.</param>
     /// <param name="cancellationToken">Ends waiting for drivers.</param>
-    /// <exception cref="VolumeException">A CSI or NFS volume had to stay; nothing was removed then.</exception>
+    /// <exception cref="VolumeException">A CSI, NFS or local volume had to stay; nothing was removed then.</exception>
     public async Task TearDownAsync(string podUid, bool wholePod, CancellationToken cancellationToken)
     {
         // First: these may show volumes that outlive the pod.
@@ -84,6 +88,7 @@ internal sealed class VolumeManager(
         }
 
         await Nfs.TearDownAsync(podUid, cancellationToken);
+        await Local.TearDownAsync(podUid);
         if (wholePod)
         {
             claims.Release(podUid);
@@ -166,16 +171,10 @@ internal sealed class VolumeManager(
                 return await Nfs.SetUpAsync(pod.Uid(), volume.Name!, export with { ReadOnly = readOnly }, cancellationToken);
             }
 
-            HostPaths.Ensure(source.Path, source.IsBlock ? HostPathType.BlockDevice : source.Type);
-            if (source is { IsManaged: true, IsBlock: false } && volume.PersistentVolumeClaim?.ReadOnly != true)
-            {
-                GiveToGroup(pod, volume.Name!, source.Path);
-            }
-
-            return source.Path;
+            return await Local.SetUpAsync(pod, volume, source, cancellationToken);
         }
 
-        throw new VolumeException("no volume plugin matched");
+        throw UnsupportedVolumes.Error(ModelJson.ToUtf8(volume));
     }
 
     private static bool IsUsed(Pod pod, string? name) =>
@@ -231,17 +230,6 @@ internal sealed class VolumeManager(
         if (!isRunning && VolumePayload.Handles(volume) && volume.ConfigMap is null)
         {
             Removal.TryRemove(OnDisk(pod, volume));
-        }
-    }
-
-    /// <summary>Puts the pod's fsGroup on a local volume, once per pod: it may hold many files.</summary>
-    private void GiveToGroup(Pod pod, string name, string path)
-    {
-        var done = paths.Volume(pod.Uid(), "local-volume", name);
-        if (pod.Spec?.SecurityContext is { FsGroup: not null } security && !Directory.Exists(done))
-        {
-            FileOwnership.GiveTo(path, security);
-            Directory.CreateDirectory(done);
         }
     }
 

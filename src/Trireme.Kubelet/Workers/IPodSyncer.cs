@@ -24,6 +24,11 @@ public interface IPodSyncer
     /// <param name="cancellationToken">Cancelled when the grace was shortened.</param>
     Task SyncTerminatingPodAsync(Pod pod, TimeSpan grace, WaitingReason? failure, CancellationToken cancellationToken);
 
+    /// <summary>Reports that a probe result or container of a terminating pod has changed. It must not block.</summary>
+    void OnTerminatingPodChanged(string podUid)
+    {
+    }
+
     /// <summary>Takes down what a stopped pod had on the machine.</summary>
     /// <param name="pod">The pod.</param>
     /// <param name="removed">Whether the pod is deleted: then its containers and logs go too.</param>

@@ -54,6 +54,7 @@ internal sealed class PodSyncer(
     private static readonly Histogram<double> s_starts = Meters.Shared.CreateHistogram<double>("kubelet_pod_start_duration_seconds", "s", "Time from accepting a pod to the pod running.");
 
     private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, WaitingReason>> _waiting = new(StringComparer.Ordinal);
+    private readonly TerminatingPods _terminating = new();
 
     /// <summary>
     /// 1 read the runtime, 2 tell the probes, 3 set the status, and be done when the pod has ended or is not taken, 4 wait for the network, 5 set up
@@ -149,7 +150,9 @@ internal sealed class PodSyncer(
                 return new SyncOutcome(false, wait.After);
             }
 
-            status = PodStatusGenerator.AfterReset(status, time.GetUtcNow());
+            var reset = PodStatusGenerator.AfterReset(status, time.GetUtcNow());
+            TerminationMetrics.Record(status, reset);
+            status = reset;
             statuses.Set(pod, status);
             _waiting.TryRemove(pod.Uid(), out _);
             current = await ReadAsync(pod, cancellationToken);
@@ -184,14 +187,17 @@ internal sealed class PodSyncer(
     {
         pod = resizes.AllocatedOf(pod);
         probes.StopLivenessAndStartup(pod.Uid());
-        var current = await ReadAsync(pod, cancellationToken, observe: failure is null);
+        var current = await ReadAsync(pod, cancellationToken, isTerminating: true);
         failure ??= pod.Metadata.DeletionTimestamp is null ? Refusal(pod) ?? DeadlineFailure(pod, statuses.Get(pod.Uid())?.StartTime ?? pod.Status?.StartTime, out _) : null;
         if (pod.Spec is not null)
         {
             SetStatus(pod, current, failure, couldHaveRunning: true);
         }
 
-        await runtime.KillPodAsync(pod, current, grace, cancellationToken);
+        var stopping = runtime.KillPodAsync(pod, current, grace, cancellationToken);
+        await (pod.Spec is not null && current.HasRunningContainers
+            ? _terminating.FollowAsync(pod.Uid(), stopping, () => RefreshTerminatingAsync(pod, failure, cancellationToken))
+            : stopping);
         current = await PodRuntimeStatus.ReadAsync(cri, pod.Uid(), cancellationToken);
         if (current.HasRunningContainers)
         {
@@ -208,6 +214,8 @@ internal sealed class PodSyncer(
 
         resizes.Retry();
     }
+
+    public void OnTerminatingPodChanged(string podUid) => _terminating.Notify(podUid);
 
     /// <summary>1 volumes, 2 containers and logs of a deleted pod, 3 cgroups, 4 let the API forget a deleted pod.</summary>
     public async Task SyncTerminatedPodAsync(Pod pod, bool removed, CancellationToken cancellationToken)
@@ -276,17 +284,29 @@ internal sealed class PodSyncer(
     private static bool HasEnded(Pod pod, PodRuntimeStatus current) =>
         pod.Containers().All(c => current.Latest(c.Name!) is { HasExited: true } last && !RestartDecision.ShouldStart(pod, c, last));
 
-    private async Task<PodRuntimeStatus> ReadAsync(Pod pod, CancellationToken cancellationToken, bool observe = true)
+    private async Task<PodRuntimeStatus> ReadAsync(Pod pod, CancellationToken cancellationToken, bool isTerminating = false)
     {
         var current = await PodRuntimeStatus.ReadAsync(cri, pod.Uid(), cancellationToken);
-        if (observe && pod.Metadata.DeletionTimestamp is null)
-        {
-            var hostIP = hostIPs().FirstOrDefault();
-            var ip = pod.Spec?.HostNetwork == true ? hostIP : PodRuntimeStatus.InOrderOf(current.IPs, hostIP).FirstOrDefault();
-            probes.Observe(pod, current, ip ?? "");
-        }
-
+        var hostIP = hostIPs().FirstOrDefault();
+        var ip = pod.Spec?.HostNetwork == true ? hostIP : PodRuntimeStatus.InOrderOf(current.IPs, hostIP).FirstOrDefault();
+        probes.Observe(pod, current, ip ?? "", isTerminating);
         return current;
+    }
+
+    private async Task RefreshTerminatingAsync(Pod pod, WaitingReason? failure, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // The final status waits until the sandbox has stopped too.
+            if (await ReadAsync(pod, cancellationToken, isTerminating: true) is { HasRunningContainers: true } current)
+            {
+                SetStatus(pod, current, failure, couldHaveRunning: true);
+            }
+        }
+        catch (CriException e)
+        {
+            logger.LogDebug("Failed to read the status of terminating pod {Pod}: {Error}", pod.Describe(), e.Message);
+        }
     }
 
     private PodStatus SetStatus(Pod pod, PodRuntimeStatus current, WaitingReason? failure, bool couldHaveRunning)
@@ -311,6 +331,7 @@ internal sealed class PodSyncer(
             s_starts.Record((time.GetUtcNow() - taken).TotalSeconds);
         }
 
+        TerminationMetrics.Record(before, status);
         statuses.Set(pod, status);
         return status;
     }

@@ -140,6 +140,11 @@ internal sealed class PodWorker
     {
         lock (_lock)
         {
+            if (_state == PodWorkState.Terminating)
+            {
+                _syncer.OnTerminatingPodChanged(_pod.Uid());
+            }
+
             WakeLocked();
         }
     }

@@ -57,6 +57,12 @@ internal static class KubeletCommand
         Description = "Directory of symlinks for log collectors; by default /var/log/containers, or 'container-logs' under a custom --root-dir",
     };
 
+    private static readonly Option<bool> s_nodeLogs = new("--enable-system-log-handler")
+    {
+        Description = "Serve /var/log and log queries at /logs/",
+        DefaultValueFactory = _ => true,
+    };
+
     private static readonly Option<string?> s_manifests = new("--pod-manifest-path") { Description = "Directory or file of static pods" };
 
     private static readonly Option<string[]> s_clusterDns = ComponentFlags.List("--cluster-dns", "DNS servers for pods");
@@ -149,7 +155,7 @@ internal static class KubeletCommand
 
     public static Command Create() => new Command("kubelet", "Run the kubelet of a node")
     {
-        s_kubeconfigFlag, s_name, s_nodeIP, s_nodeLabels, s_taints, s_runtime, s_root, s_logDir, s_containerLogDir,
+        s_kubeconfigFlag, s_name, s_nodeIP, s_nodeLabels, s_taints, s_runtime, s_root, s_logDir, s_containerLogDir, s_nodeLogs,
         s_manifests, s_clusterDns, s_clusterDomain, s_resolvConf, s_tlsCert, s_tlsKey, s_clientCa, s_secretsKey, s_tokenKeys,
         s_unsafeSysctls, s_seccompDefault, s_reserved, s_sandboxImage, s_imageMirror, s_podMaxPids, s_evictionHard, s_evictionSoft, s_evictionSoftGrace,
         s_evictionReclaim, s_evictionGrace, s_evictionTransition, s_shutdownGrace, s_shutdownCritical, s_shutdownByPriority, s_maxPods, s_cgroupRoot, s_address, s_port, s_healthzPort, s_verbosity,
@@ -173,6 +179,8 @@ internal static class KubeletCommand
             RootDirectory = root,
             PodLogDirectory = parsed.GetValue(s_logDir) ?? (root == DefaultRoot ? "/var/log/pods" : Path.Combine(root, "logs")),
             ContainerLogDirectory = parsed.GetValue(s_containerLogDir) ?? (root == DefaultRoot ? "/var/log/containers" : Path.Combine(root, "container-logs")),
+            ServesNodeLogs = parsed.GetValue(s_nodeLogs),
+            ComponentLogDirectory = Environment.GetEnvironmentVariable(MachineComponents.LogDirectoryVariable),
             PodManifestPath = parsed.GetValue(s_manifests),
             ClusterDns = parsed.GetRequiredValue(s_clusterDns),
             ClusterDomain = parsed.GetRequiredValue(s_clusterDomain),

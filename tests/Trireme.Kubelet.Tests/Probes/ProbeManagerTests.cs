@@ -134,6 +134,20 @@ public sealed class ProbeManagerTests : IProber, IEventRecorder, IAsyncDisposabl
         Assert.True(_probes.IsReady(container, runtime.Containers[0]));
     }
 
+    [Fact]
+    public async Task An_unready_container_is_probed_again_when_another_starts()
+    {
+        _answer = false;
+        var (pod, runtime, container) = With(c => c.ReadinessProbe = new Probe { PeriodSeconds = 100_000 });
+        _probes.Observe(pod, runtime, "10.0.0.7");
+        await UntilAsync(() => !_attempts.IsEmpty, "the first probe");
+        _answer = true;
+
+        _probes.Observe(pod, Pods.Runtime(runtime.Containers[0], Pods.Running(Pods.Container("b"))), "10.0.0.7");
+
+        await UntilAsync(() => _probes.IsReady(container, runtime.Containers[0]), "ready");
+    }
+
     Task<ProbeAttempt> IProber.ProbeAsync(Probe probe, ProbeTarget target, CancellationToken cancellationToken)
     {
         var type = probe == target.Container.LivenessProbe ? "Liveness" : probe == target.Container.StartupProbe ? "Startup" : "Readiness";

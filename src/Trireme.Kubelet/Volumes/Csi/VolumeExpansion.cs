@@ -27,10 +27,8 @@ internal sealed class VolumeExpansion(string nodeName, DriverRequests requests, 
             return known;
         }
 
-        // Older resizers know the condition only.
         var state = status.AllocatedResourceStatuses?.GetValueOrDefault(Storage);
-        var isAsked = state is ClaimResourceStatus.NodeResizePending or ClaimResourceStatus.NodeResizeInProgress
-            || (state is null && status.Conditions?.Exists(c => c.Type == PersistentVolumeClaimConditionType.FileSystemResizePending) == true);
+        var isAsked = WaitsForNode(status);
 
         // Of a volume that many nodes write to the first one completes the claim, and the others see that it has grown.
         var isBehind = state is null && SizeOf(status.Capacity) > known && volume.Allows(PersistentVolumeAccessMode.ReadWriteMany)
@@ -75,7 +73,13 @@ internal sealed class VolumeExpansion(string nodeName, DriverRequests requests, 
     /// <summary>The storage among resources; 0 for none.</summary>
     public static Quantity SizeOf(Dictionary<string, Quantity>? resources) => resources?.GetValueOrDefault(Storage) ?? default;
 
-    private static PersistentVolumeClaim Finished(PersistentVolumeClaim claim, Quantity size)
+    /// <summary>Whether a resizer has handed the claim over to the node. Older resizers set only the condition.</summary>
+    public static bool WaitsForNode(PersistentVolumeClaimStatus status) =>
+        status.AllocatedResourceStatuses?.GetValueOrDefault(Storage) is { } state
+            ? state is ClaimResourceStatus.NodeResizePending or ClaimResourceStatus.NodeResizeInProgress
+            : status.Conditions?.Exists(c => c.Type == PersistentVolumeClaimConditionType.FileSystemResizePending) == true;
+
+    public static PersistentVolumeClaim Finished(PersistentVolumeClaim claim, Quantity size)
     {
         (claim.Status!.Capacity ??= [])[Storage] = size;
         claim.Status.AllocatedResourceStatuses?.Remove(Storage);
