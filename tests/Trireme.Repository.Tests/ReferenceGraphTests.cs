@@ -24,6 +24,7 @@ public class ReferenceGraphTests
         ["Dns"] = ["Client", "Component", "Api", "Primitives"],
         ["Ingress"] = ["Client", "Component", "Api", "Primitives"],
         ["Audit"] = ["Client", "Component", "Api", "Primitives"],
+        ["Import"] = ["Client"],
         ["Load"] = ["Audit"],
         ["Chaos"] = ["Lab", "Cluster", "Client", "Api", "Primitives"],
         ["Testing"] = ["ApiServer", "Controllers", "Scheduler", "Kubelet"],

@@ -30,6 +30,7 @@ internal static class CommandTable
             PreflightCommand.Create(),
             TokenCommand.Create(),
             ConfigCommand.Create(),
+            ImportCommand.Create(),
             MigrateCommand.Create(),
             DemoteCommand.Create(),
             ResetCommand.Create(),

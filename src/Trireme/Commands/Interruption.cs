@@ -40,6 +40,7 @@ internal static class Interruption
     [
         "check",
         "advise",
+        "import",
         "preflight",
         "reboot",
         "status",

@@ -33,6 +33,8 @@ internal static class CommandExamples
         new("Show which machines have the settings", "trireme config status"),
         new("Undo the last change", "trireme config rollback"),
         new("Check files that you placed by hand", "trireme config check"),
+        new("Report what would not work", "trireme import --from k3s.yaml --dry-run"),
+        new("Copy one namespace", "trireme import --from k3s.yaml -n shop --storage-class longhorn=replicated"),
         new("Move from SQLite to etcd", "trireme migrate --from ./data --virtual-ip 192.0.2.10"),
         new("Preview the demotion of this server", "trireme demote --dry-run"),
         new("Remove this machine, after a confirmation prompt", "trireme reset"),
