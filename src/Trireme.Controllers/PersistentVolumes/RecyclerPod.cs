@@ -8,7 +8,7 @@ internal static class RecyclerPod
 {
     public const string Namespace = "kube-system";
 
-    private const string ClaimAnnotation = "trireme.dev/recycled-claim";
+    private const string ClaimLabel = "trireme.dev/recycled-claim";
     private const string OwnerKind = "PersistentVolume";
     private const int DeadlineSeconds = 3600;
 
@@ -20,7 +20,13 @@ internal static class RecyclerPod
 
     /// <summary>Whether the pod was created after the volume's latest claim, and not after an earlier one.</summary>
     public static bool IsCurrent(Pod pod, PersistentVolume volume) =>
-        pod.Metadata.Annotations?.GetValueOrDefault(ClaimAnnotation) == volume.Spec?.ClaimRef?.Uid;
+        pod.Metadata.Labels?.GetValueOrDefault(ClaimLabel) == volume.Spec?.ClaimRef?.Uid;
+
+    /// <param name="pod">From the API: the controllers' cache has no messages.</param>
+    public static string FailureOf(Pod pod) =>
+        pod.Status?.Message
+        ?? pod.Status?.ContainerStatuses?.FirstOrDefault()?.State?.Terminated?.Message?.Trim()
+        ?? "the recycler pod failed";
 
     /// <param name="volume">An nfs or hostPath volume.</param>
     /// <param name="node">Null lets the scheduler choose.</param>
@@ -31,7 +37,7 @@ internal static class RecyclerPod
             {
                 Namespace = Namespace,
                 Name = NameFor(volume),
-                Annotations = new() { [ClaimAnnotation] = volume.Spec!.ClaimRef!.Uid! },
+                Labels = new() { [ClaimLabel] = volume.Spec!.ClaimRef!.Uid! },
                 OwnerReferences =
                 [
                     new()

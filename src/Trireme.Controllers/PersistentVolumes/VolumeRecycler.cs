@@ -217,9 +217,12 @@ internal sealed class VolumeRecycler
 
         if (pod.Status!.Phase == PodPhase.Failed)
         {
-            var cause = pod.Status.Message
-                ?? pod.Status.ContainerStatuses?.FirstOrDefault()?.State?.Terminated?.Message;
-            await FailAsync(volume, cause?.Trim() ?? "the recycler pod failed", cancellationToken);
+            var whole = await _context.Client.GetAsync<Pod>(
+                RecyclerPod.Namespace,
+                pod.Metadata.Name!,
+                cancellationToken
+            );
+            await FailAsync(volume, RecyclerPod.FailureOf(whole), cancellationToken);
             return;
         }
 

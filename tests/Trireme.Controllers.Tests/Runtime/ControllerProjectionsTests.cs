@@ -1,3 +1,4 @@
+using Trireme.Controllers.PersistentVolumes;
 using Trireme.Controllers.Rebalancing;
 using Trireme.Controllers.Runtime;
 using Trireme.TestKit.Client;
@@ -8,5 +9,5 @@ public sealed class ControllerProjectionsTests
 {
     [Fact]
     public void Controllers_read_nothing_that_their_informers_pass_over() =>
-        ProjectionUse.Verify(typeof(ControllerProjections).Assembly, ControllerProjections.All, typeof(PodFailover), typeof(TemplatePolicy));
+        ProjectionUse.Verify(typeof(ControllerProjections).Assembly, ControllerProjections.All, typeof(PodFailover), typeof(RecyclerPod), typeof(TemplatePolicy));
 }
