@@ -126,7 +126,7 @@ internal sealed class KubeletEndpoints(
         var query = http.Request.Query;
         var runtime = await PodRuntimeStatus.ReadAsync(cri, pod.Uid(), http.RequestAborted);
         var latest = runtime.Latest(container);
-        var wanted = query["previous"].IsSet() ? latest is null ? null : runtime.Previous(latest) : latest;
+        var wanted = query["previous"].IsSet() && latest is not null ? PreviousOf(pod, runtime, latest) : latest;
         if (wanted is null)
         {
             var what = query["previous"].IsSet() ? "previous terminated container" : "container";
@@ -148,6 +148,15 @@ internal sealed class KubeletEndpoints(
 
         async Task<bool> IsRunningAsync(CancellationToken cancellationToken) =>
             await cri.ContainerStatusAsync(wanted.Id, cancellationToken) is { State: Cri.V1.ContainerState.ContainerRunning };
+    }
+
+    /// <summary>The container in <c>lastState</c>. During a back-off, that is the newest one.</summary>
+    private RuntimeContainer? PreviousOf(Pod pod, PodRuntimeStatus runtime, RuntimeContainer latest)
+    {
+        var status = statuses.Get(pod.Uid());
+        var isLastState = (status?.ContainerStatuses ?? []).Concat(status?.InitContainerStatuses ?? [])
+            .Any(c => c.LastState?.Terminated?.ContainerID == $"containerd://{latest.Id}");
+        return isLastState ? latest : runtime.Previous(latest);
     }
 
     private ContainerLogOptions OptionsOf(IQueryCollection query)

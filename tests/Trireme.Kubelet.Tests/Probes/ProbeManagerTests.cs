@@ -151,8 +151,9 @@ public sealed class ProbeManagerTests : IProber, IEventRecorder, IAsyncDisposabl
     Task<ProbeAttempt> IProber.ProbeAsync(Probe probe, ProbeTarget target, CancellationToken cancellationToken)
     {
         var type = probe == target.Container.LivenessProbe ? "Liveness" : probe == target.Container.StartupProbe ? "Startup" : "Readiness";
+        var attempt = new ProbeAttempt(_answer, "said no") { IsUnknown = _unknown };
         _attempts.Enqueue(type);
-        return Task.FromResult(new ProbeAttempt(_answer, "said no") { IsUnknown = _unknown });
+        return Task.FromResult(attempt);
     }
 
     void IEventRecorder.Event(IKubernetesObject regarding, string type, string reason, string message, string? fieldPath)

@@ -90,6 +90,20 @@ public sealed class PodSettingsTests : OnContainerd
     }
 
     [Fact]
+    public async Task The_previous_log_of_a_container_in_back_off_is_its_latest_crash()
+    {
+        const string Log = "/containerLogs/default/app/main";
+        Rig.Run("app", spec => spec.Containers = [Container("main", "cat /proc/sys/kernel/random/uuid; exit 1")]);
+
+        await Rig.UntilAsync("app", p => Status(p).State?.Waiting?.Reason == "CrashLoopBackOff", "the back-off");
+
+        await Eventually.HoldsAsync(
+            async () => await Rig.GetAsync(Log + "?previous=true") == await Rig.GetAsync(Log),
+            "both logs are of the same run"
+        );
+    }
+
+    [Fact]
     public async Task Readiness_is_reported_until_a_deleted_pod_exits()
     {
         Rig.Run("app", spec =>

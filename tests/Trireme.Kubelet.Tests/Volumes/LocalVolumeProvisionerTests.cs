@@ -40,6 +40,19 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
     }
 
     [Fact]
+    public async Task A_volume_gets_the_mount_options_of_its_class()
+    {
+        _api.Seed(new StorageClass { Metadata = new() { Name = "data" }, Provisioner = LocalVolumes.Provisioner, MountOptions = ["noexec"] });
+        Start();
+        var claim = _api.Seed(Claim("c", storageClass: "data"));
+
+        var volume = await VolumeOfAsync(claim);
+
+        Assert.Equal(["noexec"], volume.Spec!.MountOptions);
+        Assert.True(LocalVolumes.IsMadeFor(volume, claim, Node));
+    }
+
+    [Fact]
     public async Task A_volume_whose_claim_went_before_its_time_keeps_its_files_while_a_pod_has_it()
     {
         Start();
