@@ -15,6 +15,7 @@ using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Cri;
+using Trireme.Kubelet.Devices;
 using Trireme.Kubelet.Eviction;
 using Trireme.Kubelet.Fencing;
 using Trireme.Kubelet.Images;
@@ -24,6 +25,7 @@ using Trireme.Kubelet.NodeStatus;
 using Trireme.Kubelet.Objects;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Pleg;
+using Trireme.Kubelet.Plugins;
 using Trireme.Kubelet.Pods;
 using Trireme.Kubelet.Probes;
 using Trireme.Kubelet.Resizing;
@@ -96,9 +98,10 @@ public static class KubeletHost
         var machine = new Machine(paths.Root);
         var store = new CheckpointStore(paths.Checkpoints);
         var checkpoints = new PodCheckpoints(store, loggers.CreateLogger<PodCheckpoints>());
-        var cgroups = new CgroupManager(options.CgroupRoot, loggers.CreateLogger<CgroupManager>(), options.PodMaxPids);
-        var budget = new NodeAllocatable(options, machine.Capacity, cgroups, checkpoints.Load(), time);
-        var node = new NodeStatusBuilder(options, machine, budget);
+        var hugePages = new HugePages();
+        var cgroups = new CgroupManager(options.CgroupRoot, loggers.CreateLogger<CgroupManager>(), options.PodMaxPids) { HugePages = hugePages };
+        var budget = new NodeAllocatable(options, hugePages.SubtractFrom(machine.Capacity), cgroups, checkpoints.Load(), time);
+        var node = new NodeStatusBuilder(options, machine, budget) { HugePages = hugePages };
         var allocatable = node.Allocatable();
         var oomGroups = new OomGroupKiller(cgroups, time);
         ownRuntime?.AmendStatus = oomGroups.Amend;
@@ -132,8 +135,12 @@ public static class KubeletHost
         var logLinks = new LogLinks(options.ContainerLogDirectory, loggers.CreateLogger<LogLinks>());
         var persistent = new PersistentVolumes(client, store) { NodeName = options.NodeName };
         var monitor = new RuntimeMonitor(cri, time, loggers.CreateLogger<RuntimeMonitor>()) { SandboxImage = options.SandboxImage };
+        var plugins = new PluginWatcher(paths, time, loggers.CreateLogger<PluginWatcher>());
+        await using var devices = new DeviceHost(options.NodeName, paths, plugins, client, events, time, loggers);
+        node.DevicePlugins = devices.Plugins;
         var configs = new RuntimeConfigFactory(paths, dns, cgroups, new EnvironmentBuilder(objects, () => allocatable), users, machine.MemoryBytes, options.SeccompDefault)
         {
+            Devices = devices,
             Restrictions = new MountRestrictions(persistent, () => monitor.Version),
         };
         var podRuntime = new PodRuntime(
@@ -142,7 +149,7 @@ public static class KubeletHost
         {
             Fencing = fenced,
         };
-        await using var csi = new CsiHost(options.NodeName, paths, client, objects, events, time, loggers);
+        await using var csi = new CsiHost(options.NodeName, paths, plugins, client, objects, events, time, loggers);
         var volumes = new VolumeManager(
             paths, new VolumePayload(objects, () => allocatable), persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())
         {
@@ -162,11 +169,15 @@ public static class KubeletHost
         var syncer = new PodSyncer(
             cri, podRuntime, volumes, admission, resizes, new ContainerResizer(cri, cgroups, configs), probes,
             statuses, cgroups, objects, paths, () => node.HostIPs, () => monitor.NetworkProblem, events, time,
-            loggers.CreateLogger<PodSyncer>());
+            loggers.CreateLogger<PodSyncer>())
+        {
+            Devices = devices,
+        };
         await using var workers = new PodWorkers(syncer, time, options.SyncFrequency, random, loggers.CreateLogger<PodWorkers>());
         probes.Changed = workers.Wake;
         objects.Changed = workers.Wake;
         resizes.Changed = workers.Wake;
+        devices.WakePod = workers.Wake;
         csi.Volumes.Wake = workers.Wake;
         admission.Preempt = (pod, reason) =>
         {
@@ -244,6 +255,7 @@ public static class KubeletHost
             VolumesInUse = csi.Attachments.InUse,
         };
         (csi.Attachments.Changed, csi.Attachments.Node) = (nodeStatus.Wake, () => nodeStatus.Node);
+        devices.WakeNode = nodeStatus.Wake;
         monitor.Changed = nodeStatus.Wake;
         eviction.Changed = nodeStatus.Wake;
         shutdown.Changed = nodeStatus.Wake;
@@ -291,6 +303,8 @@ public static class KubeletHost
             objects.FollowTokenKeyAsync,
             localVolumes.RunAsync,
             new LocalVolumeExpansion(volumes.Local, paths, client, events, time, log).RunAsync,
+            plugins.RunAsync,
+            stop => devices.RunAsync(() => pods.Pods.Where(pod => !pods.HasEnded(pod.Uid())), stop),
             csi.RunAsync,
             statuses.RunAsync,
             pods.RunAsync,

@@ -17,6 +17,12 @@ public sealed record KubeletPaths(string Root, string PodLogs)
     /// <summary>Sockets by which drivers make themselves known.</summary>
     public string PluginRegistry => Path.Combine(Root, "plugins_registry");
 
+    /// <summary>Sockets of device plugins, and the one at which they register.</summary>
+    public string DevicePlugins => Path.Combine(Root, "device-plugins");
+
+    /// <summary>Holds the socket of the pod resources API.</summary>
+    public string PodResources => Path.Combine(Root, "pod-resources");
+
     public string Checkpoints => Path.Combine(Root, "checkpoints");
 
     /// <summary>Volumes that this node made for claims; they outlive their pods.</summary>

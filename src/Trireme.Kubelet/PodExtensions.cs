@@ -47,6 +47,9 @@ internal static class PodExtensions
     /// <summary>All that can run in the pod, ephemeral containers included.</summary>
     public static IEnumerable<Container> EveryContainer(this Pod pod) => pod.AllContainers().Concat(pod.EphemeralContainers());
 
+    public static bool IsOnDisk(this EmptyDirVolumeSource volume) =>
+        volume.Medium != StorageMedium.Memory && !Cgroups.HugePageSize.IsMedium(volume.Medium);
+
     // More than anybody waits for, and less than a timer takes.
     private const long MaxGraceSeconds = 30 * 24 * 3600;
 

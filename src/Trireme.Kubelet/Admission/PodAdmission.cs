@@ -2,8 +2,10 @@ using System.Globalization;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
+using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Containers;
+using Trireme.Kubelet.Devices.Claims;
 using Trireme.Kubelet.Status;
 
 namespace Trireme.Kubelet.Admission;
@@ -164,7 +166,8 @@ internal sealed class PodAdmission(
             return Predicate("NodePorts", "node(s) didn't have free ports for the requested pod ports");
         }
 
-        var shortage = Shortage(pod, others, allocatable.Keys);
+        var resources = allocatable.Keys.Union(PodResources.RequestedNames(pod.Spec)).Where(r => !ClaimReferences.Provide(pod, r)).ToList();
+        var shortage = Shortage(pod, others, resources);
         if (shortage is null || !pod.IsCritical())
         {
             return shortage;
@@ -172,7 +175,7 @@ internal sealed class PodAdmission(
 
         // Of the others the most important ones stay, as far as there is room.
         var left = others.Where(p => p.IsCritical()).ToList();
-        if (Shortage(pod, left, allocatable.Keys) is { } hopeless)
+        if (Shortage(pod, left, resources) is { } hopeless)
         {
             return hopeless;
         }
@@ -180,7 +183,7 @@ internal sealed class PodAdmission(
         foreach (var other in others.Where(p => !p.IsCritical()).OrderByDescending(p => p.Spec?.Priority ?? 0))
         {
             left.Add(other);
-            if (Shortage(pod, left, allocatable.Keys) is not null)
+            if (Shortage(pod, left, resources) is not null)
             {
                 left.Remove(other);
                 var reason = new WaitingReason("Preempting", "Preempted in order to admit critical pod") { IsDisruption = true };
@@ -202,9 +205,9 @@ internal sealed class PodAdmission(
     private WaitingReason? Shortage(Pod pod, List<Pod> others, IEnumerable<string> resources)
     {
         var current = Allocatable;
-        foreach (var resource in resources.Where(current.ContainsKey))
+        foreach (var resource in resources.Where(r => current.ContainsKey(r) || HugePageSize.IsResource(r)))
         {
-            var capacity = current[resource].Value;
+            var capacity = current.GetValueOrDefault(resource, "0").Value;
             var (asked, used) = resource == ResourceName.Pods
                 ? (1, others.Count)
                 : (Requested(pod, resource), others.Sum(p => Requested(allocations.Of(p), resource)));

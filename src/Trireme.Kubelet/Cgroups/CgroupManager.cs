@@ -14,7 +14,7 @@ internal sealed partial class CgroupManager : ICgroupManager
     private const string Kubepods = "kubepods";
     private const string Burstable = "burstable";
     private const string BestEffort = "besteffort";
-    private static readonly string[] s_controllers = ["cpu", "memory", "pids"];
+    private static readonly string[] s_controllers = ["cpu", "memory", "pids", "hugetlb"];
 
     private readonly string _mount;
     // A killed process is gone within this, unless it waits for a disk.
@@ -36,6 +36,8 @@ internal sealed partial class CgroupManager : ICgroupManager
         _unified = File.Exists(Path.Combine(mount, "cgroup.controllers"));
     }
 
+    public HugePages? HugePages { get; init; }
+
     public string PodCgroup(Pod pod) => PodResources.QosClass(pod.Spec) switch
     {
         PodQOSClass.Guaranteed => $"{_parent}/pod{pod.Uid()}",
@@ -46,6 +48,7 @@ internal sealed partial class CgroupManager : ICgroupManager
     public void EnsurePod(Pod pod, bool onlyGrow = false)
     {
         Ensure(PodCgroup(pod), PodQos.CgroupOf(pod), onlyGrow);
+        HugePages?.Limit(pod, PodCgroup(pod));
         if (_podMaxPids > 0)
         {
             Set((_unified ? "" : "pids") + PodCgroup(pod), "pids.max", _podMaxPids);

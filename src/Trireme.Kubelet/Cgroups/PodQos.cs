@@ -70,6 +70,7 @@ internal static class PodQos
             CpuQuota = settings.CpuQuota,
             MemoryLimitInBytes = settings.MemoryLimit,
             OomScoreAdj = OomScoreAdjust(pod, container, memoryCapacity),
+            HugepageLimits = { HugePages.LimitsOf(pod, container) },
         };
         if (isCgroupV2)
         {

@@ -6,6 +6,7 @@ using Trireme.Component.Resources;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Cri.V1;
+using Trireme.Kubelet.Devices;
 using Trireme.Kubelet.Variables;
 using Trireme.Kubelet.Volumes;
 using Container = Trireme.Api.Models.Core.V1.Container;
@@ -24,6 +25,8 @@ internal sealed class RuntimeConfigFactory(
     private readonly SubPaths _subPaths = new(paths);
 
     public MountRestrictions? Restrictions { get; init; }
+
+    public DeviceHost? Devices { get; init; }
 
     public PodSandboxConfig Sandbox(Pod pod, uint attempt)
     {
@@ -113,6 +116,7 @@ internal sealed class RuntimeConfigFactory(
         }
 
         config.Devices.AddRange((container.VolumeDevices ?? []).Select(device => DeviceOf(pod, container, device, parts)));
+        await (Devices?.ConfigureAsync(config, pod, container, cancellationToken) ?? Task.CompletedTask);
         MapUsers(config, users.Find(pod.Uid()));
         await (Restrictions?.ApplyAsync(config, pod, container, cancellationToken) ?? Task.CompletedTask);
         AddIdentity(config.Labels, pod);

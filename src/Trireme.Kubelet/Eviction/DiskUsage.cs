@@ -47,7 +47,7 @@ internal sealed class DiskUsage(ICri cri, KubeletPaths paths, IPersistentVolumes
         var logs = paths.PodLog(pod);
         var containers = pod.AllContainers().Select(c => c.Name!).Union(layers.Select(l => l.Key), StringComparer.Ordinal)
             .Select(name => new ContainerDisk(name, DiskAmount.Sum(layers[name]), name.Length == 0 ? default : SizeOf(Path.Combine(logs, name)))).ToList();
-        var emptyDirs = (pod.Spec?.Volumes ?? []).Where(v => v.EmptyDir is not null && v.EmptyDir.Medium != StorageMedium.Memory)
+        var emptyDirs = (pod.Spec?.Volumes ?? []).Where(v => v.EmptyDir?.IsOnDisk() == true)
             .ToDictionary(v => v.Name!, v => paths.Volume(pod.Uid(), "empty-dir", v.Name!), StringComparer.Ordinal);
 
         // All that a pod can fill, its /etc/hosts included; parts of other volumes that are bound for a moment do not count.

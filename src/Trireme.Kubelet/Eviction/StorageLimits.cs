@@ -17,7 +17,7 @@ internal sealed class StorageLimits(TimeProvider time)
     /// <summary>Whether anything limits what the pod takes of the disk.</summary>
     public static bool IsLimited(Pod pod) =>
         PodResources.Limits(pod.Spec, ResourceName.EphemeralStorage) > 0
-        || (pod.Spec?.Volumes ?? []).Exists(v => v.EmptyDir is { SizeLimit: not null } empty && empty.Medium != StorageMedium.Memory);
+        || (pod.Spec?.Volumes ?? []).Exists(v => v.EmptyDir is { SizeLimit: not null } empty && empty.IsOnDisk());
 
     /// <summary>The pods that are over a limit, each with the message of its eviction.</summary>
     /// <param name="pods">All pods that run.</param>

@@ -2,6 +2,7 @@ using System.Globalization;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Cgroups;
+using Trireme.Kubelet.Devices;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.NodeStatus;
@@ -17,14 +18,22 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
     /// <summary>The node's addresses: where servers reach it.</summary>
     public IReadOnlyList<string> HostIPs => _addresses.Known;
 
-    public IReadOnlyDictionary<string, Quantity> Capacity() => Resources(machine.MilliCpu, machine.MemoryBytes, machine.Disk.TotalBytes);
+    public HugePages? HugePages { get; init; }
+
+    public DevicePluginRegistry? DevicePlugins { get; set; }
+
+    public IReadOnlyDictionary<string, Quantity> Capacity() =>
+        Resources(machine.MilliCpu, machine.MemoryBytes, machine.Disk.TotalBytes).Concat(HugePages?.Capacity ?? []).ToDictionary();
 
     /// <summary>What pods may use: capacity without the reservation and what eviction keeps free.</summary>
     public IReadOnlyDictionary<string, Quantity> Allocatable()
     {
         var (memory, disk) = (machine.MemoryBytes, machine.Disk.TotalBytes);
         var pods = budget?.Current() ?? machine.Capacity with { MemoryBytes = Math.Max(0, memory - options.Reserved(EvictionSignal.MemoryAvailable, memory)) };
-        return Resources(pods.MilliCpu, pods.MemoryBytes, Math.Max(0, disk - options.Reserved(EvictionSignal.NodeFsAvailable, disk)));
+        return Resources(pods.MilliCpu, pods.MemoryBytes, Math.Max(0, disk - options.Reserved(EvictionSignal.NodeFsAvailable, disk)))
+            .Concat(HugePages?.Allocatable ?? [])
+            .Concat(DevicePlugins?.Allocatable ?? [])
+            .ToDictionary();
     }
 
     /// <summary>Labels that every node carries, with those of the options.</summary>
@@ -61,7 +70,7 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
         var status = new Api.Models.Core.V1.NodeStatus
         {
             Capacity = new Dictionary<string, Quantity>([.. Capacity(), .. foreign]),
-            Allocatable = new Dictionary<string, Quantity>([.. Allocatable(), .. foreign]),
+            Allocatable = Allocatable().UnionBy(foreign, resource => resource.Key).ToDictionary(),
             Phase = old?.Phase,
             Addresses =
             [
@@ -88,6 +97,7 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
             Config = old?.Config,
             DeclaredFeatures = DeclaredFeatures.Of(options),
         };
+        DevicePlugins?.Advertise(status);
         status.Conditions =
         [
             Condition(old, NodeConditionType.MemoryPressure, problems.MemoryPressure, now, "KubeletHasInsufficientMemory", "KubeletHasSufficientMemory", "kubelet has sufficient memory available"),

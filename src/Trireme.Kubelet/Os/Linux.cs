@@ -36,6 +36,10 @@ internal static partial class Linux
         }
     }
 
+    /// <exception cref="IOException">The kernel has no pages of this size.</exception>
+    public static void MountHugePages(string target, long pageBytes) =>
+        Check(MountNative("nodev", target, "hugetlbfs", 0, $"pagesize={pageBytes}"), $"mount hugetlbfs on {target}");
+
     /// <summary>Shows a file or directory in a second place as well.</summary>
     /// <param name="source">What is shown.</param>
     /// <param name="target">An existing file or directory.</param>

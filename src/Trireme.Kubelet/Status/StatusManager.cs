@@ -360,6 +360,7 @@ internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoint
         var ours = (merged.Status.Conditions ?? []).Where(PodConditions.IsOurs).ToList();
         merged.Status.Conditions = [.. ours, .. (target.Status?.Conditions ?? []).Where(c => !PodConditions.IsOwned(c.Type) && !ours.Exists(own => own.Type == c.Type))];
         merged.Status.ResourceClaimStatuses = target.Status?.ResourceClaimStatuses;
+        merged.Status.ExtendedResourceClaimStatus = target.Status?.ExtendedResourceClaimStatus;
         return merged;
     }
 

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Kubelet.Cgroups;
 
 namespace Trireme.Kubelet.Variables;
 
@@ -51,6 +52,9 @@ internal static class DownwardApi
         decimal amount = 0;
         switch (kind)
         {
+            case "limits" when HugePageSize.IsResource(name):
+                amount = PodResources.Amount(container.Resources?.Limits, name) ?? 0;
+                break;
             case "limits":
                 amount = container.Resources?.Limits?.TryGetValue(name, out var limit) == true
                     ? limit.Value

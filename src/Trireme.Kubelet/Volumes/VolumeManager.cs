@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Component.Mounts;
+using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Volumes.Csi;
 using Trireme.Kubelet.Volumes.Local;
@@ -241,6 +242,12 @@ internal sealed class VolumeManager(
         if (empty.Medium == StorageMedium.Memory && !MountPoints.IsMountPoint(directory))
         {
             Linux.MountMemory(directory, "mode=777,size=" + SizeInMemory(pod, empty).ToString(CultureInfo.InvariantCulture));
+            isNew = true;
+        }
+
+        if (HugePageSize.IsMedium(empty.Medium) && !MountPoints.IsMountPoint(directory))
+        {
+            Linux.MountHugePages(directory, HugePageSize.OfMedium(pod, empty.Medium!).Bytes);
             isNew = true;
         }
 

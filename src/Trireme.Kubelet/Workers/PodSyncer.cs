@@ -7,6 +7,7 @@ using Trireme.Kubelet.Admission;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Cri;
+using Trireme.Kubelet.Devices;
 using Trireme.Kubelet.Fencing;
 using Trireme.Kubelet.Objects;
 using Trireme.Kubelet.Os;
@@ -55,6 +56,8 @@ internal sealed class PodSyncer(
 
     private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, WaitingReason>> _waiting = new(StringComparer.Ordinal);
     private readonly TerminatingPods _terminating = new();
+
+    public DeviceHost? Devices { get; init; }
 
     /// <summary>
     /// 1 read the runtime, 2 tell the probes, 3 set the status, and be done when the pod has ended or is not taken, 4 wait for the network, 5 set up
@@ -110,6 +113,12 @@ internal sealed class PodSyncer(
         {
             _waiting.TryRemove(pod.Uid(), out _);
             status = SetStatus(pod, current, null, couldHaveRunning: true);
+        }
+
+        // Before the sandbox, because CNI plugins ask the pod resources API for its devices.
+        if (Devices is not null && !await Devices.TryPrepareAsync(pod, current.SandboxReady, cancellationToken) && !current.SandboxReady)
+        {
+            return new SyncOutcome(false, Failed: true);
         }
 
         // 5
@@ -207,9 +216,16 @@ internal sealed class PodSyncer(
 
         _waiting.TryRemove(pod.Uid(), out _);
         resizes.Forget(pod.Uid());
-        if (pod.Spec is not null)
+        try
         {
-            SetStatus(pod, current, failure, couldHaveRunning: false);
+            await (Devices?.ReleaseAsync(pod, cancellationToken) ?? Task.CompletedTask);
+        }
+        finally
+        {
+            if (pod.Spec is not null)
+            {
+                SetStatus(pod, current, failure, couldHaveRunning: false);
+            }
         }
 
         resizes.Retry();
@@ -332,7 +348,7 @@ internal sealed class PodSyncer(
         }
 
         TerminationMetrics.Record(before, status);
-        statuses.Set(pod, status);
+        statuses.Set(pod, Devices?.Report(pod, status, before) ?? status);
         return status;
     }
 

@@ -8,6 +8,7 @@ using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Objects;
+using Trireme.Kubelet.Plugins;
 using Trireme.Kubelet.Volumes;
 using Trireme.Kubelet.Volumes.Csi;
 using Trireme.TestKit;
@@ -93,12 +94,13 @@ internal sealed class CsiRig : IEventRecorder, IAsyncDisposable
         await StopAsync();
         var (time, loggers, store) = (TimeProvider.System, NullLoggerFactory.Instance, new CheckpointStore(Paths.Checkpoints));
         _objects = new PodObjects(Api, new InformerFactory(Api, loggers, time), store, new CheckpointStore(Paths.SecretCheckpoints), time, loggers);
-        Csi = new CsiHost(NodeName, Paths, Api, _objects, this, time, loggers);
+        var watcher = new PluginWatcher(Paths, time, NullLogger<PluginWatcher>.Instance);
+        Csi = new CsiHost(NodeName, Paths, watcher, Api, _objects, this, time, loggers);
         Csi.Attachments.Node = () => Node;
         var payload = new VolumePayload(_objects, () => new Dictionary<string, Trireme.Api.Quantity>());
         Volumes = new VolumeManager(Paths, payload, new PersistentVolumes(Api, store), 1L << 30, time, NullLogger<VolumeManager>.Instance) { Drivers = Csi.Volumes };
         _stop = new CancellationTokenSource();
-        _running = Csi.RunAsync(_stop.Token);
+        _running = Task.WhenAll(watcher.RunAsync(_stop.Token), Csi.RunAsync(_stop.Token));
     }
 
     /// <summary>Mounts and all that is in memory are gone.</summary>

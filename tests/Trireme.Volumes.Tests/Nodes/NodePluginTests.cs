@@ -1,6 +1,7 @@
 using Trireme.Api.Models.Core.V1;
 using Trireme.Ceph;
 using Trireme.Ceph.Mounts;
+using Trireme.Kubelet.Plugins;
 using Trireme.Kubelet.Volumes.Csi;
 using Trireme.TestKit;
 using Trireme.Volumes.Nodes;

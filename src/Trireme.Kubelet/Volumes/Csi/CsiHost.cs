@@ -4,6 +4,7 @@ using Trireme.Client.Events;
 using Trireme.Component.Checkpoints;
 using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Objects;
+using Trireme.Kubelet.Plugins;
 
 namespace Trireme.Kubelet.Volumes.Csi;
 
@@ -13,7 +14,7 @@ internal sealed class CsiHost : IAsyncDisposable
     private readonly Turns _turns = new();
     private readonly DriverAnnouncer _announcer;
 
-    public CsiHost(string nodeName, KubeletPaths paths, IApiClient client, PodObjects objects, IEventRecorder events, TimeProvider time, ILoggerFactory loggers)
+    public CsiHost(string nodeName, KubeletPaths paths, PluginWatcher watcher, IApiClient client, PodObjects objects, IEventRecorder events, TimeProvider time, ILoggerFactory loggers)
     {
         // Drivers' manifests demand that these are there.
         Directory.CreateDirectory(paths.PluginRegistry);
@@ -21,7 +22,7 @@ internal sealed class CsiHost : IAsyncDisposable
         var publications = new Publications(paths, loggers.CreateLogger<Publications>());
         var settings = new DriverSettings(client, new CheckpointStore(paths.Checkpoints));
         var requests = new DriverRequests(objects);
-        Drivers = new DriverRegistry(paths, time, loggers.CreateLogger<DriverRegistry>());
+        Drivers = new DriverRegistry(paths, watcher);
         Attachments = new Attachments(nodeName, publications, client, time);
         Upkeep = new VolumeUpkeep(
             Drivers, settings, requests, new VolumeExpansion(nodeName, requests, client, events, time), publications, _turns, events, time, loggers.CreateLogger<VolumeUpkeep>());
@@ -43,7 +44,7 @@ internal sealed class CsiHost : IAsyncDisposable
     public CsiVolumes Volumes { get; }
 
     public Task RunAsync(CancellationToken cancellationToken) => Loops.RunTogetherAsync(
-        cancellationToken, Drivers.RunAsync, _announcer.RunAsync, Upkeep.RunAsync, stop => Volumes.Lost.RunAsync(uid => Volumes.Wake?.Invoke(uid), stop));
+        cancellationToken, _announcer.RunAsync, Upkeep.RunAsync, stop => Volumes.Lost.RunAsync(uid => Volumes.Wake?.Invoke(uid), stop));
 
     /// <summary>Gives up the calls that are under way; volumes stay as they are.</summary>
     public ValueTask DisposeAsync() => _turns.DisposeAsync();

@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Storage.V1;
 using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
+using Trireme.Kubelet.Plugins;
 using Trireme.Kubelet.Volumes.Csi.V1;
 
 namespace Trireme.Kubelet.Volumes.Csi;

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Trireme.Kubelet.Plugins;
 using Trireme.Kubelet.Volumes.Csi.V1;
 
 namespace Trireme.Kubelet.Volumes.Csi;

@@ -7,6 +7,7 @@ using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Models.Storage.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
+using Trireme.Kubelet.Plugins;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes.Csi;

@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
+using Trireme.Kubelet.Plugins;
 
 namespace Trireme.Kubelet.Volumes.Csi;
 

@@ -5,6 +5,7 @@ using Trireme.Api.Models.Storage.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Component.Lifetime;
+using Trireme.Kubelet.Plugins;
 using Trireme.Kubelet.Volumes.Csi.V1;
 
 namespace Trireme.Kubelet.Volumes.Csi;
