@@ -45,6 +45,9 @@ public static class Ports
     public const int Scheduler = 10259;
     public const int ProxyHealthz = 10256;
 
+    /// <summary>The proxy's health and metrics on loopback while another Service proxy needs the usual port.</summary>
+    public const int AlternateProxyHealthz = 7451;
+
     /// <summary>UDP: tunnels between the pods of machines in different networks. Not a usual port of VXLAN, which a machine's owner may use.</summary>
     public const int Vxlan = 8484;
 

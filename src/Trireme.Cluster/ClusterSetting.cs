@@ -22,6 +22,7 @@ public enum SettingKind
 public sealed partial record ClusterSetting(string Key, SettingKind Kind)
 {
     public const string AuthorizationKey = "authorizationConfig";
+    public const string ContainerdKey = "containerdConfig";
     public const string RegistriesKey = "registries";
     public const string S3CredentialsKey = "s3Credentials";
 
@@ -34,6 +35,12 @@ public sealed partial record ClusterSetting(string Key, SettingKind Kind)
         ApiServerFile("auditPolicy", "audit-policy.yaml"),
         ApiServerFile("tracingConfig", "tracing.yaml"),
         new(RegistriesKey, SettingKind.File) { FileName = "registries.yaml", IsSecret = true },
+        new(ContainerdKey, SettingKind.File)
+        {
+            FileName = "containerd.d/50-cluster.toml",
+            IsSecret = true, // it can hold registry credentials
+            Restarts = ["containerd"],
+        },
         new(S3CredentialsKey, SettingKind.File)
         {
             FileName = "s3-credentials",

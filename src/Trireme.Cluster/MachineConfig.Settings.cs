@@ -62,6 +62,7 @@ public sealed partial record MachineConfig
         new("clusterDomain", Scope.Cluster, "Cluster DNS domain",
             c => c.ClusterDomain, (c, v) => c with { ClusterDomain = Checked(v, "a domain", t => Uri.CheckHostName(t) == UriHostNameType.Dns) })
             { Syntax = SettingSyntax.Domain, FixedBecause = "running pods and issued service account tokens contain it" },
+        DisableSetting(),
         new("nodeLocalDNS", Scope.Cluster, "Whether pods query DNS on their own node first; set to false if you run your own DNS server behind kube-dns",
             c => TextOf(c.NodeLocalDns), (c, v) => c with { NodeLocalDns = IsTrue(v) })
             { Syntax = SettingSyntax.Boolean, Restarts = ["kubelet", "proxy"] },

@@ -99,11 +99,22 @@ public sealed record MachineDirectory(string Root)
 
     public string ContainerdSocket => Path.Combine(Containerd, "containerd.sock");
 
+    /// <summary>The operator's additions to <see cref="ContainerdConfig"/>.</summary>
+    public string ContainerdDropIns => Path.Combine(Root, "containerd.d");
+
+    /// <summary>The copies of the drop-ins that containerd reads.</summary>
+    public string ContainerdImports => Path.Combine(Containerd, "imports.d");
+
+    public string Cni => Path.Combine(Containerd, "cni");
+
+    /// <summary>Links to the standard CNI plugins, and the plugins that pods install.</summary>
+    public string CniBin => Path.Combine(Cni, "bin");
+
     /// <summary>Network configuration of pods, written by the proxy and read by containerd.</summary>
-    public string CniConfig => Path.Combine(Containerd, "cni", "net.d");
+    public string CniConfig => Path.Combine(Cni, "net.d");
 
     /// <summary>Address leases of the CNI plugin host-local, which every machine needs apart.</summary>
-    public string CniState => Path.Combine(Containerd, "cni", "results");
+    public string CniState => Path.Combine(Cni, "results");
 
     public string Kubelet => Path.Combine(Root, "kubelet");
 

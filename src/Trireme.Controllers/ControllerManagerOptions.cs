@@ -29,6 +29,12 @@ public sealed record ControllerManagerOptions
 
     public bool AllocateNodeCidrs { get; init; } = true;
 
+    /// <summary>False withdraws the addresses that the built-in load balancer has assigned.</summary>
+    public bool LoadBalancer { get; init; } = true;
+
+    /// <summary>Whether Trireme's proxies enforce NetworkPolicies.</summary>
+    public bool NetworkPolicy { get; init; } = true;
+
     /// <summary>Address that a healthy server has; Services of type LoadBalancer are reached there when there is no pool. Null without one.</summary>
     public System.Net.IPAddress? VirtualIP { get; init; }
 

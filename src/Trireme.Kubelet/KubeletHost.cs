@@ -78,7 +78,7 @@ public static class KubeletHost
         cri ??= ownRuntime!;
         var random = new Random();
         Directory.CreateDirectory(options.RootDirectory);
-        var paths = new KubeletPaths(MountPoints.RealPath(Path.GetFullPath(options.RootDirectory)), options.PodLogDirectory);
+        var paths = new KubeletPaths(MountPoints.RealPath(Path.GetFullPath(options.RootDirectory)), options.PodLogDirectory) { TranslateHostPath = options.TranslateHostPath };
         Directory.CreateDirectory(paths.Pods);
         Directory.CreateDirectory(paths.PodLogs);
         Directory.CreateDirectory(paths.Memory);

@@ -28,6 +28,9 @@ public sealed record KubeletOptions
     /// <summary>Where volumes, checkpoints and the serving certificate live.</summary>
     public string RootDirectory { get; init; } = KubeletPaths.UsualRoot;
 
+    /// <summary>Says where the standard paths of the container runtime are on this machine.</summary>
+    public Func<string, string>? TranslateHostPath { get; init; }
+
     /// <summary>Directory (or file) of static pods; null for none.</summary>
     public string? PodManifestPath { get; init; }
 

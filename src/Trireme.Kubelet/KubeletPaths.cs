@@ -9,6 +9,9 @@ public sealed record KubeletPaths(string Root, string PodLogs)
     /// <summary>Where manifests of storage drivers expect the root directory.</summary>
     public const string UsualRoot = "/var/lib/kubelet";
 
+    /// <inheritdoc cref="KubeletOptions.TranslateHostPath"/>
+    public Func<string, string>? TranslateHostPath { get; init; }
+
     public string Pods => Path.Combine(Root, "pods");
 
     /// <summary>Sockets of drivers, and volumes that they have prepared for the node.</summary>
@@ -41,12 +44,12 @@ public sealed record KubeletPaths(string Root, string PodLogs)
     public string Seccomp => Path.Combine(Root, "seccomp");
 
     /// <summary>What a manifest means by a path of the machine: <see cref="UsualRoot"/>, and the folders in it that drivers use, are this kubelet's, wherever that is.</summary>
-    /// <remarks>No link on the machine does it: the machines of a lab share their files, and the place may be another kubelet's.</remarks>
+    /// <remarks>It does not rely on links on the machine, because the place may be another kubelet's.</remarks>
     public string Meant(string path) => path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
     {
         ["var", "lib", "kubelet"] => Root,
-        ["var", "lib", "kubelet", "pods" or "plugins" or "plugins_registry", ..] parts => Path.Combine([Root, .. parts[3..]]),
-        _ => path,
+        ["var", "lib", "kubelet", "pods" or "seccomp" or "plugins" or "plugins_registry", ..] parts => Path.Combine([Root, .. parts[3..]]),
+        _ => TranslateHostPath?.Invoke(path) ?? path,
     };
 
     public string Pod(string uid) => Path.Combine(Pods, uid);

@@ -33,6 +33,9 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
     /// <summary>Whether to enable replicated storage. A lab that has it keeps it in any case.</summary>
     public bool Storage { get; init; }
 
+    /// <summary>The built-in parts that a new cluster starts without.</summary>
+    public BuiltIn Disabled { get; init; }
+
     /// <summary>Builds what is missing and waits until the cluster serves.</summary>
     /// <returns>When each machine's node was Ready, since the command began.</returns>
     /// <exception cref="LabException">A step failed; the message says which and why.</exception>
@@ -88,7 +91,13 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         PrivateFile.Write(
             lab.Store.KubeconfigOf(spec.Name), await File.ReadAllBytesAsync(new MachineDirectory(lab.Machine(first.Name).DataDirectory).AdminKubeconfig, cancellationToken));
         using var client = Connect();
-        var nodes = new NodeReadiness(client, spec, [.. revived], time, _start, progress);
+        var disabled = MachineConfig.TryLoad(new MachineDirectory(lab.Machine(first.Name).DataDirectory))?.Disabled ?? Disabled;
+        if (Disabled != BuiltIn.None && Disabled != disabled)
+        {
+            throw new LabException($"lab \"{spec.Name}\" already exists: change 'disable' with 'trireme config set' on a server");
+        }
+
+        var nodes = new NodeReadiness(client, spec, [.. revived], time, _start, progress) { Disabled = disabled };
         var ready = nodes.WaitAsync(cancellationToken);
         var others = spec.Machines.Where(m => !IsSetUp(m)).ToList();
         if (begun && others.Count > 0)
@@ -110,8 +119,11 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
 
         var readyAfter = await ready;
         await lab.Network.RoutePodsAsync(nodes.PodRanges, cancellationToken);
-        await new ClusterDnsProbe(lab.Network.NamespaceOf(first.Name), spec.Addresses.DnsService, time).WaitAsync(cancellationToken);
-        Report("", "cluster DNS is ready");
+        if ((disabled & (BuiltIn.Dns | BuiltIn.PodNetwork | BuiltIn.ServiceProxy)) == 0)
+        {
+            await new ClusterDnsProbe(lab.Network.NamespaceOf(first.Name), spec.Addresses.DnsService, time).WaitAsync(cancellationToken);
+            Report("", "cluster DNS is ready");
+        }
 
         // A machine that replaces a wiped one needs a disk again.
         var storage = new LabStorage(lab, time);
@@ -167,6 +179,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         .. CommonArguments(lab, machine, images),
         "--virtual-ip", lab.Spec.Addresses.Virtual,
         "--load-balancer-addresses", string.Join(',', lab.Spec.OfCluster.Select(a => a.Balancers)),
+        .. Disabled == BuiltIn.None ? [] : (string[])["--disable", BuiltInNames.Format(Disabled)],
         "--pod-cidr", lab.Spec.PodCidr,
         "--service-cidr", string.Join(',', lab.Spec.OfCluster.Select(a => a.ServiceRange)),
         secrets.Argument,

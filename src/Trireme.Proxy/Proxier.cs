@@ -209,8 +209,14 @@ public sealed class Proxier(
         var zone = ZoneOf(inputs.Nodes.FirstOrDefault(n => n.Metadata.Name == options.NodeName));
         var (rules, refusals) = _cache.Build(inputs.Services, inputs.Slices, machines, zone, inputs.Verdicts);
         rules = NodeLocalDns.WithFallBack(rules, options.ServiceCidr.First); // also where it is off: pods may be older than that
-        var ranges = PodRanges.Of(inputs.Nodes, options.NodeName, options.ClusterCidr);
+        var ranges = PodRanges.Of(options.PodNetwork ? inputs.Nodes : [], options.NodeName, options.ClusterCidr);
         var doors = BackDoors.Of(rules, machines.Machines);
+        if (!options.ServiceProxy)
+        {
+            // The table stays, for masquerading and for the ports that may be reached only through a Service.
+            (rules, refusals) = ([], []);
+        }
+
         return (rules, new WantedRules(rules, some => Ruleset.Build(some, options.ClusterCidr, options.ServiceCidr, ranges.Own, doors)), ranges, refusals);
     }
 
@@ -388,7 +394,9 @@ public sealed class Proxier(
         {
             var path = Path.Combine(folder, CniConfig.FileName);
             var content = CniConfig.Build(podCidr, options.CniStateFolder, options.Mtu > 0 ? options.Mtu : Overlay?.PodMtu ?? 0);
-            if (File.Exists(path) && File.ReadAllBytes(path).AsSpan().SequenceEqual(content))
+            var present = File.Exists(path) ? File.ReadAllBytes(path) : [];
+            content = OtherCniPlugins.KeepChained(content, present);
+            if (present.AsSpan().SequenceEqual(content))
             {
                 return null;
             }

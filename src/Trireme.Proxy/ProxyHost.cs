@@ -39,6 +39,7 @@ public static class ProxyHost
             throw new ConfigurationException($"The pod CIDR ({options.ClusterCidr}) and service CIDR ({options.ServiceCidr}) must have the same IP families");
         }
 
+        await new DisabledParts(options, HostTools.RunAsync, loggers.CreateLogger<DisabledParts>()).RemoveAsync(cancellationToken);
         var informers = new InformerFactory(client, loggers, time);
         var events = new EventRecorder(client, "kube-proxy", options.NodeName, loggers.CreateLogger<EventRecorder>(), time);
         var host = new HostTools(loggers.CreateLogger<HostTools>()) { Families = [.. options.ClusterCidr.Families] };
@@ -73,8 +74,13 @@ public static class ProxyHost
             cancellationToken);
         await Loops.RunTogetherAsync(
             cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, policies.RunAsync, ProxyAsync, speaker.RunAsync,
-            stop => overlay.RunAsync(nodes, stop), resets.RunAsync, checks.RunAsync, podNetwork.RunAsync, stop => detection.RunAsync(metrics, stop), stranded.RunAsync,
+            If(options.PodNetwork, stop => overlay.RunAsync(nodes, stop)), If(options.PodNetwork, podNetwork.RunAsync),
+            If(options.ServiceProxy, resets.RunAsync), If(options.ServiceProxy, checks.RunAsync),
+            stop => detection.RunAsync(metrics, stop), stranded.RunAsync,
             stop => conntrack.RunAsync(options.ReconcileNetwork, time, loggers.CreateLogger<ConntrackSize>(), stop));
+
+        static Func<CancellationToken, Task> If(bool isOn, Func<CancellationToken, Task> loop) =>
+            isOn ? loop : _ => Task.CompletedTask;
 
         async Task ProxyAsync(CancellationToken stop)
         {

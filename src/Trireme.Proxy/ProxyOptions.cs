@@ -20,6 +20,15 @@ public sealed record ProxyOptions
     /// <summary>Addresses of the cluster's machines beside those that their nodes name, such as the virtual address of the API.</summary>
     public IReadOnlyList<IPAddress> MachineAddresses { get; init; } = [];
 
+    /// <summary>False leaves pod addresses, routes, tunnels and masquerading to another network.</summary>
+    public bool PodNetwork { get; init; } = true;
+
+    /// <summary>False leaves Services and their health check ports to another proxy.</summary>
+    public bool ServiceProxy { get; init; } = true;
+
+    /// <summary>False leaves network policies to another program.</summary>
+    public bool NetworkPolicy { get; init; } = true;
+
     /// <summary>Folder that the container runtime reads its network configuration from; null leaves the pod network to others.</summary>
     public string? CniConfigFolder { get; init; }
 

@@ -97,7 +97,12 @@ internal sealed class ServerAgent(PhaseContext context)
         }
 
         var members = status.Members.Where(member => context.Config.HoldsStore && member.Machine.Length > 0).ToList();
-        var nodes = status.Nodes.Select(node => new ClusterMachine(node.Name, node.Address, node.Ready));
+        var needsOtherNetwork = !context.Config.Runs(BuiltIn.PodNetwork);
+        var nodes = status.Nodes.Select(node => new ClusterMachine(
+            node.Name,
+            node.Address,
+            node.Ready || (needsOtherNetwork && node.AwaitsPodNetwork)
+        ));
         var witnesses = members.Select(member => new ClusterMachine(
             member.Machine,
             new Uri(member.PeerUrls[0]).IdnHost,

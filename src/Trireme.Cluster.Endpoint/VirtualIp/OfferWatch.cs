@@ -1,6 +1,5 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
-using Trireme.Api;
 using Trireme.Api.Balancers;
 
 namespace Trireme.Cluster.VirtualIp;
@@ -23,11 +22,11 @@ internal sealed class OfferWatch(Func<CancellationToken, Task<bool>> answers, IL
     private int _missed;
 
     /// <summary>Watches the proxy of this machine, while it is to run, until cancelled.</summary>
-    public static async Task RunAsync(Func<bool> isDue, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
+    public static async Task RunAsync(Func<bool> isDue, Func<int> port, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = Period };
         using var timer = new PeriodicTimer(Period, time);
-        var watch = new OfferWatch(async stop => !isDue() || await AnswersAsync(http, Ports.ProxyHealthz, stop), logger);
+        var watch = new OfferWatch(async stop => !isDue() || await AnswersAsync(http, port(), stop), logger);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
             await watch.LookAsync(cancellationToken);

@@ -66,6 +66,11 @@ internal static class ClusterDns
         try
         {
             var pod = (await client.GetAsync<Deployment>("kube-system", "coredns", cancellationToken)).Spec?.Template?.Spec;
+            if (pod?.Containers?.Exists(container => container.Image == TriremeImages.TriremeReference) != true)
+            {
+                return; // A replacement of the same name.
+            }
+
             var followsHost = pod is { DnsPolicy: "Default", DnsConfig: null, Containers: [{ Name: "coredns", Image: TriremeImages.TriremeReference }, ..] };
             var spec = followsHost && await AllowsHostPathAsync(client, cancellationToken)
                 ? $$"""{"volumes":[{{ResolverVolume}}],"containers":[{"name":"coredns","volumeMounts":[{{ResolverMount}}]}]}"""

@@ -89,14 +89,14 @@ internal sealed class ClusterObjects(IApiClient client, string caFile)
     {
         var objects = JoinRoles.All().Select(Of).ToList();
 
-        // Turning it off is the documented way to put another DNS server behind kube-dns.
-        if (config.NodeLocalDns)
+        // Turning nodeLocalDNS off is the older way to put another DNS server behind kube-dns.
+        if (config.NodeLocalDns && config.Runs(BuiltIn.Dns))
         {
             objects.AddRange(ClusterDns.Manifests(config).Select(manifest => OfDns(manifest, config)));
             objects.Add(Of(ClusterDns.Budget()) with { Create = DnsBudgetAsync });
         }
 
-        if (config.ServesIngress)
+        if (config.Runs(BuiltIn.Ingress))
         {
             objects.Add(new(IngressClass.Resource.Path(null), DefaultIngress.Name, []) { Create = IngressClassAsync });
         }

@@ -2,6 +2,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
+using Trireme.Cluster.Reconciling;
 using Trireme.Cluster.Turns;
 using Trireme.Primitives;
 
@@ -130,6 +131,12 @@ public sealed class SettingsAdmin(MachineDirectory directory, IApiClient admin, 
             return await FollowAsync(active, progress, cancellationToken);
         }
 
+        if (proposal.Changes.FirstOrDefault(change => change.Key == MachineConfig.DisableKey) is { } switched)
+        {
+            var enabled = BuiltInNames.Parse(switched.From) & ~BuiltInNames.Parse(switched.To);
+            await new BuiltInObjects(admin).CheckEnablingAsync(enabled, cancellationToken);
+        }
+
         var keys = proposal.Changes.Select(change => change.Key).ToList();
         var machines = await MachinesAsync(proposal.From, cancellationToken);
         List<Turn> turns = [.. machines.Where(m => keys.Exists(key => Disrupts(key, m))).Select(m => new Turn(m.Name))];
@@ -205,6 +212,13 @@ public sealed class SettingsAdmin(MachineDirectory directory, IApiClient admin, 
             cancellationToken
         );
         var record = await ApiRetry.RunAsync(ReadAsync, time, cancellationToken);
+
+        // The servers do this too, but the operator's next command may install a replacement of the same name.
+        await ApiRetry.RunAsync(
+            stop => _publisher.UpdateObjectsAsync(record.Current, _local.Config, stop),
+            time,
+            cancellationToken
+        );
         var isCommitted = record.Current.Id == rollout.Argument || record.Previous?.Id == rollout.Argument;
         return isCommitted ? null : record.Failure ?? "the rollout was cancelled";
     }

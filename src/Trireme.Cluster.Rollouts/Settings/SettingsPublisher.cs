@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Reconciling;
 using Trireme.Cluster.Turns;
 using Trireme.Primitives;
 
@@ -128,7 +129,7 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
         }
 
         await SettleAbandonedAsync(record, cancellationToken);
-        await UpdateJoinConfigAsync(record.Current, config, cancellationToken);
+        await UpdateObjectsAsync(record.Current, config, cancellationToken);
 
         using var changed = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task[] watches =
@@ -142,8 +143,8 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
         await first;
     }
 
-    // Join reads this ConfigMap first, and older versions read nothing else.
-    private async Task UpdateJoinConfigAsync(
+    /// <summary>Updates the API objects that follow from the committed settings.</summary>
+    public async Task UpdateObjectsAsync(
         SettingsRevision current,
         MachineConfig config,
         CancellationToken cancellationToken
@@ -158,6 +159,7 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
             return;
         }
 
+        // Join reads this ConfigMap first, and older versions read nothing else.
         var map = await admin.GetAsync<ConfigMap>(JoinMaterial.System, JoinMaterial.ConfigName, cancellationToken);
         var before = JoinMaterial.Merge(
             map,
@@ -168,6 +170,11 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
         {
             map.Data = JoinMaterial.Config(after).Data;
             await admin.UpdateAsync(map, cancellationToken);
+        }
+
+        if (values.Exists(entry => entry.Key == MachineConfig.DisableKey))
+        {
+            await new BuiltInObjects(admin).SyncAsync(after, cancellationToken);
         }
     }
 }

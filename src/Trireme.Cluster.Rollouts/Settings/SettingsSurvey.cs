@@ -1,6 +1,5 @@
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Upgrades;
@@ -52,7 +51,7 @@ internal sealed class SettingsSurvey(
             // After an upgrade is rolled back, the newer version's annotation stays. Older ones name no architecture.
             var isOlder = UpgradeOrders.ReportOf(node) is { Architecture: null };
             var report = isOlder ? null : node.Metadata.Annotations?.GetValueOrDefault(SettingsReport.Annotation);
-            machines.Add(Describe(node.Metadata.Name!, role, node.IsReady(), report, wanted));
+            machines.Add(Describe(node.Metadata.Name!, role, node.IsUp(), report, wanted));
         }
 
         var members = await EtcdMembers.ListOwnAsync(directory, config, time, cancellationToken);

@@ -1,5 +1,4 @@
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Pods;
 using Trireme.Audit.Machines;
 using Trireme.Client;
 using Trireme.Cluster.Drains;
@@ -105,7 +104,7 @@ public sealed class RebootAdmin(IApiClient client, TimeProvider time)
     private async Task<List<TurnMachine>> SurveyAsync(Rollout rollout, CancellationToken cancellationToken)
     {
         var nodes = await ListNodesAsync(cancellationToken);
-        var servers = TurnMachine.Survey(nodes, [], _ => true).FindAll(m => m.IsServer && m.Node!.IsReady());
+        var servers = TurnMachine.Survey(nodes, [], _ => true).FindAll(m => m.IsServer && m.Node!.IsUp());
         if (servers.Count == 0)
         {
             throw new PhaseException("Cannot reboot: no server that was set up by 'trireme init' or 'join' is ready");

@@ -1,7 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Drains;
@@ -145,7 +144,7 @@ internal sealed class RolloutConductor(
         var machines = TurnMachine.Survey(nodes.Items, members, IsApiReady);
 
         // With an external etcd, the first ready server acts.
-        var first = machines.Find(m => m.IsServer && m.Node!.IsReady())?.Name ?? machine;
+        var first = machines.Find(m => m.IsServer && m.Node!.IsUp())?.Name ?? machine;
         return members.Count > 0 || first == machine ? machines : null;
     }
 

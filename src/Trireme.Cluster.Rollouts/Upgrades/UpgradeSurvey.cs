@@ -23,7 +23,7 @@ internal static class UpgradeSurvey
         {
             Architecture = report?.Architecture ?? CpuArchitecture.Parse(node.Status?.NodeInfo?.Architecture),
             LeadsStore = member?.Status?.IsLeader == true,
-            Trouble = !node.IsReady() ? "its node is not ready"
+            Trouble = !node.IsUp() ? "its node is not ready"
                 : !isServer ? null
                 : member is not { IsHealthy: true } && MemberlessServer.WordOf(node) is null ? "its etcd member is not responding"
                 : node.InternalAddress() is not { } server || !isReady(server) ? "its API server is not ready"

@@ -57,9 +57,10 @@ internal static class ClusterPhases
             "write the load balancer settings, unless they exist",
         ],
         (context, stop) => Task.WhenAll(
-            ApplyAsync(context, ClusterDns.Manifests(context.Config), stop),
+            ApplyAsync(context, context.Config.Runs(BuiltIn.Dns) ? ClusterDns.Manifests(context.Config) : [], stop),
+            ApiRetry.RunAsync(token => new BuiltInObjects(context.Admin()).SyncAsync(context.Config, token), context.Time, stop),
             ApiRetry.RunAsync(token => LoadBalancerSettings.EnsureAsync(context.Admin(), context.LoadBalancerAddresses, token), context.Time, stop),
-            context.Config.ServesIngress ? ApiRetry.RunAsync(token => DefaultIngress.EnsureAsync(context.Admin(), JoinMaterial.Settings, token), context.Time, stop) : Task.CompletedTask,
+            context.Config.Runs(BuiltIn.Ingress) ? ApiRetry.RunAsync(token => DefaultIngress.EnsureAsync(context.Admin(), JoinMaterial.Settings, token), context.Time, stop) : Task.CompletedTask,
             ApiRetry.RunAsync(token => DefaultStorage.EnsureAsync(context.Admin(), JoinMaterial.Settings, token), context.Time, stop)));
 
     /// <summary>Belongs to the second server: see <see cref="ClusterDns.Budget"/>.</summary>
@@ -67,7 +68,7 @@ internal static class ClusterPhases
         "dns-budget",
         "cluster DNS has a PodDisruptionBudget",
         _ => ["write the PodDisruptionBudget for cluster DNS"],
-        (context, stop) => ApplyAsync(context, [ClusterDns.Budget()], stop));
+        (context, stop) => ApplyAsync(context, context.Config.Runs(BuiltIn.Dns) ? [ClusterDns.Budget()] : [], stop));
 
     private static Task ApplyAsync(PhaseContext context, IReadOnlyList<Manifest> manifests, CancellationToken cancellationToken) => Task.WhenAll(
         manifests.Select(m => ApiRetry.RunAsync(token => m.ApplyAsync(context.Admin(), token), context.Time, cancellationToken)));

@@ -26,6 +26,12 @@ public static class MachineSetup
                         + $"on a clean machine with --virtual-ip {other}");
             }
 
+            if (wanted.Disabled != BuiltIn.None && wanted.Disabled != present.Disabled)
+            {
+                throw new PhaseException(
+                    $"This cluster already exists: run 'trireme config set disable={BuiltInNames.Format(wanted.Disabled)}'");
+            }
+
             // What is not said again stays: the other machines know the cluster by it.
             return Continue(present, wanted) with { ControlPlaneEndpoint = wanted.ControlPlaneEndpoint ?? present.ControlPlaneEndpoint };
         }

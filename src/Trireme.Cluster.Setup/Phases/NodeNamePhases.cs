@@ -3,7 +3,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
@@ -93,7 +92,7 @@ internal static class NodeNamePhases
     internal static void EnsureFree(Node? node, string machineId)
     {
         // One without an id was made by hand, or its machine has not come to the end of its own join.
-        var ready = node?.IsReady() == true;
+        var ready = node?.IsUp() == true;
         if (node is not null && (node.Metadata.Annotations?.GetValueOrDefault(MachineIdentity.IdAnnotation) is { } other ? other != machineId : ready))
         {
             throw new PhaseException(

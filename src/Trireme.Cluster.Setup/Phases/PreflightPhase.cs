@@ -272,7 +272,7 @@ internal static partial class PreflightPhase
         yield return new(IPAddress.Loopback, Ports.Balancer, "the API balancer");
         yield return new(IPAddress.Any, Ports.Kubelet, "the kubelet");
         yield return new(IPAddress.Loopback, Ports.KubeletHealthz, "the kubelet");
-        yield return new(IPAddress.Loopback, Ports.ProxyHealthz, "the proxy");
+        yield return new(IPAddress.Loopback, config.ProxyHealthPort, "the proxy");
         yield return new(IPAddress.Loopback, Ports.ContainerdMetrics, "containerd");
     }
 

@@ -1,5 +1,4 @@
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
@@ -23,7 +22,7 @@ internal static class ReplacePhases
         var name = context.Member!;
         using var client = context.CreateClient(context.ServerUrls(), ServerCertificates.Admin);
         var node = await ApiRetry.RunAsync(stop => client.FindAsync<Node>(null, name, stop), context.Time, cancellationToken);
-        if (node?.IsReady() == true)
+        if (node?.IsUp() == true)
         {
             throw new PhaseException($"Node {name} is still Ready: if the machine has just failed, retry in 30 s. To remove a running machine, run 'trireme reset' on it");
         }

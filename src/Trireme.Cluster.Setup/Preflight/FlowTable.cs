@@ -57,8 +57,15 @@ internal static class FlowTable
 
         IEnumerable<(bool, Flow)> OfFamily(IPNetwork pods) =>
             [
-                (config.IsServer && config.ServesIngress, ingress with { Family = pods.Family() }),
-                (config.IsNode && config.ServesIngress, ingress with { Family = pods.Family(), IsForwarded = true }),
+                (config.IsServer && config.Runs(BuiltIn.Ingress), ingress with { Family = pods.Family() }),
+                (
+                    config.IsNode && config.Runs(BuiltIn.Ingress),
+                    ingress with
+                    {
+                        Family = pods.Family(),
+                        IsForwarded = true,
+                    }
+                ),
                 (config.IsNode, new Flow("pod traffic", pods.Family()) { Source = pods }),
                 (config.IsNode, new Flow("pod traffic", pods.Family()) { Source = pods, IsForwarded = true }),
                 (config.IsNode, new Flow("pod traffic", pods.Family()) { Destination = pods, IsForwarded = true }),

@@ -123,6 +123,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         RemoveControlGroups();
         RemoveLogs();
         RemoveLeftovers();
+        new StandardPaths(directory).Unlink();
         if (Directory.Exists(directory.Root))
         {
             await RemoveDirectoryAsync(cancellationToken);

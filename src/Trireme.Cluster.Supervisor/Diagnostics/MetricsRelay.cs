@@ -37,6 +37,9 @@ internal sealed class MetricsRelay(
             ["storage-agent"] = $"http://127.0.0.1:{Ports.StorageMetrics}/metrics",
         };
 
+    /// <summary>The proxy's port, which a setting can change.</summary>
+    public Func<int>? ProxyPort { get; init; }
+
     /// <summary>Lists the cluster DNS pods of this node.</summary>
     public Func<CancellationToken, Task<IReadOnlyList<Pod>>>? DnsPods { get; init; }
 
@@ -58,6 +61,11 @@ internal sealed class MetricsRelay(
         if (!Sources.TryGetValue(component, out var url))
         {
             return null;
+        }
+
+        if (component == "proxy" && ProxyPort is not null)
+        {
+            url = new UriBuilder(url) { Port = ProxyPort() }.ToString();
         }
 
         if (isRunning(component) is not { } runs)

@@ -80,7 +80,11 @@ public sealed record LeaderStatus(string Component, string Holder, DateTimeOffse
 /// <param name="Address">Internal address.</param>
 /// <param name="Version">Version of its node agent.</param>
 /// <param name="StandsBy">Whether it is a server that waits for a place in the store.</param>
-public sealed record NodeStatus(string Name, string Zone, bool Server, bool Ready, string Address, string Version, bool StandsBy);
+public sealed record NodeStatus(string Name, string Zone, bool Server, bool Ready, string Address, string Version, bool StandsBy)
+{
+    /// <summary>Whether it lacks only a CNI configuration to be ready.</summary>
+    public bool AwaitsPodNetwork { get; init; }
+}
 
 /// <param name="Name">The zone; empty for machines without one.</param>
 /// <param name="Nodes">Machines in it.</param>

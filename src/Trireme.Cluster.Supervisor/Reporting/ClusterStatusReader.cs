@@ -285,7 +285,10 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         node.IsReady(),
         node.InternalAddress()?.ToString() ?? "",
         node.Status?.NodeInfo?.KubeletVersion ?? "",
-        MemberlessServer.WordOf(node) == MemberlessServer.StandsBy);
+        MemberlessServer.WordOf(node) == MemberlessServer.StandsBy)
+    {
+        AwaitsPodNetwork = node.AwaitsPodNetwork(),
+    };
 
     private LeaderStatus Read(Lease lease)
     {
@@ -318,7 +321,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
 
         warnings.AddRange(servers.Where(s => !s.Ready).Select(s => $"API server {s.Address} is not ready: {s.Reason}"));
         warnings.AddRange(leaders.Where(l => l.Expired || l.Holder.Length == 0).Select(l => $"{l.Component} has no leader"));
-        warnings.AddRange(nodes.Where(n => !n.Ready).Select(n => $"node {n.Name} is not ready"));
+        warnings.AddRange(nodes.Where(n => !n.Ready).Select(n => $"node {n.Name} is not ready{(n.AwaitsPodNetwork ? ": it is waiting for a pod network" : "")}"));
         if (quorum is { Voters: >= 3, Margin: > 0 })
         {
             warnings.AddRange(zones.Where(z => z.Expendable == false).Select(z => $"the loss of zone {(z.Name.Length > 0 ? z.Name : "(none)")} would stop writes"));

@@ -51,7 +51,7 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
                 IsRotatingCa = await IsRotatingCaAsync(cancellationToken),
                 Rollout = await new RolloutStore(client).ReadAsync(cancellationToken),
                 IsPaused = status.Automation?.Paused is not null,
-                Routes = config.ServesIngress ? await UpgradeRouteChecks.ReadAsync(client, cancellationToken) : [],
+                Routes = config.Runs(BuiltIn.Ingress) ? await UpgradeRouteChecks.ReadAsync(client, cancellationToken) : [],
                 Storage = status.Storage,
                 Now = time.GetUtcNow(),
             }),

@@ -64,6 +64,12 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     /// <summary>Stands for the kubelet's <c>--image-mirror-data-dir</c>, for the same reason.</summary>
     public const string ImageMirrorVariable = "TRIREME_IMAGE_MIRROR_DATA_DIR";
 
+    /// <summary>Passes the setting <c>disable</c> to the proxy and the controller manager.</summary>
+    public const string DisableVariable = "TRIREME_DISABLE";
+
+    /// <summary>Tells the kubelet into which data directory the <see cref="StandardPaths"/> lead.</summary>
+    public const string StandardPathsVariable = "TRIREME_STANDARD_PATHS_DATA_DIR";
+
     // containerd reads its configuration only at startup. Raise this variable's value when an upgrade must restart it.
     private const string ConfigRevisionVariable = "TRIREME_CONFIG_REVISION";
 
@@ -90,7 +96,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     public static IReadOnlyList<string> Due(MachineConfig config) => [.. Order.Where(name => name switch
     {
         Bird => config.SpeaksBgp && config.Components.Contains(Proxy),
-        Ingress => config.ServesIngress && config.Components.Contains(Scheduler),
+        Ingress => config.Runs(BuiltIn.Ingress) && config.Components.Contains(Scheduler),
         _ => config.Components.Contains(name),
     })];
 
@@ -104,7 +110,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             OomScoreAdjust = -999,
 
             // It finds its shims there, and they find runc.
-            Environment = new Dictionary<string, string>(ProxyVariables(name)) { ["PATH"] = programs.SearchPath, [ConfigRevisionVariable] = "2" },
+            Environment = new Dictionary<string, string>(ProxyVariables(name)) { ["PATH"] = programs.SearchPath, [ConfigRevisionVariable] = "3" },
             RevisionVariable = ConfigRevisionVariable,
         },
         Etcd => EtcdSpec(),
@@ -118,6 +124,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 "--kubeconfig", directory.ProxyKubeconfig, "--hostname-override", config.Name, "--cluster-cidr", config.PodCidr,
                 "--service-cluster-ip-range", config.ServiceCidr, "--cni-conf-dir", directory.CniConfig, "--cni-state-dir", directory.CniState,
                 "--state-dir", Path.Combine(directory.Root, "proxy"),
+                .. config.Runs(BuiltIn.ServiceProxy) ? [] : (string[])["--healthz-port", $"{config.ProxyHealthPort}"],
                 .. config.AnswersBalancers ? (string[])["--balancer-healthz-address", config.AdvertiseAddress.ToString()] : [],
                 .. config.VirtualIP is { } address ? (string[])["--virtual-ip", address.ToString()] : [],
             ],
@@ -166,7 +173,9 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             {
                 // Settings come by flags; watching for settings files that never change costs a descriptor per directory.
                 ["DOTNET_HOSTBUILDER__RELOADCONFIGONCHANGE"] = "false",
-                [NodeLocalDnsVariable] = config.NodeLocalDns ? config.ClusterDomain : "",
+                [NodeLocalDnsVariable] = config.RunsNodeLocalDns ? config.ClusterDomain : "",
+                [DisableVariable] = BuiltInNames.Format(config.Disabled),
+                [StandardPathsVariable] = directory.Root,
                 [OverlayVariable] = config.Overlay,
                 [ReconcileNetworkVariable] = config.ReconcileNetwork ? "true" : "false",
                 [ConntrackMaxVariable] = $"{config.ConntrackMax}",
@@ -318,7 +327,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             "--log-dir", directory.PodLogs,
             "--container-log-dir", directory.ContainerLogs,
             "--pod-manifest-path", directory.Manifests,
-            "--cluster-dns", config.NodeLocalDns ? $"{ClusterDefaults.NodeLocalDnsFor(config.ServiceRanges.First)},{config.ClusterDns}" : config.ClusterDns.ToString(),
+            "--cluster-dns", config.RunsNodeLocalDns ? $"{ClusterDefaults.NodeLocalDnsFor(config.ServiceRanges.First)},{config.ClusterDns}" : config.ClusterDns.ToString(),
             "--cluster-domain", config.ClusterDomain,
             "--seccomp-default",
             "--pod-max-pids", $"{config.PodPidLimit(s_capacity)}",

@@ -55,7 +55,7 @@ internal sealed class NodeFencing(
         try
         {
             var nodes = (await client.Confirmed().ListAsync<Node>(null, null, cancellationToken)).Items;
-            foreach (var node in nodes.Where(n => n.IsReady() && Mark(n)?.Value == Fenced))
+            foreach (var node in nodes.Where(n => n.IsUp() && Mark(n)?.Value == Fenced))
             {
                 node.Spec!.Taints!.Remove(Mark(node)!);
                 await client.UpdateAsync(node, cancellationToken);

@@ -6,7 +6,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
@@ -176,7 +175,7 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
 
             // Unlike /health, this ignores the NOSPACE alarm, which a larger quota is meant to end.
             MachineComponents.Etcd => GetAsync(Ports.EtcdMetrics, "readyz", stop),
-            MachineComponents.Proxy => GetAsync(Ports.ProxyHealthz, "healthz", stop),
+            MachineComponents.Proxy => GetAsync(config.ProxyHealthPort, "healthz", stop),
             MachineComponents.Ingress when _wasIngressReady => IngressAsync(stop),
             MachineComponents.Scheduler => ConnectAsync(new IPEndPoint(IPAddress.Loopback, Ports.Scheduler), stop),
             MachineComponents.ControllerManager => ConnectAsync(
@@ -212,7 +211,7 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
         var pressures = (node.Status?.Conditions ?? [])
             .Where(c => c is { Status: "True", Type: "MemoryPressure" or "DiskPressure" or "PIDPressure" })
             .Select(c => $"the node has {c.Type}");
-        return node.IsReady() ? [.. pressures] : ["the node is not ready", .. pressures];
+        return node.IsUp() ? [.. pressures] : ["the node is not ready", .. pressures];
     }
 
     private async Task<string?> AccessAsync(CancellationToken cancellationToken)

@@ -54,9 +54,11 @@ public sealed partial class SupervisorHost
             _time
         )
         {
+            ProxyPort = () => _config.ProxyHealthPort,
             DnsPods = client is null
                 ? null
-                : async stop => (await client.ListAsync<Pod>("kube-system", dns, stop)).Items,
+                : async stop =>
+                    _config.Runs(BuiltIn.Dns) ? (await client.ListAsync<Pod>("kube-system", dns, stop)).Items : [],
         };
         await using var server = new DiagnosticsServer(_directory, config, _loggerFactory, _time)
         {

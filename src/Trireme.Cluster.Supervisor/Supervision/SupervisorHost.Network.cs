@@ -12,7 +12,13 @@ public sealed partial class SupervisorHost
         new StorePortGuard(_endpoints, () => _config, _time, _logger).RunAsync(cancellationToken);
 
     private Task WatchOffersAsync(CancellationToken cancellationToken) =>
-        OfferWatch.RunAsync(() => _units.ContainsKey(MachineComponents.Proxy), _time, _logger, cancellationToken);
+        OfferWatch.RunAsync(
+            () => _units.ContainsKey(MachineComponents.Proxy),
+            () => _config.ProxyHealthPort,
+            _time,
+            _logger,
+            cancellationToken
+        );
 
     private Task RouteVirtualIpAsync(CancellationToken cancellationToken) =>
         new RoutedAddress(_config.VirtualIP!, _pool, _time, _logger).RunAsync(cancellationToken);

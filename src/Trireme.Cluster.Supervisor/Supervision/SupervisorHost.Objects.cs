@@ -72,7 +72,7 @@ public sealed partial class SupervisorHost
         }
 
         await DefaultStorage.EnsureAsync(client, JoinMaterial.Settings, cancellationToken);
-        if (_config.ServesIngress)
+        if (_config.Runs(BuiltIn.Ingress))
         {
             await DefaultIngress.EnsureAsync(client, JoinMaterial.Settings, cancellationToken);
         }

@@ -31,7 +31,10 @@ public sealed partial class SupervisorHost : ISettingsTarget
         // A running API server ignores an invalid file, and would fail only at its next start. The parsers are in
         // the components, which the supervisor does not reference.
         var changesApiFiles = _config.IsServer && changed.Any(setting => setting.IsApiServerFile);
-        var names = changed.SelectMany(setting => setting.Restarts).ToHashSet();
+        var names = changed
+            .Where(setting => setting.Key != ClusterSetting.ContainerdKey) // its trial restarts containerd
+            .SelectMany(setting => setting.Restarts)
+            .ToHashSet();
         var touchesApiServer = changesApiFiles || (_config.IsServer && names.Contains(MachineComponents.ApiServer));
         if (touchesApiServer && !isUndo)
         {
@@ -45,7 +48,13 @@ public sealed partial class SupervisorHost : ISettingsTarget
             );
         }
 
+        var hadPodNetwork = _config.Runs(BuiltIn.PodNetwork);
         Reload();
+        if (_config.IsNode && changed.Any(setting => setting.Key == ClusterSetting.ContainerdKey))
+        {
+            await ApplyDropInSettingAsync(isUndo, cancellationToken);
+        }
+
         var units = Units().Where(unit => names.Contains(unit.Name)).ToList();
         foreach (var unit in units)
         {
@@ -67,6 +76,17 @@ public sealed partial class SupervisorHost : ISettingsTarget
         if (units.Count > 0 || changesApiFiles)
         {
             await _settingsHealth.WaitAsync(_config, units, changesApiFiles, cancellationToken);
+        }
+
+        if (_config.IsNode && hadPodNetwork != _config.Runs(BuiltIn.PodNetwork))
+        {
+            var change = new PodNetworkChange(_directory, _engines.Find("ctr") ?? "ctr", _logger);
+            if (!hadPodNetwork)
+            {
+                change.SetOtherNetworksAside();
+            }
+
+            await change.RestartSandboxesAsync(cancellationToken);
         }
     }
 

@@ -126,6 +126,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         lock (_reload)
         {
             ConfigureKeepalived();
+            LinkStandardPaths();
             StartUnits();
         }
 

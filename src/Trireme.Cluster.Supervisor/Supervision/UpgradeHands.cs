@@ -3,7 +3,6 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Disruptions;
@@ -211,7 +210,7 @@ internal sealed class UpgradeHands(
     private async Task<string?> NodeAsync(IApiClient api, CancellationToken cancellationToken)
     {
         var node = await api.FindAsync<Node>(null, config().Name, cancellationToken);
-        return node?.IsReady() == true ? null : $"the node is not ready (see {directory.LogOf(MachineComponents.Kubelet)})";
+        return node?.IsReadyWithout(config().Disabled) == true ? null : $"the node is not ready (see {directory.LogOf(MachineComponents.Kubelet)})";
     }
 
     // Caught up is who has what the others had when they were asked first.

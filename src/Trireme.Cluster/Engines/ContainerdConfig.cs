@@ -19,7 +19,8 @@ public static class ContainerdConfig
     {
         PrivateFile.CreateDirectory(directory.CniConfig);
         PrivateFile.CreateDirectory(directory.CniState);
-        PrivateFile.Ensure(directory.ContainerdConfig, Text(directory, engines.CniPlugins ?? "/usr/lib/cni", engines.VersionOf(Engine.Containerd) ?? new Version(1, 6)));
+        CniPluginLinks.Write(engines.CniPlugins ?? "/usr/lib/cni", directory.CniBin);
+        PrivateFile.Ensure(directory.ContainerdConfig, Text(directory, directory.CniBin, engines.VersionOf(Engine.Containerd) ?? new Version(1, 6)));
         RegistryFiles.Write(directory);
     }
 
@@ -53,6 +54,9 @@ public static class ContainerdConfig
           restrict_oom_score_adj = true
           enable_unprivileged_ports = true
           enable_unprivileged_icmp = true
+          enable_cdi = true
+          disable_hugetlb_controller = false
+          tolerate_missing_hugetlb_controller = true
 
           [plugins."io.containerd.grpc.v1.cri".containerd]
             snapshotter = "overlayfs"
@@ -75,6 +79,7 @@ public static class ContainerdConfig
 
     private static string Format(MachineDirectory directory, string cniPlugins, Version version) => $$"""
         version = 3
+        imports = ["{{directory.ContainerdImports}}/*.toml"]
         root = "{{directory.Containerd}}/root"
         state = "{{directory.ContainerdState}}"
         disabled_plugins = ["io.containerd.snapshotter.v1.blockfile", "io.containerd.snapshotter.v1.btrfs", "io.containerd.snapshotter.v1.devmapper", "io.containerd.snapshotter.v1.erofs", "io.containerd.differ.v1.erofs", "io.containerd.snapshotter.v1.zfs", "io.containerd.internal.v1.opt"]
@@ -117,6 +122,9 @@ public static class ContainerdConfig
           restrict_oom_score_adj = true
           enable_unprivileged_ports = true
           enable_unprivileged_icmp = true
+          enable_cdi = true
+          disable_hugetlb_controller = false
+          tolerate_missing_hugetlb_controller = true
 
           [plugins."io.containerd.cri.v1.runtime".containerd]
             default_runtime_name = "runc"

@@ -95,6 +95,11 @@ internal sealed class LoadBalancerController : Controller
 
     private AddressPool? ReadPool()
     {
+        if (!Context.Options.LoadBalancer)
+        {
+            return AddressPool.None;
+        }
+
         if (_settings.Indexer.Get(s_all.Namespace, s_all.Name) is not { } settings)
         {
             return null;

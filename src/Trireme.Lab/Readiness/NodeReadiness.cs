@@ -2,6 +2,7 @@ using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Client;
+using Trireme.Cluster;
 
 namespace Trireme.Lab.Readiness;
 
@@ -21,6 +22,9 @@ public sealed class NodeReadiness(
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(3);
 
     private readonly Dictionary<string, List<string>> _podRanges = new(StringComparer.Ordinal);
+
+    /// <summary>The parts that nodes are not expected to have.</summary>
+    public BuiltIn Disabled { get; init; }
 
     /// <summary>Node name and pod range of the nodes that are Ready.</summary>
     public IEnumerable<(string Machine, string PodRange)> PodRanges => _podRanges.SelectMany(p => p.Value.Select(range => (p.Key, range)));
@@ -46,7 +50,7 @@ public sealed class NodeReadiness(
                     _podRanges[node.Metadata.Name!] = node.Spec!.PodCIDRs ?? [node.Spec.PodCIDR!];
                     if (readyAfter.TryAdd(node.Metadata.Name!, time.GetElapsedTime(start)))
                     {
-                        progress(new LabProgress(node.Metadata.Name!, "node is Ready", time.GetElapsedTime(start)));
+                        progress(new LabProgress(node.Metadata.Name!, node.IsReady() ? "node is Ready" : "node is waiting for a pod network", time.GetElapsedTime(start)));
                     }
                 }
 
@@ -71,8 +75,8 @@ public sealed class NodeReadiness(
         }
     }
 
-    private static bool IsReady(Node node) =>
-        node.Spec?.PodCIDR is { Length: > 0 } && node.IsReady();
+    private bool IsReady(Node node) =>
+        node.Spec?.PodCIDR is { Length: > 0 } && node.IsReadyWithout(Disabled);
 
     private static string Explain(LabMachine machine, List<Node> nodes)
     {

@@ -123,7 +123,9 @@ internal sealed class DetectorHost : IDisposable
         await _nodes.WaitForSyncAsync(cancellationToken);
         while (true)
         {
-            Detector.SetPeers(Peer.Among(_nodes.Indexer.List(), _options.NodeName, _options.ClusterCidr));
+            Detector.SetPeers(
+                Peer.Among(_nodes.Indexer.List(), _options.NodeName, _options.ClusterCidr, _options.PodNetwork)
+            );
             await Task.Delay(TimeSpan.FromMilliseconds(PeerTracker.ProbeInterval), _time, cancellationToken);
             await changed.WaitAsync(Timeout.InfiniteTimeSpan, cancellationToken);
         }

@@ -25,7 +25,8 @@ internal static class OwnEndpoints
         await slices.WaitForSyncAsync(cancellationToken);
         var began = time.GetTimestamp();
         while (
-            time.GetElapsedTime(began) < s_timeout
+            options.PodNetwork
+            && time.GetElapsedTime(began) < s_timeout
             && !AreCurrent(options, slices.Indexer.List(), PodAddresses(options.CniResultFolder))
         )
         {

@@ -38,10 +38,16 @@ internal sealed record Peer(string Name, IPAddress Address, IReadOnlyList<IPNetw
         BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
 
     /// <summary>The real machines among the nodes, except this one.</summary>
-    public static List<Peer> Among(IReadOnlyCollection<Node> nodes, string ownName, AddressRanges clusterCidr)
+    /// <remarks>Another pod network may assign addresses without regard to the nodes' pod CIDRs.</remarks>
+    public static List<Peer> Among(
+        IReadOnlyCollection<Node> nodes,
+        string ownName,
+        AddressRanges clusterCidr,
+        bool usesPodCidrs = true
+    )
     {
         var machines = nodes.Where(IsMachine).ToList();
-        var ranges = PodRanges.Of(machines, ownName, clusterCidr);
+        var ranges = PodRanges.Of(usesPodCidrs ? machines : [], ownName, clusterCidr);
         var podCidrs = ranges.Others.ToLookup(o => o.Node.Metadata.Name, o => o.Range);
         var gateways = ranges.Own?.All.Select(AddressIn).ToList() ?? [];
         var claims = machines.SelectMany(InternalAddresses).CountBy(address => address).ToDictionary();

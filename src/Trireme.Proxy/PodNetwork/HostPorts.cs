@@ -49,6 +49,15 @@ internal sealed class HostPorts(string pluginFolder, ILogger logger)
         return firstError ?? (left.Count > 0 ? $"host ports of sandbox {left[0].ContainerId} are still missing" : null);
     }
 
+    /// <summary>Removes a pod's rules, which another network's teardown would not find.</summary>
+    public async Task RemoveAsync(PodAttachment pod, CancellationToken cancellationToken)
+    {
+        if (await CallPluginAsync("DEL", pod, cancellationToken) is { } error)
+        {
+            logger.LogWarning("Failed to remove the host ports of sandbox {Sandbox}: {Reason}", pod.ContainerId, error);
+        }
+    }
+
     private static async Task<List<PodAttachment>> FindBrokenAsync(
         List<PodAttachment> pods,
         CancellationToken cancellationToken

@@ -49,7 +49,7 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         // Whoever brings the pod network sees to its policies.
-        if (options.CniConfigFolder is not { } config)
+        if (options is not { NetworkPolicy: true, CniConfigFolder: { } config })
         {
             _prepared.SetResult();
             return;
@@ -78,6 +78,12 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
             }
 
             var complaint = _plan is { } known ? await ApplyAsync(known, sandboxes, cancellationToken) : null;
+            if (_plan is { Chains.Count: > 0 } && OtherCniPlugins.FindOverride(config) is { } other)
+            {
+                complaint ??= $"new pods get their network from {other} and may bypass policies: "
+                    + "remove it, or disable pod-network and network-policy";
+            }
+
             if (_plan is not null || !isNew)
             {
                 _prepared.TrySetResult();

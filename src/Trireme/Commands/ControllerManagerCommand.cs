@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Net;
+using Trireme.Cluster;
 using Trireme.Cluster.Disruptions;
 using Trireme.Component.Flags;
 using Trireme.Controllers;
@@ -169,6 +170,8 @@ internal static class ControllerManagerCommand
         AllocateNodeCidrs = result.GetValue(s_allocateNodeCidrs),
         NodeCidrMaskSize = result.GetValue(s_nodeCidrMaskSize),
         NodeCidrMaskSizeIPv6 = result.GetValue(s_nodeCidrMaskSizeIPv6),
+        LoadBalancer = !DisableOption.OfSupervisor().HasFlag(BuiltIn.LoadBalancer),
+        NetworkPolicy = !DisableOption.OfSupervisor().HasFlag(BuiltIn.NetworkPolicy),
         VirtualIP = result.GetValue(s_virtualIP),
         RootCaFile = result.GetValue(s_rootCaFile),
         ClusterSigningCertFile = result.GetValue(s_signingCertFile),

@@ -177,6 +177,9 @@ internal static class KubeletCommand
             RegisterWithTaints = [.. parsed.GetRequiredValue(s_taints).Select(TaintOf)],
             ContainerRuntimeEndpoint = parsed.GetRequiredValue(s_runtime),
             RootDirectory = root,
+            TranslateHostPath = Environment.GetEnvironmentVariable(MachineComponents.StandardPathsVariable) is { Length: > 0 } machine
+                ? new StandardPaths(new MachineDirectory(machine)).Translate
+                : null,
             PodLogDirectory = parsed.GetValue(s_logDir) ?? (root == DefaultRoot ? "/var/log/pods" : Path.Combine(root, "logs")),
             ContainerLogDirectory = parsed.GetValue(s_containerLogDir) ?? (root == DefaultRoot ? "/var/log/containers" : Path.Combine(root, "container-logs")),
             ServesNodeLogs = parsed.GetValue(s_nodeLogs),

@@ -4,6 +4,7 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Client;
 using Trireme.Client.Configuration;
+using Trireme.Cluster;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
 using Trireme.Component.Lifetime;
@@ -71,8 +72,12 @@ internal static class ProxyCommand
             overlay, asNode, balancers, cniPlugins, reconcile, conntrackMax,
         }.RunsComponent(kubeconfig, verbosity, async (parsed, process, stop) =>
         {
+            var disabled = DisableOption.OfSupervisor();
             var options = new ProxyOptions
             {
+                PodNetwork = !disabled.HasFlag(BuiltIn.PodNetwork),
+                ServiceProxy = !disabled.HasFlag(BuiltIn.ServiceProxy),
+                NetworkPolicy = !disabled.HasFlag(BuiltIn.NetworkPolicy),
                 NodeName = parsed.GetRequiredValue(node),
                 ClusterCidr = parsed.GetRequiredValue(clusterCidr),
                 ServiceCidr = parsed.GetRequiredValue(serviceCidr),

@@ -5,6 +5,7 @@ using Spectre.Console;
 using Trireme.Api;
 using Trireme.Client;
 using Trireme.Client.Configuration;
+using Trireme.Cluster;
 using Trireme.Cluster.Engines;
 using Trireme.Lab;
 using Trireme.Output;
@@ -32,17 +33,19 @@ internal static class UpCommand
         var pids = new Option<int?>("--pids") { Description = "Processes and threads of each machine [default: a share of the host's, 4096 to 16384]" };
         var disk = new Option<string?>("--disk") { Description = "Give each machine a disk of this size, such as 8Gi [default: they write to the host's]", HelpName = "SIZE" };
         var storage = new Option<bool>("--storage") { Description = "Enable the replicated StorageClass, with a file as each node's disk; needs Ceph on this host" };
+        var disable = DisableOption.Create();
         var demo = new Option<bool>("--demo") { Description = "Deploy a small workload and show how to reach it" };
         var noInstall = new Option<bool>("--no-install") { Description = "Report missing dependencies instead of installing them" };
         return new Command("up", "Create or restart a lab: a highly available cluster on this host")
         {
-            name, servers, workers, witness, zones, noEgress, family, simulate, memory, pids, disk, storage, demo, noInstall,
+            name, servers, workers, witness, zones, noEgress, family, simulate, memory, pids, disk, storage, disable, demo, noInstall,
         }.Runs(async (parsed, cancellationToken) =>
         {
             var asked = new LabSize(
                 parsed.GetValue(servers), parsed.GetValue(workers), parsed.GetValue(zones), parsed.GetValue(noEgress), parsed.GetResult(simulate) is not null, parsed.GetValue(witness),
                 parsed.GetValue(family), parsed.GetValue(simulate), new MachineSize(BytesOf(parsed, memory), parsed.GetValue(pids), BytesOf(parsed, disk)));
-            return await UpAsync(parsed.GetRequiredValue(name), asked, parsed.GetValue(storage), parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
+            var disabled = BuiltInNames.Parse(parsed.GetValue(disable) ?? "");
+            return await UpAsync(parsed.GetRequiredValue(name), asked, disabled, parsed.GetValue(storage), parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
         });
     }
 
@@ -53,7 +56,7 @@ internal static class UpCommand
         var text => throw new UsageException($"{option.Name} \"{text}\" is invalid: use a size such as 4Gi"),
     };
 
-    private static async Task<ExitCode> UpAsync(string name, LabSize asked, bool storage, bool demo, bool mayInstall, CancellationToken cancellationToken)
+    private static async Task<ExitCode> UpAsync(string name, LabSize asked, BuiltIn disabled, bool storage, bool demo, bool mayInstall, CancellationToken cancellationToken)
     {
         var time = TimeProvider.System;
         var servers = asked.Servers ?? Math.Clamp(asked.Nodes ?? 3, 1, 3);
@@ -73,6 +76,16 @@ internal static class UpCommand
 
         var store = LabStore.Default(time);
         var spec = store.Find(name);
+        if (disabled != BuiltIn.None && (spec?.Simulated ?? plan.Simulated))
+        {
+            throw new UsageException("--disable cannot be used with simulated nodes, which have no network");
+        }
+
+        if ((disabled & (BuiltIn.PodNetwork | BuiltIn.ServiceProxy)) != 0 && (demo || storage))
+        {
+            throw new UsageException("--demo and --storage need a network: install yours, then run 'trireme up' with them");
+        }
+
         if (storage && LabStorage.ProblemOf(spec ?? plan.Lay(1)) is { } problem)
         {
             throw new UsageException(problem);
@@ -110,7 +123,7 @@ internal static class UpCommand
 
         try
         {
-            var bringUp = new LabBringUp(lab, time, ShowProgress) { Storage = storage };
+            var bringUp = new LabBringUp(lab, time, ShowProgress) { Storage = storage, Disabled = disabled };
             var ready = await bringUp.RunAsync(cancellationToken);
             if (demo)
             {

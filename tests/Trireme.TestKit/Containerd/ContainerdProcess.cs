@@ -74,7 +74,7 @@ public sealed class ContainerdProcess : IAsyncDisposable
 
         // Several of them run at once, so none can have the metrics port.
         var config = File.ReadAllText(Machine.ContainerdConfig).Replace($"127.0.0.1:{Trireme.Api.Ports.ContainerdMetrics}", "", StringComparison.Ordinal);
-        File.WriteAllText(Machine.ContainerdConfig, config.Replace(_engines.CniPlugins!, plugins, StringComparison.Ordinal));
+        File.WriteAllText(Machine.ContainerdConfig, config.Replace(Machine.CniBin, plugins, StringComparison.Ordinal));
     }
 
     /// <summary>Starts the process, after <see cref="Kill"/> once more.</summary>

@@ -1,0 +1,66 @@
+using Microsoft.Extensions.Logging;
+using Trireme.Cluster.Engines;
+
+namespace Trireme.Cluster.Supervision;
+
+/// <content>Wires what other programs add to the container runtime.</content>
+public sealed partial class SupervisorHost
+{
+    private readonly TaskCompletionSource _dropInsTried = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    private void LinkStandardPaths()
+    {
+        var ownsHost = _directory.Root == MachineDirectory.DefaultRoot || new SystemService(_directory).IsInstalled;
+        foreach (var warning in _config.IsNode ? new StandardPaths(_directory).Link(ownsHost) : [])
+        {
+            _logger.LogWarning("{Warning}", warning);
+        }
+    }
+
+    private async Task ApplyDropInsAtStartAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            // During a join, containerd is not among the first components. A restart also needs its process.
+            while (
+                _units.GetValueOrDefault(MachineComponents.Containerd).Unit?.Status()
+                    is null
+                        or { Pid: null, LastExit: null }
+            )
+            {
+                await Task.Delay(TimeSpan.FromMilliseconds(200), _time, cancellationToken);
+            }
+
+            await TryDropInsAsync(cancellationToken);
+        }
+        finally
+        {
+            _dropInsTried.TrySetResult();
+        }
+
+        await Task.Delay(Timeout.InfiniteTimeSpan, _time, cancellationToken);
+    }
+
+    private async Task ApplyDropInSettingAsync(bool isUndo, CancellationToken cancellationToken)
+    {
+        await _dropInsTried.Task.WaitAsync(cancellationToken);
+        if (await TryDropInsAsync(cancellationToken) is { } rejection && !isUndo)
+        {
+            throw new PhaseException(rejection);
+        }
+    }
+
+    private async Task<string?> TryDropInsAsync(CancellationToken cancellationToken)
+    {
+        var rejection = await new ContainerdDropIns(_directory, _engines, _time).ApplyAsync(
+            stop => RestartForSettingsAsync(_units[MachineComponents.Containerd].Unit, isUndo: false, stop),
+            cancellationToken
+        );
+        if (rejection is not null)
+        {
+            _logger.LogError("containerd keeps its previous configuration: {Reason}", rejection);
+        }
+
+        return rejection;
+    }
+}
