@@ -38,6 +38,9 @@ public sealed record ClusterStatus
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Rollout? Rollout { get; init; }
 
+    /// <summary>The built-in parts that are switched off; null without a machine's settings.</summary>
+    public IReadOnlyList<string>? Disabled { get; init; }
+
     /// <summary>What a person should do something about.</summary>
     public IReadOnlyList<string> Warnings { get; init; } = [];
 }

@@ -70,6 +70,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         warnings.AddRange(await authoritiesTask is { } plan ? AuthorityConductor.Warnings(plan, await nodesTask ?? []) : []);
         warnings.AddRange(Room(tended ? members ?? [] : [], config));
         warnings.AddRange(Faults(await supervisorTask));
+        warnings.AddRange(directory is not null && ContainerdDropIns.LastRejection(directory) is { } rejection ? [rejection] : []);
         var snapshot = (await snapshotTask)?.FirstOrDefault();
         var oldest = await snapshotTask is null ? null : (await nodesTask)?.Min(n => n.Metadata.CreationTimestamp);
         if (tended && SnapshotWarning(snapshot?.Taken, oldest, config?.SnapshotRetention.Interval ?? TimeSpan.Zero, time.GetUtcNow()) is { } late)
@@ -113,6 +114,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             Automation = automation,
             Storage = storage,
             Rollout = rollouts.Latest,
+            Disabled = config is null ? null : BuiltInNames.Format(config.Disabled).Split(',', StringSplitOptions.RemoveEmptyEntries),
             Warnings = warnings,
         };
     }

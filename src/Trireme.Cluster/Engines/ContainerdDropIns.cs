@@ -10,12 +10,21 @@ public sealed class ContainerdDropIns(MachineDirectory directory, EngineChoice e
 
     private string Accepted => Path.Combine(directory.Containerd, "accepted.d");
 
+    /// <summary>Why a machine's drop-ins are not in effect; null if they are.</summary>
+    public static string? LastRejection(MachineDirectory machine) =>
+        File.Exists(RejectionFile(machine)) ? File.ReadAllText(RejectionFile(machine)) : null;
+
     /// <summary>Puts changed drop-ins into effect.</summary>
     /// <param name="restart">Restarts containerd.</param>
     /// <param name="cancellationToken">Interrupts the trial, which the next call repeats.</param>
     /// <returns>Why they were rejected and the previous ones stay; null if they are in effect.</returns>
     public async Task<string?> ApplyAsync(Func<CancellationToken, Task> restart, CancellationToken cancellationToken)
     {
+        if (File.Exists(RejectionFile(directory)))
+        {
+            File.Delete(RejectionFile(directory));
+        }
+
         var accepted = Read(Accepted);
         var needsRestart = !Read(directory.ContainerdImports).SequenceEqual(accepted);
         try
@@ -47,9 +56,13 @@ public sealed class ContainerdDropIns(MachineDirectory directory, EngineChoice e
                 await restart(cancellationToken);
             }
 
-            return $"the drop-ins in {directory.ContainerdDropIns} were rejected: {e.Message}";
+            var rejection = $"the drop-ins in {directory.ContainerdDropIns} were rejected: {e.Message}";
+            PrivateFile.Write(RejectionFile(directory), rejection);
+            return rejection;
         }
     }
+
+    private static string RejectionFile(MachineDirectory machine) => Path.Combine(machine.Containerd, "rejection");
 
     private static IEnumerable<string> Files(string folder) =>
         (Directory.Exists(folder) ? Directory.GetFiles(folder, "*.toml") : [])

@@ -17,8 +17,13 @@ public sealed record Engine(string Name, string Package, string Program, Version
     public IReadOnlyList<string> Tools { get; init; } = [];
 
     /// <summary>Its programs, relative to a set's directory.</summary>
-    internal IEnumerable<string> Paths =>
-        Tools.Prepend(Program).Select(name => this == CniPlugins ? $"cni/{name}" : $"bin/{name}");
+    internal IEnumerable<string> Paths => Tools.Prepend(Program).Select(PathOf);
+
+    /// <summary>Programs that only add-ons use. Older sets lack them and are still valid.</summary>
+    internal IReadOnlyList<string> Extras { get; init; } = [];
+
+    /// <summary><see cref="Paths"/> and those of <see cref="Extras"/>.</summary>
+    internal IEnumerable<string> AllPaths => Paths.Concat(Extras.Select(PathOf));
 
     internal string LicensePath => $"licences/{Package}";
 
@@ -56,6 +61,11 @@ public sealed record Engine(string Name, string Package, string Program, Version
     public static Engine CniPlugins { get; } = new("CNI plugins", "containernetworking-plugins", "host-local", new(1, 4, 0), new(2, 0))
     {
         Tools = ["bridge", "loopback", "portmap"],
+        Extras =
+        [
+            "bandwidth", "dhcp", "firewall", "host-device", "ipvlan", "macvlan",
+            "ptp", "sbr", "static", "tuning", "vlan", "vrf",
+        ],
     };
 
     /// <summary>All of them.</summary>
@@ -76,4 +86,6 @@ public sealed record Engine(string Name, string Package, string Program, Version
 
     /// <summary>Whether Trireme would install this version.</summary>
     public bool Takes(Version version) => version >= Minimum && version < Below;
+
+    private string PathOf(string name) => this == CniPlugins ? $"cni/{name}" : $"bin/{name}";
 }

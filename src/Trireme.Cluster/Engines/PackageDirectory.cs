@@ -23,11 +23,16 @@ internal static class PackageDirectory
             await SystemTool.RunAsync("dpkg-deb", ["--extract", package, tree], cancellationToken);
             var version = await SystemTool.RunAsync("dpkg-deb", ["--field", package, "Version"], cancellationToken);
             packages.Add(new EnginePackage(engine.Package, version.Trim(), EngineFolder.HashOf(package)!));
-            foreach (var path in engine.Paths)
+            foreach (var path in engine.AllPaths)
             {
                 var program = s_programDirectories
                     .Select(parent => Path.Combine(tree, parent, Path.GetFileName(path)))
                     .FirstOrDefault(file => new FileInfo(file) is { Exists: true, LinkTarget: null });
+                if (program is null && !engine.Paths.Contains(path))
+                {
+                    continue;
+                }
+
                 Take(program ?? throw new PhaseException($"{package} has no {Path.GetFileName(path)}"), path);
             }
 

@@ -38,7 +38,7 @@ internal sealed class StagedEngines
             Tested = other?.Set.Tested == false ? false : Set.Tested,
         };
 
-        bool BelongsToEngine(EngineFile file) => engine.Paths.Contains(file.Path) || file.Path == engine.LicensePath;
+        bool BelongsToEngine(EngineFile file) => engine.AllPaths.Contains(file.Path) || file.Path == engine.LicensePath;
     }
 
     /// <summary>Starts each program of an engine.</summary>

@@ -1,5 +1,6 @@
 using Trireme.Api.Balancers;
 using Trireme.Api.Models;
+using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Batch.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Networking.V1;
@@ -31,15 +32,24 @@ internal sealed class UnattendedController : IController
         _events = context.EventRecorder(Name);
         Say<Pod>("NotAllocated", null, p => p.Spec?.ResourceClaims is null or [] ? null
             : "Trireme does not allocate resource claims yet: the pod gets none of the devices that it claims");
+        var toEnable = context.Options.LoadBalancer
+            ? $"edit the ConfigMap kube-system/{LoadBalancers.Settings} and set {LoadBalancers.AddressesKey}"
+            : "remove load-balancer from the setting 'disable'";
         Say<Service>("NoLoadBalancer", s_patience, s => s.Spec?.Type != "LoadBalancer" || s.Status?.LoadBalancer?.Ingress?.Count > 0 || s.Assignment() is not null ? null
             : s.Spec.LoadBalancerClass is not (null or LoadBalancers.Class) ? $"Load balancer \"{s.Spec.LoadBalancerClass}\" has not assigned this Service an address: check that it is running"
-            : $"No load balancer has assigned this Service an address. To use the built-in one, edit the ConfigMap kube-system/{LoadBalancers.Settings} and set {LoadBalancers.AddressesKey}");
+            : $"No load balancer has assigned this Service an address. To use the built-in one, {toEnable}");
         Say<Ingress>("NoIngressController", s_patience, i => i.Status?.LoadBalancer?.Ingress?.Count > 0 ? null
             : "No ingress controller has assigned this Ingress an address: check that its class has a controller; for class trireme, see the events of Service kube-system/trireme-ingress");
         Say<Job>("NoController", s_patience, j => JobController.IsOurs(j) || j.Status?.StartTime is not null || j.Status?.Conditions?.Count > 0 ? null
             : $"Controller \"{j.Spec?.ManagedBy}\" (spec.managedBy) has not started this Job: check that it is running");
         Say<Pod>("NoScheduler", s_patience, p => p.Spec is not { NodeName: null or "", SchedulerName: not "default-scheduler" } || p.Status?.Conditions?.Count > 0 ? null
             : $"Scheduler \"{p.Spec.SchedulerName}\" has not processed this pod: check that it is running, or remove schedulerName");
+        if (!context.Options.NetworkPolicy)
+        {
+            const string Message = "network-policy is disabled and no known replacement is running: this policy may have no effect";
+            var (policies, daemonSets) = (context.Informers.For<NetworkPolicy>().Indexer, context.Informers.For<DaemonSet>().Indexer);
+            _rules.Add(() => daemonSets.List().Any(PolicyEngines.IsRunning) ? [] : policies.List().Select(p => ((IKubernetesObject)p, "NotEnforced", Message)));
+        }
     }
 
     public string Name => "unattended-objects-controller";

@@ -389,7 +389,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         mount -t tmpfs -o mode=755 tmpfs /run/trireme-dns
         : > /run/containerd/{StandardPaths.LabMarker}
         for path in {string.Join(' ', StandardPaths.Parents)}; do
-          [ -d $path ] && mkdir -p "{_hostSide}/paths$path" && mount --bind "{_hostSide}/paths$path" $path && : > $path/{StandardPaths.LabMarker}
+          mkdir -p $path "{_hostSide}/paths$path" && mount --bind "{_hostSide}/paths$path" $path && : > $path/{StandardPaths.LabMarker}
         done
         # The host's logind is not the machine's: kubelets would hold up the host when it goes down.
         [ ! -d /run/dbus ] || mount -t tmpfs -o mode=755 tmpfs /run/dbus

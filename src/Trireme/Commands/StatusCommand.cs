@@ -128,6 +128,11 @@ internal static class StatusCommand
             StorageText.WriteSummary(console, storage);
         }
 
+        if (status.Disabled is { Count: > 0 } disabled)
+        {
+            console.MarkupLine($"[bold]Disabled[/] {string.Join(", ", disabled)}");
+        }
+
         if (status.Snapshot is { } last)
         {
             var proof = last.Proved is { } proved ? $"; last test restore {MachineOptions.Format(proved)}" : "";

@@ -26,7 +26,7 @@ public sealed class BundleScriptTests : IDisposable
         Assert.Empty(notes);
         Assert.Equal(new Version(3, 5, 30), set.VersionOf(Engine.Etcd));
         Assert.Equal(
-            Engine.All.SelectMany(engine => engine.Paths).ToHashSet(),
+            Engine.All.SelectMany(engine => engine.AllPaths).ToHashSet(),
             set.Files.Select(file => file.Path).Where(path => Path.GetDirectoryName(path) != "licences").ToHashSet()
         );
         Assert.Contains("is not a bundle", (await BuildAsync("trees")).Error);

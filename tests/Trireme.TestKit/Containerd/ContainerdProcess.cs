@@ -56,9 +56,7 @@ public sealed class ContainerdProcess : IAsyncDisposable
     /// <summary>A network that reaches nobody, for pods that cannot have the machine's: its plugin makes nothing, and only says that a pod has an address.</summary>
     private void AddNetwork()
     {
-        var plugins = System.IO.Directory.CreateDirectory(Path.Combine(Directory, "cni")).FullName;
-        File.CreateSymbolicLink(Path.Combine(plugins, "loopback"), Path.Combine(_engines.CniPlugins!, "loopback"));
-        var plugin = Path.Combine(plugins, "nowhere");
+        var plugin = Path.Combine(Machine.CniBin, "nowhere");
         File.WriteAllText(
             plugin,
             """
@@ -74,7 +72,7 @@ public sealed class ContainerdProcess : IAsyncDisposable
 
         // Several of them run at once, so none can have the metrics port.
         var config = File.ReadAllText(Machine.ContainerdConfig).Replace($"127.0.0.1:{Trireme.Api.Ports.ContainerdMetrics}", "", StringComparison.Ordinal);
-        File.WriteAllText(Machine.ContainerdConfig, config.Replace(Machine.CniBin, plugins, StringComparison.Ordinal));
+        File.WriteAllText(Machine.ContainerdConfig, config);
     }
 
     /// <summary>Starts the process, after <see cref="Kill"/> once more.</summary>
@@ -130,7 +128,7 @@ public sealed class ContainerdProcess : IAsyncDisposable
     // Those of pods that a test left running lie outside of the directory.
     private void RemoveNamespaces()
     {
-        var noted = Path.Combine(Directory, "cni", "nowhere.namespaces");
+        var noted = Path.Combine(Machine.CniBin, "nowhere.namespaces");
         foreach (var file in File.Exists(noted) ? File.ReadLines(noted).Where(File.Exists) : [])
         {
             using var ip = Process.Start("ip", ["netns", "delete", Path.GetFileName(file)]);
