@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Trireme.Cluster.Registries;
 
 namespace Trireme.Cluster;
 
@@ -41,6 +42,7 @@ public sealed partial record ClusterSetting(string Key, SettingKind Kind)
             IsSecret = true, // it can hold registry credentials
             Restarts = ["containerd"],
         },
+        new("credentialProviders", SettingKind.File) { FileName = RegistryFiles.ProvidersFile, IsSecret = true },
         new(S3CredentialsKey, SettingKind.File)
         {
             FileName = "s3-credentials",

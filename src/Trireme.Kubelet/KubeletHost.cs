@@ -20,6 +20,7 @@ using Trireme.Kubelet.Eviction;
 using Trireme.Kubelet.Fencing;
 using Trireme.Kubelet.Images;
 using Trireme.Kubelet.Images.Mirror;
+using Trireme.Kubelet.Images.Providers;
 using Trireme.Kubelet.Logs;
 using Trireme.Kubelet.NodeStatus;
 using Trireme.Kubelet.Objects;
@@ -129,7 +130,12 @@ public static class KubeletHost
         var pulled = new PulledImages(store, secrets);
         using var mirror = ImageMirror.Create(
             options, () => node.HostIPs[0], ownRuntime, client, pulled, events, metrics, time, log);
-        var images = new ImageManager(cri, objects, pulled, events, time, options.MaxParallelImagePulls, mirror, options.RegistryCredentialsFile);
+        var images = new ImageManager(cri, objects, pulled, events, time, options.MaxParallelImagePulls, mirror, options.RegistryCredentialsFile)
+        {
+            Providers = options.CredentialProviderConfigFile is { Length: > 0 } providers
+                ? new CredentialProviders(providers, options.CredentialProviderDirectory, client, objects, events, time, log)
+                : null,
+        };
         var dns = new PodDns(options.ClusterDns, options.ClusterDomain, options.ResolvConf);
         var users = new UserNamespaces(paths);
         var logLinks = new LogLinks(options.ContainerLogDirectory, loggers.CreateLogger<LogLinks>());

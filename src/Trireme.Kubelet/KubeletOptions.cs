@@ -114,6 +114,12 @@ public sealed record KubeletOptions
     /// <summary>Registry logins for all pods, read at every pull. The file need not exist.</summary>
     public string? RegistryCredentialsFile { get; init; }
 
+    /// <summary>A <c>CredentialProviderConfig</c>, read at every pull. The file need not exist.</summary>
+    public string? CredentialProviderConfigFile { get; init; }
+
+    /// <summary>Holds the providers' programs; null for <c>credential-providers</c> beside that file.</summary>
+    public string? CredentialProviderDirectory { get; init; }
+
     /// <summary>Pulls at the same time; those that take longer than a minute do not count.</summary>
     public int MaxParallelImagePulls { get; init; } = 4;
 

@@ -187,6 +187,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 [PauseMarker.PathVariable] = PauseMarker.PathIn(directory),
                 [ImageMirrorVariable] = name == Kubelet && config.ImageMirror ? directory.Root : "",
                 [RegistryFiles.CredentialsVariable] = RegistryFiles.CredentialsPath(directory),
+                [RegistryFiles.ProvidersVariable] = Path.Combine(directory.Root, RegistryFiles.ProvidersFile),
                 [TokenKeysVariable] = Pki(TokenKeyPair.PublicFile),
                 [ReservedVariable] = $"cpu={reserved.MilliCpu}m,memory={reserved.MemoryBytes},pid={reserved.Pids}",
                 [SandboxImageVariable] = TriremeImages.PauseReference,

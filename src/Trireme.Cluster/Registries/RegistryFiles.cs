@@ -11,6 +11,12 @@ public sealed class RegistryFiles
     /// <summary>Tells the kubelet <see cref="CredentialsPath"/>. An older kubelet would refuse a flag.</summary>
     public const string CredentialsVariable = "TRIREME_REGISTRY_CREDENTIALS";
 
+    /// <summary>Tells the kubelet where <see cref="ProvidersFile"/> is.</summary>
+    public const string ProvidersVariable = "TRIREME_CREDENTIAL_PROVIDERS";
+
+    /// <summary>The kubelet's <c>CredentialProviderConfig</c>, in the data directory.</summary>
+    public const string ProvidersFile = "credential-providers.yaml";
+
     private const string OperatorHosts = "/etc/containerd/certs.d";
 
     private readonly Dictionary<string, string> _files = new(StringComparer.Ordinal);

@@ -38,6 +38,8 @@ internal sealed class DockerKeyring
         ];
     }
 
+    public static bool Matches(string pattern, ImageReference image) => Location.Parse(pattern).Covers(image);
+
     /// <summary>One name for all hosts of Docker Hub.</summary>
     public static string CanonicalHost(string host) =>
         host is "index.docker.io" or "registry-1.docker.io" ? "docker.io" : host;
@@ -65,7 +67,8 @@ internal sealed class DockerKeyring
         string Text(string name) => Field(entry, name)?.GetString() ?? "";
     }
 
-    private void AddEntries(string source, byte[] json, bool nested)
+    /// <summary>Adds the logins of a JSON object, or of its field <c>auths</c> if they are nested.</summary>
+    public void AddEntries(string source, byte[] json, bool nested)
     {
         try
         {

@@ -2,6 +2,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Events;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Images.Mirror;
+using Trireme.Kubelet.Images.Providers;
 using Trireme.Kubelet.Objects;
 
 namespace Trireme.Kubelet.Images;
@@ -20,6 +21,8 @@ internal sealed class ImageManager(
     private readonly Dictionary<string, DateTimeOffset> _failedAt = new(StringComparer.Ordinal);
     private readonly Lock _lock = new();
     private readonly FairPlaces _places = new(maxParallelPulls, TimeSpan.FromMinutes(1), time);
+
+    public CredentialProviders? Providers { get; init; }
 
     /// <summary>Makes the image of a container available.</summary>
     public Task<ImageResult> EnsureAsync(Pod pod, Container container, Cri.V1.PodSandboxConfig sandbox, CancellationToken cancellationToken) =>
@@ -138,14 +141,17 @@ internal sealed class ImageManager(
     {
         events.Event(pod, "Normal", "Pulling", $"Pulling image \"{name}\"", path);
         var asked = time.GetTimestamp();
+
+        // First, so that a slow provider neither occupies a pull slot nor looks like a silent registry.
+        var provided = Providers is null ? [] : await Providers.LoginsAsync(pod, reference, cancellationToken);
         using var place = await _places.TakeAsync(pod.Namespace(), cancellationToken);
         try
         {
             var began = time.GetTimestamp();
             var request = new PullRequest(pod, reference, await CredentialsAsync(pod, reference, cancellationToken), sandbox);
             var image = mirror is null
-                ? await PullAndRecordAsync(request, cancellationToken)
-                : await mirror.Fallback.PullAsync(request, stop => PullAndRecordAsync(request, stop), cancellationToken);
+                ? await PullAndRecordAsync(request, provided, cancellationToken)
+                : await mirror.Fallback.PullAsync(request, stop => PullAndRecordAsync(request, provided, stop), cancellationToken);
             events.Event(
                 pod,
                 "Normal",
@@ -170,13 +176,19 @@ internal sealed class ImageManager(
         }
     }
 
-    private async Task<Cri.V1.Image> PullAndRecordAsync(PullRequest request, CancellationToken cancellationToken)
+    private async Task<Cri.V1.Image> PullAndRecordAsync(PullRequest request, List<RegistryLogin> provided, CancellationToken cancellationToken)
     {
         var (pod, reference, credentials, sandbox) = request;
         var note = credentials.Count > 0 ? pulled.Begin(reference) : null;
         try
         {
-            var used = await PullAsync(credentials, reference, sandbox, cancellationToken);
+            List<RegistryLogin> logins =
+            [
+                .. credentials.Where(c => !c.IsAccount).Select(c => new RegistryLogin(c.Auth, c)),
+                .. provided,
+                .. NodeCredentials.For(reference, nodeCredentialsFile).Select(auth => new RegistryLogin(auth, null)),
+            ];
+            var used = await PullAsync(logins, reference, sandbox, cancellationToken);
             var image = await cri.ImageStatusAsync(reference.ToString(), cancellationToken)
                 ?? throw new CriException(Grpc.Core.StatusCode.NotFound, "image not found after it was pulled");
             pulled.Add(image.Id, reference, used);
@@ -200,18 +212,17 @@ internal sealed class ImageManager(
         }
     }
 
-    /// <summary>Tries the pod's credentials and then the node's; the last failure is the one that is told.</summary>
-    /// <returns>The pull secret that worked; null if the image needed none.</returns>
+    /// <summary>Tries the logins in order; the last failure is the one that is told.</summary>
+    /// <returns>The pull secret or service account that worked; null if the image needed none.</returns>
     private async Task<PullCredential?> PullAsync(
-        IReadOnlyList<PullCredential> credentials, ImageReference reference, Cri.V1.PodSandboxConfig sandbox, CancellationToken cancellationToken)
+        List<RegistryLogin> logins, ImageReference reference, Cri.V1.PodSandboxConfig sandbox, CancellationToken cancellationToken)
     {
-        var logins = credentials.Select(c => c.Auth).Concat(NodeCredentials.For(reference, nodeCredentialsFile)).ToList();
         for (var i = 0; ; i++)
         {
             try
             {
-                await cri.PullImageAsync(reference.ToString(), logins.ElementAtOrDefault(i), sandbox, cancellationToken);
-                return i < credentials.Count ? credentials[i] : null;
+                await cri.PullImageAsync(reference.ToString(), logins.ElementAtOrDefault(i).Auth, sandbox, cancellationToken);
+                return logins.ElementAtOrDefault(i).Owner;
             }
             catch (CriException) when (i < logins.Count - 1)
             {
@@ -232,7 +243,9 @@ internal sealed class ImageManager(
             }
         }
 
-        return keyring.For(reference);
+        return Providers is not null && await Providers.IdentityAsync(pod, reference, cancellationToken) is { } account
+            ? [.. keyring.For(reference), account]
+            : keyring.For(reference);
     }
 
     private string Seconds(long since) => $"{time.GetElapsedTime(since).TotalMilliseconds:0}ms";

@@ -8,7 +8,11 @@ namespace Trireme.Kubelet.Images;
 /// <summary>What a pull secret says of a registry.</summary>
 /// <param name="Secret">Which secret it is: namespace, name and uid.</param>
 /// <param name="Auth">User and password.</param>
-internal readonly record struct PullCredential(string Secret, AuthConfig Auth);
+internal readonly record struct PullCredential(string Secret, AuthConfig Auth)
+{
+    /// <summary>Whether it names a service account instead, whose logins come from credential providers.</summary>
+    public bool IsAccount { get; init; }
+}
 
 /// <summary>
 /// Remembers with whose credentials images were pulled, so that a private image that is on the machine already is no gift to other tenants (KEP-2535).
@@ -45,7 +49,7 @@ internal sealed class PulledImages(CheckpointStore records, CheckpointStore secr
         }
 
         return users.Contains(Entry(reference, Everybody))
-            || (await credentials()).Any(c => users.Contains(Entry(reference, c.Secret)) || users.Contains(Entry(reference, HashOf(c.Auth))));
+            || (await credentials()).SelectMany(NamesOf).Any(name => users.Contains(Entry(reference, name)));
     }
 
     /// <summary>Notes that a private image is about to come: should this process die before it knows more, the image is not taken for anybody's.</summary>
@@ -75,7 +79,7 @@ internal sealed class PulledImages(CheckpointStore records, CheckpointStore secr
             }
 
             _known[imageId] = users ??= new HashSet<string>(StringComparer.Ordinal);
-            string[] names = credential is { } c ? [c.Secret, HashOf(c.Auth)] : [Everybody];
+            var names = credential is { } c ? NamesOf(c) : [Everybody];
             var before = users.Count;
             users.UnionWith(names.Select(n => Entry(reference, n)));
             if (users.Count > before)
@@ -105,6 +109,9 @@ internal sealed class PulledImages(CheckpointStore records, CheckpointStore secr
     private static string PullingOf(ImageReference reference) => Path.Combine(Folder, "pulling", FileName($"{reference.Registry}/{reference.Repository}"));
 
     private static string FileName(string text) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
+
+    private string[] NamesOf(PullCredential credential) =>
+        credential.IsAccount ? [credential.Secret] : [credential.Secret, HashOf(credential.Auth)];
 
     private bool IsPulling(ImageReference reference) => records.List(PullingOf(reference)).Count > 0;
 

@@ -1,9 +1,12 @@
 using System.CommandLine;
+using Trireme.Api.Documents;
 using Trireme.ApiServer;
 using Trireme.Cluster;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Registries;
 using Trireme.Cluster.Supervision;
+using Trireme.Kubelet.Images.Providers;
 using Trireme.Output;
 using Trireme.Primitives;
 using Trireme.Primitives.Processes;
@@ -29,6 +32,12 @@ internal static class ComponentValidation
         Check(MachineComponents.ControllerManager, parsed => ControllerManagerCommand.Options(parsed));
         Check(MachineComponents.Scheduler, parsed => SchedulerCommand.Options(parsed));
         Check(MachineComponents.Kubelet, parsed => KubeletCommand.OptionsOf(parsed));
+        var providers = Path.Combine(directory.Root, RegistryFiles.ProvidersFile);
+        if (File.Exists(providers))
+        {
+            _ = new CredentialProviderConfig(await InputFile.ReadAsync(providers, cancellationToken), providers);
+        }
+
         Check(MachineComponents.Proxy, null);
 
         if (

@@ -80,6 +80,17 @@ internal static class KubeletCommand
 
     private static readonly Option<string?> s_clientCa = new("--client-ca-file") { Description = "CA for client certificates" };
 
+    private static readonly Option<string?> s_providerConfig = new LocalOption<string?>("--image-credential-provider-config")
+    {
+        Description = "CredentialProviderConfig file; applied whenever it exists",
+        DefaultValueFactory = _ => Environment.GetEnvironmentVariable(RegistryFiles.ProvidersVariable),
+    };
+
+    private static readonly Option<string?> s_providerDirectory = new("--image-credential-provider-bin-dir")
+    {
+        Description = "Directory of the credential providers [default: credential-providers beside their configuration]",
+    };
+
     private static readonly Option<string?> s_secretsKey = new LocalOption<string?>("--secrets-key-file")
     {
         Description = "Key that encrypts pod Secrets and tokens on disk, created if missing; without it they stay in memory",
@@ -157,6 +168,7 @@ internal static class KubeletCommand
     {
         s_kubeconfigFlag, s_name, s_nodeIP, s_nodeLabels, s_taints, s_runtime, s_root, s_logDir, s_containerLogDir, s_nodeLogs,
         s_manifests, s_clusterDns, s_clusterDomain, s_resolvConf, s_tlsCert, s_tlsKey, s_clientCa, s_secretsKey, s_tokenKeys,
+        s_providerConfig, s_providerDirectory,
         s_unsafeSysctls, s_seccompDefault, s_reserved, s_sandboxImage, s_imageMirror, s_podMaxPids, s_evictionHard, s_evictionSoft, s_evictionSoftGrace,
         s_evictionReclaim, s_evictionGrace, s_evictionTransition, s_shutdownGrace, s_shutdownCritical, s_shutdownByPriority, s_maxPods, s_cgroupRoot, s_address, s_port, s_healthzPort, s_verbosity,
     }.RunsComponent(s_kubeconfigFlag, s_verbosity, (parsed, process, stop) =>
@@ -199,6 +211,8 @@ internal static class KubeletCommand
             FencingDirectory = Environment.GetEnvironmentVariable(MachineComponents.FencingDirectoryVariable) is { Length: > 0 } fencing ? fencing : null,
             ImageMirror = parsed.GetValue(s_imageMirror) is { Length: > 0 } data ? MirrorOf(new(Path.GetFullPath(data))) : null,
             RegistryCredentialsFile = Environment.GetEnvironmentVariable(RegistryFiles.CredentialsVariable),
+            CredentialProviderConfigFile = parsed.GetValue(s_providerConfig),
+            CredentialProviderDirectory = parsed.GetValue(s_providerDirectory),
             PodMaxPids = parsed.GetValue(s_podMaxPids),
             SeccompDefault = parsed.GetValue(s_seccompDefault),
             EvictionThresholds = ThresholdsOf(parsed),

@@ -9,6 +9,7 @@ using Trireme.Kubelet.Admission;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Containers;
+using Trireme.Kubelet.Devices;
 using Trireme.Kubelet.Images;
 using Trireme.Kubelet.Logs;
 using Trireme.Kubelet.Objects;
@@ -30,7 +31,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
     private readonly TempDirectory _directory = new();
     private readonly HttpActions _http = new();
 
-    public SyncerRig(VolumeManager? volumes = null)
+    public SyncerRig(VolumeManager? volumes = null, Func<SyncerRig, DeviceHost>? devices = null)
     {
         Cri = new FakeCri(Time);
         Api = new TestApi(Time);
@@ -41,8 +42,9 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
         Allocations = new Allocations(new CheckpointStore(Paths.Checkpoints), NullLogger<Allocations>.Instance);
         var images = new ImageManager(Cri, this, new PulledImages(new CheckpointStore(Paths.Checkpoints), new CheckpointStore(Paths.SecretCheckpoints)), this, Time, 2);
         var none = new Dictionary<string, Quantity>();
+        var deviceHost = devices?.Invoke(this);
         var configs = new RuntimeConfigFactory(
-            Paths, new PodDns(["10.96.0.10"], "cluster.local", "/none"), this, new EnvironmentBuilder(this, () => none), Users, 1L << 30);
+            Paths, new PodDns(["10.96.0.10"], "cluster.local", "/none"), this, new EnvironmentBuilder(this, () => none), Users, 1L << 30) { Devices = deviceHost };
         var runtime = new PodRuntime(
             Cri, configs, images, new LifecycleHooks(Cri, _http, Time), Probes, this, Users, new LogLinks(Links, NullLogger<LogLinks>.Instance),
             this, new RuntimeClasses(Api, new CheckpointStore(Paths.Checkpoints)), Time, NullLogger<PodRuntime>.Instance);
@@ -60,7 +62,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
         Resizes = new PodResizes(Admission, Allocations, this, Time);
         Syncer = new PodSyncer(
             Cri, runtime, volumes, Admission, Resizes, new ContainerResizer(Cri, this, configs), Probes, Statuses, this,
-            this, Paths, () => ["10.99.0.1"], () => NetworkProblem, this, Time, NullLogger<PodSyncer>.Instance);
+            this, Paths, () => ["10.99.0.1"], () => NetworkProblem, this, Time, NullLogger<PodSyncer>.Instance) { Devices = deviceHost };
     }
 
     public FakeTimeProvider Time { get; } = new(Pods.Noon);
@@ -95,6 +97,10 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
 
     public List<string> Events { get; } = [];
 
+    public List<string> EventMessages { get; } = [];
+
+    public string Token { get; set; } = "token";
+
     public PodStatus Status => Statuses.Get("uid-1")!;
 
     public ContainerStatus Main => Status.ContainerStatuses![0];
@@ -108,7 +114,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
 
     public Task<Secret?> FindSecretAsync(Pod pod, string name, CancellationToken cancellationToken) => Task.FromResult(Secrets.GetValueOrDefault(name));
 
-    public Task<string> GetTokenAsync(Pod pod, string? audience, long expirationSeconds, CancellationToken cancellationToken) => Task.FromResult("token");
+    public Task<string> GetTokenAsync(Pod pod, string? audience, long expirationSeconds, CancellationToken cancellationToken) => Task.FromResult(Token);
 
     public Task<IEnumerable<Service>> ServicesAsync(string @namespace, CancellationToken cancellationToken) => Task.FromResult<IEnumerable<Service>>([]);
 
@@ -139,6 +145,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
         lock (Events)
         {
             Events.Add(reason);
+            EventMessages.Add(message);
         }
     }
 
