@@ -48,7 +48,7 @@ public sealed record KubeletPaths(string Root, string PodLogs)
     public string Meant(string path) => path.Split('/', StringSplitOptions.RemoveEmptyEntries) switch
     {
         ["var", "lib", "kubelet"] => Root,
-        ["var", "lib", "kubelet", "pods" or "seccomp" or "plugins" or "plugins_registry", ..] parts => Path.Combine([Root, .. parts[3..]]),
+        ["var", "lib", "kubelet", "pods" or "seccomp" or "plugins" or "plugins_registry" or "device-plugins" or "pod-resources", ..] parts => Path.Combine([Root, .. parts[3..]]),
         _ => TranslateHostPath?.Invoke(path) ?? path,
     };
 
