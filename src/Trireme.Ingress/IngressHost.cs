@@ -5,6 +5,7 @@ using Trireme.Client.Events;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Component.Reachability;
+using Trireme.Ingress.Access;
 using Trireme.Ingress.Backends;
 using Trireme.Ingress.Planning;
 using Trireme.Ingress.Publishing;
@@ -65,7 +66,7 @@ public sealed class IngressHost
         var verdicts = new VerdictFile(options.VerdictPath, time);
         _upstreams = new Upstreams(service => _view!.Slices.Under(service.ToString()), options.NodeAddress.AddressFamily, options.Locate, time) { Verdicts = verdicts };
         _view = new ClusterView(context, _upstreams.Refresh);
-        _stock = new Stock(context, _upstreams, metrics);
+        _stock = new Stock(context, _upstreams, metrics) { Auth = new AuthClient(options, _view, _upstreams, _logger, time) };
         _accessLog = new AccessLog(options.AccessLog, metrics, time);
         _handler = new RequestHandler(_upstreams.Handler, new RouteMeter(metrics, "none"), _accessLog, time);
         _doors = new OpenDoors(options.Locate(new IPEndPoint(options.NodeAddress, 0)).Address, new LocalPorts(options.StateFolder, _logger), _handler, options.ShutdownGrace, loggers, time);
@@ -169,6 +170,7 @@ public sealed class IngressHost
 
         var areOpen = await _doors.SetAsync([.. plan.Fronts.SelectMany(f => f.Doors)], plan.IsComplete, cancellationToken);
         _plan = plan;
+        _stock.Auth.OwnPorts = [.. OwnPortsOf(plan)];
         _stock.Sweep();
         _whyNotReady = _doors.Count > 0 ? null : !areOpen ? "no port can be opened" : plan.IsComplete ? null : NotKnown;
         if (plan.IsComplete || plan.Fronts.Count > 0)
@@ -181,6 +183,13 @@ public sealed class IngressHost
         _leader.Follow(plan.IsComplete && !isRecalled ? plan : new Plan());
         return areOpen && plan.IsComplete && !isRecalled;
     }
+
+    private IEnumerable<OwnPort> OwnPortsOf(Plan plan) =>
+        from front in plan.Fronts
+        from door in front.Doors
+        let open = _doors.Find(door)
+        where open is not null
+        select new OwnPort(door, [.. AuthAddresses.Parse(front.Addresses.Select(a => a.Ip))], open.Value.Port, front.Gateway is null);
 
     private Plan MakePlan()
     {
@@ -197,6 +206,7 @@ public sealed class IngressHost
         var references = new References(_view, _stock, plan);
         new IngressPlanner(ingresses, _view, references, _stock, plan).Add();
         new GatewayPlanner(_view, references, _stock, plan, _time.GetUtcNow()).Add(gateways);
+        plan.IsComplete &= _view.Nodes.Set(plan.NeedsNodes).IsKnown;
         _frontServices.Observe(plan);
         plan.Chores.AddRange(FrontServices.Chores(plan, _view, _frontServices));
         _view.EndPlan(plan.Services);

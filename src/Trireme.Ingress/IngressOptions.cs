@@ -14,6 +14,12 @@ public sealed record IngressOptions
     /// <summary>The node's address: the replica listens there.</summary>
     public required IPAddress NodeAddress { get; init; }
 
+    /// <summary>The domain under which <c>auth-url</c> names Services.</summary>
+    public string ClusterDomain { get; init; } = ClusterDefaults.Domain;
+
+    /// <summary>The API's virtual IP, which <c>auth-url</c> may not reach on any node.</summary>
+    public IPAddress? VirtualIP { get; init; }
+
     /// <summary>Where it notes its ports and what it serves; null chooses the ports anew at each start.</summary>
     public string? StateFolder { get; init; }
 
@@ -43,4 +49,7 @@ public sealed record IngressOptions
 
     /// <summary>Where an address that the API names is on this machine. The API takes no loopback addresses, and tests have no others.</summary>
     internal Func<IPEndPoint, IPEndPoint> Locate { get; init; } = static address => address;
+
+    /// <summary>Resolves the host of an <c>auth-url</c>.</summary>
+    internal Func<string, CancellationToken, Task<IPAddress[]>> Resolve { get; init; } = System.Net.Dns.GetHostAddressesAsync;
 }

@@ -2,10 +2,12 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Net.WebSockets;
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.AspNetCore.WebSockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
@@ -27,7 +29,10 @@ internal sealed class Echo(string name) : IAsyncDisposable
     /// <summary>Requests with <c>?hold</c> wait for it.</summary>
     public TaskCompletionSource Release { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public static async Task<Echo> StartAsync(string name)
+    /// <summary>Changes the status or headers of each response.</summary>
+    public Action<HttpContext>? Intercept { get; set; }
+
+    public static async Task<Echo> StartAsync(string name, X509Certificate2? certificate = null)
     {
         var echo = new Echo(name);
         var sockets = new WebSocketMiddleware(echo.AnswerAsync, Options.Create(new Microsoft.AspNetCore.Builder.WebSocketOptions()), NullLoggerFactory.Instance);
@@ -37,6 +42,14 @@ internal sealed class Echo(string name) : IAsyncDisposable
         void Configure(KestrelServerOptions kestrel)
         {
             RequestLimits.Apply(kestrel.Limits);
+            if (certificate is not null)
+            {
+                var tls = new HttpsConnectionAdapterOptions { ServerCertificate = certificate, ClientCertificateMode = ClientCertificateMode.AllowCertificate };
+                tls.AllowAnyClientCertificate();
+                kestrel.Listen(IPAddress.Loopback, echo.Port, listen => listen.UseHttps(tls));
+                return;
+            }
+
             kestrel.AllowAlternateSchemes = true;
             kestrel.Listen(IPAddress.Loopback, echo.Port, listen => listen.Use(next => connection => CleartextHttp2.TellApartAsync(connection, next, TimeProvider.System)));
         }
@@ -86,6 +99,7 @@ internal sealed class Echo(string name) : IAsyncDisposable
 
         http.Response.Headers.StrictTransportSecurity = "max-age=1";
         http.Response.Headers["Saw-Protocol"] = http.Request.Protocol;
+        Intercept?.Invoke(http);
         await http.Response.WriteAsync($"{name} {request}");
         if (http.Response.SupportsTrailers() && http.Request.Protocol == "HTTP/2")
         {

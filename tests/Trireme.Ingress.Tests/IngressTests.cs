@@ -91,9 +91,9 @@ public sealed class IngressTests : IAsyncLifetime
         await _rig.ApplyAsync("Ingress", "default", "theirs", $"spec: {{ingressClassName: nginx, defaultBackend: {To("a")}}}");
         _rig.Api.ClearRequests();
         var replica = _rig.Start();
-        await Eventually.HoldsAsync(() => _rig.Api.Requests.Count(r => r.Verb == "watch") >= 9, "it has seen all");
+        await Eventually.HoldsAsync(() => _rig.Api.Requests.Count(r => r.Verb == "watch") >= 11, "it has seen all");
         Assert.Equal("closed", await replica.AskAsync("/readyz"));
-        Assert.DoesNotContain(_rig.Api.Requests, r => r.IsWrite || r.Resource is "secrets" or "endpointslices.discovery.k8s.io" or "leases.coordination.k8s.io");
+        Assert.DoesNotContain(_rig.Api.Requests, r => r.IsWrite || r.Resource is "secrets" or "nodes" or "endpointslices.discovery.k8s.io" or "leases.coordination.k8s.io");
 
         await ServeAsync();
         await _rig.GiveAddressAsync(Own, Front, "192.0.2.9");

@@ -61,6 +61,27 @@ public sealed class RestartTests : IAsyncLifetime
         await Eventually.HoldsAsync(() => _rig.Api.Peek<EndpointSlice>("kube-system", "trireme-ingress.one")!.Endpoints![0].Conditions!.Ready == true, "it writes again");
     }
 
+    [Fact]
+    public async Task Access_restrictions_hold_without_the_API()
+    {
+        await File.WriteAllTextAsync(_folder["ports"], "kube-system/trireme-ingress/http-80 64996\n", Rig.Token);
+        await _rig.DeleteAsync("Ingress", "default", "i");
+        var replica = Start();
+        var site = await Site.CreateAsync(_rig);
+        var login = await _rig.ServiceAsync(site.Namespace, "login");
+        await site.SecretAsync("users", ("auth", "ann:{PLAIN}pw"));
+        await site.ApplyAsync("i", "/", "auth-type=basic", "auth-secret=users", $"auth-url=http://login.{site.Namespace}.svc");
+        await site.ApplyAsync("office", "/office", "allowlist-source-range=192.0.2.0/24");
+        await replica.DisposeAsync();
+
+        _rig.Api.Unreachable = true;
+        replica = Start();
+        await Rig.BecomesAsync("200", () => replica.AskAsync("/readyz"));
+        Assert.Equal(("401", "403", "a /"), (await site.AskAsync("/"), await site.AskAsync("/office"), await site.AskAsync("/", Site.Login("ann:pw"))));
+        Assert.Single(login.Seen);
+        _rig.Api.Unreachable = false;
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

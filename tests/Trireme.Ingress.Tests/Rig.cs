@@ -25,6 +25,7 @@ public class Rig : IAsyncLifetime
         ["Namespace"] = ("v1", "namespaces"),
         ["Service"] = ("v1", "services"),
         ["Secret"] = ("v1", "secrets"),
+        ["ConfigMap"] = ("v1", "configmaps"),
         ["EndpointSlice"] = ("discovery.k8s.io/v1", "endpointslices"),
         ["Ingress"] = ("networking.k8s.io/v1", "ingresses"),
         ["IngressClass"] = ("networking.k8s.io/v1", "ingressclasses"),
@@ -33,6 +34,8 @@ public class Rig : IAsyncLifetime
         ["Gateway"] = (GatewayGroup + "/v1", "gateways"),
         ["HTTPRoute"] = (GatewayGroup + "/v1", "httproutes"),
         ["GRPCRoute"] = (GatewayGroup + "/v1", "grpcroutes"),
+        ["TLSRoute"] = (GatewayGroup + "/v1", "tlsroutes"),
+        ["BackendTLSPolicy"] = (GatewayGroup + "/v1", "backendtlspolicies"),
         ["ReferenceGrant"] = (GatewayGroup + "/v1beta1", "referencegrants"),
     };
 
@@ -62,6 +65,7 @@ public class Rig : IAsyncLifetime
             ShutdownGrace = TimeSpan.Zero,
             Election = new LeaderElectionOptions { Name = "trireme-ingress", RetryPeriod = TimeSpan.FromMilliseconds(100) },
             Locate = address => new IPEndPoint(IPAddress.Loopback, address.Port),
+            Resolve = (host, _) => Task.FromResult<IPAddress[]>(IPAddress.TryParse(host.AsSpan(..^".test".Length), out var address) ? [address] : []),
         };
         return Own(new Replica(change?.Invoke(options) ?? options, Api, time ?? TimeProvider.System));
     }
@@ -134,7 +138,7 @@ public class Rig : IAsyncLifetime
     {
         var obj = await GetAsync(kind, @namespace, name);
         var said = Conditions("", obj?["status"])
-            .Concat((obj?["status"]?["parents"]?.AsArray() ?? []).SelectMany((parent, i) => Conditions($"{i}:", parent)))
+            .Concat(((obj?["status"]?["parents"] ?? obj?["status"]?["ancestors"])?.AsArray() ?? []).SelectMany((parent, i) => Conditions($"{i}:", parent)))
             .Concat((obj?["status"]?["listeners"]?.AsArray() ?? []).SelectMany(l => Conditions($"{l!["name"]}:", l)
                 .Append($"{l["name"]}:routes={l["attachedRoutes"]}").Append($"{l["name"]}:kinds={string.Join(',', l["supportedKinds"]!.AsArray().Select(k => k!["kind"]))}"))).ToList();
         return parts.All(said.Contains) ? "" : $"no {string.Join(' ', parts.Except(said))} in {string.Join(' ', said)}";
@@ -157,19 +161,19 @@ public class Rig : IAsyncLifetime
     }
 
     /// <summary>A Service with the port 80, called <c>web</c>, and one backend that says the Service's name.</summary>
-    internal async Task<Echo> ServiceAsync(string @namespace, string name, string? appProtocol = null)
+    internal async Task<Echo> ServiceAsync(string @namespace, string name, string? appProtocol = null, X509Certificate2? certificate = null)
     {
-        var echo = Own(await Echo.StartAsync(name));
+        var echo = Own(await Echo.StartAsync(name, certificate));
         await ApplyAsync("Service", @namespace, name, $"spec: {{ports: [{{name: web, port: 80, appProtocol: {appProtocol ?? "http"}}}]}}");
         await EndpointAsync(@namespace, name, name, echo.Port);
         return echo;
     }
 
-    internal Task EndpointAsync(string @namespace, string service, string slice, int port, string conditions = "ready: true") => ApplyAsync(
+    internal Task EndpointAsync(string @namespace, string service, string slice, int port, string conditions = "ready: true", string address = "10.201.0.1") => ApplyAsync(
         "EndpointSlice",
         @namespace,
         slice,
-        $"addressType: IPv4\nports: [{{name: web, port: {port}}}]\nendpoints: [{{addresses: [10.201.0.1], conditions: {{{conditions}}}}}]",
+        $"addressType: IPv4\nports: [{{name: web, port: {port}}}]\nendpoints: [{{addresses: [{address}], conditions: {{{conditions}}}}}]",
         $"labels: {{kubernetes.io/service-name: {service}}}");
 
     /// <summary>A Secret with a certificate whose subject is <paramref name="subject"/>.</summary>

@@ -7,16 +7,18 @@ using System.Text;
 namespace Trireme.Ingress.Tests;
 
 /// <summary>A client of one port, whatever host it names.</summary>
-internal sealed class Visitor(int port, bool isTls) : IAsyncDisposable
+internal sealed class Visitor(int port, bool isTls, SslStreamCertificateContext? certificate = null, string preamble = "") : IAsyncDisposable
 {
     public int Port => port;
 
     public HttpClient Client { get; } = new(new SocketsHttpHandler
     {
         UseProxy = false,
+        UseCookies = false,
+        MaxResponseHeadersLength = 256,
         AllowAutoRedirect = false,
-        SslOptions = { RemoteCertificateValidationCallback = (_, _, _, _) => true },
-        ConnectCallback = async (_, _) => await ConnectAsync(port),
+        SslOptions = { RemoteCertificateValidationCallback = (_, _, _, _) => true, ClientCertificateContext = certificate },
+        ConnectCallback = async (_, _) => await ConnectAsync(port, preamble),
     });
 
     /// <summary>The answer's text if its status is 200, else the status.</summary>
@@ -52,7 +54,7 @@ internal sealed class Visitor(int port, bool isTls) : IAsyncDisposable
     /// <summary>The subject of the certificate that a new connection is shown, or <c>refused</c>. With a host, the status of a request for that instead.</summary>
     public async Task<string> HandshakeAsync(string name, string? host = null)
     {
-        await using var tls = new SslStream(await ConnectAsync(port), false, (_, _, _, _) => true);
+        await using var tls = new SslStream(await ConnectAsync(port, preamble), false, (_, _, _, _) => true);
         try
         {
             await tls.AuthenticateAsClientAsync(name);
@@ -77,10 +79,11 @@ internal sealed class Visitor(int port, bool isTls) : IAsyncDisposable
         return ValueTask.CompletedTask;
     }
 
-    private static async Task<Stream> ConnectAsync(int port)
+    private static async Task<Stream> ConnectAsync(int port, string preamble)
     {
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         await socket.ConnectAsync(IPAddress.Loopback, port);
+        await socket.SendAsync(Encoding.ASCII.GetBytes(preamble));
         return new NetworkStream(socket, ownsSocket: true);
     }
 }

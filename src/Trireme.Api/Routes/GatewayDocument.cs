@@ -25,7 +25,11 @@ public sealed class GatewayDocument(ApiObject document) : IGatewayObject
 
     /// <summary>The kinds of routes that Trireme serves.</summary>
     public static IReadOnlyList<ResourceInfo> Routes { get; } =
-    [new(Group, "v1", "HTTPRoute", "httproutes", true), new(Group, "v1", "GRPCRoute", "grpcroutes", true)];
+    [
+        new(Group, "v1", "HTTPRoute", "httproutes", true),
+        new(Group, "v1", "GRPCRoute", "grpcroutes", true),
+        new(Group, "v1", "TLSRoute", "tlsroutes", true),
+    ];
 
     /// <summary>Classes, Gateways and routes.</summary>
     public static IReadOnlyList<ResourceInfo> Resources { get; } = [Classes, Gateways, .. Routes];

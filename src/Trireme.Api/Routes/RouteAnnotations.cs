@@ -26,6 +26,8 @@ public static partial class RouteAnnotations
 
         return NameOf(key) switch
         {
+            _ when AnnotationValues.Flag(value) == false && NginxAnnotations.IsNginx(key) => false,
+
             // ALB takes its certificates from elsewhere. The others redirect only hosts that have one.
             "ssl-redirect" => !IsOff(value) && (hasTls || key.StartsWith("alb.", StringComparison.Ordinal)),
             "force-ssl-redirect" or "force-https" or "redirect-to-https" or "http-to-https" or "router.tls" => !IsOff(

@@ -12,7 +12,7 @@ public delegate IKubernetesObject? FindObject(ResourceInfo resource, string? nam
 /// Decides which Ingresses, Gateways and routes are closed because of a restriction that Trireme does not enforce.
 /// The ingress, admission, <c>check</c> and <c>upgrade plan</c> share it, so that they agree.
 /// </summary>
-public sealed class RouteClassifier
+public sealed partial class RouteClassifier
 {
     /// <summary>The controller name of the GatewayClasses that Trireme serves.</summary>
     public const string GatewayController = "trireme.dev/gateway";
@@ -28,10 +28,14 @@ public sealed class RouteClassifier
     {
         _find = find;
         _isServed = ServedBy(classes);
+        var served = ingresses.Where(_isServed).ToList();
+        _regexHosts = [.. served.SelectMany(RegexHostsOf)];
         _hostWide = (
-            from ingress in ingresses
-            where _isServed(ingress) && !AccessRestrictions.AreWaived(ingress.Metadata)
-            from key in AccessRestrictions.In(ingress.Metadata.Annotations)
+            from ingress in served
+            where !AccessRestrictions.AreWaived(ingress.Metadata)
+            from key in IsMergeableMaster(ingress)
+                ? AccessRestrictions.In(ingress.Metadata.Annotations)
+                : RestrictingKeys(ingress)
             where RouteAnnotations.AppliesToHost(key) || IsMergeableMaster(ingress)
             from host in HostsOf(ingress)
             select (Host: (ingress.Metadata.Namespace, host), Source: (ingress.Metadata.Name, key))
@@ -75,11 +79,22 @@ public sealed class RouteClassifier
         (ingress.Spec?.Rules ?? []).Select(rule => rule.Host ?? "").Distinct();
 
     /// <summary>Whether plain HTTP requests for a route are redirected to HTTPS.</summary>
-    public static bool RequiresHttps(IKubernetesObject route)
+    public static bool RequiresHttps(IKubernetesObject route) =>
+        RequiresHttps(route, route is Ingress ingress ? new NginxAnnotations(ingress) : null);
+
+    /// <summary>The same, with the annotations of an Ingress already parsed.</summary>
+    public static bool RequiresHttps(IKubernetesObject route, NginxAnnotations? nginx)
     {
         // Without a certificate here, a proxy in front may terminate TLS. The redirect would then loop.
         var hasTls = route is Ingress { Spec.Tls.Count: > 0 };
         var isWaived = !hasTls && AccessRestrictions.AreWaived(route.Metadata);
+
+        // ingress-nginx redirects by default, which its users rely on to keep passwords and sessions encrypted.
+        if (hasTls && nginx is { HasLogin: true } && nginx.Flag("ssl-redirect") != false)
+        {
+            return true;
+        }
+
         return !isWaived
             && route.Metadata.Annotations?.Any(a => RouteAnnotations.RequiresHttps(a.Key, a.Value ?? "", hasTls))
                 == true;
@@ -105,7 +120,11 @@ public sealed class RouteClassifier
     /// <summary>The restrictions that close all or part of an object; none if it is not served or they are waived.</summary>
     public IReadOnlyList<string> Unenforced(IKubernetesObject candidate)
     {
-        if (!IsServed(candidate) || AccessRestrictions.AreWaived(candidate.Metadata))
+        if (
+            !IsServed(candidate)
+            || AccessRestrictions.AreWaived(candidate.Metadata)
+            || (candidate is Ingress solver && IsAcmeSolver(solver))
+        )
         {
             return [];
         }
@@ -116,7 +135,7 @@ public sealed class RouteClassifier
             IGatewayObject { Kind: "Gateway" } gateway => OfGateway(gateway.RawSpec),
             _ => OfRules((IGatewayObject)candidate),
         };
-        return [.. AccessRestrictions.In(candidate.Metadata.Annotations).Concat(inSpec).Distinct()];
+        return [.. RestrictingKeys(candidate).Concat(inSpec).Distinct()];
     }
 
     /// <summary>Whether one path or the default backend of an Ingress is closed.</summary>
@@ -135,12 +154,11 @@ public sealed class RouteClassifier
         IsClosed(route, OfBackends(route, route.RawSpec?["rules"]?[index]));
 
     /// <summary>Whether the listener of a Gateway with this index is closed.</summary>
-    public static bool IsListenerClosed(IGatewayObject gateway, int index) =>
+    public bool IsListenerClosed(IGatewayObject gateway, int index) =>
         IsClosed(gateway, AccessRestrictions.OfListener(gateway.RawSpec?["listeners"]?[index]));
 
-    private static bool IsClosed(IKubernetesObject owner, IEnumerable<string> ofPart) =>
-        !AccessRestrictions.AreWaived(owner.Metadata)
-        && AccessRestrictions.In(owner.Metadata.Annotations).Concat(ofPart).Any();
+    private bool IsClosed(IKubernetesObject owner, IEnumerable<string> ofPart) =>
+        !AccessRestrictions.AreWaived(owner.Metadata) && RestrictingKeys(owner).Concat(ofPart).Any();
 
     // F5's NGINX controller applies the annotations of a master to the minions of its host.
     private static bool IsMergeableMaster(Ingress ingress) =>

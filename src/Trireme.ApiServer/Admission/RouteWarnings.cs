@@ -8,7 +8,7 @@ using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Admission;
 
-/// <summary>Warns when a write closes a route because of an access restriction that is not enforced.</summary>
+/// <summary>Warns when a write has annotations that do not apply, or closes a route.</summary>
 /// <remarks>It reads only caches and refuses nothing.</remarks>
 internal sealed class RouteWarnings(IResourceReader reader) : IAdmissionPlugin
 {
@@ -25,11 +25,15 @@ internal sealed class RouteWarnings(IResourceReader reader) : IAdmissionPlugin
         {
             case { Group: "networking.k8s.io", Plural: "ingresses" }:
                 var ingress = ModelJson.Read<Ingress>(document.ToUtf8());
-                Warn(request, ingress, Classifier(request, WithSameHost(ingress)).Unenforced(ingress));
+                var neighbours = WithSameHost(ingress).Where(other => other.Metadata.Name != ingress.Metadata.Name);
+                Warn(request, ingress, Classifier(request, neighbours.Append(ingress)));
                 break;
-            case { Group: GatewayDocument.Group, Plural: "gateways" or "httproutes" or "grpcroutes" }:
+            case { Group: "networking.k8s.io", Plural: "ingressclasses" }:
+                Warn(request, ModelJson.Read<IngressClass>(document.ToUtf8()), Classifier(request, []));
+                break;
+            case { Group: GatewayDocument.Group, Plural: "gateways" or "httproutes" or "grpcroutes" or "tlsroutes" }:
                 var route = new GatewayDocument(document.Root);
-                Warn(request, route, Classifier(request, []).Unenforced(route));
+                Warn(request, route, Classifier(request, []));
                 break;
             case { Group: "", Plural: "services" } when document.Root.Find("metadata", "annotations") is not null:
                 WarnOfRoutesTo(ModelJson.Read<Service>(document.ToUtf8()), request);
@@ -37,6 +41,14 @@ internal sealed class RouteWarnings(IResourceReader reader) : IAdmissionPlugin
         }
 
         return ValueTask.CompletedTask;
+    }
+
+    private static void Warn(AdmissionRequest request, IKubernetesObject route, RouteClassifier classifier)
+    {
+        foreach (var problem in classifier.Problems(route))
+        {
+            request.Warn($"{route.Kind} {route.Metadata.Name}: {problem.Message}");
+        }
     }
 
     private static void Warn(AdmissionRequest request, IKubernetesObject route, IReadOnlyList<string> restrictions)

@@ -17,16 +17,16 @@ internal static class IngressRights
         Metadata = new ObjectMeta { Name = Name },
         Rules =
         [
-            Rule("", ["namespaces", "secrets"], "list", "watch"),
+            Rule("", ["configmaps", "namespaces", "nodes", "secrets"], "list", "watch"),
             Rule("", ["services"], "create", "delete", "get", "list", "update", "watch"),
             Rule("", ["events"], "create", "patch", "update"),
             Rule("apiextensions.k8s.io", ["customresourcedefinitions"], "list", "watch"),
             Rule("discovery.k8s.io", ["endpointslices"], "create", "delete", "get", "list", "patch", "update", "watch"),
             Rule("networking.k8s.io", ["ingressclasses", "ingresses"], "list", "watch"),
             Rule("networking.k8s.io", ["ingresses/status"], "update"),
-            Rule(Gateways, ["gatewayclasses", "gateways", "grpcroutes", "httproutes", "referencegrants"], "get", "list", "watch"),
+            Rule(Gateways, ["backendtlspolicies", "gatewayclasses", "gateways", "grpcroutes", "httproutes", "referencegrants", "tlsroutes"], "get", "list", "watch"),
             Rule(Gateways, ["gatewayclasses"], "create"),
-            Rule(Gateways, ["gatewayclasses/status", "gateways/status", "grpcroutes/status", "httproutes/status"], "patch"),
+            Rule(Gateways, ["backendtlspolicies/status", "gatewayclasses/status", "gateways/status", "grpcroutes/status", "httproutes/status", "tlsroutes/status"], "patch"),
         ],
     };
 

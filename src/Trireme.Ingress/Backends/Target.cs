@@ -1,5 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Text;
 using Trireme.Component.Reachability;
 
 namespace Trireme.Ingress.Backends;
@@ -38,6 +40,12 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
     public string Origin { get; } = new UriBuilder(Uri.UriSchemeHttp, address.Address.ToString(), address.Port).Uri.GetLeftPart(UriPartial.Authority);
 
     public string Name { get; } = address.ToString();
+
+    /// <summary>Stands for it in a session cookie.</summary>
+    public string Id => field ??= Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes(Name)), 0, 16);
+
+    /// <summary>Whether the last connection got no answer at all.</summary>
+    public bool IsSilent => _isSilent;
 
     /// <summary>How many Services' ports lead here. Under the lock of <see cref="Upstreams"/>.</summary>
     public int Users { get; set; }
@@ -106,7 +114,7 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
         }
     }
 
-    private static void SetPatience(Socket socket, bool impatient)
+    public static void SetPatience(Socket socket, bool impatient)
     {
         try
         {

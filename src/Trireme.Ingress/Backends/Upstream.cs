@@ -13,6 +13,22 @@ internal sealed class Upstream
 
     public IEnumerable<Target> Targets => _ready.Concat(_leaving);
 
+    public bool IsEmpty => _ready.Length + _leaving.Length == 0;
+
+    /// <summary>The target of a session, while it is ready and healthy.</summary>
+    public Target? Find(string? session)
+    {
+        foreach (var target in session is null ? [] : _ready)
+        {
+            if (target.Id == session && target.IsHealthy)
+            {
+                return target;
+            }
+        }
+
+        return null;
+    }
+
     /// <param name="ready">Those that are ready.</param>
     /// <param name="leaving">Those that terminate and still serve: they get requests when no other can.</param>
     public void Set(Target[] ready, Target[] leaving)

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
 using Trireme.Api.Models.Discovery.V1;
@@ -11,6 +12,9 @@ namespace Trireme.Ingress.Backends;
 /// <summary>The ports of Services that routes lead to, kept equal to their EndpointSlices, and the connections to them. Thread-safe.</summary>
 internal sealed class Upstreams : IDisposable
 {
+    /// <summary>The default limit of response headers.</summary>
+    public const int HeaderKiB = 64;
+
     private const int MaxTargets = 2000;
     private const int ProbesPerRound = 256;
 
@@ -30,25 +34,7 @@ internal sealed class Upstreams : IDisposable
     public Upstreams(Func<NamespacedName, IEnumerable<EndpointSlice>> slices, AddressFamily family, Func<IPEndPoint, IPEndPoint> dial, TimeProvider time)
     {
         (_slices, _family, _dial, _time) = (slices, family, dial, time);
-        Handler = new SocketsHttpHandler
-        {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ActivityHeadersPropagator = null,
-            EnableMultipleHttp2Connections = true,
-            PooledConnectionIdleTimeout = TimeSpan.FromSeconds(50),
-            MaxResponseHeadersLength = 64, // KiB
-
-            // Bytes pass as they are.
-            RequestHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
-            ResponseHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
-            ConnectCallback = (context, token) =>
-            {
-                var address = new IPEndPoint(IPAddress.Parse(context.DnsEndPoint.Host), context.DnsEndPoint.Port);
-                return (_targets.GetValueOrDefault(address) ?? Make(address)).ConnectAsync(token);
-            },
-        };
+        Handler = NewHandler(ConnectAsync);
     }
 
     /// <summary>Sends to the <see cref="Target.Origin"/> of a target.</summary>
@@ -57,6 +43,42 @@ internal sealed class Upstreams : IDisposable
     public required VerdictFile Verdicts { get; init; }
 
     public IEnumerable<Target> Targets => _targets.Select(t => t.Value).Where(t => t.Users > 0);
+
+    /// <summary>A connection pool that changes nothing in requests and responses.</summary>
+    public static SocketsHttpHandler NewHandler(Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>> connect) => new SocketsHttpHandler
+    {
+        UseProxy = false,
+        UseCookies = false,
+        AllowAutoRedirect = false,
+        ActivityHeadersPropagator = null,
+        EnableMultipleHttp2Connections = true,
+        PooledConnectionIdleTimeout = TimeSpan.FromSeconds(50),
+        MaxResponseHeadersLength = HeaderKiB,
+
+        // Bytes pass as they are.
+        RequestHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
+        ResponseHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
+        ConnectCallback = connect,
+    };
+
+    /// <summary>A pool for backends that cannot use <see cref="Handler"/>.</summary>
+    public SocketsHttpHandler NewHandler(BackendTls? tls, int headerKiB)
+    {
+        var handler = NewHandler(async (context, token) =>
+        {
+            var stream = await ConnectAsync(context, token);
+            var protocol = context.InitialRequestMessage.Version.Major == 2 ? SslApplicationProtocol.Http2 : SslApplicationProtocol.Http11;
+            return tls is null ? stream : await tls.HandshakeAsync(stream, protocol, _time, token);
+        });
+        handler.MaxResponseHeadersLength = headerKiB;
+        return handler;
+    }
+
+    public ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+    {
+        var address = new IPEndPoint(IPAddress.Parse(context.DnsEndPoint.Host), context.DnsEndPoint.Port);
+        return (_targets.GetValueOrDefault(address) ?? Make(address)).ConnectAsync(cancellationToken);
+    }
 
     /// <summary>Begins to follow a port, by its name.</summary>
     public Upstream Add(NamespacedName service, string port)
@@ -153,7 +175,7 @@ internal sealed class Upstreams : IDisposable
     }
 
     // The API refuses these too. But this process runs on a server's own network, and does not rest on that.
-    private static bool IsOutside(IPAddress address) =>
+    public static bool IsOutside(IPAddress address) =>
         !IPAddress.IsLoopback(address) && !address.IsIPv4MappedToIPv6 && !address.IsIPv6LinkLocal && !address.Equals(IPAddress.IPv6Any)
         && address.GetAddressBytes() is not ([0, _, _, _] or [169, 254, _, _]);
 }

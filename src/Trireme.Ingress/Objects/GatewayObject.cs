@@ -114,6 +114,20 @@ internal sealed class GrpcRoute : GatewayObject<RouteSpec>, IKubernetesObject<Gr
     public static GrpcRoute Read(ref ModelReader reader) => Read<GrpcRoute>(ref reader, GatewayJson.Default.RouteSpec);
 }
 
+internal sealed class TlsRoute : GatewayObject<RouteSpec>, IKubernetesObject<TlsRoute>
+{
+    public static ResourceInfo Resource { get; } = new(GatewayApi.Group, "v1", "TLSRoute", "tlsroutes", true);
+
+    public static TlsRoute Read(ref ModelReader reader) => Read<TlsRoute>(ref reader, GatewayJson.Default.RouteSpec);
+}
+
+internal sealed class BackendTlsPolicy : GatewayObject<BackendTlsPolicySpec>, IKubernetesObject<BackendTlsPolicy>
+{
+    public static ResourceInfo Resource { get; } = new(GatewayApi.Group, "v1", "BackendTLSPolicy", "backendtlspolicies", true);
+
+    public static BackendTlsPolicy Read(ref ModelReader reader) => Read<BackendTlsPolicy>(ref reader, GatewayJson.Default.BackendTlsPolicySpec);
+}
+
 /// <summary>In the version that every release of Gateway API since 1.0 serves.</summary>
 internal sealed class ReferenceGrant : GatewayObject<GrantSpec>, IKubernetesObject<ReferenceGrant>
 {
@@ -127,4 +141,5 @@ internal sealed class ReferenceGrant : GatewayObject<GrantSpec>, IKubernetesObje
 [JsonSerializable(typeof(GatewaySpec))]
 [JsonSerializable(typeof(RouteSpec))]
 [JsonSerializable(typeof(GrantSpec))]
+[JsonSerializable(typeof(BackendTlsPolicySpec))]
 internal sealed partial class GatewayJson : JsonSerializerContext;

@@ -15,12 +15,6 @@ internal sealed class FilterCompiler(Func<Reference, Backend> backend, Func<Dice
 {
     private static readonly SearchValues<char> s_token = SearchValues.Create("!#$%&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz");
 
-    // They say where a message ends: who could change them could slip a request into a connection that other namespaces' requests use too.
-    private static readonly HashSet<string> s_framing = new(StringComparer.OrdinalIgnoreCase)
-    {
-        "Content-Length", "Transfer-Encoding", "Connection", "Upgrade", "Keep-Alive", "TE", "Trailer", "Expect",
-    };
-
     /// <param name="specs">As written.</param>
     /// <param name="hasPrefix">Whether all matches of the rule are prefixes.</param>
     /// <exception cref="UnsupportedValueException">One cannot be applied. None may be left out: it may be what protects the backend.</exception>
@@ -49,7 +43,7 @@ internal sealed class FilterCompiler(Func<Reference, Backend> backend, Func<Dice
     private static (string, string)[] Pairs(List<HeaderSpec> headers) => [.. headers.DistinctBy(h => h.Name, StringComparer.OrdinalIgnoreCase).Select(h => (Name(h.Name), Value(h.Value)))];
 
     private static string Name(string name) =>
-        name.Length == 0 || name.AsSpan().ContainsAnyExcept(s_token) || s_framing.Contains(name) ? throw new UnsupportedValueException($"header \"{name}\" cannot be changed") : name;
+        name.Length == 0 || name.AsSpan().ContainsAnyExcept(s_token) || HeaderChanges.IsFraming(name) ? throw new UnsupportedValueException($"header \"{name}\" cannot be changed") : name;
 
     private static string Value(string value) =>
         value.Replace('\t', ' ').AsSpan().ContainsAnyExceptInRange(' ', '~') ? throw new UnsupportedValueException("the value of a header must consist of printable ASCII characters") : value;

@@ -22,17 +22,19 @@ internal sealed class GatewayPlanner(ClusterView view, References references, St
     // By the names of Gateway API's conformance tests.
     private static readonly string[] s_features =
     [
+        "BackendTLSPolicy", "BackendTLSPolicySANValidation",
         "GRPCRoute", "GRPCRouteNamedRouteRule", "Gateway", "GatewayAddressEmpty", "GatewayHTTPListenerIsolation", "GatewayHTTPSListenerDetectMisdirectedRequests",
         "GatewayInfrastructurePropagation", "GatewayPort8080", "GatewayStaticAddresses", "HTTPRoute", "HTTPRoute303RedirectStatusCode", "HTTPRoute307RedirectStatusCode",
         "HTTPRoute308RedirectStatusCode", "HTTPRouteBackendProtocolH2C", "HTTPRouteBackendProtocolWebSocket", "HTTPRouteBackendRequestHeaderModification", "HTTPRouteBackendTimeout",
         "HTTPRouteCORS", "HTTPRouteDestinationPortMatching", "HTTPRouteHostRewrite", "HTTPRouteMethodMatching", "HTTPRouteNamedRouteRule", "HTTPRouteParentRefPort",
         "HTTPRoutePathRedirect", "HTTPRoutePathRewrite", "HTTPRoutePortRedirect", "HTTPRouteQueryParamMatching", "HTTPRouteRequestMirror", "HTTPRouteRequestMultipleMirrors",
         "HTTPRouteRequestPercentageMirror", "HTTPRouteRequestTimeout", "HTTPRouteResponseHeaderModification", "HTTPRouteRetry", "HTTPRouteRetryBackendTimeout",
-        "HTTPRouteRetryConnectionError", "HTTPRouteSchemeRedirect", "ReferenceGrant",
+        "HTTPRouteRetryConnectionError", "HTTPRouteSchemeRedirect", "ReferenceGrant", "TLSRoute", "TLSRouteModeMixed", "TLSRouteModeTerminate",
     ];
 
     private readonly StatusWriter _writer = new(plan, now);
     private readonly Dictionary<NamespacedName, List<Listener>> _listeners = [];
+    private readonly List<(IKubernetesObject Route, NamespacedName Gateway)> _parents = [];
 
     /// <summary>The Gateways that are ours to serve, the oldest first.</summary>
     public static List<Gateway> Ours(ClusterView view) =>
@@ -57,6 +59,12 @@ internal sealed class GatewayPlanner(ClusterView view, References references, St
             AddRoute(route);
         }
 
+        foreach (var route in References.OldestFirst(view.TlsRoutes.All))
+        {
+            AddRoute(route);
+        }
+
+        references.Policies.Report(_writer, _parents.ToLookup(p => p.Route, p => p.Gateway));
         gateways.ForEach(AddGateway);
     }
 
@@ -109,38 +117,33 @@ internal sealed class GatewayPlanner(ClusterView view, References references, St
     private void AddRoute<T>(T route)
         where T : GatewayObject<RouteSpec>, IKubernetesObject<T>
     {
-        var status = route.ReadStatus();
-        var former = StatusWriter.Items(status["parents"]).ToLookup(p => StatusWriter.Text(p, "controllerName") == Controller);
-        var ours = new List<JsonObject>();
-        RouteCompiler? compiled = null;
+        List<(JsonObject, List<Verdict>)> ours = [];
+        var byMode = new Kept<TunnelMode, RouteCompiler>(mode => new RouteCompiler(route, references, stock, mode));
         foreach (var parent in route.Spec.ParentRefs.Where(p => p is { Group: null or GatewayApi.Group, Kind: null or "Gateway" }))
         {
-            if (!_listeners.TryGetValue(new NamespacedName(parent.Namespace ?? route.Metadata.Namespace!, parent.Name ?? ""), out var listeners))
+            var gateway = new NamespacedName(parent.Namespace ?? route.Metadata.Namespace!, parent.Name ?? "");
+            if (!_listeners.TryGetValue(gateway, out var listeners))
             {
                 continue;
             }
 
-            compiled ??= new RouteCompiler(route, references, stock);
-            var refusal = Attach(route, compiled, listeners.FindAll(l => (parent.SectionName ?? l.Spec.Name) == l.Spec.Name && (parent.Port ?? l.Spec.Port) == l.Spec.Port));
+            var named = listeners.FindAll(l => (parent.SectionName ?? l.Spec.Name) == l.Spec.Name && (parent.Port ?? l.Spec.Port) == l.Spec.Port);
+            var compiled = byMode[named.Find(l => l.Allows(route, view) && l.HostsOf(route.Spec).Count > 0)?.Tunnel ?? TunnelMode.None];
+            var refusal = Attach(route, compiled, named, l => byMode[l.Tunnel].Matches);
+            _parents.Add((route, gateway));
             List<Verdict> verdicts = [StatusWriter.Unless("Accepted", refusal, "The route is attached"), StatusWriter.Unless("ResolvedRefs", compiled.Unresolved, "All references are resolved")];
             if (refusal is null && compiled.Unsupported is { } partly)
             {
                 verdicts.Add(new Verdict("PartiallyInvalid", true, partly.Reason, partly.Message));
             }
 
-            var reference = ParentOf(parent);
-            var conditions = _writer.Conditions(route, former[true].FirstOrDefault(p => JsonNode.DeepEquals(p["parentRef"], reference))?["conditions"], verdicts);
-            ours.Add(new JsonObject { ["parentRef"] = reference, ["controllerName"] = Controller, ["conditions"] = conditions });
+            ours.Add((ParentOf(parent), verdicts));
         }
 
-        // Only our entries are compared: two controllers that each want theirs last would never come to rest.
-        if (ours.Count != former[true].Count() || !ours.Zip(former[true]).All(pair => JsonNode.DeepEquals(pair.First, pair.Second)))
-        {
-            _writer.Write(route, status, new JsonObject { ["parents"] = StatusWriter.ArrayOf(former[false].Select(p => p.DeepClone()).Concat(ours)) });
-        }
+        _writer.WriteEntries(route, route.ReadStatus(), "parent", ours);
     }
 
-    private Problem? Attach(GatewayObject<RouteSpec> route, RouteCompiler compiled, List<Listener> named)
+    private Problem? Attach(GatewayObject<RouteSpec> route, RouteCompiler compiled, List<Listener> named, Func<Listener, List<RouteMatch>> matchesOn)
     {
         var allowing = named.FindAll(l => l.Allows(route, view));
         var fitting = allowing.FindAll(l => l.HostsOf(route.Spec).Count > 0);
@@ -153,7 +156,7 @@ internal sealed class GatewayPlanner(ClusterView view, References references, St
             : null;
         if (refusal is null)
         {
-            fitting.ForEach(l => l.Attach(route, compiled.Matches));
+            fitting.ForEach(l => l.Attach(route, matchesOn(l)));
         }
         else if (compiled.Matches.FindAll(m => m.Rule.IsClosed) is { Count: > 0 } closed
             && references.Matches.TryTake(route.Metadata.Namespace!, (long)closed.Count * fitting.Sum(l => l.HostsOf(route.Spec).Count)))
@@ -178,7 +181,7 @@ internal sealed class GatewayPlanner(ClusterView view, References references, St
         front.WantedAddress = wanted.FirstOrDefault()?.ToString();
         foreach (var port in listeners.Where(l => refusal is null && l.Refusal is null).GroupBy(l => (l.Spec.Port, l.IsTls)).OrderBy(p => p.Key.Port))
         {
-            var door = new Door(front.Name, port.Key.Port, port.Key.IsTls);
+            var door = new Door(front.Name, port.Key.Port, port.Key.IsTls) { Trust = new ProxyTrust(gateway.Metadata) };
             port.ToList().ForEach(l => l.AddTo(door));
             front.Doors.Add(door);
         }

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Networking.V1;
 using Trireme.Api.Routes;
@@ -17,15 +18,18 @@ namespace Trireme.Ingress.Planning;
 /// <param name="plan">That is made.</param>
 internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView view, References references, Stock stock, Plan plan)
 {
-    private const int MaxNotices = 5;
-    private const string AcmeChallenges = "/.well-known/acme-challenge/";
+    private const int MaxNamedAnnotations = 8;
 
     private readonly HostClaims _claims = new(ingresses, view, plan);
     private readonly List<(string Namespace, RouteMatch Match)> _hostless = [];
     private readonly Dictionary<string, IngressObject> _owners = [];
     private readonly Dictionary<string, List<RouteMatch>> _hosts = [];
-    private readonly Dictionary<IngressObject, RouteMatch> _defaults = [];
-    private readonly Dictionary<IngressObject, int> _notices = [];
+    private readonly HashSet<IngressObject> _defaults = [];
+    private readonly Dictionary<(string Namespace, string Host, PathKind Kind, string Path), int> _places = [];
+
+    private IngressRules Rules => field ??= new(ingresses, _claims, references, stock, plan);
+
+    private IngressMatches Matches => field ??= new(ingresses, Rules, references, plan);
 
     /// <summary>The Ingresses that are ours to serve, the oldest first.</summary>
     public static List<IngressObject> Ours(ClusterView view) => [.. References.OldestFirst(view.Ingresses.All.Where(RouteClassifier.ServedBy(view.IngressClasses.All)))];
@@ -45,11 +49,12 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
         }
 
         var front = new Front(null, view, plan);
-        Door plain = new(front.Name, 80, isTls: false, ofIngress: true), secure = new(front.Name, 443, isTls: true, ofIngress: true);
+        var trust = new ProxyTrust([.. view.IngressClasses.All.Where(c => c.Spec?.Controller == ClusterDefaults.IngressController).Select(c => c.Metadata)]);
+        Door plain = new(front.Name, 80, isTls: false, ofIngress: true) { Trust = trust }, secure = new(front.Name, 443, isTls: true, ofIngress: true) { Trust = trust };
 
-        // Closed ones take from the allowance first: if one were left out, its requests would fall to another rule.
-        var closed = ingresses.Where(references.ReportIfClosed).ToHashSet();
-        var allowed = ingresses.OrderByDescending(closed.Contains)
+        // Restricted ones take from the allowance first: if one were left out, its requests would fall to another rule.
+        var restricted = ingresses.Where(i => references.ReportIfClosed(i) || references.Classifier.AnnotationsOf(i).Restrictions.Any()).ToHashSet();
+        var allowed = ingresses.OrderByDescending(restricted.Contains)
             .Where(i => references.Matches.TryTake(i.Metadata.Namespace!, (i.Spec?.Rules ?? []).Sum(r => r.Http?.Paths?.Count ?? 1))).ToHashSet();
         foreach (var ingress in ingresses)
         {
@@ -59,12 +64,12 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
             stock.Ingresses[ingress.Metadata.Uid!] = string.Join(',', front.Addresses.Select(a => a.Ip ?? a.Hostname));
             if (front.IsTaken)
             {
-                Say(ingress, "NoAddress", $"Service \"{front.Name}\" is not managed by the ingress controller: delete it so that the controller can create its own");
+                plan.Warn(ingress, "NoAddress", $"Service \"{front.Name}\" is not managed by the ingress controller: delete it so that the controller can create its own");
             }
         }
 
         // A host that is named for a certificate only is its owner's all the same: no stranger's wildcard, or rule without a host, gets what that decrypts.
-        var hostless = _hostless.ToLookup(h => h.Namespace, h => h.Match);
+        var hostless = _hostless.OrderByDescending(h => h.Match.Rule.IsRestricted).ToLookup(h => h.Namespace, h => h.Match);
         foreach (var (host, owner) in _owners.Where(o => !_hosts.ContainsKey(o.Key)))
         {
             var (@namespace, wildcard) = (owner.Metadata.Namespace!, HostClaims.WildcardOf(host));
@@ -72,63 +77,114 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
         }
 
         // What no rule takes goes to the default backend of the host's owner, or to one of its namespace; and for the hosts of nobody first to one that has no rules.
-        var general = ingresses.Where(_defaults.ContainsKey).OrderBy(i => i.Spec!.Rules?.Count > 0).ToList();
+        var general = ingresses.Where(_defaults.Contains).OrderBy(i => i.Spec!.Rules?.Count > 0).ToList();
         var byNamespace = general.DistinctBy(i => i.Metadata.Namespace).ToDictionary(i => i.Metadata.Namespace!);
-        var listener = new HostTable<RouteMatch[]>(ofIngress: true);
+        HostTable<RouteMatch[]> listener = new(ofIngress: true), secureListener = new(ofIngress: true);
         _hosts.TryAdd("", []);
         foreach (var (host, matches) in _hosts)
         {
-            var last = host.Length == 0 ? general.FirstOrDefault() : _defaults.ContainsKey(_owners[host]) ? _owners[host] : byNamespace.GetValueOrDefault(_owners[host].Metadata.Namespace!);
-            listener.Add(host, last is null ? RouteMatch.InOrder(matches) : [.. RouteMatch.InOrder(matches), _defaults[last]]);
+            var last = host.Length == 0 ? general.FirstOrDefault() : _defaults.Contains(_owners[host]) ? _owners[host] : byNamespace.GetValueOrDefault(_owners[host].Metadata.Namespace!);
+            RouteMatch[] ordered = [.. RouteMatch.InOrder(matches), .. DefaultOf(last, host)];
+            listener.Add(host, ordered);
+            secureListener.Add(host, PassthroughOf(host, ordered) is { } tunnel ? [RouteMatch.OfPrefix(tunnel, new RequestPath("/", "/"))] : ordered);
+            secure.HasTlsRules |= Array.Exists(ordered, match => match.Rule.AffectsHandshake);
         }
 
+        Rules.Canaries.ReportUnused();
         plain.Listeners.Add("", listener);
-        secure.Listeners.Add("", listener);
+        secure.Listeners.Add("", secureListener);
         front.Doors.AddRange(plain, secure);
     }
 
     private static string AddressesOf(IngressObject ingress) => string.Join(',', (ingress.Status?.LoadBalancer?.Ingress ?? []).Select(a => a.Ip ?? a.Hostname));
-
-    private static string? IgnoredAnnotation(IngressObject ingress) => ingress.Metadata.Annotations?
-        .FirstOrDefault(a => RouteAnnotations.IsForAnotherController(a.Key) && !RouteAnnotations.RequiresHttps(a.Key, a.Value, hasTls: true)).Key;
 
     private void AddRules(IngressObject ingress, bool isAllowed)
     {
         var rules = ingress.Spec?.Rules ?? [];
         if (!isAllowed)
         {
-            Say(ingress, "TooMany", references.Matches.Exceeded);
+            plan.Warn(ingress, "TooMany", references.Matches.Exceeded);
             return;
         }
 
-        if (IgnoredAnnotation(ingress) is { } foreign)
+        if (string.Join("; ", references.Classifier.Rejected(ingress).Take(MaxNamedAnnotations)) is { Length: > 0 } rejected)
         {
-            Say(ingress, "AnnotationIgnored", $"Annotations for other controllers, such as {foreign}, are ignored: use an HTTPRoute instead");
+            plan.Warn(ingress, "AnnotationIgnored", rejected);
         }
 
-        if (ingress.Spec?.DefaultBackend is { } fallback)
+        var nginx = references.Classifier.AnnotationsOf(ingress);
+        if (ingress.Spec?.DefaultBackend is not null && !nginx.IsCanary)
         {
-            _defaults[ingress] = RouteMatch.OfPrefix(RuleOf(ingress, null, "/", fallback), new RequestPath("/", "/"));
+            _defaults.Add(ingress);
         }
 
         foreach (var rule in rules.Where(r => MayUse(ingress, r.Host ?? "")))
         {
-            var matches = _hosts.TryGetValue(rule.Host ?? "", out var known) ? known : _hosts[rule.Host ?? ""] = [];
-            foreach (var path in rule.Http?.Paths ?? [])
+            var host = rule.Host ?? "";
+            _hosts.TryAdd(host, []);
+            foreach (var match in Matches.Compile(ingress, host, rule.Http?.Paths ?? []))
             {
-                if (MatchOf(ingress, rule.Host ?? "", path) is not { } match)
+                if (match.Rule.Tunnel != TunnelMode.None && _owners[host].Metadata.Namespace != ingress.Metadata.Namespace)
                 {
-                    Say(ingress, "InvalidPath", $"\"{path.Path}\" is not a valid request path");
+                    plan.Warn(ingress, "HostTaken", $"ssl-passthrough takes all of host \"{host}\", so only its owner can use it");
                     continue;
                 }
 
-                matches.Add(match);
-                if (string.IsNullOrEmpty(rule.Host))
-                {
-                    _hostless.Add((ingress.Metadata.Namespace!, matches[^1]));
-                }
+                AddMatch(ingress.Metadata.Namespace!, host, match);
             }
         }
+    }
+
+    private void AddMatch(string @namespace, string host, RouteMatch match)
+    {
+        var matches = _hosts[host];
+        var key = (@namespace, host, match.Kind, match.Path.Text);
+        _places.TryAdd(key, matches.Count);
+        matches.Add(match);
+
+        // Of a namespace's rules for one path the oldest wins, unless that would drop a restriction.
+        var first = _places[key];
+        if (match.Rule.IsRestricted && !matches[first].Rule.IsRestricted)
+        {
+            (matches[first], matches[^1]) = (match, matches[first]);
+        }
+
+        if (host.Length == 0)
+        {
+            _hostless.Add((@namespace, match));
+        }
+    }
+
+    private RouteMatch[] DefaultOf(IngressObject? ingress, string host)
+    {
+        if (ingress is null)
+        {
+            return [];
+        }
+
+        // A default backend must not change the handshakes of hosts that its Ingress does not name.
+        var rule = Rules.Compile(ingress, host, null, ingress.Spec!.DefaultBackend);
+        var isOwnHost = RouteClassifier.HostsOf(ingress).DefaultIfEmpty("").Contains(host)
+            || (rule.Tunnel == TunnelMode.None && Rules.CertificatesOf(ingress, host) is not null);
+        return rule.AffectsHandshake && !isOwnHost ? [] : [RouteMatch.OfPrefix(rule, new RequestPath("/", "/"))];
+    }
+
+    // The backend of the shortest path gets all TLS connections of the host, so no other restriction could apply.
+    private Rule? PassthroughOf(string host, RouteMatch[] matches)
+    {
+        var tunnel = matches.Where(m => m.Rule.Tunnel != TunnelMode.None).MinBy(m => m.Path.Text.Length)?.Rule;
+        if (tunnel is null)
+        {
+            return null;
+        }
+
+        if (tunnel.Guard?.Certificates is null && !_hosts[host].Exists(m => m.Rule.IsRestricted && (m.Rule.IsClosed || m.Rule.Meter != tunnel.Meter)))
+        {
+            return tunnel;
+        }
+
+        plan.Warn(_owners[host], AccessRestrictions.EventReason, $"TLS connections to \"{host}\" are refused: ssl-passthrough would bypass the access restriction of another Ingress");
+        return Rule.Closed(tunnel.Meter, TunnelMode.Passthrough);
     }
 
     private void AddCertificates(IngressObject ingress, Door door)
@@ -152,49 +208,12 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
             var (certificate, problem) = references.Certificate(ingress, new NamespacedName(ingress.Metadata.Namespace!, tls.SecretName));
             if (certificate is null)
             {
-                Say(ingress, problem!.Reason, problem.Message);
+                plan.Warn(ingress, problem!.Reason, problem.Message);
                 continue;
             }
 
             hosts.ForEach(host => door.Certificates.Add(host, [certificate]));
         }
-    }
-
-    private RouteMatch? MatchOf(IngressObject ingress, string host, HTTPIngressPath path)
-    {
-        var text = path.Path is null or "" ? "/" : path.Path;
-        var rule = RuleOf(ingress, host, text, path.Backend);
-        if (rule.IsClosed && (path.PathType == "ImplementationSpecific" || ClosedPaths.IsPattern(text)))
-        {
-            return ClosedPaths.Covering(rule, text);
-        }
-
-        if (!RequestPath.TryParseWritten(text, out var parsed))
-        {
-            return null;
-        }
-
-        return path.PathType == "Exact" ? new RouteMatch(rule, PathKind.Exact, parsed) : RouteMatch.OfPrefix(rule, parsed);
-    }
-
-    private Rule RuleOf(IngressObject ingress, string? host, string path, IngressBackend? to)
-    {
-        if (references.Classifier.IsClosed(ingress, host, to))
-        {
-            return Rule.Closed(references.MeterOf("Ingress", ingress));
-        }
-
-        var (backend, problem) = to?.Service is { } service
-            ? references.Backend(new NamespacedName(ingress.Metadata.Namespace!, service.Name ?? ""), service.Port?.Number ?? 0, service.Port?.Name, isGrpc: false)
-            : (new Backend(null, false), new Problem("InvalidKind", "Only Services can be backends"));
-        if (problem is not null)
-        {
-            Say(ingress, problem.Reason, problem.Message);
-        }
-
-        // An HTTP-01 challenge has to pass before there is a certificate to redirect to.
-        var requiresHttps = RouteClassifier.RequiresHttps(ingress) && !path.StartsWith(AcmeChallenges, StringComparison.Ordinal);
-        return new Rule(references.MeterOf("Ingress", ingress), [backend], references.NewDice()) { WithoutBackend = 503, RequiresHttps = requiresHttps };
     }
 
     private bool MayUse(IngressObject ingress, string host)
@@ -206,20 +225,12 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
 
         if (_claims.Refusal(ingress.Metadata.Namespace!, host) is { } refusal)
         {
-            Say(ingress, refusal.Reason, refusal.Message);
+            plan.Warn(ingress, refusal.Reason, refusal.Message);
             return false;
         }
 
         _owners.TryAdd(host, _claims.OwnerOf(host) ?? ingress);
         return true;
-    }
-
-    private void Say(IngressObject ingress, string reason, string message)
-    {
-        if ((_notices[ingress] = _notices.GetValueOrDefault(ingress) + 1) <= MaxNotices)
-        {
-            plan.Notices.Add(new Notice(ingress, reason, message));
-        }
     }
 
     private void Report(IngressObject ingress, List<IngressLoadBalancerIngress> addresses)

@@ -27,24 +27,30 @@ internal sealed class Listener
     private readonly Problem? _badCertificate;
     private readonly Problem? _badKind;
     private readonly bool _isClosed;
+    private readonly RouteMatch _refuseAll;
 
     public Listener(Gateway gateway, ListenerSpec spec, References references)
     {
         (_gateway, Spec, _selector) = (gateway, spec, SelectorOf(spec.AllowedRoutes.Namespaces.Selector));
-        var possible = IsHttp(spec) ? s_kinds : [];
+        var possible = spec.Protocol switch
+        {
+            "HTTP" or "HTTPS" => s_kinds,
+            "TLS" => [TlsRoute.Resource.Kind],
+            _ => [],
+        };
         var asked = spec.AllowedRoutes.Kinds.ConvertAll(k => k.Group is null or GatewayApi.Group ? k.Kind ?? "" : $"{k.Kind}.{k.Group}");
         _kinds = asked.Count == 0 ? possible : [.. asked.Intersect(possible)];
         _badKind = asked.Except(possible).FirstOrDefault() is { } kind ? new("InvalidRouteKinds", $"Routes of kind \"{kind}\" are not supported here") : null;
 
         var neighbours = gateway.Spec.Listeners.FindAll(l => l != spec && l.Port == spec.Port && l.Protocol != "UDP");
-        _conflict = !IsHttp(spec) ? null
-            : neighbours.Find(l => IsHttp(l) && l.Protocol != spec.Protocol) is { } other ? new("ProtocolConflict", $"Listener \"{other.Name}\" has the same port and a different protocol")
-            : neighbours.Find(l => IsHttp(l) && l.Hostname == spec.Hostname) is { } twin ? new("HostnameConflict", $"Listener \"{twin.Name}\" has the same port and host name")
+        _conflict = !IsSupported(spec) ? null
+            : neighbours.Find(l => IsSupported(l) && (l.Protocol != "HTTP") != IsTls) is { } other ? new("ProtocolConflict", $"Listener \"{other.Name}\" has the same port and a different protocol")
+            : neighbours.Find(l => IsSupported(l) && l.Hostname == spec.Hostname) is { } twin ? new("HostnameConflict", $"Listener \"{twin.Name}\" has the same port and host name")
             : null;
-        Refusal = !IsHttp(spec) ? new("UnsupportedProtocol", $"Protocol \"{spec.Protocol}\" is not supported: use HTTP or HTTPS")
+        Refusal = !IsSupported(spec) ? new("UnsupportedProtocol", $"Protocol \"{spec.Protocol}\" is not supported: use HTTP, HTTPS or TLS")
             : spec.Port is < 1 or > ushort.MaxValue ? new("PortUnavailable", $"{spec.Port} is not a valid port")
-            : IsTls && spec.Tls is { Mode: not "Terminate" } ? new("UnsupportedValue", "HTTPS requires tls.mode Terminate")
-            : IsTls && gateway.Spec.Tls?.Frontend is not null && !AccessRestrictions.AreWaived(gateway.Metadata)
+            : spec.Protocol == "HTTPS" && spec.Tls is { Mode: not "Terminate" } ? new("UnsupportedValue", "HTTPS requires tls.mode Terminate")
+            : NeedsCertificate && gateway.Spec.Tls?.Frontend is not null && !AccessRestrictions.AreWaived(gateway.Metadata)
                 ? new("UnsupportedValue", "Client certificate validation (spec.tls.frontend) is not supported, so all clients are rejected")
             : _conflict;
         if (Refusal is null && !references.Ports.TryTake(gateway.Metadata.Namespace!, $"{gateway.Metadata.Name}:{spec.Port}"))
@@ -52,17 +58,18 @@ internal sealed class Listener
             Refusal = new("PortUnavailable", references.Ports.Exceeded);
         }
 
-        _isClosed = RouteClassifier.IsListenerClosed(gateway, gateway.Spec.Listeners.IndexOf(spec));
+        _refuseAll = RouteMatch.OfPrefix(Rule.Closed(references.MeterOf("Gateway", gateway), Tunnel), new RequestPath("/", "/"));
+        _isClosed = references.Classifier.IsListenerClosed(gateway, gateway.Spec.Listeners.IndexOf(spec));
         if (_isClosed)
         {
-            _hosts[""] = [RouteMatch.OfPrefix(Rule.Closed(references.MeterOf("Gateway", gateway)), new RequestPath("/", "/"))];
+            _hosts[""] = [_refuseAll];
         }
 
-        if (IsTls && Refusal is null)
+        if (NeedsCertificate && Refusal is null)
         {
             var found = (spec.Tls?.CertificateRefs ?? []).ConvertAll(to => references.Certificate(gateway, to));
             _certificates.AddRange(found.Select(f => f.Tls).OfType<SslServerAuthenticationOptions>());
-            _badCertificate = found.Count == 0 ? new("InvalidCertificateRef", "HTTPS needs tls.certificateRefs") : found.Find(f => f.Problem is not null).Problem;
+            _badCertificate = found.Count == 0 ? new("InvalidCertificateRef", $"{spec.Protocol} needs tls.certificateRefs") : found.Find(f => f.Problem is not null).Problem;
         }
     }
 
@@ -71,10 +78,19 @@ internal sealed class Listener
     /// <summary>Why it is not accepted; null if it is.</summary>
     public Problem? Refusal { get; }
 
-    public bool IsTls => Spec.Protocol == "HTTPS";
+    public bool IsTls => Spec.Protocol is "HTTPS" or "TLS";
+
+    public TunnelMode Tunnel => Spec switch
+    {
+        { Protocol: "TLS", Tls.Mode: "Passthrough" } => TunnelMode.Passthrough,
+        { Protocol: "TLS" } => TunnelMode.Terminate,
+        _ => TunnelMode.None,
+    };
+
+    private bool NeedsCertificate => IsTls && Tunnel != TunnelMode.Passthrough;
 
     /// <summary>Whether requests can reach it.</summary>
-    public bool IsUsable => Refusal is null && (!IsTls || _certificates.Count > 0);
+    public bool IsUsable => Refusal is null && (!NeedsCertificate || _certificates.Count > 0);
 
     public bool Allows(IKubernetesObject route, ClusterView view) => _kinds.Contains(route.Kind) && Spec.AllowedRoutes.Namespaces.From switch
     {
@@ -115,6 +131,13 @@ internal sealed class Listener
             table.Add(host, RouteMatch.InOrder(matches));
         }
 
+        if (Tunnel != TunnelMode.None)
+        {
+            // A name without a route is disconnected, and not answered in HTTP.
+            table.Add("", [_refuseAll]);
+            door.HasTlsRules = true;
+        }
+
         door.Listeners.Add(Spec.Hostname, table);
         door.Certificates.Add(Spec.Hostname, [.. _certificates]);
     }
@@ -136,7 +159,7 @@ internal sealed class Listener
             StatusWriter.Unless("Programmed", IsUsable ? waiting : new Problem("Invalid", (Refusal ?? _badCertificate)!.Message), "The listener is programmed")),
     };
 
-    private static bool IsHttp(ListenerSpec spec) => spec.Protocol is "HTTP" or "HTTPS";
+    private static bool IsSupported(ListenerSpec spec) => spec.Protocol is "HTTP" or "HTTPS" or "TLS";
 
     private static bool Covers(string wide, string narrow) => wide.Length == 0 || wide == narrow || (wide[0] == '*' && narrow.EndsWith(wide[1..], StringComparison.Ordinal));
 

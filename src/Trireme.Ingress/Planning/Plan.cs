@@ -18,6 +18,10 @@ internal sealed record Problem(string Reason, string Message);
 /// <summary>What follows from the cluster's objects at one moment. Every replica comes to the same.</summary>
 internal sealed class Plan
 {
+    private const int MaxWarnings = 5;
+
+    private readonly Dictionary<IKubernetesObject, HashSet<string>> _warnings = [];
+
     public List<Front> Fronts { get; } = [];
 
     /// <summary>For the elected replica.</summary>
@@ -34,4 +38,17 @@ internal sealed class Plan
 
     /// <summary>False while a watch has not brought its first list: what is missing may exist.</summary>
     public bool IsComplete { get; set; }
+
+    /// <summary>Whether any rule has an <c>auth-url</c>.</summary>
+    public bool NeedsNodes { get; set; }
+
+    /// <summary>Adds a notice, unless the object has this one or too many.</summary>
+    public void Warn(IKubernetesObject regarding, string reason, string message)
+    {
+        var said = _warnings.TryGetValue(regarding, out var known) ? known : _warnings[regarding] = [];
+        if (said.Count < MaxWarnings && said.Add(message))
+        {
+            Notices.Add(new Notice(regarding, reason, message));
+        }
+    }
 }

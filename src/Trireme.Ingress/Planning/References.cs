@@ -1,5 +1,4 @@
 using System.Net.Security;
-using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Routes;
@@ -11,9 +10,9 @@ using Trireme.Ingress.Watching;
 namespace Trireme.Ingress.Planning;
 
 /// <summary>Follows what objects refer to while one plan is made, as far as they may and within the bounds of their namespace.</summary>
-internal sealed class References(ClusterView view, Stock stock, Plan plan)
+internal sealed partial class References(ClusterView view, Stock stock, Plan plan)
 {
-    private readonly Allowance _secrets = new(1000, "Secrets with certificates");
+    private readonly Allowance _secrets = new(1000, "referenced Secrets and ConfigMaps");
     private readonly Dictionary<NamespacedName, Service?> _services = [];
 
     public Allowance Matches { get; } = new(50_000, "matches, counted for each host name and listener");
@@ -24,6 +23,8 @@ internal sealed class References(ClusterView view, Stock stock, Plan plan)
 
     /// <summary>Says which routes are closed.</summary>
     public RouteClassifier Classifier => field ??= new(view.IngressClasses.All, view.Ingresses.All, Find);
+
+    public BackendTlsPolicies Policies => field ??= new(view, this, stock);
 
     /// <summary>Where objects compete the oldest wins, then the first in the alphabet.</summary>
     public static IEnumerable<T> OldestFirst<T>(IEnumerable<T> objects)
@@ -46,12 +47,23 @@ internal sealed class References(ClusterView view, Stock stock, Plan plan)
     public Dice NewDice() => new(stock.Random.Next());
 
     /// <summary>The backend of a route; one without an upstream, and why, if it cannot be had.</summary>
-    public (Backend Backend, Problem? Problem) Backend(IKubernetesObject route, Reference to, bool isGrpc)
+    public (Backend Backend, Problem? Problem) Backend(IKubernetesObject route, Reference to, bool isGrpc, TunnelMode tunnel)
     {
         var name = new NamespacedName(to.Namespace ?? route.Metadata.Namespace!, to.Name ?? "");
-        return (to.Group ?? "", to.Kind ?? "Service") != ("", "Service") ? Nowhere("InvalidKind", $"{to.Kind}.{to.Group} \"{to.Name}\" is not a Service")
+        var (backend, problem) = (to.Group ?? "", to.Kind ?? "Service") != ("", "Service") ? Nowhere("InvalidKind", $"{to.Kind}.{to.Group} \"{to.Name}\" is not a Service")
             : !IsPermitted(route, "Service", name) ? Nowhere("RefNotPermitted", $"No ReferenceGrant permits the reference to Service \"{name}\"")
             : Backend(name, to.Port ?? 0, null, isGrpc);
+        if (problem is not null || tunnel == TunnelMode.Passthrough)
+        {
+            return (backend, problem);
+        }
+
+        return Policies.Find(route, name, backend.PortName) switch
+        {
+            (_, { } invalid) => Nowhere(invalid.Reason, invalid.Message),
+            (null, _) when backend.ExpectsTls => Nowhere("UnsupportedProtocol", $"Service \"{name}\" requires TLS: add a BackendTLSPolicy for it"),
+            var (tls, _) => (stock.WithTransport(backend, tls), null),
+        };
     }
 
     /// <summary>A port of a Service, by its name or else by its number.</summary>
@@ -64,8 +76,7 @@ internal sealed class References(ClusterView view, Stock stock, Plan plan)
             var spec => spec.Ports?.Find(p => p.Protocol is null or "TCP" && (portName is null or "" ? p.Port == number : p.Name == portName)) switch
             {
                 null => Nowhere("BackendNotFound", $"Service \"{name}\" has no TCP port {(portName is null or "" ? $"{number}" : portName)}"),
-                { AppProtocol: "https" or "HTTPS" or "grpcs" or "kubernetes.io/wss" } => Nowhere("UnsupportedProtocol", $"Service \"{name}\" requires TLS, which is not supported for backends"),
-                var port => (new Backend(stock.Upstreams[(name, port.Name ?? "")], isGrpc || IsHttp2(port)), null),
+                var port => (new Backend(stock.Upstreams[(name, port.Name ?? "")], isGrpc || IsHttp2(port)) { PortName = port.Name ?? "", ExpectsTls = IsTls(port) }, null),
             },
         };
     }
@@ -82,23 +93,15 @@ internal sealed class References(ClusterView view, Stock stock, Plan plan)
     /// <summary>A certificate that an object may refer to.</summary>
     public (SslServerAuthenticationOptions? Tls, Problem? Problem) Certificate(IKubernetesObject from, NamespacedName name)
     {
-        // The name becomes part of a selector.
-        var refusal = NameRules.Dns1123Subdomain(name.Name).Count > 0 ? $"\"{name.Name}\" is not a valid Secret name"
-            : _secrets.TryTake(from.Metadata.Namespace!, name.ToString()) ? null : _secrets.Exceeded;
-        if (refusal is not null)
-        {
-            return (null, new("InvalidCertificateRef", refusal));
-        }
-
-        var secret = stock.Secrets[name];
-        plan.IsComplete &= secret.IsKnown;
-        var (tls, problem) = secret.Current;
+        var (tls, problem) = Secret(from, name);
         return (tls, problem is null ? null : new("InvalidCertificateRef", problem));
     }
 
     private static (Backend, Problem?) Nowhere(string reason, string message) => (new Backend(null, false), new Problem(reason, message));
 
-    private static bool IsHttp2(ServicePort port) => port.AppProtocol is "kubernetes.io/h2c" or "h2c" or "http2" or "grpc";
+    private static bool IsHttp2(ServicePort port) => port.AppProtocol is "kubernetes.io/h2c" or "h2c" or "http2" or "grpc" or "grpcs";
+
+    private static bool IsTls(ServicePort port) => port.AppProtocol is "https" or "HTTPS" or "grpcs" or "kubernetes.io/wss";
 
     private IKubernetesObject? Find(ResourceInfo resource, string? @namespace, string name) => resource.Kind switch
     {

@@ -7,7 +7,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Ingress.Planning;
 
-/// <summary>The matches of one HTTPRoute or GRPCRoute, and what is wrong with it.</summary>
+/// <summary>The matches of one HTTPRoute, GRPCRoute or TLSRoute, and what is wrong with it.</summary>
 /// <remarks>A rule whose filters cannot be applied keeps its requests and answers 500, so that they do not fall to a rule that is less careful.</remarks>
 internal sealed class RouteCompiler
 {
@@ -22,9 +22,11 @@ internal sealed class RouteCompiler
     private readonly RouteMeter _meter;
     private readonly FilterCompiler _filters;
     private readonly bool _isGrpc;
+    private readonly TunnelMode _tunnel;
 
-    public RouteCompiler(GatewayObject<RouteSpec> route, References references, Stock stock)
+    public RouteCompiler(GatewayObject<RouteSpec> route, References references, Stock stock, TunnelMode tunnel)
     {
+        _tunnel = tunnel;
         (_route, _references, _stock, _isGrpc, _meter) = (route, references, stock, route is GrpcRoute, references.MeterOf(route.Kind!, route));
         _filters = new FilterCompiler(Find, references.NewDice);
         var rules = route.Spec.Rules ?? (_isGrpc ? [] : [new RuleSpec()]);
@@ -38,7 +40,7 @@ internal sealed class RouteCompiler
                 ?? new Rule(_meter, [], references.NewDice()) { IsClosed = FiltersOf(spec).Any(f => AccessRestrictions.IsRestrictingFilter(f.Type)) };
             if (references.Classifier.IsRuleClosed(route, index))
             {
-                rule = Rule.Closed(_meter);
+                rule = Rule.Closed(_meter, tunnel);
             }
 
             foreach (var match in matches)
@@ -105,7 +107,7 @@ internal sealed class RouteCompiler
 
     private Backend Find(Reference to)
     {
-        var (backend, problem) = _references.Backend(_route, to, _isGrpc);
+        var (backend, problem) = _references.Backend(_route, to, _isGrpc, _tunnel);
         Unresolved ??= problem;
         return backend;
     }
@@ -125,6 +127,7 @@ internal sealed class RouteCompiler
             Timeout = Duration(spec.Timeouts?.Request),
             BackendTimeout = Duration(spec.Timeouts?.BackendRequest),
             RequiresHttps = RouteClassifier.RequiresHttps(_route),
+            Tunnel = _tunnel,
             IsPatient = spec.Timeouts is not null,
             Retry = spec.Retry is not { } retry ? null
                 : retry.Attempts > MaxAttempts ? throw new UnsupportedValueException($"retry.attempts must be at most {MaxAttempts}")

@@ -44,6 +44,26 @@ internal sealed class StatusWriter(Plan plan, DateTimeOffset now)
         return ArrayOf(ours.Concat(Items(former).Where(c => Text(c, "type")?.Contains('/', StringComparison.Ordinal) == true).Select(c => c.DeepClone())));
     }
 
+    /// <summary>Plans a write of our entries in a list that controllers share, where each is about one <c>parent</c> or <c>ancestor</c>.</summary>
+    public void WriteEntries<T>(T obj, JsonObject status, string subject, IEnumerable<(JsonObject Reference, List<Verdict> Verdicts)> entries)
+        where T : class, IKubernetesObject<T>
+    {
+        var (list, key) = (subject + "s", subject + "Ref");
+        var former = Items(status[list]).ToLookup(p => Text(p, "controllerName") == GatewayPlanner.Controller);
+        var ours = entries.Select(entry => new JsonObject
+        {
+            [key] = entry.Reference,
+            ["controllerName"] = GatewayPlanner.Controller,
+            ["conditions"] = Conditions(obj, former[true].FirstOrDefault(p => JsonNode.DeepEquals(p[key], entry.Reference))?["conditions"], entry.Verdicts),
+        }).ToList();
+
+        // Only our entries are compared: two controllers that each want theirs last would never come to rest.
+        if (ours.Count != former[true].Count() || !ours.Zip(former[true]).All(pair => JsonNode.DeepEquals(pair.First, pair.Second)))
+        {
+            Write(obj, status, new JsonObject { [list] = ArrayOf(former[false].Select(p => p.DeepClone()).Concat(ours)) });
+        }
+    }
+
     /// <summary>Plans a write of the lists in <paramref name="wanted"/>, if one of them is not so.</summary>
     public void Write<T>(T obj, JsonObject present, JsonObject wanted)
         where T : class, IKubernetesObject<T>

@@ -5,12 +5,12 @@ using Microsoft.Extensions.Primitives;
 namespace Trireme.Ingress.Routing;
 
 /// <summary>Which other sites' pages may read the answers. A star is answered with what was asked for, since browsers take it literally when there are credentials.</summary>
-internal sealed record Cors(string[] Origins, bool AllowsCredentials, string Methods, string Headers, string Exposed, int MaxAge)
+internal record Cors(string[] Origins, bool AllowsCredentials, string Methods, string Headers, string Exposed, int MaxAge)
 {
-    public static bool IsPreflight(HttpRequest request) => HttpMethods.IsOptions(request.Method) && request.Headers.Origin.Count > 0 && request.Headers.AccessControlRequestMethod.Count > 0;
+    public virtual bool IsPreflight(HttpRequest request) => HttpMethods.IsOptions(request.Method) && request.Headers.Origin.Count > 0 && request.Headers.AccessControlRequestMethod.Count > 0;
 
     /// <summary>Has the last word: what a backend allows besides is taken back.</summary>
-    public void Apply(HttpRequest request, IHeaderDictionary answer)
+    public virtual void Apply(HttpRequest request, IHeaderDictionary answer)
     {
         answer.Vary = StringValues.Concat(answer.Vary, "Origin");
         answer.AccessControlAllowOrigin = answer.AccessControlAllowCredentials = default;
@@ -33,7 +33,7 @@ internal sealed record Cors(string[] Origins, bool AllowsCredentials, string Met
     private static StringValues Said(string allowed, StringValues asked) =>
         allowed.Length == 0 ? default : allowed != "*" ? new StringValues(allowed) : asked.ToString().AsSpan().ContainsAnyExceptInRange(' ', '~') ? default : asked;
 
-    private static bool Fits(string allowed, string origin)
+    protected static bool Fits(string allowed, string origin)
     {
         var star = allowed.IndexOf('*', StringComparison.Ordinal);
         return star < 0

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net.Security;
 using Microsoft.AspNetCore.Http;
+using Trireme.Api.Routes;
 using Trireme.Client;
 
 namespace Trireme.Ingress.Routing;
@@ -30,6 +31,18 @@ internal sealed class Door(NamespacedName service, int port, bool isTls, bool of
     public HostTable<HostTable<RouteMatch[]>> Listeners { get; } = new();
 
     public HostTable<SslServerAuthenticationOptions[]> Certificates { get; } = new(ofIngress);
+
+    public ProxyTrust Trust { get; init; } = new();
+
+    /// <summary>Whether <see cref="TlsRuleFor"/> finds a rule for any name.</summary>
+    public bool HasTlsRules { get; set; }
+
+    /// <summary>The rule that takes the connections for a name or needs their client certificates, if there is one.</summary>
+    public Rule? TlsRuleFor(ReadOnlySpan<char> name) =>
+        HasTlsRules ? Array.Find(Listeners.Find(name)?.Find(name) ?? [], match => match.Rule.AffectsHandshake)?.Rule : null;
+
+    /// <summary>The PROXY protocol, tunnels and client certificates work only over TCP.</summary>
+    public bool OffersHttp3(ReadOnlySpan<char> name) => Trust.TcpProxies.Length == 0 && TlsRuleFor(name) is null;
 
     /// <summary>The first match that accepts a request, or null.</summary>
     public static RouteMatch? Match(HostTable<RouteMatch[]> listener, ReadOnlySpan<char> host, HttpRequest request, string method, RequestPath path, bool loosely)

@@ -44,6 +44,18 @@ internal readonly record struct RequestPath(string Text, string Loose)
     /// <summary>Whether it can stand in the first line of a request. HTTP/2 carries anything.</summary>
     public static bool IsPrintable(ReadOnlySpan<char> text) => !text.ContainsAnyExceptInRange('!', '~') && !text.Contains('#');
 
+    /// <summary>A parsed path as nginx matches it: one character for each byte, without escapes or repeated slashes.</summary>
+    public static string Decoded(string path)
+    {
+        path = path.Contains('%', StringComparison.Ordinal) ? Decode(path, _ => true)! : path;
+        while (path.Contains("//", StringComparison.Ordinal))
+        {
+            path = path.Replace("//", "/", StringComparison.Ordinal);
+        }
+
+        return path;
+    }
+
     private static bool IsUnreserved(char c) => char.IsAsciiLetterOrDigit(c) || c is '-' or '.' or '_' or '~';
 
     private static string? Decode(string text, Func<char, bool> wanted)

@@ -29,6 +29,9 @@ internal sealed record RouteMatch(Rule Rule, PathKind Kind, RequestPath Path)
     /// <summary>If set, any path that starts with this text in any case matches, and <see cref="Path"/> only decides precedence.</summary>
     public RequestPath? TextPrefix { get; init; }
 
+    /// <summary>If set, it is searched in the decoded path, and <see cref="Path"/> only decides precedence.</summary>
+    public Regex? DecodedPattern { get; init; }
+
     public string? Method { get; init; }
 
     public TextMatch[] Headers { get; init; } = [];
@@ -56,6 +59,7 @@ internal sealed record RouteMatch(Rule Rule, PathKind Kind, RequestPath Path)
         var fits = Kind switch
         {
             _ when TextPrefix is { } start => path.StartsWith(loosely ? start.Loose : start.Text, StringComparison.OrdinalIgnoreCase),
+            _ when DecodedPattern is { } pattern => pattern.IsMatch(RequestPath.Decoded(path)),
             PathKind.Exact => path == wanted,
             PathKind.Prefix => path.StartsWith(wanted, StringComparison.Ordinal) && (path.Length == wanted.Length || path[wanted.Length] == '/'),
             PathKind.Suffix => path.EndsWith(wanted, StringComparison.Ordinal),

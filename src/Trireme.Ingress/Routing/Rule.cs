@@ -1,15 +1,34 @@
+using Trireme.Ingress.Access;
 using Trireme.Ingress.Backends;
 
 namespace Trireme.Ingress.Routing;
 
 /// <summary>Where a share of a rule's requests goes.</summary>
 /// <param name="Upstream">Null when the reference leads nowhere: that share gets an error.</param>
-/// <param name="IsHttp2">Whether it is spoken to in HTTP/2 without TLS.</param>
+/// <param name="IsHttp2">Whether it is spoken to in HTTP/2.</param>
 internal sealed record Backend(Upstream? Upstream, bool IsHttp2)
 {
     public int Weight { get; init; } = 1;
 
+    public string PortName { get; init; } = "";
+
+    /// <summary>Whether the port's <c>appProtocol</c> is an encrypted one.</summary>
+    public bool ExpectsTls { get; init; }
+
+    public BackendTls? Tls { get; init; }
+
+    /// <summary>Its connection pool; null for the common one.</summary>
+    public HttpMessageHandler? Handler { get; init; }
+
     public Filters Filters { get; init; } = Filters.None;
+}
+
+/// <summary>Whether a rule relays whole TLS connections instead of requests, and who decrypts them.</summary>
+internal enum TunnelMode
+{
+    None,
+    Passthrough,
+    Terminate,
 }
 
 /// <summary>When a request is sent again although a backend may have seen it.</summary>
@@ -54,8 +73,30 @@ internal sealed class Rule(RouteMeter meter, Backend[] backends, Dice dice)
 
     public RetryPolicy? Retry { get; init; }
 
+    public TunnelMode Tunnel { get; init; }
+
+    public Guard? Guard { get; init; }
+
+    /// <summary>Whether its requests must not fall to another rule.</summary>
+    public bool IsRestricted => IsClosed || Guard?.Restricts == true;
+
+    /// <summary>Whether it changes how the TLS handshake of its host is answered.</summary>
+    public bool AffectsHandshake => Tunnel != TunnelMode.None || Guard?.Certificates is not null;
+
+    public Canary? Canary { get; init; }
+
+    public SessionCookie? Session { get; init; }
+
+    public long? MaxBodyBytes { get; init; }
+
+    /// <summary>How long nothing may pass in either direction; null for the default.</summary>
+    public TimeSpan? IdleTimeout { get; init; }
+
+    /// <summary>How long endpoints that do not answer a connection are tried, at least.</summary>
+    public TimeSpan ConnectTimeout { get; init; }
+
     /// <summary>A rule that keeps its requests from every backend.</summary>
-    public static Rule Closed(RouteMeter meter) => new(meter, [], new Dice(0)) { IsClosed = true, WithoutBackend = 503 };
+    public static Rule Closed(RouteMeter meter, TunnelMode tunnel = TunnelMode.None) => new(meter, [], new Dice(0)) { Tunnel = tunnel, IsClosed = true, WithoutBackend = 503 };
 
     /// <summary>One of the backends, by their weights; null when none has any.</summary>
     public Backend? Choose()

@@ -29,7 +29,7 @@ internal sealed class AccessLog(Stream? output, MetricsRegistry metrics, TimePro
         var fits = Utf8.TryWrite(
             line,
             CultureInfo.InvariantCulture,
-            $"{time.GetUtcNow().UtcDateTime:O} access client={exchange.Client} method={Cut(request.Method)} scheme={exchange.Door.Scheme} "
+            $"{time.GetUtcNow().UtcDateTime:O} access client={exchange.Client} method={Cut(request.Method)} scheme={exchange.Scheme} "
                 + $"host={Cut(exchange.Host)} path={Cut(exchange.Path.Text)} protocol={request.Protocol} status={status} ms={took.TotalMilliseconds:F1} "
                 + $"route={exchange.Match?.Rule.Meter.Route ?? "-"} backend={exchange.Target?.Name ?? "-"} tries={exchange.Tries}\n",
             out var length);

@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.AspNetCore.Http;
 using Trireme.Ingress.Backends;
 using Trireme.Ingress.Routing;
@@ -6,14 +7,30 @@ using Yarp.ReverseProxy.Forwarder;
 namespace Trireme.Ingress.Serving;
 
 /// <summary>One request: what has been found out about it, and how it and its answer are changed on their way.</summary>
-internal sealed class Exchange(Door door, string client, string host) : HttpTransformer
+internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTransformer
 {
     // The path has its form already, and must arrive as it was matched.
     private static readonly UriCreationOptions s_verbatim = new() { DangerousDisablePathAndQueryCanonicalization = true };
 
     public Door Door => door;
 
-    public string Client => client;
+    /// <summary>Null if a proxy in front has not said it properly.</summary>
+    public IPAddress? ClientAddress { get; set; } = door.Trust.Problem is null ? peer : null;
+
+    public string Client => (ClientAddress ?? Peer)?.ToString() ?? "";
+
+    public IPAddress? Peer { get; } = peer;
+
+    /// <summary>What the client used, which differs from the port's behind a trusted proxy.</summary>
+    public string Scheme { get; set; } = door.Scheme;
+
+    public bool IsHttps => Scheme == "https";
+
+    /// <summary>The port that the client used, as far as it is known.</summary>
+    public int Port { get; set; } = door.Port;
+
+    /// <summary>As it is matched.</summary>
+    public string Method { get; set; } = "";
 
     /// <summary>As the client wrote it, perhaps with a port.</summary>
     public string Host => host;
@@ -38,12 +55,12 @@ internal sealed class Exchange(Door door, string client, string host) : HttpTran
 
     public int Tries { get; set; }
 
-    public Uri UrlAt(Target target) => new(string.Concat(target.Origin, SentPath, Query), in s_verbatim);
+    public Uri UrlAt(Target target, Backend backend) => new(string.Concat(backend.Tls is null ? target.Origin : $"https://{target.Name}", SentPath, Query), in s_verbatim);
 
     public override async ValueTask TransformRequestAsync(HttpContext httpContext, HttpRequestMessage proxyRequest, string destinationPrefix, CancellationToken cancellationToken)
     {
         await base.TransformRequestAsync(httpContext, proxyRequest, destinationPrefix, cancellationToken);
-        proxyRequest.RequestUri = Target is null ? null : UrlAt(Target);
+        proxyRequest.RequestUri = Target is null ? null : UrlAt(Target, Backend!);
     }
 
     public override async ValueTask<bool> TransformResponseAsync(HttpContext httpContext, HttpResponseMessage? proxyResponse, CancellationToken cancellationToken)
@@ -54,6 +71,11 @@ internal sealed class Exchange(Door door, string client, string host) : HttpTran
         if (proxyResponse?.Headers.NonValidated.TryGetValues("Strict-Transport-Security", out var strict) == true)
         {
             httpContext.Response.Headers.StrictTransportSecurity = strict.ToString();
+        }
+
+        if (proxyResponse is not null)
+        {
+            Match!.Rule.Session?.Write(httpContext, Target!, IsHttps);
         }
 
         FilterAnswer(httpContext);

@@ -11,8 +11,6 @@ internal sealed class Mirroring(HttpMessageHandler handler, TimeProvider time)
 
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(10);
 
-    private readonly HttpMessageInvoker _invoker = new(handler, disposeHandler: false);
-
     /// <summary>Returns when the copies are made.</summary>
     /// <param name="http">The request, as its backend gets it.</param>
     /// <param name="exchange">What is known of it.</param>
@@ -35,18 +33,19 @@ internal sealed class Mirroring(HttpMessageHandler handler, TimeProvider time)
                 Content = whole.IsEmpty ? null : new ReadOnlyMemoryContent(whole),
             };
             await exchange.TransformRequestAsync(http, copy, target.Origin, CancellationToken.None);
-            copy.RequestUri = exchange.UrlAt(target);
-            _ = SendAsync(copy, target, rule.Meter);
+            copy.RequestUri = exchange.UrlAt(target, mirror.Backend);
+            _ = SendAsync(copy, mirror.Backend, target, rule.Meter);
         }
     }
 
-    private async Task SendAsync(HttpRequestMessage copy, Backends.Target target, RouteMeter meter)
+    private async Task SendAsync(HttpRequestMessage copy, Backend backend, Backends.Target target, RouteMeter meter)
     {
         using var timeout = new CancellationTokenSource(s_patience, time);
+        using var invoker = new HttpMessageInvoker(backend.Handler ?? handler, disposeHandler: false);
         target.Begin();
         try
         {
-            (await _invoker.SendAsync(copy, timeout.Token)).Dispose();
+            (await invoker.SendAsync(copy, timeout.Token)).Dispose();
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException or ObjectDisposedException)
         {

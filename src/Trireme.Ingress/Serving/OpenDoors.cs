@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Security.Authentication;
 using System.Text;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -17,6 +16,7 @@ internal sealed class OpenDoors(IPAddress address, LocalPorts ports, RequestHand
 
     private readonly ILogger _logger = loggers.CreateLogger("Ingress");
     private readonly Dictionary<string, Opening> _open = [];
+    private readonly ConnectionSetup _setup = new(time);
     private readonly List<Task> _closing = [];
 
     public int Count => _open.Count;
@@ -98,6 +98,7 @@ internal sealed class OpenDoors(IPAddress address, LocalPorts ports, RequestHand
         {
             listen.Protocols = opening.HasHttp3 ? HttpProtocols.Http1AndHttp2AndHttp3 : HttpProtocols.Http1AndHttp2;
             listen.DisableAltSvcHeader = true; // it would name the machine's port
+            listen.Use(next => connection => _setup.AcceptAsync(connection, opening.Door, next));
             if (!opening.Door.IsTls)
             {
                 listen.Use(next => connection => CleartextHttp2.TellApartAsync(connection, next, time));
@@ -106,11 +107,10 @@ internal sealed class OpenDoors(IPAddress address, LocalPorts ports, RequestHand
 
             listen.UseHttps(new TlsHandshakeCallbackOptions
             {
-                HandshakeTimeout = TimeSpan.FromSeconds(10),
-                OnConnection = hello => opening.Door.CertificateFor(hello.ClientHelloInfo.ServerName ?? "") is not { } tls
-                    ? throw new AuthenticationException("There is no certificate for this name")
-                    : ValueTask.FromResult(hello.SslStream is not null ? tls : Http3.Greet(hello, tls)),
+                HandshakeTimeout = ConnectionSetup.HandshakeTimeout,
+                OnConnection = hello => ValueTask.FromResult(_setup.Greet(hello, opening.Door)),
             });
+            listen.Use(next => connection => _setup.AfterHandshakeAsync(connection, opening.Door, next));
         });
     }
 

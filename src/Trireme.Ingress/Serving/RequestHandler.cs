@@ -46,18 +46,31 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
     public async Task HandleAsync(HttpContext http, Door door, string? altSvc)
     {
         var began = time.GetTimestamp();
-        var exchange = new Exchange(door, http.Connection.RemoteIpAddress?.ToString() ?? "", http.Request.Headers.Host.ToString());
+        var exchange = new Exchange(door, http.Connection.RemoteIpAddress, http.Request.Headers.Host.ToString());
         if (_isDraining)
         {
             http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
         }
 
-        if (altSvc is not null)
+        if (altSvc is not null && door.OffersHttp3(exchange.HostName))
         {
             http.Response.Headers.AltSvc = altSvc;
         }
 
-        var status = Route(http, exchange) ?? Filter(http, exchange) ?? await ForwardAsync(http, exchange, began);
+        int status;
+        try
+        {
+            status = Route(http, exchange) ?? await AdmitAsync(http, exchange) ?? Filter(http, exchange) ?? await ForwardAsync(http, exchange, began);
+        }
+        catch (RegexMatchTimeoutException)
+        {
+            status = StatusCodes.Status503ServiceUnavailable;
+        }
+        catch (OperationCanceledException) when (http.RequestAborted.IsCancellationRequested)
+        {
+            status = ClientHasLeft;
+        }
+
         if (!http.Response.HasStarted)
         {
             http.Response.StatusCode = status;
@@ -100,45 +113,81 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
 
         // A web socket is a GET, in whichever version of HTTP. And backends get "delete" as DELETE.
         var method = http.Features.Get<IHttpExtendedConnectFeature>()?.IsExtendedConnect == true ? HttpMethods.Get : HttpMethods.GetCanonicalizedValue(request.Method);
-        try
+        if (HttpMethods.IsConnect(method) || Door.Match(listener, host, request, method, path, loosely: false) is not { } match)
         {
-            if (HttpMethods.IsConnect(method) || Door.Match(listener, host, request, method, path, loosely: false) is not { } match)
-            {
-                return StatusCodes.Status404NotFound;
-            }
-
-            // "/admin%2Fusers" must not get by the rule for "/admin" to a backend that takes it for "/admin/users".
-            if (path.Loose != path.Text && Door.Match(listener, host, request, method, path, loosely: true) is { } other && other.Rule != match.Rule)
-            {
-                return StatusCodes.Status400BadRequest;
-            }
-
-            exchange.Match = match;
-            return null;
+            return StatusCodes.Status404NotFound;
         }
-        catch (RegexMatchTimeoutException)
+
+        // "/admin%2Fusers" must not get by the rule for "/admin" to a backend that takes it for "/admin/users".
+        if (path.Loose != path.Text && Door.Match(listener, host, request, method, path, loosely: true) is { } other && other.Rule != match.Rule)
         {
-            return StatusCodes.Status503ServiceUnavailable;
+            return StatusCodes.Status400BadRequest;
         }
+
+        (exchange.Match, exchange.Method) = (match, method);
+        return null;
     }
+
+    /// <summary>Returns a status if the client may not use the rule, or not on this connection.</summary>
+    private static ValueTask<int?> AdmitAsync(HttpContext http, Exchange exchange) => exchange.Match!.Rule switch
+    {
+        { RequiresHttps: true } when !exchange.IsHttps => new(Redirect(http, exchange, s_toHttps)),
+        { Tunnel: not TunnelMode.None } => new(StatusCodes.Status421MisdirectedRequest),
+        { Guard: not null } rule => GuardAsync(http, exchange, rule),
+        _ => default,
+    };
+
+    private static async ValueTask<int?> GuardAsync(HttpContext http, Exchange exchange, Rule rule)
+    {
+        var isPreflight = rule.Filters.Cors?.IsPreflight(http.Request) == true;
+        var status = await rule.Guard!.CheckAsync(http, exchange, needsLogin: !isPreflight && rule.Filters.Redirect is null);
+        if (status is not null)
+        {
+            exchange.FilterAnswer(http);
+        }
+
+        return status;
+    }
+
+    // Kestrel counts a body of unknown length while it is forwarded.
+    private static bool TryLimitBody(HttpContext http, long maxBytes)
+    {
+        if (!HttpMethods.IsConnect(http.Request.Method) && http.Request.ContentLength is null
+            && http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } limit)
+        {
+            limit.MaxRequestBodySize = maxBytes;
+        }
+
+        return (http.Request.ContentLength ?? 0) <= maxBytes;
+    }
+
+    private static bool IsTooLarge(Exception? error) => error is BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge }
+        || (error is AggregateException several && several.InnerExceptions.Any(IsTooLarge));
 
     /// <summary>Chooses the backend and makes the request what that is to get; returns a status if it gets none.</summary>
     private static int? Filter(HttpContext http, Exchange exchange)
     {
         var (match, headers) = (exchange.Match!, http.Request.Headers);
-        if (match.Rule.RequiresHttps && !exchange.Door.IsTls)
+        if (match.Rule.MaxBodyBytes is { } maxBytes && !TryLimitBody(http, maxBytes))
         {
-            return Redirect(http, exchange, s_toHttps);
+            exchange.FilterAnswer(http);
+            return StatusCodes.Status413PayloadTooLarge;
         }
 
+        var session = match.Rule.Session?.Read(http.Request);
         exchange.Backend = match.Rule.Choose();
+        if (match.Rule.Canary is { } canary && canary.Takes(http.Request, exchange.Backend, session))
+        {
+            exchange.Backend = canary.Backend;
+        }
+
         var (ofRule, ofBackend) = (match.Rule.Filters, exchange.Backend?.Filters ?? Filters.None);
         var via = ForwardedHeaders.Via(headers.Via);
-        int? status = (ofBackend.Cors ?? ofRule.Cors) is not null && Cors.IsPreflight(http.Request) ? StatusCodes.Status204NoContent
+        int? status = (ofBackend.Cors ?? ofRule.Cors)?.IsPreflight(http.Request) == true ? StatusCodes.Status204NoContent
             : (ofRule.Redirect ?? ofBackend.Redirect) is { } redirect ? Redirect(http, exchange, redirect)
             : exchange.Backend?.Upstream is null ? match.Rule.WithoutBackend
             : via is null ? StatusCodes.Status508LoopDetected
-            : (exchange.Target = exchange.Backend.Upstream.Pick()) is null ? StatusCodes.Status503ServiceUnavailable
+            : (exchange.Target = exchange.Backend.Upstream.Find(session) ?? exchange.Backend.Upstream.Pick()) is null ? StatusCodes.Status503ServiceUnavailable
             : null;
         if (status is not null)
         {
@@ -156,14 +205,20 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
             headers.Host = host;
         }
 
-        return null;
+        return rewrite?.Template is { } template && !Templates.TryRewrite(template, exchange) ? StatusCodes.Status400BadRequest : null;
     }
 
     private static int Redirect(HttpContext http, Exchange exchange, Location to)
     {
-        var scheme = to.Scheme ?? exchange.Door.Scheme;
+        if (to.Template is { } template)
+        {
+            http.Response.Headers.Location = to.KeepsQuery ? Templates.ExpandWithQuery(template, exchange) : Templates.Expand(template, exchange);
+            return to.Status;
+        }
+
+        var scheme = to.Scheme ?? exchange.Scheme;
         var usual = scheme == "https" ? 443 : 80;
-        var port = to.Port ?? (to.Scheme is null ? exchange.Door.Port : usual);
+        var port = to.Port ?? (to.Scheme is null ? exchange.Port : usual);
         var portText = port == usual ? "" : string.Create(CultureInfo.InvariantCulture, $":{port}");
         http.Response.Headers.Location = $"{scheme}://{to.Host ?? exchange.HostName.ToString()}{portText}{to.PathOf(exchange.Path.Text, exchange.Match!)}{exchange.Query}";
         return to.Status;
@@ -219,11 +274,18 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
             }
 
             var isPatient = rule.IsPatient || exchange.Match.Grpc is not null || http.Request.Headers.Upgrade.Count > 0 || HttpMethods.IsConnect(http.Request.Method);
-            using var tries = new Tries(backends, exchange, time) { HasBody = hasBody, Body = kept?.Whole, Deadline = deadline, Began = began };
-            var error = await _forwarder.Value.SendAsync(http, exchange.Target!.Origin, tries, s_configs[(backend.IsHttp2 ? 2 : 0) + (isPatient ? 1 : 0)], exchange, token);
+            using var tries = new Tries(backend.Handler ?? backends, exchange, time) { HasBody = hasBody, Body = kept?.Whole, Deadline = deadline, Began = began };
+            var config = s_configs[(backend.IsHttp2 ? 2 : 0) + (isPatient ? 1 : 0)];
+            config = rule.IdleTimeout is { } idle ? config with { ActivityTimeout = idle } : config;
+            var error = await _forwarder.Value.SendAsync(http, exchange.Target!.Origin, tries, config, exchange, token);
             if (hasMirrors && hasBody)
             {
                 await _mirroring.CopyAsync(http, exchange, kept!.Whole);
+            }
+
+            if (error != ForwarderError.None && IsTooLarge(http.Features.Get<IForwarderErrorFeature>()?.Exception))
+            {
+                return StatusCodes.Status413PayloadTooLarge;
             }
 
             return error == ForwarderError.None || http.Response.HasStarted ? http.Response.StatusCode

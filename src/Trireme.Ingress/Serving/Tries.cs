@@ -12,6 +12,8 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
     private const int MaxUnconnected = 3;
     private const int MaxUnasked = 2;
 
+    private static readonly TimeSpan s_reconnectPause = TimeSpan.FromMilliseconds(250);
+
     public bool HasBody { get; init; }
 
     /// <summary>The body, if it was read beforehand.</summary>
@@ -76,6 +78,12 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                 {
                     wasSent = false;
                 }
+                catch (HttpRequestException e) when (e.InnerException is NotConnectedException && target.IsSilent && time.GetElapsedTime(Began) < rule.ConnectTimeout)
+                {
+                    // Short attempts instead of one long one, so that another endpoint is used as soon as it is ready.
+                    wasSent = false;
+                    await Task.Delay(s_reconnectPause, time, cancellationToken);
+                }
                 catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
                 {
                     // With a body under way it may be the client that has failed.
@@ -104,7 +112,7 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
             }
 
             exchange.Target = exchange.Backend!.Upstream!.Pick(target)!;
-            request.RequestUri = exchange.UrlAt(exchange.Target);
+            request.RequestUri = exchange.UrlAt(exchange.Target, exchange.Backend);
         }
     }
 }

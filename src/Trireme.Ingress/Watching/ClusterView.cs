@@ -40,9 +40,10 @@ internal sealed class ClusterView
         OwnServices = new Followed<Service>(context) { Selection = new() { LabelSelector = WellKnownLabels.Ingress + "=true" } }.Set(true);
         HostRecords = new Followed<ConfigMap>(context) { Namespace = OwnNamespace, Selection = new() { LabelSelector = HostsOfLabel } }.Set(true);
         Namespaces = new Followed<Namespace>(context) { Part = Parts.OfNamespace };
+        Nodes = new Followed<Node>(context) { Part = Parts.OfNode, Matters = (former, present) => former is null || present is null };
         Services = new Followed<Service>(context)
         {
-            IsServed = service => _referred.Contains(NamespacedName.Of(service)),
+            IsServed = service => Nodes.IsWatched || _referred.Contains(NamespacedName.Of(service)),
             Matters = (former, present) => _isPlanning || _referred.Contains(NamespacedName.Of((present ?? former)!)),
         };
         Slices = new Followed<EndpointSlice>(context)
@@ -65,6 +66,8 @@ internal sealed class ClusterView
         Gateways = Optional<Gateway>();
         HttpRoutes = Optional<HttpRoute>();
         GrpcRoutes = Optional<GrpcRoute>();
+        TlsRoutes = Optional<TlsRoute>();
+        BackendTlsPolicies = Optional<BackendTlsPolicy>();
         Grants = Optional<ReferenceGrant>();
     }
 
@@ -91,6 +94,13 @@ internal sealed class ClusterView
     public Followed<HttpRoute> HttpRoutes { get; }
 
     public Followed<GrpcRoute> GrpcRoutes { get; }
+
+    public Followed<TlsRoute> TlsRoutes { get; }
+
+    public Followed<BackendTlsPolicy> BackendTlsPolicies { get; }
+
+    /// <summary>Watched only while an Ingress has an <c>auth-url</c>, which must not reach them.</summary>
+    public Followed<Node> Nodes { get; }
 
     public Followed<ReferenceGrant> Grants { get; }
 

@@ -37,6 +37,8 @@ internal sealed class Followed<T>(WatchContext context)
     /// <summary>Whether what is missing here is missing in the cluster, as far as can be known, or of no interest.</summary>
     public bool IsKnown => _watch?.IsKnown != false;
 
+    public bool IsWatched => _watch is not null;
+
     public IReadOnlyCollection<T> All => _watch?.Copy.List() ?? [];
 
     // A name of a file, whatever is selected.

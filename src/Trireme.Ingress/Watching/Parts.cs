@@ -13,6 +13,10 @@ internal static class Parts
 
     public static (Projection, Func<Namespace, Namespace>) OfNamespace { get; } = (Projection.Parse(Metadata), space => new() { Metadata = Copy(space.Metadata) });
 
+    public static (Projection, Func<Node, Node>) OfNode { get; } = (
+        Projection.Parse(Metadata + " spec{podCIDRs} status{addresses}"),
+        node => new() { Metadata = Copy(node.Metadata), Spec = new() { PodCIDRs = node.Spec?.PodCIDRs }, Status = new() { Addresses = node.Status?.Addresses } });
+
     public static (Projection, Func<EndpointSlice, EndpointSlice>) OfSlice { get; } = (
         Projection.Parse(Metadata + " addressType ports endpoints[]{addresses conditions nodeName}"),
         slice => new()

@@ -8,7 +8,7 @@ using Trireme.Client;
 
 namespace Trireme.Ingress.Watching;
 
-/// <summary>One Secret with a certificate, watched by its name: no other Secret ever reaches this process.</summary>
+/// <summary>One Secret with a certificate, a CA or passwords, watched by its name: no other Secret ever reaches this process.</summary>
 internal sealed class TlsSecret
 {
     // Checking a key takes time that grows with the cube of its size. This is room for RSA of 8192 bits.
@@ -30,7 +30,7 @@ internal sealed class TlsSecret
             Selection = new() { FieldSelector = "metadata.name=" + name.Name },
             Matters = (_, present) =>
             {
-                _reading = Read(present);
+                _reading = Read(present) with { Data = present is null ? null : present.Data ?? [] };
                 _wasRead = true;
                 return true;
             },
@@ -79,5 +79,9 @@ internal sealed class TlsSecret
     }
 
     /// <summary>What a handshake needs, or why there is nothing.</summary>
-    internal sealed record Reading(SslServerAuthenticationOptions? Tls, string? Problem);
+    internal sealed record Reading(SslServerAuthenticationOptions? Tls, string? Problem)
+    {
+        /// <summary>Null if the Secret does not exist.</summary>
+        public Dictionary<string, byte[]>? Data { get; init; }
+    }
 }

@@ -1,0 +1,102 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace Trireme.Ingress.Access;
+
+/// <summary>The users in one version of a Secret. Thread-safe.</summary>
+internal sealed class PasswordFile
+{
+    private const string Scheme = "Basic ";
+    private const int MaxCredentialBytes = 512;
+    private const int MaxWaiting = 64;
+
+    // Hashes are slow by design, so wrong guesses must not get every core.
+    private static readonly SemaphoreSlim s_hashing = new(Math.Max(1, Environment.ProcessorCount / 2));
+
+    private readonly Dictionary<string, Func<byte[], bool>?> _users = [];
+    private readonly ConcurrentDictionary<string, byte[]> _verified = new();
+    private int _waiting;
+
+    /// <param name="data">The Secret's data.</param>
+    /// <param name="isMap">Whether each key is a user. Otherwise the key <c>auth</c> is an htpasswd file.</param>
+    public PasswordFile(IReadOnlyDictionary<string, byte[]> data, bool isMap)
+    {
+        var lines = isMap
+            ? data.Select(user => $"{user.Key}:{Text(user.Value)}")
+            : Text(data.GetValueOrDefault("auth")).Split('\n');
+        foreach (
+            var line in lines.Select(line => line.Trim(' ', '\t', '\r', '\n')).Where(line => !line.StartsWith('#'))
+        )
+        {
+            if (line.Split(':') is [var user, var hash, ..])
+            {
+                _users.TryAdd(user, PasswordHash.Parse(hash));
+            }
+        }
+
+        Unusable = _users.Values.Count(test => test is null);
+    }
+
+    public bool IsEmpty => _users.Count == 0;
+
+    /// <summary>The number of users whose hash is not supported.</summary>
+    public int Unusable { get; }
+
+    /// <summary>Checks an Authorization header. Returns null if too many checks are waiting.</summary>
+    public async ValueTask<bool?> AcceptsAsync(string header, CancellationToken cancellationToken)
+    {
+        var bytes = new byte[MaxCredentialBytes];
+        if (
+            !header.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
+            || !Convert.TryFromBase64Chars(header.AsSpan(Scheme.Length), bytes, out var length)
+            || Encoding.Latin1.GetString(bytes, 0, length).Split(':', 2) is not [var user, _]
+            || _users.GetValueOrDefault(user) is not { } test
+        )
+        {
+            return false;
+        }
+
+        var password = bytes[(user.Length + 1)..length];
+        var digest = SHA256.HashData(password);
+        if (WasVerified())
+        {
+            return true;
+        }
+
+        try
+        {
+            if (Interlocked.Increment(ref _waiting) > MaxWaiting)
+            {
+                return null;
+            }
+
+            await s_hashing.WaitAsync(cancellationToken);
+            try
+            {
+                if (!WasVerified() && !test(password))
+                {
+                    return false;
+                }
+
+                _verified[user] = digest;
+                return true;
+            }
+            finally
+            {
+                s_hashing.Release();
+            }
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _waiting);
+        }
+
+        bool WasVerified() =>
+            _verified.TryGetValue(user, out var known) && CryptographicOperations.FixedTimeEquals(known, digest);
+    }
+
+    // Latin-1 keeps the bytes of names in any encoding.
+    private static string Text(ReadOnlySpan<byte> bytes) =>
+        Encoding.Latin1.GetString(bytes.StartsWith(Encoding.UTF8.Preamble) ? bytes[3..] : bytes);
+}
