@@ -12,14 +12,14 @@ internal sealed class RouteRestrictionRule()
     : Rule(
         "route-restriction",
         "Trireme refuses the requests of an Ingress, Gateway or route that asks for an access restriction which it "
-            + "does not enforce, such as another controller's password or allow-list annotation."
+            + "does not enforce, such as a Traefik middleware, an nginx snippet or an invalid allow-list."
     )
 {
     private const string BuiltInClass = "trireme";
 
     internal override IEnumerable<Finding> Check(ClusterModel cluster)
     {
-        var classifier = RouteClassifier.Over([.. AssumedClasses(cluster), .. cluster.Inventory.Objects]);
+        var classifier = ClassifierOf(cluster);
         return from route in cluster.Inventory.Objects
             let restrictions = classifier.Unenforced(route)
             where restrictions.Count > 0
@@ -38,6 +38,9 @@ internal sealed class RouteRestrictionRule()
                 )
             );
     }
+
+    internal static RouteClassifier ClassifierOf(ClusterModel cluster) =>
+        RouteClassifier.Over([.. AssumedClasses(cluster), .. cluster.Inventory.Objects]);
 
     // Manifests name the built-in classes without containing them, and a tenant may not list them.
     private static IEnumerable<IKubernetesObject> AssumedClasses(ClusterModel cluster)

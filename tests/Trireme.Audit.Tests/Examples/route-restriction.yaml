@@ -9,3 +9,5 @@ good:
   Ingress/web: {metadata: {annotations: {nginx.ingress.kubernetes.io/auth-type: basic}}, spec: {ingressClassName: nginx}}
 - IngressClass/nginx: {spec: {controller: trireme.dev/ingress-controller}}
   Ingress/web: {metadata: {annotations: {nginx.ingress.kubernetes.io/auth-type: basic, trireme.dev/serve-unprotected: "true"}}, spec: {ingressClassName: nginx}}
+- IngressClass/nginx: {spec: {controller: trireme.dev/ingress-controller}}
+  Ingress/web: {metadata: {annotations: {nginx.ingress.kubernetes.io/auth-type: basic, nginx.ingress.kubernetes.io/auth-secret: users}}, spec: {ingressClassName: nginx}}
