@@ -21,7 +21,7 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
 {
     private readonly TestApi _api = new();
     private readonly TempDirectory _temporary = new();
-    private readonly FakeTimeProvider _time = new(new DateTimeOffset(2026, 6, 1, 0, 0, 0, TimeSpan.Zero));
+    private readonly NoReloadDelay _time = new();
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -126,13 +126,15 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
     private async Task FollowAsync((MachineDirectory Directory, MachineConfig Config, PkiDirectory Pki, AuthorityFollower Follower) server)
     {
         var plan = (await new AuthorityRecord(_api).ReadAsync(Token))!.Value.Plan;
-        var following = server.Follower.FollowAsync(plan, Token);
-        while (!following.IsCompleted)
-        {
-            _time.Advance(AuthorityFollower.TakeUp);
-            await Task.Yield();
-        }
+        Assert.True(await server.Follower.FollowAsync(plan, Token));
+    }
 
-        Assert.True(await following);
+    // The date stands still. A clock that is advanced while the follower waits for the disk can expire certificates.
+    private sealed class NoReloadDelay() : FakeTimeProvider(new DateTimeOffset(2026, 6, 1, 0, 0, 0, TimeSpan.Zero))
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            dueTime == AuthorityFollower.TakeUp
+                ? System.CreateTimer(callback, state, TimeSpan.Zero, period)
+                : base.CreateTimer(callback, state, dueTime, period);
     }
 }
