@@ -86,12 +86,24 @@ internal sealed class OwnLab(string name, string kubeconfig, Dictionary<string, 
             var said = await TryAsync("server-1", "status", "-o", "json");
             status = said.ExitCode == 0 ? JsonElement.Parse(said.Output) : default;
             return (said.ExitCode == 0 && status.GetProperty("members").GetArrayLength() == voters && status.GetProperty("nodes").GetArrayLength() > 0
-                && (Count("members", "healthy"), Count("members", "learner"), Count("apiServers", "ready"), Count("nodes", "standsBy")) == (voters, 0, servers, standingBy), said.ToString());
+                && (Count("members", "healthy"), Count("members", "learner"), Count("apiServers", "ready"), Count("nodes", "standsBy")) == (voters, 0, servers, standingBy),
+                LogsOfUnhealthyMembers(status) + said);
         });
         return status;
 
         int Count(string list, string flag) => status.GetProperty(list).EnumerateArray().Count(e => e.GetProperty(flag).GetBoolean());
     }
+
+    // CI keeps only the first lines of a failure, and none of the machines' files.
+    private string LogsOfUnhealthyMembers(JsonElement status) => status.ValueKind != JsonValueKind.Object ? "" : string.Concat(
+        from member in status.GetProperty("members").EnumerateArray()
+        where !member.GetProperty("healthy").GetBoolean()
+        from machine in machines.Keys
+        where member.GetProperty("name").ToString().StartsWith(machine, StringComparison.Ordinal)
+        from log in (string[])[PathOn(machine, "logs/supervisor.log"), PathOn(machine, "logs/etcd.log")]
+        where File.Exists(log)
+        from line in File.ReadLines(log).TakeLast(5)
+        select $"{machine}: {line}\n");
 
     /// <summary>Whether the test has failed is not known yet: the logs of its last run are kept in any case.</summary>
     public async ValueTask DisposeAsync()
