@@ -49,9 +49,10 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
 
     private async ValueTask<Slot> AcquireAsync(HttpContext http, RequestContext context, TimeSpan? longest)
     {
-        var (schema, level, flow) = controller.Classify(context.Info, context.User);
-        http.Response.Headers["X-Kubernetes-PF-FlowSchema-UID"] = schema;
-        http.Response.Headers["X-Kubernetes-PF-PriorityLevel-UID"] = level.Name;
+        var classification = controller.Classify(context.Info, context.User);
+        var (schema, level, flow) = classification;
+        http.Response.Headers["X-Kubernetes-PF-FlowSchema-UID"] = classification.SchemaUid;
+        http.Response.Headers["X-Kubernetes-PF-PriorityLevel-UID"] = classification.LevelUid;
         if (!await level.AcquireAsync(flow, s_patience, time, http.RequestAborted))
         {
             _rejected.With(schema, level.Name).Increment();

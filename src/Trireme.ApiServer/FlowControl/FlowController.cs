@@ -10,7 +10,7 @@ namespace Trireme.ApiServer.FlowControl;
 /// Priority and fairness: sorts requests into priority levels by the flow schemas in the API, and before those are there by the ones that
 /// every cluster begins with.
 /// </summary>
-/// <remarks>https://kubernetes.io/docs/concepts/cluster-administration/flow-control/. Left out: borrowing between levels, seats by width of a list.</remarks>
+/// <remarks>https://kubernetes.io/docs/concepts/cluster-administration/flow-control/. Left out: seats by width of a list.</remarks>
 public sealed class FlowController : IDisposable
 {
     private const string Group = "flowcontrol.apiserver.k8s.io";
@@ -23,6 +23,7 @@ public sealed class FlowController : IDisposable
     private readonly SortedDictionary<string, PriorityLevelConfiguration> _configurations = new(StringComparer.Ordinal);
     private readonly Dictionary<string, LevelSeats> _levels = new(StringComparer.Ordinal);
     private readonly List<IDisposable> _subscriptions = [];
+    private readonly SeatPool _pool = new();
     private volatile Configuration _current = new([], new Dictionary<string, LevelSeats>());
 
     public FlowController(
@@ -64,7 +65,7 @@ public sealed class FlowController : IDisposable
                     "ByNamespace" => info.Namespace.Length > 0 ? info.Namespace : "-",
                     _ => null,
                 };
-                return new Classification(schema.Metadata.Name!, level.For(info), new FlowKey(schema.Metadata.Name!, flow));
+                return new Classification(schema.Metadata.Name!, level.For(info), new FlowKey(schema.Metadata.Name!, flow)) { SchemaUid = schema.Metadata.Uid, LevelUid = level.Uid };
             }
         }
 
@@ -80,8 +81,7 @@ public sealed class FlowController : IDisposable
 
     private void Rebuild()
     {
-        var limited = _configurations.Values.Where(c => c.Spec?.Limited is not null).ToList();
-        var shares = Math.Max(1, limited.Sum(c => c.Spec!.Limited!.NominalConcurrencyShares ?? 30));
+        var shares = Math.Max(1, _configurations.Values.Sum(SharesOf));
         foreach (var (name, configuration) in _configurations)
         {
             if (!_levels.TryGetValue(name, out var level))
@@ -90,7 +90,9 @@ public sealed class FlowController : IDisposable
             }
 
             var limits = configuration.Spec?.Limited;
-            var concurrency = limits is null ? int.MaxValue : (int)Math.Ceiling(_totalConcurrency * (double)(limits.NominalConcurrencyShares ?? 30) / shares);
+            var concurrency = (int)Math.Ceiling(_totalConcurrency * (double)SharesOf(configuration) / shares);
+            level.Uid = configuration.Metadata.Uid;
+            level.Ordinary.Share(_pool, limits?.LendablePercent ?? configuration.Spec?.Exempt?.LendablePercent ?? 0, limits?.BorrowingLimitPercent);
             var queuing = limits?.LimitResponse is { Type: "Queue" } response ? response.Queuing : null;
             level.Configure(configuration.Spec?.Type == "Exempt", concurrency, queuing is null ? 0 : queuing.QueueLengthLimit > 0 ? queuing.QueueLengthLimit * Math.Max(1, queuing.HandSize) : 50);
         }
@@ -102,10 +104,14 @@ public sealed class FlowController : IDisposable
             _levels[CatchAll] = catchAll;
         }
 
+        _pool.SetLevels(_configurations.Keys.Select(name => _levels[name].Ordinary));
         _current = new Configuration(
             [.. _schemas.Values.OrderBy(s => s.Spec?.MatchingPrecedence ?? int.MaxValue).ThenBy(s => s.Metadata.Name, StringComparer.Ordinal)],
             new Dictionary<string, LevelSeats>(_levels, StringComparer.Ordinal));
     }
+
+    private static long SharesOf(PriorityLevelConfiguration level) =>
+        level.Spec?.Limited is { } limited ? limited.NominalConcurrencyShares ?? 30 : level.Spec?.Exempt?.NominalConcurrencyShares ?? 0;
 
     private sealed record Configuration(IReadOnlyList<FlowSchema> Schemas, IReadOnlyDictionary<string, LevelSeats> Levels);
 
@@ -147,4 +153,11 @@ public sealed class FlowController : IDisposable
 /// <param name="Schema">Flow schema that matched.</param>
 /// <param name="Level">Its priority level, or the slots that Leases or events have beside it.</param>
 /// <param name="Flow">The queue within the level.</param>
-public readonly record struct Classification(string Schema, PriorityLevel Level, FlowKey Flow);
+public readonly record struct Classification(string Schema, PriorityLevel Level, FlowKey Flow)
+{
+    /// <summary>UID of the schema; null until it is stored. Responses carry UIDs because not every client may know the names.</summary>
+    public string? SchemaUid { get; init; }
+
+    /// <summary>UID of the level; null until it is stored.</summary>
+    public string? LevelUid { get; init; }
+}

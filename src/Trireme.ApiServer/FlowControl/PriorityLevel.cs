@@ -22,6 +22,9 @@ public sealed class PriorityLevel(string name)
     private readonly LinkedList<Flow> _turns = new(); // those that wait; who got a slot goes to the end
     private int _running;
     private int _waiting;
+    private SeatPool? _pool;
+    private int _lendablePercent;
+    private int? _borrowingLimitPercent;
 
     public string Name { get; } = name;
 
@@ -43,6 +46,18 @@ public sealed class PriorityLevel(string name)
     /// <summary>Requests that wait now.</summary>
     public int Waiting => Volatile.Read(ref _waiting);
 
+    /// <summary>Slots that other levels may use while they are idle here.</summary>
+    internal int Lendable => (int)PercentOfSlots(_lendablePercent);
+
+    /// <summary>Lends to a pool and borrows from it; a null limit is none.</summary>
+    internal void Share(SeatPool pool, int lendablePercent, int? borrowingLimitPercent)
+    {
+        lock (_lock)
+        {
+            (_pool, _lendablePercent, _borrowingLimitPercent) = (pool, lendablePercent, borrowingLimitPercent);
+        }
+    }
+
     /// <summary>Changes the limits; what runs or waits stays.</summary>
     public void Configure(bool isExempt, int concurrency, int queueLength)
     {
@@ -60,6 +75,8 @@ public sealed class PriorityLevel(string name)
         Waiter waiter;
         lock (_lock)
         {
+            // A lender may have become idle, and those who wait come first.
+            StartWaiting();
             if (!_flows.TryGetValue(flow, out var own))
             {
                 _flows[flow] = own = new Flow(flow);
@@ -118,7 +135,13 @@ public sealed class PriorityLevel(string name)
         }
     }
 
-    private bool HasSlotFor(Flow flow) => IsExempt || (_running < Concurrency && (flow.Key.IsWholeSchema || flow.Running < Concurrency - (Concurrency / 2)));
+    private bool HasSlotFor(Flow flow) =>
+        IsExempt || ((flow.Key.IsWholeSchema || flow.Running < Concurrency - (Concurrency / 2)) && (_running < Concurrency || CanBorrow()));
+
+    // A level without shares is how administrators block a client, so it borrows nothing.
+    private bool CanBorrow() => _running - Concurrency < PercentOfSlots(_borrowingLimitPercent ?? int.MaxValue) && _pool?.HasIdleSeat == true;
+
+    private long PercentOfSlots(int percent) => (((long)Concurrency * percent) + 50) / 100;
 
     private void Start(Flow flow)
     {
