@@ -144,8 +144,8 @@ internal sealed class QuotaLedger : IResourceObserver
     private sealed record Line(CachedObject Object, Share? Share);
 
     /// <summary>What an object takes, and what the scopes of quotas ask of it.</summary>
-    private sealed record Share(Dictionary<string, decimal> Usage, PodTraits Traits)
+    private sealed record Share(Dictionary<string, decimal> Usage, ScopeTraits Traits)
     {
-        public static Share Of(ResourceDefinition definition, ApiDocument obj) => new(QuotaUsage.Of(definition, obj), PodTraits.Of(obj.Spec));
+        public static Share Of(ResourceDefinition definition, ApiDocument obj) => new(QuotaUsage.Of(definition, obj), ScopeTraits.Of(obj));
     }
 }

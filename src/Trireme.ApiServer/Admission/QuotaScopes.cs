@@ -5,65 +5,81 @@ using Trireme.Api.Schema;
 
 namespace Trireme.ApiServer.Admission;
 
-/// <summary>Which pods a quota with scopes is about; about other kinds it is not at all.</summary>
+/// <summary>Which pods or claims a quota with scopes is about; about other kinds it is not at all.</summary>
 internal static class QuotaScopes
 {
     private const string PriorityClass = "PriorityClass";
+    private const string AttributesClass = "VolumeAttributesClass";
 
     /// <summary>Whether a quota is about everything in its namespace.</summary>
     public static bool AreNone(ApiDocument quota) => !Scopes(quota).Any() && !Expressions(quota).Any();
 
     /// <summary>Whether a quota limits an object of these traits.</summary>
-    public static bool Match(ApiDocument quota, ResourceDefinition definition, PodTraits traits) =>
-        AreNone(quota)
-        || (definition is { Group: "", Plural: "pods" } && Scopes(quota).All(s => Holds(s, traits)) && Expressions(quota).All(e => Holds(e, traits)));
+    public static bool Match(ApiDocument quota, ResourceDefinition definition, ScopeTraits traits) =>
+        Scopes(quota).All(s => Applies(s, definition) && Holds(s, traits))
+        && Expressions(quota).All(e => Applies(e.GetString("scopeName"), definition) && Holds(e, traits));
+
+    private static bool Applies(string? scope, ResourceDefinition definition) =>
+        definition.Group.Length == 0 && definition.Plural == (scope == AttributesClass ? "persistentvolumeclaims" : "pods");
 
     private static IEnumerable<string> Scopes(ApiDocument quota) => quota.Spec?.GetArray("scopes")?.Strings ?? [];
 
     private static IEnumerable<ApiObject> Expressions(ApiDocument quota) => quota.Spec?.GetObject("scopeSelector")?.GetArray("matchExpressions")?.Objects ?? [];
 
-    private static bool Holds(ApiObject expression, PodTraits traits)
+    private static bool Holds(ApiObject expression, ScopeTraits traits)
     {
         var scope = expression.GetString("scopeName") ?? "";
-        if (scope != PriorityClass)
+        if (scope is not (PriorityClass or AttributesClass))
         {
             return Holds(scope, traits);
         }
 
-        var listed = expression.GetArray("values")?.Strings.Contains(traits.PriorityClass) == true;
+        var values = expression.GetArray("values")?.Strings ?? [];
         return expression.GetString("operator") switch
         {
-            "In" => traits.PriorityClass.Length > 0 && listed,
-            "NotIn" => !listed,
-            "Exists" => traits.PriorityClass.Length > 0,
-            "DoesNotExist" => traits.PriorityClass.Length == 0,
+            "In" => traits.Classes.Intersect(values).Any(),
+            "NotIn" => traits.Classes.Length == 0 || traits.Classes.Except(values).Any(),
+            "Exists" => traits.Classes.Length > 0,
+            "DoesNotExist" => traits.Classes.Length == 0,
             _ => false,
         };
     }
 
-    private static bool Holds(string scope, PodTraits traits) => scope switch
+    private static bool Holds(string scope, ScopeTraits traits) => scope switch
     {
         "Terminating" => traits.IsTerminating,
         "NotTerminating" => !traits.IsTerminating,
         "BestEffort" => traits.IsBestEffort,
         "NotBestEffort" => !traits.IsBestEffort,
-        PriorityClass => traits.PriorityClass.Length > 0,
+        PriorityClass or AttributesClass => traits.Classes.Length > 0,
         "CrossNamespacePodAffinity" => traits.HasCrossNamespaceAffinity,
         _ => false,
     };
 }
 
-/// <summary>What scopes ask of a pod.</summary>
+/// <summary>What scopes ask of a pod or a claim.</summary>
 /// <param name="IsTerminating">Whether it has a deadline.</param>
 /// <param name="IsBestEffort">Whether its quality of service is that.</param>
-/// <param name="PriorityClass">Empty for none.</param>
+/// <param name="Classes">A pod's priority class, or the attributes classes that a claim has or is changing to.</param>
 /// <param name="HasCrossNamespaceAffinity">Whether an affinity of its looks at pods of other namespaces.</param>
-internal readonly record struct PodTraits(bool IsTerminating, bool IsBestEffort, string PriorityClass, bool HasCrossNamespaceAffinity)
+internal readonly record struct ScopeTraits(bool IsTerminating, bool IsBestEffort, string[] Classes, bool HasCrossNamespaceAffinity)
 {
-    public static PodTraits Of(ApiObject? spec) => new(
+    public static ScopeTraits Of(ApiDocument obj) => obj.Kind == "PersistentVolumeClaim" ? OfClaim(obj.Spec, obj.Status) : OfPod(obj.Spec);
+
+    private static ScopeTraits OfClaim(ApiObject? spec, ApiObject? status) => new()
+    {
+        Classes = Names(
+            spec?.GetString("volumeAttributesClassName"),
+            status?.GetString("currentVolumeAttributesClassName"),
+            status?.GetObject("modifyVolumeStatus")?.GetString("targetVolumeAttributesClassName")),
+    };
+
+    private static string[] Names(params string?[] names) => [.. names.OfType<string>().Where(name => name.Length > 0)];
+
+    private static ScopeTraits OfPod(ApiObject? spec) => new(
         spec?.GetInt64("activeDeadlineSeconds") is >= 0,
         PodResources.QosClass(ResourceFields.OfPod(spec)) == PodQOSClass.BestEffort,
-        spec?.GetString("priorityClassName") ?? "",
+        Names(spec?.GetString("priorityClassName")),
         Terms(spec?.GetObject("affinity")?.GetObject("podAffinity")).Concat(Terms(spec?.GetObject("affinity")?.GetObject("podAntiAffinity")))
             .Any(t => t.GetArray("namespaces") is { Count: > 0 } || t["namespaceSelector"] is not null));
 

@@ -29,12 +29,14 @@ internal sealed class ResourceQuotaAdmission(ResourceLookup lookup, IResourceRea
         await reader.WaitUntilCurrentAsync("", "resourcequotas", cancellationToken);
         var usage = QuotaUsage.Of(request.Resource, obj);
         var before = request.OldObject is { } old ? QuotaUsage.Of(request.Resource, old) : [];
-        var traits = PodTraits.Of(obj.Spec);
+        var traits = ScopeTraits.Of(obj);
         foreach (var quota in lookup.List("", "resourcequotas", @namespace))
         {
             if (QuotaScopes.Match(quota, request.Resource, traits))
             {
-                Check(request, quota, usage, before);
+                // An object that moves into a scope is new to that quota.
+                var wasCounted = request.OldObject is not null && QuotaScopes.Match(quota, request.Resource, ScopeTraits.Of(request.OldObject));
+                Check(request, quota, usage, wasCounted ? before : []);
             }
         }
     }
@@ -43,11 +45,12 @@ internal sealed class ResourceQuotaAdmission(ResourceLookup lookup, IResourceRea
     private static bool IsExempt(AdmissionRequest request) =>
         (request is { Namespace: "kube-system" or "kube-public" or "kube-node-lease" } or { Namespace: "default", Name: "kubernetes" }) && RecoveryWrites.Include(request);
 
-    /// <summary>Every creation takes something; of updates only those that can make a service, a claim or a pod larger.</summary>
+    /// <summary>Every creation takes something; of updates only those that can make a service, a claim or a pod larger, or move it into a scope.</summary>
     private static bool MayTakeMore(AdmissionRequest request) => request.Operation switch
     {
         AdmissionOperation.Create => request.Subresource.Length == 0,
         AdmissionOperation.Update => request.IsCore("services") || request.IsCore("persistentvolumeclaims")
+            || (request.IsCore("pods") && request.OldObject?.Spec?["activeDeadlineSeconds"] is null && request.Object?.Spec?["activeDeadlineSeconds"] is not null)
             || request is { Subresource: "resize", Resource: { Group: "", Plural: "pods" } },
         _ => false,
     };
