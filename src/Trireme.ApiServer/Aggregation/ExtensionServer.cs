@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text.Json;
 using Trireme.Api.Discovery;
 using Trireme.Api.Models;
@@ -28,6 +29,7 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
 
     private readonly TaskCompletionSource _asked = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private byte[] _told = [];
+    private (string Host, IPAddress[] Addresses) _resolved = ("", []);
     private (Task<bool?> Answer, long At)? _openApi;
 
     /// <summary>Completes when the replicas were asked once, or never will be.</summary>
@@ -51,7 +53,8 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
     /// <summary>Asks all replicas what they serve.</summary>
     public async Task<Availability> LookAsync(CancellationToken cancellationToken)
     {
-        var missing = Locate(out var replicas);
+        var replicas = new List<ConnectTarget>();
+        var missing = await LocateAsync(replicas, cancellationToken);
         var answers = await Task.WhenAll(replicas.Select(r => AskAsync(r, cancellationToken)));
         Replicas = [.. replicas.Where((_, i) => answers[i].Failure is null)];
         var answer = Array.Find(answers, a => a.Failure is null);
@@ -100,9 +103,8 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
     }
 
     /// <returns>Why there are none; null when there are.</returns>
-    private Availability? Locate(out List<ConnectTarget> replicas)
+    private async Task<Availability?> LocateAsync(List<ConnectTarget> replicas, CancellationToken cancellationToken)
     {
-        replicas = [];
         var (space, name, number) = (spec.Service!.Namespace, spec.Service.Name ?? "", spec.Service.Port ?? 443);
         var called = $"service/{name} in \"{space}\"";
         if (reader.Get("", "services", space, name) is not { } cached)
@@ -111,9 +113,10 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
         }
 
         var service = ModelJson.Read<Service>(cached.Json.Span);
-        if (service.Spec?.Type == "ExternalName")
+        if (service.Spec is { Type: "ExternalName", ExternalName: { } host })
         {
-            return new(false, "MissingEndpoints", $"{called} is of type ExternalName, which is not supported: use an EndpointSlice with the server's addresses");
+            replicas.AddRange(Targets((await ResolveAsync(host, cancellationToken)).Select(address => (address.ToString(), number))));
+            return replicas.Count > 0 ? null : new(false, "MissingEndpoints", $"{called} names {host}, which has no address that the API server may connect to");
         }
 
         if (service.Spec?.Ports?.Find(p => p.Port == number) is not { } port)
@@ -121,8 +124,26 @@ internal sealed class ExtensionServer(APIServiceSpec spec, IResourceReader reade
             return new(false, "ServicePortError", $"{called} is not listening on port {number}");
         }
 
-        replicas = [.. ReadyEndpoints.Of(reader, service, port).Select(e => reachable(e.Address, e.Port)).OfType<IPEndPoint>().Distinct().Take(MaxReplicas).Select(e => new ConnectTarget("https", e))];
+        replicas.AddRange(Targets(ReadyEndpoints.Of(reader, service, port)));
         return replicas.Count > 0 ? null : new(false, "MissingEndpoints", $"endpointslices for {called} have no addresses with port name \"{port.Name}\"");
+    }
+
+    private IEnumerable<ConnectTarget> Targets(IEnumerable<(string Address, int Port)> endpoints) =>
+        endpoints.Select(e => reachable(e.Address, e.Port)).OfType<IPEndPoint>().Distinct().Take(MaxReplicas).Select(e => new ConnectTarget("https", e));
+
+    /// <summary>Resolves here, not when connecting, so that a name cannot lead to an address that an endpoint may not have.</summary>
+    private async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancellationToken)
+    {
+        try
+        {
+            _resolved = (host, await Dns.GetHostAddressesAsync(host, cancellationToken).WaitAsync(s_patience, time, cancellationToken));
+        }
+        catch (Exception e) when (e is SocketException or TimeoutException or ArgumentException)
+        {
+            // A DNS outage does not take down a server that still answers at its last addresses.
+        }
+
+        return _resolved.Host == host ? _resolved.Addresses : [];
     }
 
     private async Task<Answer> AskAsync(ConnectTarget replica, CancellationToken cancellationToken)
