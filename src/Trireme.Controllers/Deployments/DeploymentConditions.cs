@@ -54,6 +54,7 @@ internal static class DeploymentConditions
             ReadyReplicas = all.Sum(r => r.Status?.ReadyReplicas ?? 0),
             AvailableReplicas = available,
             UnavailableReplicas = Math.Max(0, all.Sum(r => r.Replicas()) - available),
+            TerminatingReplicas = Terminating(all),
             CollisionCount = deployment.Status?.CollisionCount,
             Conditions = [.. deployment.Status?.Conditions ?? []],
         };
@@ -119,6 +120,13 @@ internal static class DeploymentConditions
     /// <summary>How long a rollout may stand still; null when nobody minds.</summary>
     public static TimeSpan? Deadline(Deployment deployment) =>
         deployment.Spec?.ProgressDeadlineSeconds is { } seconds and not int.MaxValue ? TimeSpan.FromSeconds(seconds) : null;
+
+    /// <summary>Unknown while a ReplicaSet has a status without the count. One without any status has no pods yet.</summary>
+    private static int? Terminating(IReadOnlyList<ReplicaSet> all)
+    {
+        var counts = all.Where(r => r.Status?.ObservedGeneration > 0).Select(r => r.Status!.TerminatingReplicas).ToList();
+        return counts.Count == 0 || counts.Contains(null) ? null : counts.Sum();
+    }
 
     private static bool HasProgressed(DeploymentStatus? before, DeploymentStatus after)
     {

@@ -20,7 +20,11 @@ internal sealed record ReplicaSpec(LabelRequirements Selector, int Replicas, int
 /// <param name="FailureReason">Why pods could not be created or deleted; null when they could.</param>
 /// <param name="FailureMessage">The same for people.</param>
 internal sealed record ReplicaStatus(
-    int Replicas, int FullyLabeledReplicas, int ReadyReplicas, int AvailableReplicas, long ObservedGeneration, string? FailureReason, string? FailureMessage);
+    int Replicas, int FullyLabeledReplicas, int ReadyReplicas, int AvailableReplicas, long ObservedGeneration, string? FailureReason, string? FailureMessage)
+{
+    /// <summary>Pods that are being deleted and have not ended; null where the API has no such field.</summary>
+    public int? TerminatingReplicas { get; init; }
+}
 
 /// <summary>Keeps as many pods of one template alive as asked for: ReplicaSets and ReplicationControllers alike.</summary>
 /// <remarks>
@@ -61,6 +65,8 @@ internal abstract class ReplicaController<T> : Controller
         _ = new OwnedPods<T>(_owners, _pods, _expectations, owner => SpecOf(owner).Selector, Enqueue);
     }
 
+    protected virtual bool ReportsTerminating => false;
+
     protected abstract ReplicaSpec SpecOf(T owner);
 
     protected abstract ReplicaStatus StatusOf(T owner);
@@ -96,7 +102,10 @@ internal abstract class ReplicaController<T> : Controller
 
         // 3. Report, even when acting failed.
         var now = Time.GetUtcNow();
-        var status = Measure(owner, spec, pods, now, failure);
+        var status = Measure(owner, spec, pods, now, failure) with
+        {
+            TerminatingReplicas = ReportsTerminating ? claimed.Count(p => p.Metadata.DeletionTimestamp is not null && !p.IsTerminal()) : null,
+        };
         var known = StatusOf(owner);
 
         // The message names a pod that was made up for this try: by it every try would be news, and the news would be a reason to try at once.

@@ -10,6 +10,8 @@ namespace Trireme.Controllers.ReplicaSets;
 internal sealed class ReplicaSetController(ControllerContext context)
     : ReplicaController<ReplicaSet>("replicaset-controller", context, context.Options.Workers("replicaset", 5))
 {
+    protected override bool ReportsTerminating => !Context.Options.EmulatedVersion.Lacks("DeploymentReplicaSetTerminatingReplicas");
+
     protected override ReplicaSpec SpecOf(ReplicaSet owner)
     {
         return new ReplicaSpec(
@@ -21,7 +23,10 @@ internal sealed class ReplicaSetController(ControllerContext context)
         var status = owner.Status ?? new ReplicaSetStatus();
         var failure = status.Conditions?.Find(c => c is { Type: ReplicaSetConditionType.ReplicaFailure, Status: "True" });
         return new ReplicaStatus(
-            status.Replicas, status.FullyLabeledReplicas, status.ReadyReplicas, status.AvailableReplicas, status.ObservedGeneration, failure?.Reason, failure?.Message);
+            status.Replicas, status.FullyLabeledReplicas, status.ReadyReplicas, status.AvailableReplicas, status.ObservedGeneration, failure?.Reason, failure?.Message)
+        {
+            TerminatingReplicas = status.TerminatingReplicas,
+        };
     }
 
     protected override Task WriteStatusAsync(ReplicaSet owner, ReplicaStatus status, CancellationToken cancellationToken)
@@ -32,6 +37,7 @@ internal sealed class ReplicaSetController(ControllerContext context)
         target.FullyLabeledReplicas = status.FullyLabeledReplicas;
         target.ReadyReplicas = status.ReadyReplicas;
         target.AvailableReplicas = status.AvailableReplicas;
+        target.TerminatingReplicas = status.TerminatingReplicas;
         target.ObservedGeneration = status.ObservedGeneration;
         var failure = target.Conditions?.Find(c => c is { Type: ReplicaSetConditionType.ReplicaFailure, Status: "True" } && c.Reason == status.FailureReason);
         target.Conditions = [.. (target.Conditions ?? []).Where(c => c.Type != ReplicaSetConditionType.ReplicaFailure || c == failure)];
