@@ -12,6 +12,15 @@ public enum FeatureGates
 
     /// <summary><c>shardSelector</c> in lists and watches (KEP-5866).</summary>
     Shards = 2,
+
+    /// <summary>ClusterTrustBundles, their default roles and the API servers' own bundle (KEP-3257).</summary>
+    TrustBundles = 4,
+
+    /// <summary>The <c>clusterTrustBundle</c> volume source. Needs <see cref="TrustBundles"/>.</summary>
+    TrustBundleProjection = 8,
+
+    /// <summary>PodCertificateRequests and the <c>podCertificate</c> volume source (KEP-4317).</summary>
+    PodCertificates = 16,
 }
 
 /// <summary>Kubernetes' names of the <see cref="FeatureGates"/>.</summary>
@@ -22,6 +31,13 @@ public static class FeatureGateNames
 
     /// <summary>Of <see cref="FeatureGates.Shards"/>.</summary>
     public const string Shards = "ShardedListAndWatch";
+
+    /// <summary>Every name, for help and error messages.</summary>
+    public const string All = $"{Cbor}, {Shards}, {TrustBundles}, {TrustBundleProjection}, {PodCertificates}";
+
+    private const string TrustBundles = "ClusterTrustBundle";
+    private const string TrustBundleProjection = "ClusterTrustBundleProjection";
+    private const string PodCertificates = "PodCertificateRequest";
 
     /// <summary>The gates that entries of <c>--feature-gates</c> switch on: <c>NAME</c>, <c>NAME=true</c> or <c>NAME=false</c>; of two the later counts.</summary>
     /// <exception cref="FormatException">An entry names no gate, or has another value than true or false.</exception>
@@ -35,7 +51,10 @@ public static class FeatureGateNames
             {
                 Cbor => FeatureGates.Cbor,
                 Shards => FeatureGates.Shards,
-                _ => throw new FormatException($"unrecognized feature gate: {name}; the supported gates are {Cbor} and {Shards}"),
+                TrustBundles => FeatureGates.TrustBundles,
+                TrustBundleProjection => FeatureGates.TrustBundleProjection,
+                PodCertificates => FeatureGates.PodCertificates,
+                _ => throw new FormatException($"unrecognized feature gate: {name}; the supported gates are {All}"),
             };
             on = value switch
             {
@@ -45,6 +64,8 @@ public static class FeatureGateNames
             };
         }
 
-        return on;
+        return on.HasFlag(FeatureGates.TrustBundleProjection) && !on.HasFlag(FeatureGates.TrustBundles)
+            ? throw new FormatException($"the feature gate {TrustBundleProjection} also needs {TrustBundles}")
+            : on;
     }
 }

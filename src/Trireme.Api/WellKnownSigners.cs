@@ -12,4 +12,7 @@ public static class WellKnownSigners
 
     /// <summary>Certificates with which a kubelet serves.</summary>
     public const string KubeletServing = "kubernetes.io/kubelet-serving";
+
+    /// <summary>The API servers' serving certificates. It only names a trust bundle, and signs no requests.</summary>
+    public const string ApiServerServing = "kubernetes.io/kube-apiserver-serving";
 }

@@ -187,6 +187,7 @@ public sealed class ApiServerHost
             _registry,
             connect,
             new MetricsHandler(_registry, usage, _time),
+            new ComponentStatuses(_registry, probe.Check, _time),
             new AccessReviews(authorizer, _time),
             new IdentityReviews(tokens, audiences, _time),
             new TokenRequests(new TokenIssuer(keys, issuer, _time), audiences, _options.ServiceAccountMaxTokenExpiration, _registry, _time),

@@ -84,9 +84,9 @@ public sealed partial record MachineConfig
         new("runtimeConfig", Scope.Cluster, "Beta APIs to enable, comma-separated: storagemigration.k8s.io/v1beta1, certificates.k8s.io/v1beta1",
             c => c.RuntimeConfig, (c, v) => c with { RuntimeConfig = BuiltInResources.SwitchedOn([v]).Count > 0 ? v : null })
             { Syntax = SettingSyntax.List, Restarts = ["apiserver"] },
-        new("featureGates", Scope.Cluster, $"API server feature gates, comma-separated: {FeatureGateNames.Cbor}, {FeatureGateNames.Shards}",
+        new("featureGates", Scope.Cluster, $"Feature gates, comma-separated: {FeatureGateNames.All}",
             c => c.FeatureGates, (c, v) => c with { FeatureGates = FeatureGateNames.SwitchedOn([v]) != default ? v : null })
-            { Syntax = SettingSyntax.List, Restarts = ["apiserver"] },
+            { Syntax = SettingSyntax.List, Restarts = ["apiserver", "controller-manager"] },
         new("etcdQuota", Scope.Cluster, "Size at which etcd rejects writes",
             c => c.Role == MachineRole.Worker ? null : c.EtcdQuota, (c, v) => c with { EtcdQuota = Checked(v, "a size of at least 16Mi", IsQuota) })
             { Restarts = ["etcd", "apiserver"] },

@@ -91,6 +91,9 @@ public sealed record ControllerManagerOptions
     /// <summary>The version that the API servers emulate; controllers of kinds that came later do not run.</summary>
     public EmulatedVersion EmulatedVersion { get; init; }
 
+    /// <summary>The gates that are on. The API servers must have them too.</summary>
+    public FeatureGates FeatureGates { get; init; }
+
     /// <summary>Seed of names and pauses that are chosen by chance, for tests; null draws one.</summary>
     public int? Seed { get; init; }
 

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Controllers.AdmissionPolicies;
 using Trireme.Controllers.BootstrapTokens;
 using Trireme.Controllers.CertificateSigning;
@@ -64,6 +65,9 @@ public static class ControllerTable
         ("ephemeral-volume-controller", c => new EphemeralVolumeController(c)),
         ("pod-garbage-collector-controller", c => new PodGcController(c)),
         ("certificatesigningrequest-signing-controller", c => c.Options is { ClusterSigningCertFile: not null, ClusterSigningKeyFile: not null } ? new CertificateSigningController(c) : null),
+        ("podcertificaterequest-cleaner-controller", c => c.Options.FeatureGates.HasFlag(FeatureGates.PodCertificates) ? new PodCertificateRequestCleaner(c) : null),
+        ("kube-apiserver-serving-clustertrustbundle-publisher-controller",
+            c => c.Options.FeatureGates.HasFlag(FeatureGates.TrustBundles) && c.Options.RootCaFile is { } file ? new TrustBundlePublisher(c, file) : null),
         ("token-cleaner-controller", c => new TokenCleaner(c)),
         ("clusterrole-aggregation-controller", c => new ClusterRoleAggregationController(c)),
         ("validatingadmissionpolicy-status-controller", c => new PolicyStatusController(c)),

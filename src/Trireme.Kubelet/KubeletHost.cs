@@ -11,6 +11,7 @@ using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Component.Mounts;
 using Trireme.Kubelet.Admission;
+using Trireme.Kubelet.Certificates;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Containers;
@@ -112,10 +113,15 @@ public static class KubeletHost
         var events = new EventRecorder(client, "kubelet", options.NodeName, loggers.CreateLogger<EventRecorder>(), time);
         var secrets = new CheckpointStore(paths.SecretCheckpoints);
         PodObjects.RemoveOldSecrets(store);
-        await using var objects = new PodObjects(client, informers, store, SealedStore(options, paths, log) ?? secrets, time, loggers)
+        var credentials = SealedStore(options, paths, log) ?? secrets;
+        await using var objects = new PodObjects(client, informers, store, credentials, time, loggers)
         {
             TokenKeyFile = options.ServiceAccountKeyFile,
         };
+        using var podCertificates = new PodCertificates(client, credentials, events, time, uid => objects.Changed?.Invoke(uid));
+        using var trustBundles = new TrustBundles(client, store, time, loggers, uid => objects.Changed?.Invoke(uid));
+        objects.Released += podCertificates.Release;
+        objects.Released += trustBundles.Release;
 
         // How a pod is run.
         var fencingState = options.FencingDirectory is { } shared ? new FencingFiles(shared, BootClock.ReadBootId()) : null;
@@ -157,7 +163,8 @@ public static class KubeletHost
         };
         await using var csi = new CsiHost(options.NodeName, paths, plugins, client, objects, events, time, loggers);
         var volumes = new VolumeManager(
-            paths, new VolumePayload(objects, () => allocatable), persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())
+            paths, new VolumePayload(objects, () => allocatable) { Certificates = podCertificates, TrustBundles = trustBundles },
+            persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())
         {
             Drivers = csi.Volumes,
             Local = new LocalVolumeMounts(paths, events),

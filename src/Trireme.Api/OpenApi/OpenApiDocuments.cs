@@ -17,8 +17,8 @@ public static class OpenApiDocuments
 {
     private const string Root = "/openapi/v3";
 
-    // Servers of one process may emulate different versions, which have different kinds.
-    private static readonly ConcurrentDictionary<(GroupVersion, EmulatedVersion), byte[]> s_builtIn = new();
+    // Servers of one process may differ in emulated version and feature gates, and so in their kinds.
+    private static readonly ConcurrentDictionary<(GroupVersion, EmulatedVersion, string), byte[]> s_builtIn = new();
 
     /// <summary>The document at a path below <c>/openapi</c>; null when nothing is there.</summary>
     /// <param name="path"><c>/openapi/v2</c>, <c>/openapi/v3</c>, <c>/openapi/v3/api/v1</c>, <c>/openapi/v3/apis/GROUP/VERSION</c>.</param>
@@ -60,7 +60,7 @@ public static class OpenApiDocuments
     {
         var own = resources.Where(r => r.GroupVersion == version).OrderBy(r => r.Plural, StringComparer.Ordinal).ToList();
         return own.Count == 0 ? null
-            : own.TrueForAll(r => !r.IsCustom) ? s_builtIn.GetOrAdd((version, own[0].Emulated), _ => Write(own, isVersion3: true))
+            : own.TrueForAll(r => !r.IsCustom) ? s_builtIn.GetOrAdd((version, own[0].Emulated, string.Join(',', own.Select(r => r.Plural))), _ => Write(own, isVersion3: true))
             : Write(own, isVersion3: true);
     }
 

@@ -24,23 +24,32 @@ public static class BuiltInResources
     public static IReadOnlyList<ResourceDefinition> Optional { get; }
 
     /// <summary>The optional resources that entries of <c>--runtime-config</c> switch on, such as <c>GROUP/VERSION=true</c> or <c>api/beta</c>; of two the later counts.</summary>
+    /// <remarks>A feature gate switches on every version of its kind. PodCertificateRequests and the versions of 1.37 need their gate.</remarks>
     /// <exception cref="FormatException">An entry names nothing that can be switched, or has another value than true or false.</exception>
-    public static IReadOnlyList<ResourceDefinition> SwitchedOn(IEnumerable<string> runtimeConfig)
+    public static IReadOnlyList<ResourceDefinition> SwitchedOn(IEnumerable<string> runtimeConfig, FeatureGates gates = default)
     {
+        var beta = Optional.Where(d => d.Version == "v1beta1").ToList();
         var on = new HashSet<GroupResource>();
         foreach (var entry in runtimeConfig.SelectMany(entries => entries.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)))
         {
             var (key, value) = entry.Split('=', 2) is [var left, var right] ? (left, right) : (entry, "true");
-            var named = Optional.Where(d => key is "api/all" or "api/beta" || key == d.ApiVersion || key == $"{d.ApiVersion}/{d.Plural}").Select(d => d.GroupResource).ToList();
+            var named = beta.Where(d => key is "api/all" or "api/beta" || key == d.ApiVersion || key == $"{d.ApiVersion}/{d.Plural}").Select(d => d.GroupResource).ToList();
             if (named.Count == 0 || value is not ("true" or "false") || (key, value) is ("api/all", "false"))
             {
-                throw new FormatException($"invalid runtime-config \"{entry}\": only {string.Join(" and ", Optional.Select(d => d.ApiVersion))} can be set to true or false");
+                throw new FormatException($"invalid runtime-config \"{entry}\": only {string.Join(" and ", beta.Select(d => d.ApiVersion).Distinct())} can be set to true or false");
             }
 
             named.ForEach(resource => _ = value == "true" ? on.Add(resource) : on.Remove(resource));
         }
 
-        return [.. Optional.Where(d => on.Contains(d.GroupResource))];
+        return [.. Optional.Where(IsOn)];
+
+        bool IsOn(ResourceDefinition resource) => resource.Kind switch
+        {
+            "PodCertificateRequest" => gates.HasFlag(FeatureGates.PodCertificates),
+            "ClusterTrustBundle" when gates.HasFlag(FeatureGates.TrustBundles) => true,
+            _ => resource.Version == "v1beta1" && on.Contains(resource.GroupResource),
+        };
     }
 
     /// <summary>The resource at <c>/apis/GROUP/VERSION/…/PLURAL</c>; null when there is none.</summary>
@@ -101,6 +110,7 @@ public static class BuiltInResources
             {
                 ("events.k8s.io", _, "Event") => new GroupVersionKind("", "v1", "Event"),
                 ("autoscaling", "v1", "HorizontalPodAutoscaler") => new GroupVersionKind("autoscaling", "v2", kind),
+                ("certificates.k8s.io", _, "ClusterTrustBundle" or "PodCertificateRequest") => new GroupVersionKind(group, "v1beta1", kind),
                 _ => new GroupVersionKind(group, version, kind),
             },
             StorageResource = group == "events.k8s.io" ? new GroupResource("", "events") : new GroupResource(group, plural),

@@ -192,8 +192,10 @@ internal static class SchemaCatalog
     }
 
     /// <summary>Whether the fields behind a feature gate are dropped.</summary>
-    /// <remarks>The first two are off in Kubernetes and work here. Without the third a claim loses its whole source, not only the namespace: its strategy sees to that.</remarks>
+    /// <remarks>The first two are off in Kubernetes and work here. Without the third a claim loses its whole source, not only the namespace: its strategy sees to that.
+    /// The projections have gates that can be switched on, so the API server drops them.</remarks>
     internal static bool IsOff(string? gate) => gate is not (null or "MaxUnavailableStatefulSet" or "CoordinatedLeaderElection" or "CrossNamespaceVolumeDataSource")
+        and not ("ClusterTrustBundleProjection" or "PodCertificateProjection")
         && ApiFacts.Root.GetProperty("gates").TryGetProperty(gate, out var facts) && !Flag(facts, "default");
 
     private static string Embedding(JsonElement type, JsonElement[] steps) =>

@@ -54,6 +54,7 @@ internal readonly record struct KindRules(Action<Place>? Always, ChangeRule? Upd
         ["ClusterRoleBinding"] = new(AccessValidation.Binding, AccessValidation.UpdateBinding),
         ["CertificateSigningRequest"] = new(AccessValidation.SigningRequest, Keep("spec"), AccessValidation.SigningStatus),
         ["ClusterTrustBundle"] = new(TrustBundleValidation.Validate, KeepInSpec("signerName")),
+        ["PodCertificateRequest"] = new(null, Keep("spec"), PodCertificateValidation.Status, PodCertificateValidation.Create),
         ["StorageVersionMigration"] = new(MigrationValidation.Validate, Keep("spec"), MigrationValidation.Status),
         ["SubjectAccessReview"] = new(AccessValidation.Review),
         ["SelfSubjectAccessReview"] = new(AccessValidation.Review),

@@ -27,6 +27,26 @@ internal static class TrustBundleValidation
         }
     }
 
+    /// <summary>Checks a volume source, and returns the path of its file.</summary>
+    public static Place Projection(Place source)
+    {
+        var (name, signer, labels) = (source["name"], source["signerName"], source["labelSelector"]);
+        source.RequiredIf(!name.IsSet && !signer.IsSet, "either name or signerName must be specified");
+        source.InvalidIf(name.IsSet && signer.IsSet, "only one of name and signerName may be used");
+        if (signer.IsSet)
+        {
+            AccessValidation.SignerName(signer);
+            labels.LabelSelector();
+        }
+        else if (name.IsSet && name.Require("must be a valid object name"))
+        {
+            name.Check(text => NameRules.Dns1123Subdomain(text[(text.LastIndexOf(':') + 1)..]));
+            labels.InvalidIf(labels.IsSet, "labelSelector must be unset if name is specified");
+        }
+
+        return source["path"];
+    }
+
     private static List<string> Faults(string text)
     {
         var (faults, anchors) = (new List<string>(), new List<string>());

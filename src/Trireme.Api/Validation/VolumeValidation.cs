@@ -180,6 +180,16 @@ internal static partial class VolumeValidation
                 token["expirationSeconds"].TokenLifetime();
                 FilePath(token["path"].At(volume["path"]));
             }
+
+            foreach (var kind in source.Given("clusterTrustBundle", "podCertificate"))
+            {
+                var files = kind == "podCertificate" ? PodCertificateValidation.Projection(source[kind]) : [TrustBundleValidation.Projection(source[kind])];
+                foreach (var path in files)
+                {
+                    FilePath(path);
+                    path.At(volume).InvalidIf(!paths.Add(path.Text), "conflicting duplicate paths");
+                }
+            }
         }
     }
 

@@ -32,14 +32,14 @@ internal sealed class CertificateAdmission : IAdmissionPlugin
             throw request.Forbidden($"user not permitted to attest for signerName \"{attested}\"");
         }
 
-        if (request.Resource is not { Group: Group, Plural: "certificatesigningrequests" } || request.Object is not { } obj)
+        if (request.Resource is not { Group: Group, Plural: "certificatesigningrequests" or "podcertificaterequests" } || request.Object is not { } obj)
         {
             return;
         }
 
         switch (request.Operation, request.Subresource)
         {
-            case (AdmissionOperation.Create, ""):
+            case (AdmissionOperation.Create, "") when request.Resource.Plural == "certificatesigningrequests":
                 CheckSubject(request, obj.Spec);
                 break;
             case (AdmissionOperation.Update, "approval"):

@@ -42,6 +42,9 @@ internal sealed class NodeRestriction(ResourceLookup lookup) : IAdmissionPlugin
             case ("", "persistentvolumes"):
                 await CheckVolumeAsync(request, node, cancellationToken);
                 break;
+            case ("certificates.k8s.io", "podcertificaterequests"):
+                await PodCertificateRestriction.CheckAsync(request, node, lookup, cancellationToken);
+                break;
             case ("coordination.k8s.io", "leases"):
                 Demand(request, request.Namespace == "kube-node-lease", "can only access leases in the \"kube-node-lease\" system namespace");
                 Demand(request, (FencingLeases.NodeOf(request.Name) ?? request.Name) == node, "can only access node lease with the same name as the requesting node");

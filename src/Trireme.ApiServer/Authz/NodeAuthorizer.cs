@@ -59,6 +59,8 @@ public sealed class NodeAuthorizer(NodeGraph graph, IReadOnlyList<PolicyRule> no
             ? Own(node, attributes with { Name = FencingLeases.NodeOf(attributes.Name) ?? attributes.Name }, "node lease")
             : "can only access leases in the \"kube-node-lease\" system namespace",
         ("storage.k8s.io", "csinodes", _) => Own(node, attributes, "CSINode"),
+        ("certificates.k8s.io", "clustertrustbundles", "") when attributes.Verb is "get" or "list" or "watch" => Allowed,
+        ("certificates.k8s.io", "podcertificaterequests", "") => PodCertificateRequest(node, attributes),
         ("", "nodes", _) => Node(node, attributes),
         ("", "pods", _) => Pod(node, attributes),
         _ => null,
@@ -129,6 +131,13 @@ public sealed class NodeAuthorizer(NodeGraph graph, IReadOnlyList<PolicyRule> no
         "create" when attributes.Subresource.Length == 0 => Allowed,
         "list" or "watch" or "deletecollection" => Selects(attributes, "spec.nodeName", node) ? Allowed : "can only list/watch/deletecollection resourceslices with nodeName field selector",
         _ => Referenced(node, attributes, "get", "update", "patch", "delete"),
+    };
+
+    private string PodCertificateRequest(string node, AuthorizationAttributes attributes) => attributes.Verb switch
+    {
+        "create" => Allowed,
+        "list" or "watch" => Selects(attributes, "spec.nodeName", node) ? Allowed : "can only list/watch podcertificaterequests with nodeName field selector",
+        _ => Referenced(node, attributes, "get"),
     };
 
     /// <summary>Whether a selector leaves only objects of this value, read as the answer's own selection reads it.</summary>

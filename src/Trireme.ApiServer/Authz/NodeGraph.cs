@@ -44,11 +44,12 @@ public sealed class NodeGraph : IDisposable
                 "storage.k8s.io", "volumeattachments", new Observer(this, (name, obj) => SetNode(new NeededObject("volumeattachments", "", name.Name), obj?.Spec?.GetString("nodeName")))),
         ];
 
-        // An earlier version has none.
-        if (reader.Has("resource.k8s.io", "resourceslices"))
+        // An earlier version has no slices, and certificate requests need a feature gate.
+        (string Group, string Plural)[] optional = [("resource.k8s.io", "resourceslices"), ("certificates.k8s.io", "podcertificaterequests")];
+        foreach (var (group, plural) in optional.Where(r => reader.Has(r.Group, r.Plural)))
         {
             _subscriptions.Add(reader.Subscribe(
-                "resource.k8s.io", "resourceslices", new Observer(this, (name, obj) => SetNode(new NeededObject("resourceslices", "", name.Name), obj?.Spec?.GetString("nodeName")))));
+                group, plural, new Observer(this, (name, obj) => SetNode(new NeededObject(plural, name.Namespace, name.Name), obj?.Spec?.GetString("nodeName")))));
         }
     }
 
@@ -58,7 +59,7 @@ public sealed class NodeGraph : IDisposable
     /// <summary>Whether the object is the node's own, or a pod of the node refers to it.</summary>
     public bool IsReferenced(string node, NeededObject reference)
     {
-        if (reference.Resource is "volumeattachments" or "resourceslices")
+        if (reference.Resource is "volumeattachments" or "resourceslices" or "podcertificaterequests")
         {
             return IsMadeOn(node, reference);
         }

@@ -75,6 +75,7 @@ internal sealed class BootstrapHooks
     {
         await _objects.EnsureAsync(BootstrapObjects.Roles, cancellationToken);
         await _objects.EnsureAsync(BootstrapObjects.Bindings, cancellationToken);
+        await _objects.EnsureAsync(_desired.GatedRbac, cancellationToken);
 
         // Authorization reads from caches: the server is not ready before they hold the roles, which a consistent list waits for.
         foreach (var resource in new[] { "clusterroles", "clusterrolebindings", "roles", "rolebindings" })

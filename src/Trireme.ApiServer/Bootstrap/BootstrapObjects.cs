@@ -32,6 +32,14 @@ internal sealed class BootstrapObjects(ApiServerOptions options, CertificateAuth
 
     public static IReadOnlyList<RequiredObject> FlowSchemas { get; } = [.. Policy.FlowSchemas.Select(OfFlowControl)];
 
+    /// <summary>The roles and bindings of the feature gates that are on.</summary>
+    public IReadOnlyList<RequiredObject> GatedRbac { get; } =
+    [
+        .. GatedRoles
+            .Of(options.FeatureGates)
+            .SelectMany(r => new[] { Of(r.Role, Repairs.Rbac), Of(r.Binding, Repairs.Rbac) }),
+    ];
+
     private static BootstrapPolicy Policy => BootstrapPolicy.Embedded;
 
     /// <summary>Those that are reconciled after the start, each after those that it depends on.</summary>
@@ -40,6 +48,7 @@ internal sealed class BootstrapObjects(ApiServerOptions options, CertificateAuth
             .. Namespaces,
             .. Services(),
             .. Roles,
+            .. GatedRbac,
             // No component needs this binding, and whoever removes it may be revoking a leaked admin.conf.
             .. Bindings.Where(binding => binding.Name != ClusterIdentities.Administrators),
             .. PriorityClasses,

@@ -145,7 +145,7 @@ public sealed class BootstrapPolicy
         });
     }
 
-    private static List<T> Rbac<T>(List<T>? objects)
+    internal static List<T> Rbac<T>(List<T>? objects)
         where T : IKubernetesObject
     {
         foreach (var obj in objects ?? [])

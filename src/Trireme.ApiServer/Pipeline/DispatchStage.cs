@@ -19,6 +19,7 @@ internal sealed class DispatchStage(
     IResourceRegistry resources,
     ConnectHandler connect,
     MetricsHandler usage,
+    ComponentStatuses components,
     AccessReviews accessReviews,
     IdentityReviews identityReviews,
     TokenRequests tokenRequests,
@@ -60,6 +61,7 @@ internal sealed class DispatchStage(
         ("", "v1", "pods", var subresource) when LongRunning.IsStream(subresource) => ConnectAsync(http, info, user),
         ("", "v1", "nodes" or "services", "proxy") => ConnectAsync(http, info, user),
         ("", "v1", "serviceaccounts", "token") => tokenRequests.HandleAsync(http, info, user),
+        ("", "v1", "componentstatuses", "") => components.HandleAsync(http, info),
         (MetricsHandler.Group, "v1beta1", "nodes" or "pods", "") => usage.HandleAsync(http, info),
         ("authorization.k8s.io", "v1", "selfsubjectaccessreviews" or "subjectaccessreviews" or "localsubjectaccessreviews" or "selfsubjectrulesreviews", "") =>
             ReviewAsync(http, info, user),

@@ -49,7 +49,7 @@ internal static class ServerListener
         kestrel.Limits.MaxRequestHeadersTotalSize = 1 << 20;
         kestrel.Limits.Http2.MaxRequestHeaderFieldSize = 1 << 20; // a long token or selector must work as over HTTP/1.1
         kestrel.Limits.MaxRequestHeaderCount = 1000;
-        kestrel.Limits.MaxRequestLineSize = 64 << 10;
+        kestrel.Limits.MaxRequestLineSize = 1 << 20; // the command of an exec is in the URL
         kestrel.Limits.KeepAliveTimeout = TimeSpan.FromMinutes(3);
         kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(32);
 

@@ -75,7 +75,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
 
         var configured = new ConfiguredAdmission(this, lookup, this, new Loopback(this, new NoAuthorizer()), time);
         var admission = PluginTable.Create(lookup, this, _quotas, names, configured, options.AdmissionPlugins, time);
-        _objects = new ResourceStore(store, commits, admission, room, _reserve, names, options.NewUid, time, options.StoreRoot);
+        _objects = new ResourceStore(store, commits, admission, room, _reserve, names, options.NewUid, time, options.StoreRoot) { FeatureGates = options.FeatureGates };
         _writes = new WriteHandlers(_objects, _reads, time);
         _subresources = SubresourceTable.Create(_objects, _reads, this, options.StoreRoot, time);
         _customStrategy = new CustomResourceStrategy(this);

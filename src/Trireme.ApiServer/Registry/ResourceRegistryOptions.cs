@@ -30,8 +30,11 @@ public sealed record ResourceRegistryOptions
     /// <summary>The version of Kubernetes whose kinds, fields and rules there are.</summary>
     public EmulatedVersion EmulatedVersion { get; init; }
 
+    /// <summary>The gates that are on.</summary>
+    public FeatureGates FeatureGates { get; init; }
+
     /// <summary>Whether <see cref="FeatureGates.Shards"/> is on.</summary>
-    public bool HasShards { get; init; }
+    public bool HasShards => FeatureGates.HasFlag(FeatureGates.Shards);
 
     /// <summary>How long an Event is kept after its last change.</summary>
     public TimeSpan EventTtl { get; init; } = TimeSpan.FromHours(1);

@@ -28,6 +28,8 @@ internal sealed partial class ResourceStore(
 {
     private const int GenerateNameAttempts = 8;
 
+    public FeatureGates FeatureGates { get; init; }
+
     /// <summary>Stores a new object.</summary>
     /// <returns>The object as stored, with its resourceVersion.</returns>
     /// <exception cref="ApiStatusException">The object is refused, or exists already.</exception>
@@ -35,11 +37,6 @@ internal sealed partial class ResourceStore(
     {
         var resource = request.Resource;
         var metadata = obj.Metadata;
-        if (!string.IsNullOrEmpty(metadata.ResourceVersion))
-        {
-            throw new ApiStatusException(ApiStatus.BadRequest("resourceVersion should not be set on objects to be created"));
-        }
-
         Initialize(request, obj);
         var generated = string.IsNullOrEmpty(metadata.Name) && !string.IsNullOrEmpty(metadata.GenerateName);
         for (var attempt = 0; ; attempt++)
@@ -88,6 +85,7 @@ internal sealed partial class ResourceStore(
         var admitted = Admit(request, AdmissionOperation.Create, obj, null);
         await admission.MutateAsync(admitted, request.Cancelled);
         ObjectRules.ApplyDefaults(obj, resource.Definition);
+        GatedProjections.Drop(obj, null, resource.Definition, FeatureGates);
         resource.Strategy.PrepareForCreate(request, obj);
         var key = resource.Stored.Key(request.Namespace, obj.Metadata.Name ?? "");
         while (true)
@@ -101,6 +99,10 @@ internal sealed partial class ResourceStore(
             admitted = admitted with { Object = candidate, Name = candidate.Metadata.Name ?? "" };
             admitted.SideEffects.Clear();
             await admission.ValidateAsync(admitted, request.Cancelled);
+            if (!string.IsNullOrEmpty(candidate.Metadata.ResourceVersion))
+            {
+                throw new ApiStatusException(ApiStatus.BadRequest("resourceVersion should not be set on objects to be created"));
+            }
 
             var changes = new ChangeSet(root);
             var bytes = await resource.ToStoredAsync(candidate, request.Cancelled);
@@ -194,6 +196,7 @@ internal sealed partial class ResourceStore(
         ObjectRules.ApplyDefaults(obj, resource.Definition);
         if (request.Info.Subresource.Length == 0)
         {
+            GatedProjections.Drop(obj, old, resource.Definition, FeatureGates);
             resource.Strategy.PrepareForUpdate(request, obj, old);
         }
 

@@ -1,16 +1,10 @@
-using System.Buffers;
 using System.Globalization;
-using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Trireme.Api;
-using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Models.Metrics.V1beta1;
-using Trireme.Api.Schema;
-using Trireme.Api.Selectors;
-using Trireme.Api.Tables;
 using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.ResourceMetrics;
@@ -31,34 +25,13 @@ internal sealed class MetricsHandler(IResourceReader reader, UsageCollector coll
     /// <exception cref="ApiStatusException">The request is refused, or the object has no metrics.</exception>
     public async Task HandleAsync(HttpContext http, RequestInfo info)
     {
-        var definition = BuiltInResources.Find(info.Group, info.Version, info.Resource)!;
-        ResourceScope.Demand(definition, info);
-        if (info.Verb is not ("get" or "list") || info.IsNamed != info.Verb is "get")
-        {
-            throw new ApiStatusException(ApiStatus.MethodNotAllowed());
-        }
-
-        if (definition.Namespaced && info.IsNamed && info.Namespace.Length == 0)
-        {
-            throw new ApiStatusException(ApiStatus.NotFoundPath());
-        }
-
-        var format = ResponseFormat.Negotiate(http.Request, hasMessage: false);
-        var shape = format.Json();
-        var items = definition.Namespaced ? await PodsAsync(definition, info, http.RequestAborted) : await NodesAsync(definition, info, http.RequestAborted);
-        if (info.IsNamed && items.Count == 0)
-        {
-            throw new ApiStatusException(ApiStatus.NotFound(definition.GroupResource, definition.Namespaced ? $"{info.Namespace}/{info.Name}" : info.Name));
-        }
-
-        var body = Write(definition, shape, format.TableVersion, items, info.IsNamed, http.Request.Query["includeObject"].ToString());
-        http.Response.ContentType = JsonAnswer.ContentType;
-        await JsonAnswer.WriteAsync(http, Compression.Begin(http, body.Length) ? Compression.Gzip(body) : body);
+        var response = new ComputedResponse(http, info, time);
+        await response.WriteAsync(info.Resource == "pods" ? await PodsAsync(response, info, http.RequestAborted) : await NodesAsync(response, info, http.RequestAborted));
     }
 
-    private async Task<List<byte[]>> NodesAsync(ResourceDefinition definition, RequestInfo info, CancellationToken cancellationToken)
+    private async Task<List<byte[]>> NodesAsync(ComputedResponse response, RequestInfo info, CancellationToken cancellationToken)
     {
-        var nodes = Select("nodes", definition, info, static utf8 => ModelJson.Read<Node>(utf8.Span, s_fields));
+        var nodes = Select("nodes", response, info, static utf8 => ModelJson.Read<Node>(utf8.Span, s_fields));
         var usages = await Task.WhenAll(nodes.Select(n => collector.OfAsync(n.Metadata.Name!, cancellationToken)));
         return
         [
@@ -72,9 +45,9 @@ internal sealed class MetricsHandler(IResourceReader reader, UsageCollector coll
         ];
     }
 
-    private async Task<List<byte[]>> PodsAsync(ResourceDefinition definition, RequestInfo info, CancellationToken cancellationToken)
+    private async Task<List<byte[]>> PodsAsync(ComputedResponse response, RequestInfo info, CancellationToken cancellationToken)
     {
-        var pods = Select("pods", definition, info, static utf8 => ModelJson.Read<Pod>(utf8.Span, s_fields)).Where(p => !string.IsNullOrEmpty(p.Spec?.NodeName)).ToList();
+        var pods = Select("pods", response, info, static utf8 => ModelJson.Read<Pod>(utf8.Span, s_fields)).Where(p => !string.IsNullOrEmpty(p.Spec?.NodeName)).ToList();
         var nodes = pods.Select(p => p.Spec!.NodeName!).Distinct(StringComparer.Ordinal).ToList();
         var usages = await Task.WhenAll(nodes.Select(n => collector.OfAsync(n, cancellationToken)));
         var byNode = nodes.Zip(usages).ToDictionary(n => n.First, n => n.Second, StringComparer.Ordinal);
@@ -100,7 +73,7 @@ internal sealed class MetricsHandler(IResourceReader reader, UsageCollector coll
     }
 
     /// <summary>The objects that a request is about.</summary>
-    private List<T> Select<T>(string resource, ResourceDefinition definition, RequestInfo info, Func<ReadOnlyMemory<byte>, T> read)
+    private List<T> Select<T>(string resource, ComputedResponse response, RequestInfo info, Func<ReadOnlyMemory<byte>, T> read)
         where T : IKubernetesObject
     {
         var @namespace = info.Namespace.Length > 0 ? info.Namespace : null;
@@ -109,81 +82,13 @@ internal sealed class MetricsHandler(IResourceReader reader, UsageCollector coll
             return reader.Get("", resource, @namespace, info.Name) is { } one ? [read(one.Json)] : [];
         }
 
-        if (!LabelRequirements.TryParse(info.LabelSelector, out var labels, out var error)
-            || !FieldRequirements.TryParse(info.FieldSelector, out var fields, out error)
-            || !fields.TryBind(definition, out fields, out error))
-        {
-            throw new ApiStatusException(ApiStatus.BadRequest(error));
-        }
-
         return
         [
             .. reader.List("", resource, @namespace)
-                .Where(o => fields.Requirements.All(f => f.IsEqual == (f.Value == (f.Field == "metadata.name" ? o.Name : o.Namespace))))
+                .Where(o => response.SelectsName(o.Namespace, o.Name))
                 .Select(o => read(o.Json))
-                .Where(o => labels.Matches(o.Metadata.Labels)),
+                .Where(o => response.SelectsLabels(o.Metadata.Labels)),
         ];
-    }
-
-    private byte[] Write(ResourceDefinition definition, ResponseShape shape, string tableVersion, List<byte[]> items, bool isSingle, string includeObject)
-    {
-        if (isSingle && shape == ResponseShape.Object)
-        {
-            return items[0];
-        }
-
-        var buffer = new ArrayBufferWriter<byte>(4096);
-        using var writer = new Utf8JsonWriter(buffer, DocumentWriter.Options);
-        if (isSingle && shape == ResponseShape.PartialObjectMetadata)
-        {
-            WritePartial(writer, items[0]);
-            writer.Flush();
-            return buffer.WrittenSpan.ToArray();
-        }
-
-        writer.WriteStartObject();
-        writer.WriteString("kind"u8, shape switch { ResponseShape.Table => "Table", ResponseShape.Object => definition.ListKind, _ => "PartialObjectMetadataList" });
-        writer.WriteString("apiVersion"u8, shape == ResponseShape.Object ? definition.ApiVersion : tableVersion);
-        writer.WriteStartObject("metadata"u8);
-        writer.WriteEndObject();
-        var table = new TableWriter(definition);
-        if (shape == ResponseShape.Table)
-        {
-            table.WriteColumns(writer, withColumns: true);
-        }
-
-        writer.WriteStartArray(shape == ResponseShape.Table ? "rows"u8 : "items"u8);
-        var include = includeObject switch { "None" => IncludeObject.None, "Object" => IncludeObject.Object, _ => IncludeObject.Metadata };
-        foreach (var item in items)
-        {
-            switch (shape)
-            {
-                case ResponseShape.Table:
-                    table.WriteRow(writer, item, time.GetUtcNow(), include, tableVersion);
-                    break;
-                case ResponseShape.PartialObjectMetadata:
-                    WritePartial(writer, item);
-                    break;
-                default:
-                    writer.WriteRawValue(item, skipInputValidation: true);
-                    break;
-            }
-        }
-
-        writer.WriteEndArray();
-        writer.WriteEndObject();
-        writer.Flush();
-        return buffer.WrittenSpan.ToArray();
-    }
-
-    private static void WritePartial(Utf8JsonWriter writer, byte[] item)
-    {
-        writer.WriteStartObject();
-        writer.WriteString("kind"u8, "PartialObjectMetadata"u8);
-        writer.WriteString("apiVersion"u8, "meta.k8s.io/v1"u8);
-        writer.WritePropertyName("metadata"u8);
-        writer.WriteRawValue(ObjectScanner.GetRaw(item, "metadata"), skipInputValidation: true);
-        writer.WriteEndObject();
     }
 
     private ObjectMeta MetadataOf(IKubernetesObject obj) => new()

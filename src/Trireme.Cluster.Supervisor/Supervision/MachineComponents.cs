@@ -310,6 +310,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--service-cluster-ip-range", config.ServiceCidr,
         "--allocate-node-cidrs",
         .. config.VirtualIP is { } address ? (string[])["--virtual-ip", address.ToString()] : [],
+        .. config.FeatureGates is { } gates ? (string[])["--feature-gates", gates] : [],
         "--root-ca-file", Pki("ca.crt"),
         "--cluster-signing-cert-file", Pki("ca.crt"),
         "--cluster-signing-key-file", Pki("ca.key"),

@@ -56,6 +56,9 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
     /// <summary>Called with the uid of a pod when something it refers to has changed.</summary>
     public Action<string>? Changed { get; set; }
 
+    /// <summary>Called with the uid of a pod that needs nothing any more.</summary>
+    public Action<string>? Released { get; set; }
+
     /// <summary>See <see cref="KubeletOptions.ServiceAccountKeyFile"/>.</summary>
     public string? TokenKeyFile { get; init; }
 
@@ -110,6 +113,7 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
         }
 
         _tokens.Release(podUid);
+        Released?.Invoke(podUid);
         foreach (var (key, entry) in unused)
         {
             entry.Stop();

@@ -1,6 +1,7 @@
 using System.Text;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Kubelet.Certificates;
 using Trireme.Kubelet.Objects;
 using Trireme.Kubelet.Variables;
 
@@ -11,6 +12,10 @@ internal sealed class VolumePayload(IPodObjects objects, Func<IReadOnlyDictionar
 {
     private const int DefaultMode = 0x1A4; // 0644
     private const int TokenMode = 0x180; // 0600
+
+    public PodCertificates? Certificates { get; init; }
+
+    public TrustBundles? TrustBundles { get; init; }
 
     /// <summary>Whether a volume is made of files that the kubelet writes.</summary>
     public static bool Handles(Volume volume) =>
@@ -34,9 +39,9 @@ internal sealed class VolumePayload(IPodObjects objects, Func<IReadOnlyDictionar
         }
         else if (volume.Projected is { } projected)
         {
-            foreach (var source in projected.Sources ?? [])
+            for (var index = 0; index < projected.Sources?.Count; index++)
             {
-                await AddProjectionAsync(files, pod, source, projected.DefaultMode ?? DefaultMode, cancellationToken);
+                await AddProjectionAsync(files, pod, volume, index, projected.DefaultMode ?? DefaultMode, cancellationToken);
             }
         }
 
@@ -44,8 +49,9 @@ internal sealed class VolumePayload(IPodObjects objects, Func<IReadOnlyDictionar
     }
 
     private async Task AddProjectionAsync(
-        Dictionary<string, VolumeFile> files, Pod pod, VolumeProjection source, int mode, CancellationToken cancellationToken)
+        Dictionary<string, VolumeFile> files, Pod pod, Volume volume, int index, int mode, CancellationToken cancellationToken)
     {
+        var source = volume.Projected!.Sources![index];
         if (source.ConfigMap is { } map)
         {
             await AddConfigMapAsync(files, pod, map.Name, map.Items, map.Optional, mode, cancellationToken);
@@ -61,10 +67,28 @@ internal sealed class VolumePayload(IPodObjects objects, Func<IReadOnlyDictionar
         else if (source.ServiceAccountToken is { Path: { } path } token)
         {
             var text = await objects.GetTokenAsync(pod, token.Audience, token.ExpirationSeconds ?? 3600, cancellationToken);
-            var owner = CommonUser(pod);
-            var restricted = owner is not null || pod.Spec?.SecurityContext?.FsGroup is not null;
-            files[path] = new VolumeFile(Encoding.UTF8.GetBytes(text), restricted ? TokenMode : mode, owner);
+            files[path] = CredentialFile(pod, Encoding.UTF8.GetBytes(text), mode);
         }
+        else if (source.ClusterTrustBundle is { } bundle && TrustBundles is not null)
+        {
+            files[bundle.Path!] = CredentialFile(pod, await TrustBundles.GetAsync(pod, volume, index, cancellationToken), mode);
+        }
+        else if (source.PodCertificate is { } certificate && Certificates is not null)
+        {
+            var (key, chain, _, _) = await Certificates.GetAsync(pod, volume, index, cancellationToken);
+            (string? Path, string Pem)[] parts = [(certificate.CredentialBundlePath, key + chain), (certificate.KeyPath, key), (certificate.CertificateChainPath, chain)];
+            foreach (var part in parts.Where(part => !string.IsNullOrEmpty(part.Path)))
+            {
+                files[part.Path!] = CredentialFile(pod, Encoding.UTF8.GetBytes(part.Pem), mode);
+            }
+        }
+    }
+
+    private static VolumeFile CredentialFile(Pod pod, byte[] content, int mode)
+    {
+        var owner = CommonUser(pod);
+        var restricted = owner is not null || pod.Spec?.SecurityContext?.FsGroup is not null;
+        return new VolumeFile(content, restricted ? TokenMode : mode, owner);
     }
 
     /// <summary>The user that all containers run as, so that a token needs to be readable by nobody else; null when they differ.</summary>

@@ -29,9 +29,9 @@ internal static class ApiServerProcess
             NodePortMin = min,
             NodePortMax = max,
             AdmissionPlugins = options.EnabledAdmissionPlugins,
-            OptionalResources = OfFlag(() => BuiltInResources.SwitchedOn(options.RuntimeConfig)),
+            OptionalResources = OfFlag(() => BuiltInResources.SwitchedOn(options.RuntimeConfig, options.FeatureGates)),
             EmulatedVersion = options.EmulatedVersion,
-            HasShards = options.FeatureGates.HasFlag(FeatureGates.Shards),
+            FeatureGates = options.FeatureGates,
             NamespaceBytesMax = options.NamespaceBytesMax,
             StoreSpace = space,
         };
@@ -49,7 +49,7 @@ internal static class ApiServerProcess
 
     /// <summary>The flag for <see cref="ApiServerOptions.FeatureGates"/>.</summary>
     public static Option<string[]> FeatureGatesFlag() =>
-        ComponentFlags.List("--feature-gates", $"Feature gates to enable: {FeatureGateNames.Cbor}=true, {FeatureGateNames.Shards}=true");
+        ComponentFlags.List("--feature-gates", $"Feature gates to enable, as NAME=true: {FeatureGateNames.All}");
 
     /// <summary>The gates that the values of that flag switch on.</summary>
     /// <exception cref="UsageException">One is not known.</exception>

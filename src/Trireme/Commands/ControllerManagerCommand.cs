@@ -53,6 +53,8 @@ internal static class ControllerManagerCommand
     private static readonly Option<IPAddress> s_virtualIP = ComponentFlags.Address(
         "--virtual-ip", "Virtual IP of the control plane; LoadBalancer Services use it when there is no address pool");
 
+    private static readonly Option<string[]> s_featureGates = ApiServerProcess.FeatureGatesFlag();
+
     private static readonly Option<string?> s_rootCaFile = new("--root-ca-file")
     {
         Description = "CA bundle that is published to pods in the ConfigMap kube-root-ca.crt of each namespace",
@@ -146,7 +148,7 @@ internal static class ControllerManagerCommand
         var command = new Command("controller-manager", "Run the controller manager")
         {
             s_kubeconfigFlag, s_controllers, s_virtualIP, s_clusterCidr,
-            s_serviceRange, s_allocateNodeCidrs, s_nodeCidrMaskSize, s_nodeCidrMaskSizeIPv6, s_rootCaFile, s_signingCertFile, s_signingKeyFile, s_signingDuration, s_apiServerCertFile,
+            s_serviceRange, s_allocateNodeCidrs, s_nodeCidrMaskSize, s_nodeCidrMaskSizeIPv6, s_featureGates, s_rootCaFile, s_signingCertFile, s_signingKeyFile, s_signingDuration, s_apiServerCertFile,
             s_serviceAccountKeyFile, s_nodeGrace, s_nodePeriod, s_podGcThreshold, s_autoscalerPeriod, s_autoscalerStabilization, s_autoscalerCpuInitialization,
             s_autoscalerReadinessDelay, s_autoscalerTolerance, s_bindAddress, s_securePort, s_verbosity,
         };
@@ -173,6 +175,7 @@ internal static class ControllerManagerCommand
         LoadBalancer = !DisableOption.OfSupervisor().HasFlag(BuiltIn.LoadBalancer),
         NetworkPolicy = !DisableOption.OfSupervisor().HasFlag(BuiltIn.NetworkPolicy),
         VirtualIP = result.GetValue(s_virtualIP),
+        FeatureGates = ApiServerProcess.FeatureGatesOf(result.GetValue(s_featureGates)),
         RootCaFile = result.GetValue(s_rootCaFile),
         ClusterSigningCertFile = result.GetValue(s_signingCertFile),
         ClusterSigningKeyFile = result.GetValue(s_signingKeyFile),

@@ -170,6 +170,7 @@ internal static class ServerCommand
             ClusterCidr = result.GetValue(s_clusterRange)!,
             ServiceClusterIpRange = result.GetValue(s_serviceRange)!,
             NodeMonitorGracePeriod = result.GetValue(s_nodeGrace),
+            FeatureGates = ApiServerProcess.FeatureGatesOf(result.GetValue(s_featureGates)),
             RootCaFile = pki.PathOf("ca.crt"),
             ClusterSigningCertFile = pki.PathOf("ca.crt"),
             ClusterSigningKeyFile = pki.PathOf("ca.key"),

@@ -4,7 +4,6 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
-using Trireme.Api;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Registry;
 using Trireme.Component.Metrics;
@@ -53,7 +52,7 @@ internal sealed class HostHarness : IAsyncDisposable
             ServiceAccountSigningKeyFile = PathOf("sa.key"),
         };
         options = change?.Invoke(options) ?? options;
-        var served = new ResourceRegistryOptions { OptionalResources = BuiltInResources.SwitchedOn(options.RuntimeConfig), HasShards = options.FeatureGates.HasFlag(FeatureGates.Shards) };
+        var served = new ResourceRegistryOptions { OptionalResources = BuiltInResources.SwitchedOn(options.RuntimeConfig, options.FeatureGates), FeatureGates = options.FeatureGates };
         var registry = new ResourceRegistry(served, store, time ?? TimeProvider.System, NullLoggerFactory.Instance);
         var host = new ApiServerHost(options, store, registry, new MetricsRegistry(), NullLoggerFactory.Instance, time ?? TimeProvider.System, new Random(1));
         var running = new RunningHost(host);

@@ -2,6 +2,8 @@ using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api;
+using Trireme.Api.Schema;
 using Trireme.ApiServer;
 using Trireme.ApiServer.Authn;
 using Trireme.ApiServer.Authz;
@@ -45,10 +47,11 @@ internal sealed class InProcessServer : IAsyncDisposable
     /// <param name="clock">What the server's clock shows.</param>
     /// <param name="authorizer">Who may do what, for those who ask.</param>
     /// <param name="nodes">What the nodes say of what they use.</param>
-    public InProcessServer(IRevisionedStore store, TimeProvider clock, IAuthorizer authorizer, INodeReader nodes)
+    /// <param name="gates">Feature gates that are on.</param>
+    public InProcessServer(IRevisionedStore store, TimeProvider clock, IAuthorizer authorizer, INodeReader nodes, FeatureGates gates = default)
     {
         (_authorizer, _time) = (authorizer, new ServerTime(clock));
-        _registry = new ResourceRegistry(new ResourceRegistryOptions { Seed = 7 }, store, _time, NullLoggerFactory.Instance);
+        _registry = new ResourceRegistry(new ResourceRegistryOptions { Seed = 7, FeatureGates = gates, OptionalResources = BuiltInResources.SwitchedOn([], gates) }, store, _time, NullLoggerFactory.Instance);
         var options = new ApiServerOptions { TlsCertificateFile = "", TlsPrivateKeyFile = "" };
         var reachable = new ReachableAddresses(_registry, options);
         _connect = new ConnectHandler(
@@ -60,15 +63,17 @@ internal sealed class InProcessServer : IAsyncDisposable
             _time);
         _usage = new UsageCollector(nodes, clock);
         var tokens = new BearerTokenAuthenticator([new ServiceAccountTokenAuthenticator(s_keys, s_audiences, s_audiences, _registry, _time)], _time);
+        var probe = new StoreProbe(store, _metrics, _time, NullLogger<StoreProbe>.Instance);
         _dispatch = new DispatchStage(
             _registry,
             _connect,
             new MetricsHandler(_registry, _usage, _time),
+            new ComponentStatuses(_registry, probe.Check, _time),
             new AccessReviews(authorizer, _time),
             new IdentityReviews(tokens, s_audiences, _time),
             new TokenRequests(new TokenIssuer(s_keys, Issuer, _time), s_audiences, options.ServiceAccountMaxTokenExpiration, _registry, _time),
             new DiscoveryHandler(() => _registry.Definitions, "localhost", []),
-            new ServerHealth(new StoreProbe(store, _metrics, _time, NullLogger<StoreProbe>.Instance), [], NullLogger<ServerHealth>.Instance),
+            new ServerHealth(probe, [], NullLogger<ServerHealth>.Instance),
             _metrics,
             ServerVersion.Document(default),
             () => [],

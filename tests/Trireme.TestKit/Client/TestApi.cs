@@ -29,13 +29,21 @@ public sealed class TestApi : IApiClient, IAsyncDisposable
     private readonly ApiClient _client;
     private readonly List<ApiCall> _requests = [];
     private readonly List<InProcessServer> _stopped = [];
+    private readonly FeatureGates _gates;
     private volatile InProcessServer _server;
     private volatile bool _unreachable;
 
     /// <param name="time">What the server's clock shows; null for the real time.</param>
     /// <param name="namespaces">Namespaces that there are, with what pods need in them, beside those of every cluster.</param>
     public TestApi(TimeProvider? time = null, params IEnumerable<string> namespaces)
+        : this(FeatureGates.None, time, namespaces)
     {
+    }
+
+    /// <summary>An API with feature gates switched on.</summary>
+    public TestApi(FeatureGates gates, TimeProvider? time, params IEnumerable<string> namespaces)
+    {
+        _gates = gates;
         _time = time ?? TimeProvider.System;
         _objects = new StoredObjects(_store, _time);
         _usage = new NodesUsage(_objects, _time);
@@ -197,7 +205,7 @@ public sealed class TestApi : IApiClient, IAsyncDisposable
 
     public IApiClient Impatient(TimeSpan attemptTimeout) => _client.Impatient(attemptTimeout);
 
-    private InProcessServer StartServer() => new(_store, _time, new Rights(this), _usage);
+    private InProcessServer StartServer() => new(_store, _time, new Rights(this), _usage, _gates);
 
     private async Task HandleAsync(HttpContext http)
     {

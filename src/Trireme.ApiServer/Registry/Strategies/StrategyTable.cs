@@ -23,6 +23,7 @@ internal static class StrategyTable
         ("batch", "jobs") => new JobStrategy(),
         (CustomResourceDefinitions.Group, CustomResourceDefinitions.Plural) => new CustomResourceDefinitionStrategy(reader, time),
         ("certificates.k8s.io", "certificatesigningrequests") => new CertificateSigningRequestStrategy(time),
+        ("certificates.k8s.io", "podcertificaterequests") => new PodCertificateRequestStrategy(time),
         ("apiregistration.k8s.io", "apiservices") => new ApiServiceStrategy(time),
         _ => ResourceStrategy.Default,
     };
