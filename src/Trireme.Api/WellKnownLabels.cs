@@ -19,6 +19,12 @@ public static class WellKnownLabels
     /// <summary>On an EndpointSlice: the Service that it belongs to.</summary>
     public const string ServiceName = "kubernetes.io/service-name";
 
+    /// <summary>On a Service that another proxy implements.</summary>
+    public const string ServiceProxyName = "service.kubernetes.io/service-proxy-name";
+
+    /// <summary>On the endpoints of a headless Service, which proxies skip.</summary>
+    public const string Headless = "service.kubernetes.io/headless";
+
     /// <summary>Of each Namespace: its name, so that selectors can ask for it.</summary>
     public const string NamespaceName = "kubernetes.io/metadata.name";
 

@@ -117,6 +117,7 @@ public sealed class HostTools(ILogger<HostTools> logger) : IHostTools
         string[] arguments =
         [
             "-D", "-p", "udp", "--orig-dst", flow.Destination.ToString(), "--orig-port-dst", flow.Port.ToString(CultureInfo.InvariantCulture), "--reply-src", flow.Backend.ToString(),
+            "--reply-port-src", flow.BackendPort.ToString(CultureInfo.InvariantCulture),
         ];
         _ = await RunAsync("conntrack", arguments, null, cancellationToken);
     }

@@ -217,7 +217,7 @@ public sealed class Proxier(
             (rules, refusals) = ([], []);
         }
 
-        return (rules, new WantedRules(rules, some => Ruleset.Build(some, options.ClusterCidr, options.ServiceCidr, ranges.Own, doors)), ranges, refusals);
+        return (rules, new WantedRules(rules, some => Ruleset.Build(some, options.ClusterCidr, options.ServiceProxy ? options.ServiceCidr : null, ranges.Own, doors)), ranges, refusals);
     }
 
     /// <summary>Records the rules as applied, and moves existing flows off the backends that they no longer have.</summary>

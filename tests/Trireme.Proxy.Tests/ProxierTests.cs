@@ -220,7 +220,7 @@ public sealed class ProxierTests : IEventRecorder, IAsyncDisposable
         bool Uses(string address) => host.Scripts is [.., var last] && last.Contains(address, StringComparison.Ordinal);
     }
 
-    private static UdpFlow Flow(string backend) => new(IPAddress.Parse("10.96.0.7"), 80, IPAddress.Parse(backend), IsUnreplied: false);
+    private static UdpFlow Flow(string backend) => new(IPAddress.Parse("10.96.0.7"), 80, IPAddress.Parse(backend), 8080, IsUnreplied: false);
 
     private void AddNode(string name, string range, string address) => _api.Seed(new Node
     {

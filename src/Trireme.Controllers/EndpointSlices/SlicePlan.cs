@@ -17,7 +17,7 @@ internal sealed record SlicePlan(List<EndpointSlice> Create, List<EndpointSlice>
 
     public const string ManagedByLabel = "endpointslice.kubernetes.io/managed-by";
     public const string Manager = "endpointslice-controller.k8s.io";
-    public const string HeadlessLabel = "service.kubernetes.io/headless";
+    public const string HeadlessLabel = WellKnownLabels.Headless;
 
     /// <summary>Why a Service that wants its endpoints shared out among zones gets no hints; else null.</summary>
     public string? WhyNoHints { get; private set; }

@@ -60,7 +60,7 @@ internal sealed class BalancerChecks(
     }
 
     private static int PortOf(Service service) =>
-        service.Spec is { Type: "LoadBalancer", ExternalTrafficPolicy: "Local" } spec && ServiceMap.IsPort(spec.HealthCheckNodePort) ? spec.HealthCheckNodePort : 0;
+        service.Spec is { Type: "LoadBalancer", ExternalTrafficPolicy: "Local" } spec && ServiceMap.IsOurs(service) && ServiceMap.IsPort(spec.HealthCheckNodePort) ? spec.HealthCheckNodePort : 0;
 
     private static string Text(bool value) => value ? "true" : "false";
 

@@ -37,16 +37,16 @@ internal sealed class RuleTable
     /// <summary>The table for these services.</summary>
     /// <param name="rules">All rules of this node that are of the family of the ranges.</param>
     /// <param name="clusterCidr">Range of pod addresses.</param>
-    /// <param name="serviceCidr">Range of service addresses.</param>
+    /// <param name="serviceCidr">Range whose unserved addresses are refused; null for none.</param>
     /// <param name="podCidr">The node's own pod range; null while it has none.</param>
     /// <param name="doors">What is closed to those who come past the Services; null for nothing.</param>
-    public static RuleTable Build(IEnumerable<ServicePortRule> rules, IPNetwork clusterCidr, IPNetwork serviceCidr, IPNetwork? podCidr, BackDoors? doors)
+    public static RuleTable Build(IEnumerable<ServicePortRule> rules, IPNetwork clusterCidr, IPNetwork? serviceCidr, IPNetwork? podCidr, BackDoors? doors)
     {
         var family = TableFamily.Of(clusterCidr.Family());
         var table = new RuleTable(family, Base(family, clusterCidr, serviceCidr, podCidr));
         foreach (var rule in rules)
         {
-            var chains = ServiceChains.Of(rule, clusterCidr);
+            var chains = ServiceChains.Of(rule, clusterCidr, serviceCidr);
             foreach (var definition in chains.Definitions)
             {
                 table._definitions.Add(definition);
@@ -170,9 +170,13 @@ internal sealed class RuleTable
         }
     }
 
+    // A proxy that uses IPVS makes the addresses of its Services local.
+    private static string RefuseUnserved(TableFamily family, IPNetwork? serviceCidr) =>
+        serviceCidr is { } range ? $"{family.Ip} daddr {range.ForNft()} fib daddr type != local goto refuse" : "";
+
     // Filters stand behind translation (priority 0 and more): what still has a service address there belongs to no service, or to one without
     // endpoints, and is refused at once instead of leaving by the default route.
-    private static string Base(TableFamily family, IPNetwork clusterCidr, IPNetwork serviceCidr, IPNetwork? podCidr) =>
+    private static string Base(TableFamily family, IPNetwork clusterCidr, IPNetwork? serviceCidr, IPNetwork? podCidr) =>
         $$"""
         map services { type {{family.AddressType}} . inet_proto . inet_service : verdict; }
         map node-ports { type inet_proto . inet_service : verdict; }
@@ -204,7 +208,7 @@ internal sealed class RuleTable
         }
         chain forward {
         type filter hook forward priority 5
-        {{family.Ip}} daddr {{serviceCidr.ForNft()}} goto refuse
+        {{RefuseUnserved(family, serviceCidr)}}
         ct state new {{family.Ip}} daddr . meta l4proto . th dport @refused goto refuse
         }
         chain filter-input {
@@ -215,7 +219,7 @@ internal sealed class RuleTable
         }
         chain filter-output {
         type filter hook output priority 5
-        {{family.Ip}} daddr {{serviceCidr.ForNft()}} goto refuse
+        {{RefuseUnserved(family, serviceCidr)}}
         ct state new {{family.Ip}} daddr . meta l4proto . th dport @refused goto refuse
         }
 

@@ -20,15 +20,15 @@ public sealed class Ruleset
     /// <summary>The tables for these services.</summary>
     /// <param name="rules">All rules of this node.</param>
     /// <param name="clusterCidr">Ranges of pod addresses.</param>
-    /// <param name="serviceCidr">Ranges of service addresses; a family that pods do not have too gets no table.</param>
+    /// <param name="serviceCidr">Ranges of service addresses; a family that pods do not have too gets no table. Null leaves them to another proxy.</param>
     /// <param name="podCidr">The node's own pod ranges; null while it has none.</param>
     /// <param name="doors">What is closed to those who come past the Services; null for nothing.</param>
-    public static Ruleset Build(IEnumerable<ServicePortRule> rules, AddressRanges clusterCidr, AddressRanges serviceCidr, AddressRanges? podCidr, BackDoors? doors = null)
+    public static Ruleset Build(IEnumerable<ServicePortRule> rules, AddressRanges clusterCidr, AddressRanges? serviceCidr, AddressRanges? podCidr, BackDoors? doors = null)
     {
         var byFamily = rules.ToLookup(rule => rule.ClusterAddress.AddressFamily);
-        return new([.. clusterCidr.Families.Intersect(serviceCidr.Families).Select(TableOf)]);
+        return new([.. clusterCidr.Families.Intersect((serviceCidr ?? clusterCidr).Families).Select(TableOf)]);
 
-        RuleTable TableOf(AddressFamily family) => RuleTable.Build(byFamily[family], clusterCidr.Of(family)!.Value, serviceCidr.Of(family)!.Value, podCidr?.Of(family), doors);
+        RuleTable TableOf(AddressFamily family) => RuleTable.Build(byFamily[family], clusterCidr.Of(family)!.Value, serviceCidr?.Of(family), podCidr?.Of(family), doors);
     }
 
     /// <summary>Names of the chains, sets and maps in what <c>nft list table</c> says of one table or of both.</summary>

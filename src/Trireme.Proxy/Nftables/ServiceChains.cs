@@ -23,12 +23,13 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
     /// <summary>Renders a rule.</summary>
     /// <param name="rule">The rule.</param>
     /// <param name="clusterCidr">Range of pod addresses.</param>
+    /// <param name="serviceCidr">The range that the table refuses as a whole. An additional ServiceCIDR is outside it.</param>
     /// <remarks>
     /// Traffic from outside enters by a chain of its own, that to a load balancer by another before it, where sources are checked.
     /// Without affinity one rule sends a packet to a backend drawn at random from an anonymous map, if they are many. With affinity every
     /// backend has a chain and a set of clients that stay with it; a client for which the set has no room is served all the same.
     /// </remarks>
-    public static ServiceChains Of(ServicePortRule rule, IPNetwork clusterCidr)
+    public static ServiceChains Of(ServicePortRule rule, IPNetwork clusterCidr, IPNetwork? serviceCidr)
     {
         var definitions = new List<KeyValuePair<string, string>>();
         var elements = new List<(string, string)>();
@@ -38,6 +39,10 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         if (cluster is not null)
         {
             elements.Add(("services", $"{rule.ClusterAddress.ForNft()} . {protocol} . {rule.Port} : goto {cluster}"));
+        }
+        else if (serviceCidr?.Contains(rule.ClusterAddress) != true)
+        {
+            elements.Add(("refused", $"{rule.ClusterAddress.ForNft()} . {protocol} . {rule.Port}"));
         }
 
         if (rule.ExternalAddresses.Count > 0 || rule.NodePort > 0)

@@ -49,12 +49,12 @@ public static class ServiceMap
         IEnumerable<Service> services, IEnumerable<EndpointSlice> slices, string nodeName, ReservedAddresses machines, string? zone = null)
     {
         var slicesByService = slices
-            .Where(s => s.Metadata.Labels?.ContainsKey(WellKnownLabels.ServiceName) == true)
+            .Where(s => s.Metadata.Labels?.ContainsKey(WellKnownLabels.ServiceName) == true && !s.Metadata.Labels.ContainsKey(WellKnownLabels.Headless))
             .ToLookup(s => (s.Metadata.Namespace, s.Metadata.Labels![WellKnownLabels.ServiceName], s.AddressType));
         var wanted = new List<(Service, ServicePortRule)>();
         var cuts = new List<Refusal>();
         var families = machines.ServiceCidr.Families.ToList();
-        foreach (var service in services)
+        foreach (var service in services.Where(IsOurs))
         {
             foreach (var family in families)
             {
@@ -169,6 +169,8 @@ public static class ServiceMap
 
     private static IEnumerable<IPAddress> Addresses(IEnumerable<string?> texts, AddressFamily family) =>
         texts.Select(text => AddressRules.TryParse(text, out var address) && address.AddressFamily == family ? address : null).OfType<IPAddress>();
+
+    internal static bool IsOurs(Service service) => service.Metadata.Labels?.ContainsKey(WellKnownLabels.ServiceProxyName) != true;
 
     internal static bool IsPort(int number) => number is > 0 and <= 65535;
 

@@ -17,8 +17,8 @@ public static class StaleFlows
     /// <param name="after">The rules in force.</param>
     public static IEnumerable<UdpFlow> Of(IEnumerable<UdpFlow> flows, IReadOnlyList<ServicePortRule> before, IReadOnlyList<ServicePortRule> after)
     {
-        var services = new Dictionary<(IPAddress Address, int Port), HashSet<IPAddress>>();
-        var nodePorts = new Dictionary<(AddressFamily Family, int Port), HashSet<IPAddress>>();
+        var services = new Dictionary<(IPAddress Address, int Port), HashSet<ServiceBackend>>();
+        var nodePorts = new Dictionary<(AddressFamily Family, int Port), HashSet<ServiceBackend>>();
         foreach (var rule in before.Where(r => r.Protocol == ServiceProtocol.Udp))
         {
             Add(rule, [], []);
@@ -27,7 +27,7 @@ public static class StaleFlows
         foreach (var rule in after.Where(r => r.Protocol == ServiceProtocol.Udp))
         {
             // With a traffic policy of Local clients of the cluster still get to any backend.
-            Add(rule, Addresses(rule.Backends), Addresses(rule.PreserveSource ? rule.ExternalBackends.Concat(rule.Backends) : rule.ExternalBackends));
+            Add(rule, [.. rule.Backends], [.. rule.ExternalBackends, .. rule.PreserveSource ? rule.Backends : []]);
         }
 
         return flows.Where(flow =>
@@ -36,7 +36,7 @@ public static class StaleFlows
             // Any address may be the node's own, and any program may use the port elsewhere: what was not translated and is answered is none of ours.
             : nodePorts.TryGetValue((flow.Destination.AddressFamily, flow.Port), out backends) && (flow.IsTranslated || flow.IsUnreplied) && IsStale(flow, backends));
 
-        void Add(ServicePortRule rule, HashSet<IPAddress> inside, HashSet<IPAddress> outside)
+        void Add(ServicePortRule rule, HashSet<ServiceBackend> inside, HashSet<ServiceBackend> outside)
         {
             services[(rule.ClusterAddress, rule.Port)] = inside;
             foreach (var address in rule.ExternalAddresses)
@@ -55,9 +55,7 @@ public static class StaleFlows
     public static bool Differ(IReadOnlyList<ServicePortRule> before, IReadOnlyList<ServicePortRule> after) =>
         !before.Where(r => r.Protocol == ServiceProtocol.Udp).Select(Targets).SequenceEqual(after.Where(r => r.Protocol == ServiceProtocol.Udp).Select(Targets), StringComparer.Ordinal);
 
-    private static bool IsStale(UdpFlow flow, HashSet<IPAddress> backends) => flow.IsTranslated ? !backends.Contains(flow.Backend) : backends.Count > 0;
-
-    private static HashSet<IPAddress> Addresses(IEnumerable<ServiceBackend> backends) => backends.Select(b => b.Address).ToHashSet();
+    private static bool IsStale(UdpFlow flow, HashSet<ServiceBackend> backends) => flow.IsTranslated ? !backends.Contains(new(flow.Backend, flow.BackendPort)) : backends.Count > 0;
 
     private static string Targets(ServicePortRule rule) =>
         $"{rule.ClusterAddress}:{rule.Port} {rule.NodePort} {string.Join(',', rule.ExternalAddresses)} {string.Join(',', rule.Backends)} {string.Join(',', rule.ExternalBackends)}";

@@ -3,6 +3,7 @@ using CsCheck;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Proxy.Nftables;
 using Trireme.Proxy.Services;
 using EndpointPort = Trireme.Api.Models.Discovery.V1.EndpointPort;
 
@@ -138,6 +139,37 @@ public class ServiceMapTests
 
         Assert.Equal(["10.201.1.5:8080", "10.201.1.6:8080"], Assert.Single(rules).Backends.Select(b => b.ToString()));
         Assert.Empty(refusals);
+    }
+
+    [Fact]
+    public void Services_of_another_proxy_and_headless_slices_are_skipped()
+    {
+        var (service, slice) = (Web(), Slice(Pod("10.201.1.5")));
+        slice.Metadata.Labels!["service.kubernetes.io/headless"] = "";
+        Assert.Empty(Assert.Single(Build([service], [slice])).Backends);
+
+        service.Metadata.Labels = new() { ["service.kubernetes.io/service-proxy-name"] = "other" };
+        Assert.Empty(Build([service], [slice]));
+    }
+
+    [Fact]
+    public void A_named_target_port_may_have_another_number_in_each_slice()
+    {
+        var other = Slice(Pod("10.201.1.6"));
+        other.Ports![0].Port = 9090;
+
+        var rule = Assert.Single(Build([Web()], [Slice(Pod("10.201.1.5")), other]));
+        Assert.Equal(["10.201.1.5:8080", "10.201.1.6:9090"], rule.Backends.Select(backend => backend.ToString()));
+    }
+
+    [Fact]
+    public void A_service_without_endpoints_is_refused_in_an_additional_range_too()
+    {
+        var service = Web();
+        service.Spec!.ClusterIP = "10.97.0.7";
+
+        var script = Ruleset.Build(Build([service], []), Machines.ClusterCidr, Machines.ServiceCidr, null).ToScript();
+        Assert.Contains("refused { 10.97.0.7 . tcp . 80 }", script, StringComparison.Ordinal);
     }
 
     internal static ReservedAddresses Machines { get; } =

@@ -44,6 +44,26 @@ public class StaleFlowsTests
         Assert.False(StaleFlows.Differ([before with { Protocol = ServiceProtocol.Tcp }], []));
     }
 
+    [Fact]
+    public void Flows_to_a_former_target_port_are_stale()
+    {
+        ServiceBackend[] backends = [new(IPAddress.Parse("10.201.1.5"), 5300), new(IPAddress.Parse("10.201.2.5"), 53)];
+
+        Assert.Equal(
+            ["10.96.0.7:53 10.201.1.5", "10.96.0.7:53 10.96.0.7", "10.99.1.1:30053 10.201.1.5", "192.0.2.1:53 10.201.1.5"],
+            Stale([], [Dns() with { Backends = backends, ExternalBackends = backends }]));
+    }
+
+    [Fact]
+    public void A_node_port_flow_to_a_host_network_pod_of_the_same_node_is_stale_when_the_pod_goes()
+    {
+        var node = IPAddress.Parse("10.99.1.1");
+        UdpFlow[] flows = [new(node, 30053, node, 53, IsUnreplied: false)];
+
+        Assert.Empty(StaleFlows.Of(flows, [], [Dns("10.99.1.1")]));
+        Assert.Equal(flows, StaleFlows.Of(flows, [], [Dns("10.99.1.2")]));
+    }
+
     private static IEnumerable<string> Stale(IReadOnlyList<ServicePortRule> before, IReadOnlyList<ServicePortRule> after) =>
         StaleFlows.Of(UdpFlow.Parse(Listing), before, after).Select(f => $"{f.Destination}:{f.Port} {f.Backend}").Order(StringComparer.Ordinal);
 
