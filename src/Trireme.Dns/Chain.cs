@@ -18,12 +18,13 @@ internal interface IDnsPlugin
 /// <list type="number">
 /// <item>Errors: counts and times everything, and turns a failure into SERVFAIL.</item>
 /// <item>Loop: recognizes our own probes coming back, which means that an upstream forwards to us.</item>
+/// <item>Settings: takes the names of configured zones through chains of their own.</item>
 /// <item>Kubernetes: answers for the cluster's zone and for the addresses of its services and endpoints, from memory.</item>
 /// <item>Cache: remembers what follows, and serves it stale when that fails.</item>
 /// <item>Forward: asks the servers that the machine knows.</item>
 /// </list>
 /// </summary>
-internal sealed class Chain(IReadOnlyList<IDnsPlugin> plugins)
+internal sealed class Chain(IReadOnlyList<IDnsPlugin> plugins, Rcode unanswered = Rcode.Refused)
 {
     /// <summary>Answers a query. Completes at once when the answer is in memory.</summary>
     public ValueTask ServeAsync(DnsExchange exchange, CancellationToken cancellationToken) => ServeAsync(0, exchange, cancellationToken);
@@ -36,7 +37,7 @@ internal sealed class Chain(IReadOnlyList<IDnsPlugin> plugins)
         }
 
         // Nobody is responsible: there is no upstream.
-        exchange.Fail(Rcode.Refused);
+        exchange.Fail(unanswered);
         return ValueTask.CompletedTask;
     }
 }
@@ -44,33 +45,51 @@ internal sealed class Chain(IReadOnlyList<IDnsPlugin> plugins)
 /// <summary>The plugins after the one that is called.</summary>
 internal readonly struct ChainNext(Chain chain, int index)
 {
+    // A rewrite can lead an alias back to itself.
+    private const int MaxRedirects = 8;
+
     public ValueTask ServeAsync(DnsExchange exchange, CancellationToken cancellationToken) => chain.ServeAsync(index, exchange, cancellationToken);
 
     /// <summary>Asks the rest of the chain for another name, on behalf of the client.</summary>
-    /// <returns>The answer records, and the code; the code is <see cref="Rcode.ServerFailure"/> when there was no usable answer.</returns>
-    public async ValueTask<(Rcode Rcode, IReadOnlyList<DnsRecord> Answers)> ResolveAsync(
-        DnsRequest original, DnsName name, DnsType type, CancellationToken cancellationToken)
+    /// <returns>The answer, as lists of records; the code is <see cref="Rcode.ServerFailure"/> when there was no usable answer.</returns>
+    public async ValueTask<DnsExchange> ResolveAsync(DnsRequest original, DnsName name, DnsType type, CancellationToken cancellationToken)
     {
         var exchange = new DnsExchange();
         exchange.Request.Redirect(original, name.Wire, type);
+        if (exchange.Request.Redirects > MaxRedirects)
+        {
+            exchange.Fail(Rcode.ServerFailure);
+            return exchange;
+        }
+
         await ServeAsync(exchange, cancellationToken);
-        return exchange.Message is { } message ? Read(message.Span, exchange.Age) : (exchange.Rcode, exchange.Answers);
+        if (exchange.Message is { } message)
+        {
+            Unpack(message.Span, exchange.Age, exchange);
+        }
+
+        return exchange;
     }
 
-    private static (Rcode Rcode, IReadOnlyList<DnsRecord> Answers) Read(ReadOnlySpan<byte> message, uint age)
+    private static void Unpack(ReadOnlySpan<byte> message, uint age, DnsExchange exchange)
     {
-        var answers = new List<DnsRecord>();
+        exchange.ClearResponse();
+        (exchange.Rcode, exchange.IsTruncated) = (DnsRelay.RcodeOf(message), (message[2] & 2) != 0);
         var reader = new DnsMessageReader(message);
         Span<byte> name = stackalloc byte[DnsName.MaxLength];
         reader.TryReadQuestion(name, out _, out _, out _);
         while (reader.TryReadRecord(out var position))
         {
-            if (position.Section == 0 && reader.TryCopy(position, out var record))
+            if (position.Section < 2 && reader.TryCopy(position, out var record))
             {
-                answers.Add(new DnsRecord(record!.Name, record.Type, record.Ttl > age ? record.Ttl - age : 1, record.Data));
+                var section = position.Section == 0 ? exchange.Answers : exchange.Authority;
+                section.Add(new DnsRecord(record!.Name, record.Type, record.Ttl > age ? record.Ttl - age : 1, record.Data));
             }
         }
 
-        return reader.IsMalformed ? (Rcode.ServerFailure, []) : (DnsRelay.RcodeOf(message), answers);
+        if (reader.IsMalformed && !exchange.IsTruncated)
+        {
+            exchange.Fail(Rcode.ServerFailure);
+        }
     }
 }

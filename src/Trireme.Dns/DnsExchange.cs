@@ -14,6 +14,9 @@ internal sealed class DnsExchange
     /// <summary>Whether the answer comes from who is responsible for the name.</summary>
     public bool IsAuthoritative { get; set; }
 
+    /// <summary>Whether the records come from an answer that was cut off, so that the client must ask over TCP.</summary>
+    public bool IsTruncated { get; set; }
+
     public List<DnsRecord> Answers { get; } = [];
 
     public List<DnsRecord> Authority { get; } = [];
@@ -29,7 +32,7 @@ internal sealed class DnsExchange
     /// <summary>Forgets the answer.</summary>
     public void ClearResponse()
     {
-        (Rcode, IsAuthoritative, Message, Age) = (Rcode.NoError, false, null, 0);
+        (Rcode, IsAuthoritative, IsTruncated, Message, Age) = (Rcode.NoError, false, false, null, 0);
         Answers.Clear();
         Authority.Clear();
         Additional.Clear();
@@ -60,7 +63,9 @@ internal sealed class DnsExchange
             return truncated;
         }
 
-        return new DnsMessageWriter(buffer, Request).Write(Rcode, IsAuthoritative, Answers, Authority, Additional);
+        var written = new DnsMessageWriter(buffer, Request).Write(Rcode, IsAuthoritative, Answers, Authority, Additional);
+        buffer[2] |= (byte)(IsTruncated ? 2 : 0);
+        return written;
     }
 }
 

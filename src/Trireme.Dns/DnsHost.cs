@@ -13,6 +13,7 @@ using Trireme.Component.Resolver;
 using Trireme.Dns.Plugins;
 using Trireme.Dns.Plugins.Forward;
 using Trireme.Dns.Plugins.Kubernetes;
+using Trireme.Dns.Plugins.Settings;
 using Trireme.Dns.Transport;
 using Trireme.Dns.Wire;
 using Trireme.Primitives;
@@ -49,13 +50,14 @@ public static class DnsHost
         var informers = new InformerFactory(client, loggerFactory, time);
         var store = new RecordStore();
         var events = new EventRecorder(client, "coredns", null, loggerFactory.CreateLogger<EventRecorder>(), time);
-        var records = new ServiceRecords(zone, (uint)options.Ttl, options.ClusterCidr, options.ServiceCidr);
+        var records = new ServiceRecords(zone, (uint)options.Ttl, options.ClusterCidr);
         using var controller = new RecordController(store, informers, informers.For<Namespace>(), records, events, options.CacheDirectory, time, logger);
         controller.Restore();
 
         // 2. Listen, before the API is reached: names outside of the cluster are answered all along.
         var upstreams = () => Upstreams(options, HostResolver.PublishedPath, ResolvConf.Usual);
         var plugins = new PluginTable(options, upstreams(), store, () => controller.IsReady, metrics, new Random(), time, logger);
+        var settings = new SettingsController(plugins.Settings, informers, events, options.CacheDirectory, time, logger);
         var udp = new List<UdpServer>();
         var tcp = new List<TcpServer>();
         try
@@ -67,10 +69,10 @@ public static class DnsHost
                 logger.LogInformation("DNS server for {Zone} is listening on {Address}", options.ClusterDomain, udp[^1].LocalEndPoint);
             }
 
-            await using var health = await StartHealthAsync(options, controller, metrics, loggerFactory, time, cancellationToken);
+            await using var health = await StartHealthAsync(options, controller, settings, metrics, loggerFactory, time, cancellationToken);
             var work = new List<Func<CancellationToken, Task>>
             {
-                controller.RunAsync, informers.RunAsync, events.RunAsync, plugins.Forward.ProbeAsync, stop => FollowAsync(plugins.Forward, plugins.Loop, upstreams, time, logger, stop),
+                controller.RunAsync, settings.RunAsync, informers.RunAsync, events.RunAsync, plugins.Forward.ProbeAsync, stop => FollowAsync(plugins.Forward, plugins.Loop, upstreams, time, logger, stop),
             };
             work.AddRange(udp.Select(u => (Func<CancellationToken, Task>)u.RunAsync));
             work.AddRange(tcp.Select(t => (Func<CancellationToken, Task>)t.RunAsync));
@@ -95,14 +97,15 @@ public static class DnsHost
     {
         var logger = loggerFactory.CreateLogger("Trireme.Dns");
         var store = new RecordStore();
-        var records = new ServiceRecords(DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, options.ClusterCidr, options.ServiceCidr);
+        var records = new ServiceRecords(DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, options.ClusterCidr);
         using var controller = new RecordController(store, informers, null, records, null, options.CacheDirectory, time, logger);
         controller.Restore();
         var upstreams = () => Upstreams(options, ResolvConf.Usual);
         var plugins = new PluginTable(options, upstreams(), store, () => controller.IsReady, metrics, new Random(), time, logger);
+        var settings = new SettingsController(plugins.Settings, informers, null, options.CacheDirectory, time, logger);
         var address = new IPEndPoint(ClusterDefaults.NodeLocalDnsFor(options.ServiceCidr.First), DnsOptions.Port);
         var follow = (CancellationToken stop) => FollowAsync(plugins.Forward, plugins.Loop, upstreams, time, logger, stop);
-        await Loops.RunTogetherAsync(cancellationToken, controller.RunAsync, plugins.Forward.ProbeAsync, follow, async stop =>
+        await Loops.RunTogetherAsync(cancellationToken, controller.RunAsync, settings.RunAsync, plugins.Forward.ProbeAsync, follow, async stop =>
         {
             var pauses = new Backoff(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(10));
             for (string? said = null; ;)
@@ -110,7 +113,7 @@ public static class DnsHost
                 await Task.Delay(pauses.Next(), time, stop);
                 try
                 {
-                    using var server = controller.IsReady ? new UdpServer(address, plugins.Handler, logger, sharesPort: true) : null;
+                    using var server = controller.IsReady && settings.IsReady ? new UdpServer(address, plugins.Handler, logger, sharesPort: true) : null;
                     await (server?.RunAsync(stop) ?? Task.CompletedTask);
                 }
                 catch (SocketException e)
@@ -146,6 +149,7 @@ public static class DnsHost
     private static async Task<HealthServer?> StartHealthAsync(
         DnsOptions options,
         RecordController controller,
+        SettingsController settings,
         MetricsRegistry metrics,
         ILoggerFactory loggerFactory,
         TimeProvider time,
@@ -159,7 +163,10 @@ public static class DnsHost
         return await HealthServer.StartAsync(
             new HealthServerOptions { BindAddress = options.HealthAddress, Port = port },
             [HealthCheck.Ping],
-            [new HealthCheck("kubernetes", () => controller.IsReady ? null : "services and endpoints have not synced yet")],
+            [
+                new HealthCheck("kubernetes", () => controller.IsReady ? null : "services and endpoints have not synced yet"),
+                new HealthCheck("settings", () => settings.IsReady ? null : "DNS settings have not synced yet"),
+            ],
             metrics,
             loggerFactory,
             time,

@@ -16,7 +16,7 @@ public sealed record DnsOptions
     /// <summary>Range of pod addresses: only these lead back to the names of endpoints.</summary>
     public AddressRanges ClusterCidr { get; init; } = AddressRanges.Parse(ClusterDefaults.PodRange);
 
-    /// <summary>Range of service addresses: only these lead back to the names of services.</summary>
+    /// <summary>Range of service addresses: its first family is that of node-local DNS.</summary>
     public AddressRanges ServiceCidr { get; init; } = AddressRanges.Parse(ClusterDefaults.ServiceRange);
 
     /// <summary>Addresses to answer on, over UDP and TCP.</summary>

@@ -9,6 +9,7 @@ using Trireme.Component.Metrics;
 using Trireme.Dns.Plugins;
 using Trireme.Dns.Plugins.Forward;
 using Trireme.Dns.Plugins.Kubernetes;
+using Trireme.Dns.Plugins.Settings;
 using Trireme.Dns.Transport;
 using Trireme.Dns.Wire;
 using Trireme.Primitives;
@@ -21,7 +22,7 @@ internal sealed class DnsFixture
 {
     public static readonly DnsName Zone = DnsName.Parse("cluster.local");
 
-    public static readonly ServiceRecords Records = new(Zone, 5, AddressRanges.Parse("10.1.0.0/16,fd00:1::/48"), AddressRanges.Parse("10.96.0.0/16,fd00:96::/112"));
+    public static readonly ServiceRecords Records = new(Zone, 5, AddressRanges.Parse("10.1.0.0/16,fd00:1::/48"));
 
     public DnsFixture(params FakeUpstream[] upstreams)
         : this(new DnsOptions { NegativeTtl = 7 }, upstreams)
@@ -31,7 +32,7 @@ internal sealed class DnsFixture
     public DnsFixture(DnsOptions options, params FakeUpstream[] upstreams)
     {
         var plugins = new PluginTable(options, upstreams, Store, () => IsReady, new MetricsRegistry(), new Random(1), Time, NullLogger.Instance);
-        (Forward, Loop, Handler) = (plugins.Forward, plugins.Loop, plugins.Handler);
+        (Forward, Loop, Handler, Settings) = (plugins.Forward, plugins.Loop, plugins.Handler, plugins.Settings);
         Store.Replace("namespace:default", [], [DnsName.Parse("default.svc.cluster.local")]);
     }
 
@@ -40,6 +41,8 @@ internal sealed class DnsFixture
     public RecordStore Store { get; } = new();
 
     public ForwardPlugin Forward { get; }
+
+    public SettingsPlugin Settings { get; }
 
     public LoopPlugin Loop { get; }
 

@@ -133,7 +133,7 @@ public sealed class RecordControllerTests : IAsyncDisposable
         }
     }
 
-    private sealed class Events : IEventRecorder
+    internal sealed class Events : IEventRecorder
     {
         public ConcurrentQueue<string> Told { get; } = [];
 

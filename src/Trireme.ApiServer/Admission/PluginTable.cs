@@ -39,6 +39,7 @@ internal static class PluginTable
             new IngressRestriction(),
             new FailoverAnnotationValidator(),
             new RouteWarnings(reader),
+            new DnsSettingsValidator(reader),
             new CordonWarning(reader, time),
             new PodSecurityAdmission(lookup, reader),
             new CertificateAdmission(),

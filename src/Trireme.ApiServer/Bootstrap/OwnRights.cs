@@ -62,6 +62,7 @@ internal static class OwnRights
     public static List<Role> Roles() =>
     [
         IngressRights.Role(),
+        DnsRights.Role(),
         new()
         {
             Metadata = new ObjectMeta { Namespace = "default", Name = ApiServers },
@@ -81,6 +82,7 @@ internal static class OwnRights
     public static List<RoleBinding> RoleBindings() =>
     [
         IngressRights.RoleBinding(),
+        DnsRights.RoleBinding(),
         new()
         {
             Metadata = new ObjectMeta { Namespace = "default", Name = ApiServers },

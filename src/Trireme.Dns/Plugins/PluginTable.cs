@@ -5,6 +5,7 @@ using Trireme.Dns.Plugins.Cache;
 using Trireme.Dns.Plugins.Errors;
 using Trireme.Dns.Plugins.Forward;
 using Trireme.Dns.Plugins.Kubernetes;
+using Trireme.Dns.Plugins.Settings;
 using Trireme.Dns.Transport;
 using Trireme.Dns.Wire;
 
@@ -17,23 +18,26 @@ internal sealed class PluginTable
     {
         Forward = new ForwardPlugin(upstreams, time, logger);
         Loop = new LoopPlugin(Forward, time, logger);
-        Handler = new QueryHandler(new Chain(
-        [
-            new ErrorsPlugin(metrics, time, logger),
-            Loop,
-            new KubernetesPlugin(store, DnsName.Parse(options.ClusterDomain), (uint)options.Ttl, (uint)options.NegativeTtl, isReady, random)
-            {
-                Reachable = new ReachableRecords(store, new VerdictFile(options.VerdictPath, time)),
-            },
-            new CachePlugin(new CacheOptions { MaxTtl = options.CacheTtl, MaxNegativeTtl = options.CacheTtl }, metrics, time, () => Forward.AllAreDown),
-            Forward,
-        ]));
+        var zone = DnsName.Parse(options.ClusterDomain);
+        List<IDnsPlugin> plugins = [new ErrorsPlugin(metrics, time, logger), Loop];
+        var chain = new Chain(plugins);
+        var kubernetes = new KubernetesPlugin(store, zone, (uint)options.Ttl, (uint)options.NegativeTtl, isReady, random)
+        {
+            Reachable = new ReachableRecords(store, new VerdictFile(options.VerdictPath, time)),
+            Aliases = new ChainNext(chain, plugins.Count),
+        };
+        var cache = new CachePlugin(new CacheOptions { MaxTtl = options.CacheTtl, MaxNegativeTtl = options.CacheTtl }, metrics, time, () => Forward.AllAreDown);
+        Settings = new SettingsPlugin(zone, kubernetes, cache, Forward, time, logger);
+        plugins.AddRange(Settings, kubernetes, cache, Forward);
+        Handler = new QueryHandler(chain);
     }
 
     /// <summary>Answers by all of them.</summary>
     public QueryHandler Handler { get; }
 
     public ForwardPlugin Forward { get; }
+
+    public SettingsPlugin Settings { get; }
 
     public LoopPlugin Loop { get; }
 }

@@ -115,7 +115,8 @@ internal ref struct DnsMessageReader
         var data = _packet.Slice(record.DataOffset, record.DataLength);
         var prefix = record.Type switch
         {
-            DnsType.CNAME or DnsType.NS or DnsType.PTR => 0,
+            DnsType.CNAME or DnsType.NS or DnsType.PTR or DnsType.SOA => 0,
+            DnsType.MX => 2,
             DnsType.SRV => 6,
             _ => -1,
         };
@@ -130,6 +131,16 @@ internal ref struct DnsMessageReader
             }
 
             owned = [.. data[..prefix], .. target[..targetLength]];
+            if (record.Type == DnsType.SOA)
+            {
+                var end = record.DataOffset + record.DataLength;
+                if (!TryReadName(_packet, ref at, target, out targetLength) || at > end)
+                {
+                    return false;
+                }
+
+                owned = [.. owned, .. target[..targetLength], .. _packet[at..end]];
+            }
         }
 
         copy = new DnsRecord(DnsName.FromWire(name[..length]), record.Type, record.Ttl, owned);

@@ -48,6 +48,9 @@ internal sealed class DnsRequest
     /// <summary>Whether the answer may take its time: false when so many queries wait already that this one gets what is in memory, or a failure.</summary>
     public bool MayWait { get; set; } = true;
 
+    /// <summary>How many aliases and rewrites lie between the client's query and this one.</summary>
+    public int Redirects { get; private set; }
+
     /// <summary>Longest answer that the client takes.</summary>
     public int MaxResponseSize { get; private set; }
 
@@ -102,6 +105,7 @@ internal sealed class DnsRequest
         (Id, Type, Class, Opcode, RecursionDesired, CheckingDisabled) = (original.Id, type, DnsClass.IN, 0, true, original.CheckingDisabled);
         (HasEdns, EdnsVersion, DnssecOk, IsTcp, MaxResponseSize) = (false, 0, false, original.IsTcp, ushort.MaxValue);
         MayWait = original.MayWait;
+        Redirects = original.Redirects + 1;
     }
 
     /// <summary>Makes this the same query, for an answer that outlives the client's patience.</summary>

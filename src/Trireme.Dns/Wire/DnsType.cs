@@ -9,6 +9,7 @@ internal enum DnsType : ushort
     SOA = 6,
     PTR = 12,
     HINFO = 13,
+    MX = 15,
     TXT = 16,
     AAAA = 28,
     SRV = 33,

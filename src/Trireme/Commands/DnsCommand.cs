@@ -27,7 +27,7 @@ internal static class DnsCommand
         "--cluster-cidr", "Pod CIDR, for reverse lookups of endpoints", ClusterDefaults.PodRange);
 
     private static readonly Option<AddressRanges> s_serviceCidr = ComponentFlags.Range(
-        "--service-cluster-ip-range", "Service CIDR, for reverse lookups of Services", ClusterDefaults.ServiceRange);
+        "--service-cluster-ip-range", "Accepted for compatibility: every cluster IP has a reverse record", ClusterDefaults.ServiceRange);
 
     private static readonly Option<string[]> s_listen = ComponentFlags.List(
         "--listen", "UDP and TCP addresses to listen on, such as 10.0.0.1:53 [default: :53]");

@@ -51,6 +51,14 @@ internal sealed class CachePlugin : IDnsPlugin
         _stale = metrics.Counter("coredns_cache_served_stale_total", "Number of stale responses served because no upstream responded.").With();
     }
 
+    /// <summary>An empty cache for other upstreams, with the options and counters of <paramref name="other"/>.</summary>
+    public CachePlugin(CachePlugin other, Func<bool> allAreDown)
+    {
+        (_options, _time, _allAreDown) = (other._options, other._time, allAreDown);
+        (_hits, _misses, _stale) = (other._hits, other._misses, other._stale);
+        _entries = new(_options.Capacity, KeyComparer.Instance);
+    }
+
     public ValueTask ServeAsync(DnsExchange exchange, ChainNext next, CancellationToken cancellationToken)
     {
         if (exchange.Request.Class != DnsClass.IN)

@@ -17,6 +17,11 @@ internal sealed class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProv
     private volatile UpstreamState[] _states = [.. upstreams.Select(u => new UpstreamState(u))];
     private int _preferred;
 
+    public bool ForceTcp { get; init; }
+
+    /// <summary>Whether to begin with the first server, whichever answered last.</summary>
+    public bool IsSequential { get; init; }
+
     /// <summary>Servers that are asked.</summary>
     public IReadOnlyList<UpstreamState> States => _states;
 
@@ -134,7 +139,7 @@ internal sealed class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProv
     /// <summary>Those that are up first, beginning with the one that answered last; when all are down they are tried all the same.</summary>
     private IEnumerable<UpstreamState> Order()
     {
-        var (states, preferred) = (_states, Volatile.Read(ref _preferred));
+        var (states, preferred) = (_states, IsSequential ? 0 : Volatile.Read(ref _preferred));
         for (var pass = 0; pass < 2; pass++)
         {
             for (var i = 0; i < states.Length; i++)
@@ -154,7 +159,7 @@ internal sealed class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProv
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         try
         {
-            var answer = await state.Upstream.ExchangeAsync(query, useTcp, either.Token);
+            var answer = await state.Upstream.ExchangeAsync(query, useTcp || ForceTcp, either.Token);
             if (DnsRelay.RcodeOf(answer) is Rcode.ServerFailure or Rcode.Refused or Rcode.NotImplemented)
             {
                 // It lives, but another may know better. If none does, the client learns of a failure, which is what it is.

@@ -42,6 +42,9 @@ internal sealed class KubernetesPlugin : IDnsPlugin
 
     public required ReachableRecords Reachable { get; init; }
 
+    /// <summary>Resolves the targets of ExternalName Services, to which the settings apply as to any name.</summary>
+    public required ChainNext Aliases { get; init; }
+
     public ValueTask ServeAsync(DnsExchange exchange, ChainNext next, CancellationToken cancellationToken)
     {
         var request = exchange.Request;
@@ -73,7 +76,7 @@ internal sealed class KubernetesPlugin : IDnsPlugin
         if (node.Find(DnsType.CNAME) is { } alias)
         {
             exchange.Answers.AddRange(alias.Records);
-            return FollowAsync(exchange, alias.Records[0], next, cancellationToken);
+            return FollowAsync(exchange, alias.Records[0], cancellationToken);
         }
 
         return node.Sets.Length > 0 && request.Type == DnsType.ANY ? AnswerAny(exchange) : AnswerNothing(exchange, Rcode.NoError);
@@ -128,7 +131,7 @@ internal sealed class KubernetesPlugin : IDnsPlugin
     }
 
     /// <summary>An external name: the alias is ours, where it leads usually is not.</summary>
-    private async ValueTask FollowAsync(DnsExchange exchange, DnsRecord alias, ChainNext next, CancellationToken cancellationToken)
+    private async ValueTask FollowAsync(DnsExchange exchange, DnsRecord alias, CancellationToken cancellationToken)
     {
         if (exchange.Request.Type is not (DnsType.A or DnsType.AAAA))
         {
@@ -141,8 +144,9 @@ internal sealed class KubernetesPlugin : IDnsPlugin
             if (!DnsName.IsInZone(target.Wire, _zone.Wire))
             {
                 // An upstream that fails still leaves the client with the alias, as a resolver would.
-                var (_, answers) = await next.ResolveAsync(exchange.Request, target, exchange.Request.Type, cancellationToken);
-                exchange.Answers.AddRange(answers);
+                var outside = await Aliases.ResolveAsync(exchange.Request, target, exchange.Request.Type, cancellationToken);
+                exchange.Answers.AddRange(outside.Answers);
+                exchange.IsTruncated = outside.IsTruncated;
                 return;
             }
 

@@ -26,8 +26,7 @@ namespace Trireme.Dns.Plugins.Kubernetes;
 /// <param name="zone">The cluster domain.</param>
 /// <param name="ttl">Seconds for which answers may be kept.</param>
 /// <param name="clusterCidr">Range of pod addresses.</param>
-/// <param name="serviceCidr">Range of service addresses.</param>
-internal sealed class ServiceRecords(DnsName zone, uint ttl, AddressRanges clusterCidr, AddressRanges serviceCidr)
+internal sealed class ServiceRecords(DnsName zone, uint ttl, AddressRanges clusterCidr)
 {
     /// <summary>Endpoints of a service that have names. No answer holds the addresses of more (64 KiB).</summary>
     public const int MaxEndpoints = 4000;
@@ -66,10 +65,7 @@ internal sealed class ServiceRecords(DnsName zone, uint ttl, AddressRanges clust
         foreach (var address in clusterIPs)
         {
             records.Add(DnsRecord.Address(name, address, ttl));
-            if (serviceCidr.Contains(address))
-            {
-                records.Add(DnsRecord.Ptr(ReverseName(address), name, ttl));
-            }
+            records.Add(DnsRecord.Ptr(ReverseName(address), name, ttl));
         }
 
         if (clusterIPs.Count > 0)
