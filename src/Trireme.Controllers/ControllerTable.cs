@@ -24,6 +24,7 @@ using Trireme.Controllers.ReplicaSets;
 using Trireme.Controllers.RootCa;
 using Trireme.Controllers.Runtime;
 using Trireme.Controllers.ServiceAccounts;
+using Trireme.Controllers.ServiceCidrs;
 using Trireme.Controllers.StatefulSets;
 using Trireme.Controllers.Unattended;
 
@@ -52,6 +53,7 @@ public static class ControllerTable
         ("endpointslice-controller", c => new EndpointSliceController(c)),
         ("endpointslice-mirroring-controller", c => new EndpointSliceMirroringController(c)),
         ("endpoints-controller", c => new EndpointsController(c)),
+        ("service-cidr-controller", c => new ServiceCidrController(c)),
         ("service-lb-controller", c => new LoadBalancerController(c)),
         ("garbage-collector-controller", c => new GarbageCollector(c)),
         ("node-ipam-controller", c => c.Options.AllocateNodeCidrs ? new NodeIpamController(c) : null),

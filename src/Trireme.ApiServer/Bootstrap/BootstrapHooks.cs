@@ -105,7 +105,7 @@ internal sealed class BootstrapHooks
             return;
         }
 
-        // Addresses come from these ranges alone: no other is said to be ready.
+        // The controller manager reports on all other ServiceCIDRs.
         var stored = ApiDocument.Parse(answer.Demand().Body);
         if (stored.Spec?.GetArray("cidrs")?.Strings.Contains(ServiceRange.Parse(_options.ServiceClusterIPRange).First.ToString()) == true)
         {

@@ -25,7 +25,7 @@ public sealed class BootstrapPolicy
             "generic-garbage-collector", "horizontal-pod-autoscaler", "job-controller", "namespace-controller",
             "node-controller", "persistent-volume-binder", "pod-garbage-collector", "pv-protection-controller", "pvc-protection-controller", "replicaset-controller",
             "replication-controller", "root-ca-cert-publisher", "service-account-controller", "statefulset-controller", "ttl-after-finished-controller",
-            "service-controller", "validatingadmissionpolicy-status-controller", "volumeattributesclass-protection-controller",
+            "service-cidrs-controller", "service-controller", "validatingadmissionpolicy-status-controller", "volumeattributesclass-protection-controller",
         }.Select(name => "system:controller:" + name),
     ];
 

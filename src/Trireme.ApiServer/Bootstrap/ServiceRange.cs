@@ -1,7 +1,10 @@
 using System.Net;
 using Trireme.Api;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Api.Models.Networking.V1;
+using Trireme.ApiServer.Requests;
 using Trireme.Primitives;
 
 namespace Trireme.ApiServer.Bootstrap;
@@ -14,6 +17,12 @@ internal static class ServiceRange
     public static AddressRanges Parse(string text) => AddressRanges.TryParse(text, out var ranges)
         ? ranges
         : throw new ConfigurationException($"Service cluster IP range \"{text}\" is invalid: use a CIDR such as {ClusterDefaults.ServiceRange}, or one per IP family, separated by a comma");
+
+    /// <summary>The ServiceCIDRs that users have added, as this server's cache has them.</summary>
+    public static IEnumerable<ServiceCIDR> Additional(IResourceReader reader) =>
+        (reader.Has("networking.k8s.io", "servicecidrs") ? reader.List("networking.k8s.io", "servicecidrs") : [])
+            .Where(cached => cached.Name != ServiceCidrRanges.DefaultName)
+            .Select(cached => ModelJson.Read<ServiceCIDR>(cached.Json.Span));
 
     /// <summary>Service <c>default/kubernetes</c>: no selector, its endpoints are the servers that live.</summary>
     public static Service KubernetesService(IPNetwork range, int securePort) => new()

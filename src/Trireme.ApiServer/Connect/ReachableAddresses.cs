@@ -42,7 +42,10 @@ internal sealed class ReachableAddresses(IResourceReader reader, ApiServerOption
         AddressRules.TryParse(text, out var address) && port is > 0 and <= IPEndPoint.MaxPort && IsAllowed(address, port) ? new IPEndPoint(address, port) : null;
 
     private bool IsAllowed(IPAddress address, int port) =>
-        AddressRules.IsGlobalUnicast(address) && !_services.Contains(address) && !(port == options.SecurePort && IsApiServer(address));
+        AddressRules.IsGlobalUnicast(address) && !IsService(address) && !(port == options.SecurePort && IsApiServer(address));
+
+    private bool IsService(IPAddress address) =>
+        _services.Contains(address) || ServiceCidrRanges.Reserved(ServiceRange.Additional(reader)).Any(range => range.Contains(address));
 
     private bool IsApiServer(IPAddress address) =>
         address.Equals(options.AdvertiseAddress) || options.BindAddresses.Contains(address)

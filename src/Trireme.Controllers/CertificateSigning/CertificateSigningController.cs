@@ -50,7 +50,7 @@ internal sealed class CertificateSigningController : Controller
         _keyFile = context.Options.ClusterSigningKeyFile ?? throw new ArgumentException("ClusterSigningKeyFile is not set", nameof(context));
         _requests = context.Informers.For<CertificateSigningRequest>();
         _nodes = context.Informers.For<Node>();
-        _servingNames = new ServingNames(_nodes, context.Informers.For<Api.Models.Core.V1.Endpoints>(), context.Options);
+        _servingNames = new ServingNames(_nodes, context.Informers.For<Api.Models.Core.V1.Endpoints>(), context.Informers.For<Api.Models.Networking.V1.ServiceCIDR>(), context.Options);
         _nodeNames = new NodeNames(Client);
         _requests.AddEventHandler(new ResourceEventHandler<CertificateSigningRequest>(Enqueue, (_, now) => Enqueue(now)));
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(

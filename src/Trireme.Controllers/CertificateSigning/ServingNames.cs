@@ -2,7 +2,9 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Networking.V1;
 using Trireme.Client.Informers;
 using Trireme.Primitives;
 
@@ -13,7 +15,7 @@ namespace Trireme.Controllers.CertificateSigning;
 /// Clients of the API trust every certificate of the cluster's authority, and a node writes its addresses itself: one that got a certificate for an API
 /// server's name or address could take the tokens of whoever it can divert.
 /// </remarks>
-internal sealed class ServingNames(ISharedInformer<Node> nodes, ISharedInformer<Api.Models.Core.V1.Endpoints> endpoints, ControllerManagerOptions options)
+internal sealed class ServingNames(ISharedInformer<Node> nodes, ISharedInformer<Api.Models.Core.V1.Endpoints> endpoints, ISharedInformer<ServiceCIDR> serviceCidrs, ControllerManagerOptions options)
 {
     /// <summary>Why a request is for a person to decide; null when the node may have what it asks for.</summary>
     public string? WhyNot(NodeRequest request)
@@ -39,9 +41,10 @@ internal sealed class ServingNames(ISharedInformer<Node> nodes, ISharedInformer<
             .Concat(reservedAddresses)
             .ToHashSet();
         var services = AddressRanges.TryParse(options.ServiceClusterIpRange, out var ranges) ? ranges : null;
+        var additional = ServiceCidrRanges.Reserved(serviceCidrs.Indexer.List()).ToList();
         foreach (var address in request.Names.Addresses)
         {
-            if (!IsOfOneMachine(address) || taken.Contains(address) || services?.Contains(address) != false)
+            if (!IsOfOneMachine(address) || taken.Contains(address) || services?.Contains(address) != false || additional.Exists(range => range.Contains(address)))
             {
                 return $"{address} is not unique to this node";
             }

@@ -4,6 +4,7 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Api.Models.Networking.V1;
 using Trireme.Api.Validation;
 using Trireme.Client;
 using Trireme.Client.Events;
@@ -25,6 +26,7 @@ internal sealed class LoadBalancerController : Controller
     private readonly ISharedInformer<EndpointSlice> _slices;
     private readonly ISharedInformer<Node> _nodes;
     private readonly ISharedInformer<ConfigMap> _settings;
+    private readonly ISharedInformer<ServiceCIDR> _serviceCidrs;
     private readonly IEventRecorder _events;
     private string? _refusedVersion;
     private volatile bool _followsNodes;
@@ -38,6 +40,8 @@ internal sealed class LoadBalancerController : Controller
         _nodes = context.Informers.For<Node>();
         _settings = context.Informers.Filtered<ConfigMap>(s_all.Namespace, new ListOptions { FieldSelector = $"metadata.name={s_all.Name}" });
         _settings.AddEventHandler(When<ConfigMap>(_ => true));
+        _serviceCidrs = context.Informers.For<ServiceCIDR>();
+        _serviceCidrs.AddEventHandler(When<ServiceCIDR>(_ => true));
         _services.AddEventHandler(When<Service>(Matters));
         _nodes.AddEventHandler(When<Node>(_ => _followsNodes));
         _slices.AddEventHandler(When<EndpointSlice>(slice => _followsNodes && ServiceOf(slice) is { } name
@@ -108,7 +112,9 @@ internal sealed class LoadBalancerController : Controller
         try
         {
             var pool = AddressPool.Parse(settings.Data?.GetValueOrDefault(LoadBalancers.AddressesKey) ?? "");
-            return $"{Context.Options.ClusterCidr},{Context.Options.ServiceClusterIpRange}".Split(',').FirstOrDefault(text => AddressRules.TryParseRange(text, out var range) && pool.Overlaps(range))
+            return $"{Context.Options.ClusterCidr},{Context.Options.ServiceClusterIpRange}".Split(',')
+                .Concat(ServiceCidrRanges.Reserved(_serviceCidrs.Indexer.List()).Select(range => range.ToString()))
+                .FirstOrDefault(text => AddressRules.TryParseRange(text, out var range) && pool.Overlaps(range))
                 is { } inside ? throw new FormatException($"it overlaps with the pod or service CIDR {inside}") : pool;
         }
         catch (FormatException e)

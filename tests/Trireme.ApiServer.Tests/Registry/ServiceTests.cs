@@ -42,6 +42,20 @@ public sealed class ServiceTests
     }
 
     [Fact]
+    public async Task A_full_range_is_extended_by_another_service_cidr()
+    {
+        const string Cidrs = "/apis/networking.k8s.io/v1/servicecidrs";
+        await using var api = await new RegistryHarness(options: new() { ServiceClusterIpRange = "10.0.0.0/30" }).WithNamespaceAsync();
+        (await api.PostAsync(Cidrs, """{"metadata":{"name":"more"},"spec":{"cidrs":["10.0.0.0/29"]}}""")).Demand(201);
+        (await api.GetAsync(Cidrs)).Demand(200);
+
+        Assert.Equal("10.0.0.2", (await api.PostAsync(Services, Service("first"))).Demand(201).Text("spec.clusterIP"));
+        var answers = await Task.WhenAll(Enumerable.Range(0, 4).Select(i => api.PostAsync(Services, Service($"s{i}"))));
+        Assert.Equal(["10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"], answers.Select(a => a.Demand(201).Text("spec.clusterIP")).Order(StringComparer.Ordinal));
+        (await api.PostAsync(Services, Service("late"))).Demand(500);
+    }
+
+    [Fact]
     public async Task An_address_is_given_as_asked_and_free_again_after_deletion()
     {
         await using var api = await new RegistryHarness().WithNamespaceAsync();

@@ -8,7 +8,8 @@ namespace Trireme.ApiServer.Registry.Strategies;
 /// <summary>How <c>ipFamilyPolicy</c>, <c>ipFamilies</c> and <c>clusterIPs</c> of a Service go together, and with the ranges of the cluster (KEP-563). Pure.</summary>
 /// <remarks>The first address and its family are for life. The second come and go with the policy.</remarks>
 /// <param name="ranges">The cluster's.</param>
-internal sealed class ServiceAddresses(AddressRanges ranges)
+/// <param name="additional">Those of further ServiceCIDRs that may be allocated from.</param>
+internal sealed class ServiceAddresses(AddressRanges ranges, Func<IEnumerable<IPNetwork>> additional)
 {
     private const string Headless = "None";
     private const string SingleStack = "SingleStack";
@@ -25,9 +26,9 @@ internal sealed class ServiceAddresses(AddressRanges ranges)
     /// <summary>Fills in what the client has left out. What it has said wrongly stays, for <see cref="Objections"/>.</summary>
     /// <param name="spec">Of a Service that is no ExternalName.</param>
     /// <param name="stored">Its present version, if it has one.</param>
-    /// <param name="pick">Chooses an address of a range.</param>
+    /// <param name="pick">Chooses an address of the first range that has one.</param>
     /// <returns>Whether an address was chosen.</returns>
-    public bool Complete(ApiObject spec, ApiObject? stored, Func<IPNetwork, string> pick)
+    public bool Complete(ApiObject spec, ApiObject? stored, Func<IEnumerable<IPNetwork>, string> pick)
     {
         var (old, (ips, families, policy)) = (Fields.Of(stored), Fields.Of(spec));
         var said = spec.GetString("clusterIP") is { Length: > 0 } given ? given : null;
@@ -92,6 +93,8 @@ internal sealed class ServiceAddresses(AddressRanges ranges)
 
     private IPNetwork? RangeOf(string family) => ranges.All.Where(range => range.Family().Name() == family).Cast<IPNetwork?>().FirstOrDefault();
 
+    private IEnumerable<IPNetwork> RangesOf(string family) => ranges.All.Concat(additional()).Where(range => range.Family().Name() == family);
+
     private void AddFamilies(Fields now, bool isFree)
     {
         if (now.IPs is not [Headless, ..])
@@ -110,12 +113,12 @@ internal sealed class ServiceAddresses(AddressRanges ranges)
         }
     }
 
-    private void AddAddresses(Fields now, Func<IPNetwork, string> pick)
+    private void AddAddresses(Fields now, Func<IEnumerable<IPNetwork>, string> pick)
     {
         var wanted = now.IPs is [Headless, ..] ? 0 : Math.Min(now.Families.Count, now.Policy == SingleStack ? 1 : 2);
-        while (now.IPs.Count < wanted && RangeOf(now.Families[now.IPs.Count]) is { } range)
+        while (now.IPs.Count < wanted && RangeOf(now.Families[now.IPs.Count]) is not null)
         {
-            now.IPs.Add(pick(range));
+            now.IPs.Add(pick(RangesOf(now.Families[now.IPs.Count])));
         }
     }
 
@@ -178,12 +181,12 @@ internal sealed class ServiceAddresses(AddressRanges ranges)
             {
                 yield return FieldError.Invalid(Path("clusterIPs").Index(index), ApiArray.OfStrings(now.IPs), "may not change once set");
             }
-            else if (!ranges.Contains(IPAddress.Parse(ip)))
+            else if (!RangesOf(FamilyOf(ip)).Any(range => range.Contains(IPAddress.Parse(ip))))
             {
                 yield return FieldError.Invalid(
                     Path("clusterIPs"),
                     ApiArray.OfStrings(now.IPs),
-                    $"failed to allocate IP {ip}: the provided IP ({ip}) is not in the valid range. The range of valid IPs is {RangeOf(FamilyOf(ip)) ?? ranges.First}");
+                    $"failed to allocate IP {ip}: the provided IP ({ip}) is not in the valid range. The range of valid IPs is {string.Join(", ", RangesOf(FamilyOf(ip)).DefaultIfEmpty(ranges.First))}");
             }
         }
     }

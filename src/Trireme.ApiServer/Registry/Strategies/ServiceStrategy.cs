@@ -16,9 +16,11 @@ namespace Trireme.ApiServer.Registry.Strategies;
 /// Services: cluster IPs and node ports. Each is a claim, a key of its own that the Service's transaction creates, so two servers can
 /// never give one address twice and nothing has to be repaired after a crash.
 /// </summary>
-internal sealed class ServiceStrategy(ResourceRegistryOptions options) : ResourceStrategy
+internal sealed class ServiceStrategy(ResourceRegistryOptions options, IResourceReader reader) : ResourceStrategy
 {
-    private readonly ServiceAddresses _addresses = new(ServiceRange.Parse(options.ServiceClusterIpRange));
+    private readonly ServiceAddresses _addresses = new(
+        ServiceRange.Parse(options.ServiceClusterIpRange),
+        () => ServiceRange.Additional(reader).Where(cidr => cidr.IsAllocatable()).SelectMany(cidr => cidr.Ranges()));
 
     /// <inheritdoc/>
     public override bool Allocates => true;
@@ -113,7 +115,7 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
             return false;
         }
 
-        return _addresses.Complete(spec, old, range => PickAddress(range, seed, taken));
+        return _addresses.Complete(spec, old, ranges => PickAddress([.. ranges], seed, taken));
     }
 
     private bool AllocatePorts(ApiObject spec, ApiObject? old, uint seed, TakenClaims taken)
@@ -192,14 +194,20 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options) : Resourc
         return before == 0;
     }
 
-    /// <summary>An address of the range that is neither network nor broadcast nor one of the two that have a meaning.</summary>
+    /// <summary>A free address, other than the two that have a meaning in the first range.</summary>
+    private static string PickAddress(List<IPNetwork> ranges, uint seed, TakenClaims taken)
+    {
+        IPAddress[] reserved = [ClusterDefaults.ApiAddressIn(ranges[0]), ClusterDefaults.DnsAddressIn(ranges[0])];
+        return ranges.SelectMany(range => Candidates(range, seed)).Where(address => !reserved.Contains(address)).Select(address => address.ToString())
+            .FirstOrDefault(address => !taken.Contains(ServiceAddresses.KeyOf(address))) ?? throw Full("serviceIP");
+    }
+
+    /// <summary>The addresses of the range that are neither network nor broadcast.</summary>
     /// <remarks>Of a larger range the first 16 million are given: more than a store holds Services. Any other may be asked for.</remarks>
-    private static string PickAddress(IPNetwork range, uint seed, TakenClaims taken)
+    private static IEnumerable<IPAddress> Candidates(IPNetwork range, uint seed)
     {
         var size = (uint)UInt128.Min(range.LastOffset(), (1u << 24) - 1) + 1;
-        return Shuffle(seed, size).Where(offset => offset is not (0 or 1 or 10) && (offset != size - 1 || range.Family() == AddressFamily.InterNetworkV6))
-            .Select(offset => range.At(offset).ToString())
-            .FirstOrDefault(address => !taken.Contains(ServiceAddresses.KeyOf(address))) ?? throw Full("serviceIP");
+        return Shuffle(seed, size).Where(offset => offset != 0 && (offset != size - 1 || range.Family() == AddressFamily.InterNetworkV6)).Select(offset => range.At(offset));
     }
 
     private long PickPort(uint seed, HashSet<long> used, TakenClaims taken) =>

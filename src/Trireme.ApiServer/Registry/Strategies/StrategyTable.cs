@@ -10,7 +10,7 @@ internal static class StrategyTable
     public static ResourceStrategy Of(ResourceDefinition definition, ResourceRegistryOptions options, IResourceReader reader, TimeProvider time) => (definition.Group, definition.Plural) switch
     {
         ("", "pods") => new PodStrategy(time),
-        ("", "services") => new ServiceStrategy(options),
+        ("", "services") => new ServiceStrategy(options, reader),
         ("", "namespaces") => new NamespaceStrategy(),
         ("", "nodes") => new NodeStrategy(),
         ("", "persistentvolumes") => new PersistentVolumeStrategy(time),
