@@ -22,6 +22,9 @@ public sealed record CelEnvironment(Library Library, params IReadOnlyList<(strin
     /// <summary>Functions and macros that are taken for unknown, by the last part of their names.</summary>
     public IReadOnlyList<string> Absent { get; init; } = [];
 
+    /// <summary>Whether <c>cel.bind</c> is available.</summary>
+    public bool HasBindings { get; init; }
+
     /// <summary>False leaves wrong names and types to the evaluation.</summary>
     public bool IsChecked { get; init; } = true;
 

@@ -1,6 +1,5 @@
+using Trireme.Api.Devices;
 using Trireme.Api.Documents;
-using Trireme.Api.Expressions;
-using Trireme.Cel;
 using Trireme.Cel.Values;
 
 namespace Trireme.Api.Validation;
@@ -8,15 +7,9 @@ namespace Trireme.Api.Validation;
 /// <summary>The kinds of dynamic resource allocation (KEP-4381).</summary>
 internal static class DeviceValidation
 {
-    private const string Several = ", but multiple fields are set";
+    public const string UnknownRequest = "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'";
 
-    private static readonly CelEnvironment s_selectors = new(KubernetesLibrary.Functions, ("device", CelType.Object("kubernetes.DRADevice", field => field switch
-    {
-        "driver" => CelType.String,
-        "allowMultipleAllocations" => CelType.Bool,
-        "attributes" or "capacity" => CelType.Map(CelType.String, CelType.Map(CelType.String, CelType.Dyn)),
-        _ => null,
-    })));
+    private const string Several = ", but multiple fields are set";
 
     public static void Class(Place root)
     {
@@ -54,17 +47,20 @@ internal static class DeviceValidation
             constraint.Each(["matchAttribute", "distinctAttribute"], name => AttributeName(name, needsDomain: true));
         }
 
-        var names = devices["requests"].Items.SelectMany(r => r["firstAvailable"].Items.Select(part => $"{r["name"].Text}/{part["name"].Text}").Append(r["name"].Text)).ToHashSet();
+        var names = RequestNames(devices);
         foreach (var references in constraints.Concat(configurations).Select(owner => owner["requests"]).Where(list => list.MaxItems(32)))
         {
             references.RequireUnique();
             foreach (var name in references.Items)
             {
                 Array.ForEach(name.Text.Split('/', 2), part => name.With(part).Check(NameRules.Dns1123Label));
-                name.InvalidIf(!names.Contains(name.Text), "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'");
+                name.InvalidIf(!names.Contains(name.Text), UnknownRequest);
             }
         }
     }
+
+    public static HashSet<string> RequestNames(Place devices) =>
+        devices["requests"].Items.SelectMany(r => r["firstAvailable"].Items.Select(part => $"{r["name"].Text}/{part["name"].Text}").Append(r["name"].Text)).ToHashSet();
 
     public static void Slice(Place root)
     {
@@ -97,7 +93,7 @@ internal static class DeviceValidation
 
     private static void Selector(Place selector)
     {
-        if (selector["cel"].Require() && selector["cel"]["expression"] is var expression && expression.MaxBytes(10 * 1024) && s_selectors.Compile(expression.Text) is var program)
+        if (selector["cel"].Require() && selector["cel"]["expression"] is var expression && expression.MaxBytes(10 * 1024) && DeviceSelectors.Compile(expression.Text) is var program)
         {
             _ = expression.InvalidIf(program.Error is not null, "compilation failed: " + program.Error)
                 && expression.InvalidIf(program.Type.Kind is not (null or ValueKind.Bool), $"must evaluate to bool or the unknown type, not {program.Type}");

@@ -62,7 +62,7 @@ internal readonly record struct KindRules(Action<Place>? Always, ChangeRule? Upd
         ["FlowSchema"] = new(FlowControlValidation.Schema),
         ["PriorityLevelConfiguration"] = new(FlowControlValidation.Level),
         ["DeviceClass"] = new(DeviceValidation.Class),
-        ["ResourceClaim"] = new(null, Keep("spec"), Create: DeviceValidation.Claim),
+        ["ResourceClaim"] = new(null, Keep("spec"), ClaimStatusValidation.Validate, DeviceValidation.Claim),
         ["ResourceClaimTemplate"] = new(DeviceValidation.ClaimTemplate, Keep("spec")),
         ["ResourceSlice"] = new(DeviceValidation.Slice, KeepInSpec("driver", "nodeName") + ((now, old) => now["spec"]["pool"].Keep(old["spec"]["pool"], "name"))),
         ["ValidatingWebhookConfiguration"] = new(WebhookValidation.Configuration),

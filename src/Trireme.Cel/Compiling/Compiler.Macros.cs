@@ -25,6 +25,7 @@ internal sealed partial class Compiler
         (_, "transformMap", [_, _, _, .. { Length: < 2 } filter, var body]) => Comprehend(e, Gathering.Map, 2, filter.FirstOrDefault(), body),
         (_, "transformMapEntry", [_, _, _, .. { Length: < 2 } filter, var body]) => Comprehend(e, Gathering.Entries, 2, filter.FirstOrDefault(), body),
         (_, "optMap" or "optFlatMap", [var source, var name, var body]) => Bind(name, source, body, unwraps: true, wraps: e.Name == "optMap"),
+        (_, "bind", _) when environment.HasBindings => FurtherMacro(e),
         _ => environment.Library.IsOfSpecification ? FurtherMacro(e) : null,
     };
 
