@@ -46,6 +46,7 @@ internal static class PluginTable
             new RbacEscalation(lookup, reader),
             new DenyServiceExternalIPs(),
             new DeviceAdminAccess(lookup),
+            new ClaimStatusAccess(),
             configured.ParameterAccess,
             configured,
             new ResourceQuotaAdmission(lookup, reader, quotas),

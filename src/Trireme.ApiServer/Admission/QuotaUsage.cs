@@ -53,6 +53,7 @@ internal static class QuotaUsage
             "services" or "services.nodeports" or "services.loadbalancers" => ("", "services"),
             "persistentvolumeclaims" or "requests.storage" => ("", "persistentvolumeclaims"),
             _ when name.Contains(".storageclass.storage.k8s.io/", StringComparison.Ordinal) => ("", "persistentvolumeclaims"),
+            _ when name.EndsWith(DeviceQuota.ClassSuffix, StringComparison.Ordinal) => (DeviceQuota.Group, DeviceQuota.Claims),
             _ => ("", "pods"),
         };
     }

@@ -63,13 +63,14 @@ internal sealed class ResourceQuotaAdmission(ResourceLookup lookup, IResourceRea
             throw request.Forbidden($"failed quota: {quota.Metadata.Name}: {missing}");
         }
 
-        var requested = hard.Select(h => h.Key).ToDictionary(r => r, r => usage.GetValueOrDefault(r) - before.GetValueOrDefault(r)).Where(r => r.Value > 0).ToList();
+        var requested = hard.Select(h => h.Key).ToDictionary(r => r, r => book.Devices.Requested(r, request) ?? (usage.GetValueOrDefault(r) - before.GetValueOrDefault(r)))
+            .Where(r => r.Value > 0).ToList();
         if (requested.Count == 0)
         {
             return;
         }
 
-        var used = book.Used(request.Resource.Group, request.Resource.Plural, request.Namespace!, quota, [.. requested.Select(r => r.Key)]);
+        var used = book.Used(request.Namespace!, quota, requested.Select(r => r.Key));
         List<Share> taken = [.. requested.Select(r => new Share(r.Key, ResourceFields.Read(hard, r.Key) ?? 0, used[r.Key], r.Value))];
         List<Share> exceeded = [.. taken.Where(s => s.Used + s.Requested > s.Hard)];
         if (exceeded.Count > 0)

@@ -19,7 +19,7 @@ public sealed class BootstrapPolicy
     [
         .. new[]
         {
-            "attachdetach-controller",
+            "attachdetach-controller", "device-taint-eviction-controller", "resource-claim-controller",
             "certificate-controller", "clusterrole-aggregation-controller", "cronjob-controller", "daemon-set-controller", "deployment-controller", "disruption-controller",
             "endpoint-controller", "endpointslice-controller", "endpointslicemirroring-controller", "ephemeral-volume-controller",
             "generic-garbage-collector", "horizontal-pod-autoscaler", "job-controller", "namespace-controller",
