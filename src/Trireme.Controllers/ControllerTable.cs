@@ -21,6 +21,7 @@ using Trireme.Controllers.PodAutoscalers;
 using Trireme.Controllers.PodGc;
 using Trireme.Controllers.Rebalancing;
 using Trireme.Controllers.ReplicaSets;
+using Trireme.Controllers.ResourceClaims;
 using Trireme.Controllers.RootCa;
 using Trireme.Controllers.Runtime;
 using Trireme.Controllers.ServiceAccounts;
@@ -65,6 +66,9 @@ public static class ControllerTable
         ("persistentvolume-protection-controller", c => new VolumeProtectionController(c)),
         ("volumeattributesclass-protection-controller", c => c.Options.EmulatedVersion.Lacks("VolumeAttributesClass") ? null : new AttributesClassProtectionController(c)),
         ("ephemeral-volume-controller", c => new EphemeralVolumeController(c)),
+        ("resourceclaim-controller", c => c.Options.EmulatedVersion.Lacks("DynamicResourceAllocation") ? null : new ResourceClaimController(c)),
+        ("resourceclaim-release-controller", c => c.Options.EmulatedVersion.Lacks("DynamicResourceAllocation") ? null : new ClaimReleaseController(c)),
+        ("device-taint-eviction-controller", c => c.Options.EmulatedVersion.Lacks("DRADeviceTaints") ? null : new DeviceTaintEvictionController(c)),
         ("pod-garbage-collector-controller", c => new PodGcController(c)),
         ("certificatesigningrequest-signing-controller", c => c.Options is { ClusterSigningCertFile: not null, ClusterSigningKeyFile: not null } ? new CertificateSigningController(c) : null),
         ("podcertificaterequest-cleaner-controller", c => c.Options.FeatureGates.HasFlag(FeatureGates.PodCertificates) ? new PodCertificateRequestCleaner(c) : null),

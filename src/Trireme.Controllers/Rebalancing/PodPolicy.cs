@@ -1,4 +1,5 @@
 using Trireme.Api;
+using Trireme.Api.Devices;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
@@ -64,7 +65,7 @@ internal static class PodPolicy
         var spec = pod.Spec!;
         var usesNodeAddress = spec.HostNetwork == true || HostPort.Of(pod).Length > 0;
         var hasClaims =
-            spec.ResourceClaims is { Count: > 0 }
+            pod.UsesResourceClaims()
             || spec.Volumes?.Exists(volume => volume.PersistentVolumeClaim is not null || volume.Ephemeral is not null)
                 == true;
         var hasOtherScheduler = spec.SchedulerName is not (null or "default-scheduler");

@@ -31,7 +31,7 @@ internal static class ControllerProjections
               volumes[]{name persistentVolumeClaim{claimName} ephemeral image{}}
             }
             status{
-              phase podIP podIPs startTime conditions
+              phase podIP podIPs startTime conditions resourceClaimStatuses extendedResourceClaimStatus
               containerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
               initContainerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
             }

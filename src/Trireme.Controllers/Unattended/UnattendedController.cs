@@ -30,8 +30,6 @@ internal sealed class UnattendedController : IController
     {
         _context = context;
         _events = context.EventRecorder(Name);
-        Say<Pod>("NotAllocated", null, p => p.Spec?.ResourceClaims is null or [] ? null
-            : "Trireme does not allocate resource claims yet: the pod gets none of the devices that it claims");
         var toEnable = context.Options.LoadBalancer
             ? $"edit the ConfigMap kube-system/{LoadBalancers.Settings} and set {LoadBalancers.AddressesKey}"
             : "remove load-balancer from the setting 'disable'";

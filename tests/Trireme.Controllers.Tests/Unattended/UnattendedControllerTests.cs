@@ -19,10 +19,10 @@ public sealed class UnattendedControllerTests
         harness.Api.Seed(Pending("ours", "default-scheduler"));
         await harness.StartAsync();
 
-        Assert.Equal(["NotAllocated"], After(TimeSpan.Zero));
+        Assert.Empty(After(TimeSpan.Zero));
         Assert.Equal(["NoLoadBalancer", "NoScheduler"], After(TimeSpan.FromMinutes(1)));
         Assert.Empty(After(TimeSpan.FromMinutes(1)));
-        Assert.Equal(["NotAllocated", "NoLoadBalancer", "NoScheduler"], After(TimeSpan.FromMinutes(50)));
+        Assert.Equal(["NoLoadBalancer", "NoScheduler"], After(TimeSpan.FromMinutes(50)));
 
         List<string> After(TimeSpan time)
         {
