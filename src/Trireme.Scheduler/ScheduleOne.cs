@@ -371,7 +371,8 @@ internal sealed class ScheduleOne(
         var areEvicted = false;
         try
         {
-            areEvicted = await TryPreemptAsync(pod, victims, result.NominatedNodeName, cancellationToken);
+            areEvicted = await TryReleaseAsync(pod, result, cancellationToken)
+                && await TryPreemptAsync(pod, victims, result.NominatedNodeName, cancellationToken);
             await ReportFailureAsync(pod, PodReason.Unschedulable, message, areEvicted ? result.NominatedNodeName : "", cancellationToken);
         }
         finally
@@ -386,6 +387,20 @@ internal sealed class ScheduleOne(
             {
                 queue.AllowEarly(queued, attempt, victims.Select(victim => victim.Uid).Where(cache.Contains));
             }
+        }
+    }
+
+    private async Task<bool> TryReleaseAsync(PodInfo pod, PostFilterResult result, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await (result.Release?.Invoke(cancellationToken) ?? Task.CompletedTask);
+            return true;
+        }
+        catch (Exception exception) when (exception is not OperationCanceledException)
+        {
+            logger.LogWarning(exception, "Failed to release the reservations of pod {Pod}", pod.ToString());
+            return false;
         }
     }
 

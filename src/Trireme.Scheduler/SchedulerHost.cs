@@ -8,6 +8,7 @@ using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Scheduler.Api;
 using Trireme.Scheduler.Cache;
+using Trireme.Scheduler.Devices;
 using Trireme.Scheduler.Framework;
 using Trireme.Scheduler.Plugins;
 using Trireme.Scheduler.Queue;
@@ -41,10 +42,12 @@ public static class SchedulerHost
         // 1. The parts, and what feeds them.
         var events = new EventRecorder(client, options.SchedulerName, LeaderElectionOptions.HostOf(options.Election.Identity), logger, time);
         var elector = options.LeaderElect ? new LeaderElector(client, options.Election, logger, time) : null;
-        var writer = new ApiPodWriter(client.InTerm(() => elector?.Term), events, options.SchedulerName, time, logger);
+        var leaderClient = client.InTerm(() => elector?.Term);
+        var devices = new ClusterDevices(leaderClient, new InformerFactory(client, loggerFactory, time, new Random(random.Next())), time);
+        var writer = new ApiPodWriter(leaderClient, events, options.SchedulerName, time, logger);
         var lister = new InformerClusterLister(informers);
         var volumes = new InformerVolumeLister(informers);
-        var framework = new SchedulingFramework(handle => PluginTable.Create(handle, lister, volumes, writer, random, time), new Nominator());
+        var framework = new SchedulingFramework(handle => PluginTable.Create(handle, lister, volumes, writer, random, time, devices), new Nominator());
         var cache = new SchedulerCache();
         var queueOptions = new SchedulingQueueOptions
         {
@@ -57,19 +60,22 @@ public static class SchedulerHost
         var metrics = Metrics(registry, queue, options);
         using var scheduleOne = new ScheduleOne(framework, queue, cache, writer, metrics, options, random, time, logger);
         new EventHandlers(cache, queue, options.SchedulerName).AddTo(informers);
+        devices.Changed += change => queue.MoveAllToActiveOrBackoffQueue(change);
 
         // 2. Answer for our health before the API can be reached: a server may start after its scheduler.
         await using var health = await StartHealthAsync(options, informers, registry, loggerFactory, time, cancellationToken);
 
         // 3. Watch, whoever leads.
-        await Loops.RunTogetherAsync(cancellationToken, events.RunAsync, informers.RunAsync, async stop =>
+        await Loops.RunTogetherAsync(cancellationToken, events.RunAsync, informers.RunAsync, devices.WatchAsync, async stop =>
         {
             await informers.WaitForSyncAsync(stop);
             logger.LogInformation("Scheduler {Name} synced {Nodes} nodes and {Pods} assigned pods", options.SchedulerName, cache.NodeCount, cache.PodCount);
 
             // 4. Schedule, while we may.
-            await (elector is null ? scheduleOne.RunAsync(stop) : elector.RunAsync(scheduleOne.RunAsync, stop));
+            await (elector is null ? LeadAsync(stop) : elector.RunAsync(LeadAsync, stop));
         });
+
+        Task LeadAsync(CancellationToken term) => Loops.RunTogetherAsync(term, devices.LeadAsync, scheduleOne.RunAsync);
     }
 
     private static SchedulerMetrics Metrics(MetricsRegistry registry, SchedulingQueue queue, SchedulerOptions options)

@@ -53,8 +53,12 @@ internal sealed class EventHandlers(SchedulerCache cache, SchedulingQueue queue,
         changes |= old.Pod.Spec?.SchedulingGates is { Count: > 0 } && @new.Pod.Spec?.SchedulingGates is not { Count: > 0 }
             ? EventAction.UpdatePodSchedulingGatesEliminated
             : EventAction.None;
+        changes |= GeneratedClaims(old).SequenceEqual(GeneratedClaims(@new)) ? EventAction.None : EventAction.UpdatePodGeneratedClaims;
         return changes;
     }
+
+    private static IEnumerable<string?> GeneratedClaims(PodInfo pod) =>
+        pod.Pod.Status?.ResourceClaimStatuses?.Select(status => status.ResourceClaimName) ?? [];
 
     private static EventAction ChangesOf(NodeInfo old, NodeInfo @new)
     {

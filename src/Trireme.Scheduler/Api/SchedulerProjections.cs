@@ -8,7 +8,7 @@ namespace Trireme.Scheduler.Api;
 internal static class SchedulerProjections
 {
     private const string Metadata =
-        "name generateName namespace uid resourceVersion generation creationTimestamp deletionTimestamp labels ownerReferences "
+        "name generateName namespace uid resourceVersion generation creationTimestamp deletionTimestamp labels ownerReferences finalizers "
         + "annotations{" + SurgePod.TargetsAnnotation + "}";
 
     private static readonly Projection s_selector = Projection.Parse($"metadata{{{Metadata}}} spec{{selector}}");
@@ -19,12 +19,13 @@ internal static class SchedulerProjections
             metadata{ {{{Metadata}}} }
             spec{
               nodeName schedulerName priority preemptionPolicy schedulingGates tolerations nodeSelector affinity topologySpreadConstraints overhead resources
+              resourceClaims
               containers[]{name image ports resources restartPolicy}
               initContainers[]{name image ports resources restartPolicy}
               volumes[]{name persistentVolumeClaim ephemeral{} image{reference} }
             }
             status{
-              phase startTime nominatedNodeName conditions allocatedResources resources
+              phase startTime nominatedNodeName conditions allocatedResources resources resourceClaimStatuses extendedResourceClaimStatus
               containerStatuses[]{name allocatedResources resources}
               initContainerStatuses[]{name allocatedResources resources}
             }

@@ -1,3 +1,5 @@
+using Trireme.Client;
+
 namespace Trireme.Scheduler.Framework;
 
 /// <summary>What kind of object changed.</summary>
@@ -22,6 +24,11 @@ internal enum EventResource
     CsiDriver,
     CsiStorageCapacity,
     VolumeAttachment,
+    ResourceClaim,
+    DeviceClass,
+
+    /// <summary>Devices were published, changed or freed.</summary>
+    Devices,
 }
 
 /// <summary>What changed about it.</summary>
@@ -40,8 +47,9 @@ internal enum EventAction
     UpdatePodToleration = 1 << 8,
     UpdatePodSchedulingGatesEliminated = 1 << 9,
     UpdateOther = 1 << 10,
+    UpdatePodGeneratedClaims = 1 << 11,
     UpdateNode = UpdateNodeAllocatable | UpdateNodeLabel | UpdateNodeTaint | UpdateNodeCondition,
-    All = (1 << 11) - 1,
+    All = (1 << 12) - 1,
 }
 
 /// <summary>A change that might let a pod be scheduled that could not be before.</summary>
@@ -60,7 +68,8 @@ internal readonly record struct ClusterChange(
     PodInfo? OldPod = null,
     PodInfo? NewPod = null,
     NodeInfo? OldNode = null,
-    NodeInfo? NewNode = null);
+    NodeInfo? NewNode = null,
+    NamespacedName? Claim = null);
 
 /// <summary>Whether a change is worth another try for a pod that the plugin refused.</summary>
 internal enum QueueingHint

@@ -107,4 +107,6 @@ internal sealed class Refusals
 /// <param name="Status">Success when room is being made.</param>
 /// <param name="NominatedNodeName">The node that is being cleared; empty takes an older nomination back; null leaves it.</param>
 /// <param name="Victims">Pods to evict.</param>
-internal readonly record struct PostFilterResult(SchedulingStatus Status, string? NominatedNodeName = null, IReadOnlyList<PodInfo>? Victims = null);
+/// <param name="Release">Gives up what is reserved for the pod. The next attempt waits for it.</param>
+internal readonly record struct PostFilterResult(
+    SchedulingStatus Status, string? NominatedNodeName = null, IReadOnlyList<PodInfo>? Victims = null, Func<CancellationToken, Task>? Release = null);

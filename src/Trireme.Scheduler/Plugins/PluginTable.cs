@@ -1,6 +1,8 @@
+using Trireme.Scheduler.Devices;
 using Trireme.Scheduler.Framework;
 using Trireme.Scheduler.Plugins.DefaultBinder;
 using Trireme.Scheduler.Plugins.DefaultPreemption;
+using Trireme.Scheduler.Plugins.DynamicResources;
 using Trireme.Scheduler.Plugins.ImageLocality;
 using Trireme.Scheduler.Plugins.InterPodAffinity;
 using Trireme.Scheduler.Plugins.NodeAffinity;
@@ -23,7 +25,8 @@ namespace Trireme.Scheduler.Plugins;
 internal static class PluginTable
 {
     public static IReadOnlyList<WeightedPlugin> Create(
-        IFrameworkHandle framework, IClusterLister lister, IVolumeLister volumes, IPodWriter pods, Random random, TimeProvider time) =>
+        IFrameworkHandle framework, IClusterLister lister, IVolumeLister volumes, IPodWriter pods, Random random, TimeProvider time,
+        ClusterDevices? devices = null) =>
     [
         new(new SchedulingGatesPlugin()),
         new(new PrioritySortPlugin()),
@@ -39,6 +42,7 @@ internal static class PluginTable
         new(new VolumeBindingPlugin(volumes, pods, time)),
         new(new PodTopologySpreadPlugin(lister), Weight: 2),
         new(new InterPodAffinityPlugin(lister), Weight: 2),
+        .. devices is null ? [] : new WeightedPlugin[] { new(new DynamicResourcesPlugin(devices, pods, time), Weight: 2) },
         new(new DefaultPreemptionPlugin(framework, lister, random)),
         new(new BalancedAllocationPlugin(), Weight: 1),
         new(new ImageLocalityPlugin(), Weight: 1),

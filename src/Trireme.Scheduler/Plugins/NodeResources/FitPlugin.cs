@@ -33,6 +33,7 @@ internal sealed class FitPlugin : IPreFilterPlugin, IFilterPlugin, IScorePlugin,
         new(new ClusterEvent(EventResource.AssignedPod, EventAction.Delete | EventAction.UpdatePodScaleDown), AfterPodChanged),
         new(new ClusterEvent(EventResource.PendingPod, EventAction.UpdatePodScaleDown)),
         new(new ClusterEvent(EventResource.Node, EventAction.Add | EventAction.UpdateNodeAllocatable), AfterNodeChanged),
+        new(new ClusterEvent(EventResource.DeviceClass, EventAction.All)),
     ];
 
     public PreFilterResult PreFilter(CycleState state, PodInfo pod, Snapshot snapshot)
@@ -62,7 +63,8 @@ internal sealed class FitPlugin : IPreFilterPlugin, IFilterPlugin, IScorePlugin,
         string? scalars = null;
         foreach (var (name, amount) in request.Scalars)
         {
-            if (amount > 0 && amount > allocatable.Scalar(name) - requested.Scalar(name))
+            var isClaimed = state.Read(DeviceBackedResources.Key)?.NeedsClaim(name, node) == true;
+            if (!isClaimed && amount > 0 && amount > allocatable.Scalar(name) - requested.Scalar(name))
             {
                 scalars = scalars is null ? name : $"{scalars} {name}";
                 lack |= amount > allocatable.Scalar(name) ? Lack.Unresolvable : Lack.None;
@@ -81,14 +83,14 @@ internal sealed class FitPlugin : IPreFilterPlugin, IFilterPlugin, IScorePlugin,
         return weights == 0 ? 0 : score / weights;
     }
 
-    /// <summary>Whether the pod would fit if the node were empty.</summary>
+    /// <summary>Whether the pod would fit if the node were empty. A DeviceClass may provide what it does not advertise.</summary>
     private static bool FitsEmpty(PodInfo pod, NodeInfo node)
     {
         var request = pod.Requests;
         var allocatable = node.Allocatable;
         return allocatable.AllowedPods > 0 && request.MilliCpu <= allocatable.MilliCpu && request.Memory <= allocatable.Memory
             && request.EphemeralStorage <= allocatable.EphemeralStorage
-            && (request.Scalars is null || request.Scalars.All(s => s.Value <= allocatable.Scalar(s.Key)));
+            && (request.Scalars is null || request.Scalars.All(s => s.Value <= allocatable.Scalar(s.Key) || allocatable.Scalar(s.Key) == 0));
     }
 
     private static void Add(long allocatable, long requested, ref long score, ref long weights)
