@@ -10,7 +10,6 @@ namespace Trireme.Import;
 /// <summary>Writes single objects to the target. It never deletes, and changes only the version that it has compared.</summary>
 internal sealed partial class TargetWriter(IApiClient client, ImportRecord record)
 {
-    private const string Manager = "trireme-import";
     private const int MaxAttempts = 10;
 
     private readonly ApiReader _reader = new(client);
@@ -136,7 +135,7 @@ internal sealed partial class TargetWriter(IApiClient client, ImportRecord recor
 
     private static bool IsStatus(ApiObject entry) => entry.Text("subresource") == "status";
 
-    private static bool IsOwn(ApiObject entry) => entry.Text("manager") == Manager;
+    private static bool IsOwn(ApiObject entry) => entry.Text("manager") == ImportRecord.Manager;
 
     /// <summary>Records what the target stored, and returns the fields to their managers in the source.</summary>
     /// <remarks>
@@ -194,7 +193,7 @@ internal sealed partial class TargetWriter(IApiClient client, ImportRecord recor
         var (method, path, type) = isPatch
             ? (HttpMethod.Patch, item.Path, "application/merge-patch+json")
             : (HttpMethod.Post, item.Resource.Path(body.Metadata.Namespace), "application/json");
-        var query = $"?fieldManager={Manager}{(isDryRun ? "&dryRun=All" : "")}";
+        var query = $"?fieldManager={ImportRecord.Manager}{(isDryRun ? "&dryRun=All" : "")}";
         using var response = await client.SendAsync(method, path + query, body.ToUtf8(), type, cancellationToken);
 
         // A webhook's warning about a Secret could quote it.

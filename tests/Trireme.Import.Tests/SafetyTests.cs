@@ -51,6 +51,35 @@ public sealed class SafetyTests : TwoClusters
         Assert.Equal("mine", await Target.FieldAsync("ConfigMap", "foreign", "data", "a"));
     }
 
+    [Fact]
+    public async Task Stopping_a_workload_in_the_source_does_not_stop_its_copy()
+    {
+        await Source.ApplyAsync("Deployment", "web", Workload());
+        await ImportAsync();
+        await Source.EditAsync("Deployment", "web", "spec: {replicas: 0}");
+
+        await ImportAsync();
+
+        Assert.Equal("1", await Target.FieldAsync("Deployment", "web", "spec", "replicas"));
+    }
+
+    [Fact]
+    public async Task A_rollback_to_an_earlier_copy_stays()
+    {
+        await Source.ApplyAsync("ConfigMap", "settings", "data: {a: first}");
+        await ImportAsync();
+        var annotations = await Target.FieldAsync("ConfigMap", "settings", "metadata", "annotations");
+        await Source.ApplyAsync("ConfigMap", "settings", "data: {a: second}");
+        await ImportAsync();
+        await Target.EditAsync(
+            "ConfigMap",
+            "settings",
+            "data: {a: first}, metadata: {annotations: " + annotations + "}"
+        );
+
+        Assert.Equal(ImportAction.Keep, Entry(await ImportAsync(), "settings").Action);
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(2)]

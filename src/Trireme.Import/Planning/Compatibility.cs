@@ -3,6 +3,7 @@ using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
+using Trireme.Api.Routes;
 using Trireme.Api.Volumes;
 using Trireme.Import.Reading;
 
@@ -80,6 +81,9 @@ internal sealed class Compatibility(List<ImportItem> items, List<ApiDocument> ta
                 $"Its claims stay Pending unless {root.Text("provisioner")} runs in the target. You can map it with --storage-class",
             "IngressClass" when item.MappedTo is null =>
                 $"Its Ingresses are served only if {spec.Text("controller")} runs in the target. You can map it with --ingress-class",
+            $"GatewayClass.{GatewayDocument.Group}"
+                when spec.Text("controllerName") != RouteClassifier.GatewayController =>
+                $"Its Gateways are served only if {spec.Text("controllerName")} runs in the target",
             "RuntimeClass" => $"The target's nodes need the runtime handler {root.Text("handler")}",
             "Secret" when root.Text("type") == WellKnownSecretTypes.ServiceAccountToken =>
                 "The target issues a new token. Give it to the clients that use the old one",

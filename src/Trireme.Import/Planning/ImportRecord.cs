@@ -13,6 +13,7 @@ namespace Trireme.Import.Planning;
 internal sealed class ImportRecord(string sourceId)
 {
     public const string Annotation = "trireme.dev/imported";
+    public const string Manager = "trireme-import";
 
     private string Origin => Digest("origin");
 
@@ -38,6 +39,9 @@ internal sealed class ImportRecord(string sourceId)
 
         var (desired, current) = (PortableForm.Desired(item), PortableForm.Of(item.Kind, live));
         var isSame = ApiDocument.DeepEquals(desired, current);
+
+        // Stopping the old workload is a step of every migration, and must not stop the new one.
+        var isStopped = desired.Spec?.GetInt32("replicas") == 0 && current.Spec?.GetInt32("replicas") > 0;
         return DigestsOf(live) switch
         {
             _ when isSame => (ImportAction.Unchanged, null),
@@ -45,10 +49,20 @@ internal sealed class ImportRecord(string sourceId)
             null when IsBlankDefaultAccount(item, current) => (ImportAction.Update, null),
             null => (ImportAction.Keep, "The target has a different object of this name"),
             var (sent, _) when sent == Digest(desired.Root) => (ImportAction.Unchanged, null),
-            var (_, stored) when stored == Digest(current.Root) => (ImportAction.Update, null),
+            _ when isStopped => (ImportAction.Keep, "It is scaled to zero in the source, and stays up in the target"),
+            var (_, stored) when stored == Digest(current.Root) && !IsRestored(live) => (ImportAction.Update, null),
             _ => (ImportAction.Keep, "It has changed in both clusters since it was imported"),
         };
     }
+
+    // "kubectl rollout undo" brings back an earlier copy together with its annotation, so the digests match.
+    private static bool IsRestored(ApiDocument live) =>
+        live
+            .Metadata.Node.Objects("managedFields")
+            .Any(entry =>
+                entry.Text("manager") != Manager
+                && entry.Find("fieldsV1", "f:metadata", "f:annotations", $"f:{Annotation}") is not null
+            );
 
     // The target creates this account by itself, and the source's often carries the namespace's pull secrets.
     private static bool IsBlankDefaultAccount(ImportItem item, ApiDocument form) =>
