@@ -33,7 +33,7 @@ internal sealed class ServerHealth(StoreProbe store, IReadOnlyList<HealthCheck> 
         // A single check is answered below each endpoint, also where it does not count.
         var path = info.Path.TrimEnd('/');
         var checks = path == "/livez" ? _live : _ready;
-        checks = s_endpoints.Contains(path) ? checks.ConvertAll(check => Counted(check, path[1..])) : checks;
+        checks = s_endpoints.Contains(path) ? checks.ConvertAll(check => check.RecordedIn(Indicators, path[1..])) : checks;
         if (HealthEndpoint.TryRun(http.Request, checks) is not { } report)
         {
             await PageNotFound.WriteAsync(http);
@@ -47,13 +47,4 @@ internal sealed class ServerHealth(StoreProbe store, IReadOnlyList<HealthCheck> 
 
         await HealthEndpoint.WriteAsync(http.Response, report);
     }
-
-    private HealthCheck Counted(HealthCheck check, string endpoint) => new(check.Name, () =>
-    {
-        var why = check.Check();
-        Indicators.Gauge("kubernetes_healthcheck", "Whether a health check passed when it last ran.", "name", "type").With(check.Name, endpoint).Set(why is null ? 1 : 0);
-        Indicators.Counter("kubernetes_healthchecks_total", "Number of health checks, by result.", "name", "status", "type")
-            .With(check.Name, why is null ? "success" : "error", endpoint).Increment();
-        return why;
-    });
 }

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Component.Health;
 using Trireme.Component.Http;
 using Trireme.Component.Metrics;
 using Trireme.Kubelet.Cri;
@@ -28,6 +29,8 @@ internal sealed class KubeletEndpoints(
     TimeProvider time,
     IStreamingEndpoints? streaming)
 {
+    private readonly MetricsRegistry _indicators = new();
+
     /// <summary>The image mirror, which authenticates its own clients; null when it is off.</summary>
     public MirrorEndpoints? Mirror { get; init; }
 
@@ -47,6 +50,7 @@ internal sealed class KubeletEndpoints(
                 ["pods"] => PodsAsync(http),
                 ["metrics"] => MetricsAsync(http, metrics),
                 ["metrics", "probes"] => MetricsAsync(http, probeMetrics),
+                ["metrics", "slis"] => IndicatorsAsync(http),
                 ["metrics", "cadvisor"] => CadvisorMetrics.WriteAsync(http.Response, cri, usage, machine, cancellationToken),
                 ["metrics", "resource"] => ResourceMetrics.WriteAsync(http.Response, usage, cancellationToken),
                 ["stats", "summary"] => StatsSummary.WriteAsync(http.Response, usage, cancellationToken),
@@ -80,6 +84,13 @@ internal sealed class KubeletEndpoints(
     private Task HealthAsync(HttpContext http) => health() is { } problem
         ? PlainAsync(http, StatusCodes.Status500InternalServerError, problem)
         : PlainAsync(http, StatusCodes.Status200OK, "ok");
+
+    // The supervisor probes another port, so the scrape itself runs the check.
+    private Task IndicatorsAsync(HttpContext http)
+    {
+        new HealthCheck("pleg", health).RecordedIn(_indicators, "healthz").Check();
+        return MetricsAsync(http, _indicators);
+    }
 
     private static async Task MetricsAsync(HttpContext http, MetricsRegistry registry)
     {

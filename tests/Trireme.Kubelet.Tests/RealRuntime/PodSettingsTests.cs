@@ -137,5 +137,9 @@ public sealed class PodSettingsTests : OnContainerd
             """kubelet_terminated_containers_total{container_type="container",exit_code="93",reason="Error"} 1""",
             (await Rig.GetAsync("/metrics")).Body.Split('\n')
         );
+        Assert.Contains(
+            """kubernetes_healthcheck{name="pleg",type="healthz"} 1""",
+            (await Rig.GetAsync("/metrics/slis")).Body.Split('\n')
+        );
     }
 }
