@@ -110,7 +110,9 @@ public static class DeviceClaims
             }
         );
 
-    /// <summary>Removes reservations from this copy, and with the last one an allocation that a scheduler made.</summary>
+    /// <summary>
+    /// Removes reservations from this copy, and with the last one an allocation that a scheduler made.
+    /// </summary>
     public static void Unreserve(this ResourceClaim claim, Predicate<ResourceClaimConsumerReference> match)
     {
         claim.Status?.ReservedFor?.RemoveAll(match);

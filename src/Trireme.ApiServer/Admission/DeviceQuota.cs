@@ -8,7 +8,9 @@ using Trireme.ApiServer.Requests;
 
 namespace Trireme.ApiServer.Admission;
 
-/// <summary>Counts claimed devices against quotas, under their class and the extended resources that it provides.</summary>
+/// <summary>
+/// Counts claimed devices against quotas, under their class and the extended resources that it provides.
+/// </summary>
 /// <remarks>A claim's usage depends on classes and pods too, so a <see cref="QuotaLedger"/> cannot keep it.</remarks>
 internal sealed class DeviceQuota(IResourceReader reader)
 {

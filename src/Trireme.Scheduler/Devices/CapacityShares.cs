@@ -6,7 +6,9 @@ namespace Trireme.Scheduler.Devices;
 /// <summary>Applies a device's request policies to a capacity request (KEP-5075).</summary>
 internal static class CapacityShares
 {
-    /// <summary>Whether the unused device could serve the request. The share is null unless the device is shareable.</summary>
+    /// <summary>
+    /// Whether the unused device could serve the request. The share is null unless the device is shareable.
+    /// </summary>
     public static bool TryCompute(
         PoolDevice device,
         CapacityRequirements? required,

@@ -4,7 +4,9 @@ using Trireme.Client;
 
 namespace Trireme.Scheduler.Devices;
 
-/// <summary>The watched claims, and the allocations that this scheduler has decided but not yet seen. Thread-safe.</summary>
+/// <summary>
+/// The watched claims, and the allocations that this scheduler has decided but not yet seen. Thread-safe.
+/// </summary>
 internal sealed class ClaimCache
 {
     private readonly Lock _lock = new();

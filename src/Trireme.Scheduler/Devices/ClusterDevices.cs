@@ -56,7 +56,9 @@ internal sealed class ClusterDevices
 
     public ClaimWriter Writer { get; }
 
-    /// <summary>Whether the cache holds every allocation of earlier leaders. Nothing is allocated before that.</summary>
+    /// <summary>
+    /// Whether the cache holds every allocation of earlier leaders. Nothing is allocated before that.
+    /// </summary>
     public bool IsCurrent => _isCurrent;
 
     /// <summary>Watches until cancelled, on standby too.</summary>
@@ -66,7 +68,9 @@ internal sealed class ClusterDevices
         await _informers.RunAsync(cancellationToken);
     }
 
-    /// <summary>Runs for one term. The API refuses writes of earlier terms, so one confirmed list shows them all.</summary>
+    /// <summary>
+    /// Runs for one term. The API refuses writes of earlier terms, so one confirmed list shows them all.
+    /// </summary>
     public async Task LeadAsync(CancellationToken cancellationToken)
     {
         await _informers.WaitForSyncAsync(cancellationToken);

@@ -4,7 +4,9 @@ using Trireme.Api.Models.Resource.V1;
 
 namespace Trireme.Scheduler.Devices;
 
-/// <summary>A backtracking search for the first combination of one node's devices that satisfies every request.</summary>
+/// <summary>
+/// A backtracking search for the first combination of one node's devices that satisfies every request.
+/// </summary>
 /// <param name="requests">The options of each request, best first. The requests of a claim are adjacent.</param>
 /// <param name="candidatesOf">The devices that an option selects, whether free or not.</param>
 /// <param name="maxSteps">How many choices to try before giving up.</param>

@@ -3,7 +3,9 @@ using Trireme.Api.Models.Resource.V1;
 
 namespace Trireme.Scheduler.Devices;
 
-/// <summary>What is taken of a pool's devices, capacities and counters. A search changes it and changes it back.</summary>
+/// <summary>
+/// What is taken of a pool's devices, capacities and counters. A search changes it and changes it back.
+/// </summary>
 /// <remarks>A share is the capacity that one allocation consumes. A null share is the whole device.</remarks>
 internal sealed class PoolUsage
 {

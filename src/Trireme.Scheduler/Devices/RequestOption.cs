@@ -41,7 +41,9 @@ internal sealed class RequestOption(
     public bool IsIn(List<string>? requests) =>
         requests is null or [] || requests.Contains(request.Name!) || requests.Contains(Name);
 
-    /// <summary>Whether the class and then the request select the device. A selector that fails sets the error.</summary>
+    /// <summary>
+    /// Whether the class and then the request select the device. A selector that fails sets the error.
+    /// </summary>
     public bool Selects(PoolDevice device, CostBudget budget, out string? error)
     {
         error = null;

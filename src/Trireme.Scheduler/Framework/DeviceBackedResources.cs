@@ -1,6 +1,8 @@
 namespace Trireme.Scheduler.Framework;
 
-/// <summary>The pod's extended resources that a DeviceClass provides, decided once for all plugins of a cycle.</summary>
+/// <summary>
+/// The pod's extended resources that a DeviceClass provides, decided once for all plugins of a cycle.
+/// </summary>
 internal sealed class DeviceBackedResources : ICycleStateData
 {
     public static readonly CycleStateKey<DeviceBackedResources> Key = new();
