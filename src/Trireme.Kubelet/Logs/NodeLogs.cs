@@ -11,7 +11,7 @@ namespace Trireme.Kubelet.Logs;
 
 /// <summary>Serves <c>/logs/</c>: the node's log files, and queries for the logs of its services.</summary>
 /// <param name="systemDirectory">Normally /var/log.</param>
-/// <param name="componentDirectory">The logs of Trireme's components, which are not in the journal; null for none.</param>
+/// <param name="componentDirectory">Trireme's own logs, which are not in the journal; null for none.</param>
 internal sealed class NodeLogs(string systemDirectory, string? componentDirectory)
 {
     private const int LinesPerWrite = 64;

@@ -1,6 +1,6 @@
 namespace Trireme.Kubelet.NodeStatus;
 
-/// <summary>A node's <c>status.declaredFeatures</c>. Kubernetes' scheduler avoids a node that lacks what a pod uses.</summary>
+/// <summary>What a node declares. Kubernetes' scheduler avoids a node that lacks what a pod uses.</summary>
 internal static class DeclaredFeatures
 {
     // The API requires them in order.

@@ -10,7 +10,7 @@ internal sealed class TerminatingPods
 
     public void Notify(string podUid) => _changes.GetValueOrDefault(podUid)?.Writer.TryWrite(true);
 
-    /// <summary>Awaits <paramref name="stopping"/>. No refresh runs after that, so none overwrites the final status.</summary>
+    /// <summary>Awaits <paramref name="stopping"/>. No refresh outlasts it and overwrites the final status.</summary>
     public async Task FollowAsync(string podUid, Task stopping, Func<Task> refresh)
     {
         var changes = _changes[podUid] = Channel.CreateBounded<bool>(1);

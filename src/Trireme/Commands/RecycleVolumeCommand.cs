@@ -5,7 +5,7 @@ using Trireme.Output;
 
 namespace Trireme.Commands;
 
-/// <summary><c>trireme recycle-volume</c>: runs in the recycler pod. It takes no path, so no typo can delete data.</summary>
+/// <summary>Runs in the recycler pod. It takes no path, so no typo can delete data.</summary>
 internal static class RecycleVolumeCommand
 {
     public static Command Create() =>

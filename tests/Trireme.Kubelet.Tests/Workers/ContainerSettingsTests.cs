@@ -2,7 +2,7 @@ using Trireme.Api.Models.Core.V1;
 
 namespace Trireme.Kubelet.Tests.Workers;
 
-/// <summary>Settings that cannot be applied. The fake runtime has no recursive read-only mounts or strict groups.</summary>
+/// <summary>The fake runtime has no recursive read-only mounts or strict groups.</summary>
 public sealed class ContainerSettingsTests
 {
     [Theory]

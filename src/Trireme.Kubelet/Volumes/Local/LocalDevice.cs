@@ -5,7 +5,7 @@ using Trireme.Primitives.Processes;
 namespace Trireme.Kubelet.Volumes.Local;
 
 /// <summary>Formats, checks, mounts and grows the file system on a local volume's block device.</summary>
-/// <remarks>Commands are not cancelled with their pod: an interrupted mkfs leaves data that blocks the next one.</remarks>
+/// <remarks>Commands are not cancelled with their pod: an interrupted mkfs would block the next one.</remarks>
 internal sealed class LocalDevice(string path)
 {
     private const int NoSignature = 2;
@@ -121,13 +121,12 @@ internal sealed class LocalDevice(string path)
     }
 
     // resize2fs prints its version before the cause, and mkfs.xfs its usage after it.
-    private VolumeException Failure(string program, ProcessResult result) =>
-        new(
-            $"{program} failed for {path}: {string.Join(' ', result.Error!.Split('\n', StringSplitOptions.TrimEntries).Take(2))}"
-        );
+    private VolumeException Failure(string program, ProcessResult result)
+    {
+        var lines = result.Error!.Split('\n', StringSplitOptions.TrimEntries);
+        return new($"{program} failed for {path}: {string.Join(' ', lines.Take(2))}");
+    }
 
     private VolumeException NotBlank(string content) =>
-        new(
-            $"{path} has no file system but holds {content}, so it is not formatted: check the path, or format it yourself"
-        );
+        new($"{path} holds {content}, so it is not formatted: check the path, or format it yourself");
 }

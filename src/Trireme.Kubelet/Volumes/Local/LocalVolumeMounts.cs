@@ -12,7 +12,7 @@ internal sealed record LocalMount(HostVolume Volume, string Path)
     public bool IsMountedDevice => Path != Volume.Path;
 }
 
-/// <summary>Sets up local and hostPath PersistentVolumes: directories, raw devices and devices with a file system.</summary>
+/// <summary>Sets up local and hostPath PersistentVolumes: directories, raw devices and file systems.</summary>
 /// <remarks>
 /// Each pod mounts a device in its own directory. The kernel shares the file system between these mounts and closes it
 /// after the last, so there is no reference count to recover after a restart.
@@ -61,7 +61,7 @@ internal sealed class LocalVolumeMounts(KubeletPaths paths, IEventRecorder? even
                 pod,
                 "Warning",
                 "MountOptionsIgnored",
-                $"Volume \"{name}\" mounts no file system of its own, so these options have no effect: {string.Join(", ", ignored)}"
+                $"Volume \"{name}\" mounts no file system, so it ignores the options: {string.Join(", ", ignored)}"
             );
         }
 
