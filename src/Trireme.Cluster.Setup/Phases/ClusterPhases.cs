@@ -50,7 +50,7 @@ internal static class ClusterPhases
 
     public static Phase Addons() => new(
         "addons",
-        "cluster DNS is deployed, and there is a default StorageClass",
+        "cluster DNS is deployed unless it is disabled, and there is a default StorageClass",
         _ =>
         [
             "write the Deployment, Service and RBAC roles for cluster DNS", "write StorageClass local and IngressClass trireme, unless they were created before",

@@ -29,7 +29,7 @@ public sealed partial class SupervisorHost
             new("metrics server", Everywhere, ServeMetricsAsync),
             new("diagnostics server", Everywhere, ServeDiagnosticsAsync),
             new("etcd port guard", node, GuardEtcdPortsAsync),
-            new("containerd drop-ins", node, ApplyDropInsAtStartAsync),
+            new("runtime changes", node, ApplyRuntimeChangesAsync),
             new("image import", node, ImportImagesAsync),
             new("BGP route watch", node, WatchOffersAsync),
             new("certificate watch", node, WatchCertificatesAsync),

@@ -17,7 +17,8 @@ public sealed partial class SupervisorHost
         }
     }
 
-    private async Task ApplyDropInsAtStartAsync(CancellationToken cancellationToken)
+    /// <summary>Applies what was edited, or left unfinished, before this supervisor started.</summary>
+    private async Task ApplyRuntimeChangesAsync(CancellationToken cancellationToken)
     {
         try
         {
@@ -38,8 +39,16 @@ public sealed partial class SupervisorHost
             _dropInsTried.TrySetResult();
         }
 
+        await MovePodsAsync(wasSwitched: false, cancellationToken);
         await Task.Delay(Timeout.InfiniteTimeSpan, _time, cancellationToken);
     }
+
+    private Task MovePodsAsync(bool wasSwitched, CancellationToken cancellationToken) =>
+        new PodNetworkChange(_directory, _engines.Find("ctr") ?? "ctr", _time, _logger).RunAsync(
+            _config.Runs(BuiltIn.PodNetwork),
+            wasSwitched,
+            cancellationToken
+        );
 
     private async Task ApplyDropInSettingAsync(bool isUndo, CancellationToken cancellationToken)
     {

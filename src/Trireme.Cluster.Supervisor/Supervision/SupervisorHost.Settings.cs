@@ -78,15 +78,9 @@ public sealed partial class SupervisorHost : ISettingsTarget
             await _settingsHealth.WaitAsync(_config, units, changesApiFiles, cancellationToken);
         }
 
-        if (_config.IsNode && hadPodNetwork != _config.Runs(BuiltIn.PodNetwork))
+        if (_config.IsNode && changed.Any(setting => setting.Key == MachineConfig.DisableKey))
         {
-            var change = new PodNetworkChange(_directory, _engines.Find("ctr") ?? "ctr", _logger);
-            if (!hadPodNetwork)
-            {
-                change.SetOtherNetworksAside();
-            }
-
-            await change.RestartSandboxesAsync(cancellationToken);
+            await MovePodsAsync(hadPodNetwork != _config.Runs(BuiltIn.PodNetwork), cancellationToken);
         }
     }
 

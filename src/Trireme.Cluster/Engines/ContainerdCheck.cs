@@ -1,10 +1,11 @@
+using System.Text.RegularExpressions;
 using Trireme.Cluster.Images;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Engines;
 
 /// <summary>Asks containerd whether it can run pods with its configuration.</summary>
-internal sealed class ContainerdCheck(MachineDirectory directory, EngineChoice engines, TimeProvider time)
+internal sealed partial class ContainerdCheck(MachineDirectory directory, EngineChoice engines, TimeProvider time)
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
 
@@ -18,11 +19,27 @@ internal sealed class ContainerdCheck(MachineDirectory directory, EngineChoice e
             throw new PhaseException("they need containerd 2");
         }
 
+        // containerd 2.1 silently drops the runtimes of such a file.
+        if (
+            Array.Find(Directory.GetFiles(directory.ContainerdImports, "*.toml"), path =>
+                OldFormat().IsMatch(File.ReadAllText(path))
+            ) is
+            { } old
+        )
+        {
+            throw new PhaseException($"{Path.GetFileName(old)} must use version 3 of containerd's format");
+        }
+
         string[] arguments = ["--config", directory.ContainerdConfig, "config", "dump"];
         var dump = await Command("containerd", arguments).RunAsync(cancellationToken);
         if (!dump.Succeeded)
         {
             throw new PhaseException($"{dump.Error}".ReplaceLineEndings(" "));
+        }
+
+        if (UnknownKey().Matches(dump.Errors) is [.., var unknown])
+        {
+            throw new PhaseException($"containerd does not know the key {unknown.Groups[1].Value}");
         }
 
         var values = dump
@@ -60,6 +77,12 @@ internal sealed class ContainerdCheck(MachineDirectory directory, EngineChoice e
 
         throw new PhaseException($"containerd does not serve CRI with them (see {directory.LogOf("containerd")})");
     }
+
+    [GeneratedRegex(@"^[ \t]*version[ \t]*=[ \t]*[12]\b", RegexOptions.Multiline)]
+    private static partial Regex OldFormat();
+
+    [GeneratedRegex("Ignoring unknown key.* key=(.+)")]
+    private static partial Regex UnknownKey();
 
     private static string ShimOf(string runtimeType) =>
         !Path.IsPathRooted(runtimeType) && runtimeType.Split('.') is [.., var name, var version]

@@ -46,7 +46,8 @@ internal static class OtherCniPlugins
                 .Min(StringComparer.Ordinal);
             var text = first is null ? "" : File.ReadAllText(first);
             var usesOurs =
-                text.Contains($"\"{CniConfig.Network}\"", StringComparison.Ordinal)
+                Path.GetFileName(first) == CniConfig.FileName
+                || text.Contains($"\"{CniConfig.Network}\"", StringComparison.Ordinal)
                 || text.Contains(CniConfig.FileName, StringComparison.Ordinal);
             return usesOurs ? null : Path.GetFileName(first);
         }

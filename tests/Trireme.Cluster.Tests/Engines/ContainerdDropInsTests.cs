@@ -27,6 +27,8 @@ public sealed class ContainerdDropInsTests
         Assert.Contains("root must remain", await ApplyAsync($"version = 3\nroot = '{machine.Root}/other'"));
         Assert.Contains("absent is not installed", await ApplyAsync(Handler + "options.BinaryName = 'absent'"));
         Assert.Contains("cgroupfs", await ApplyAsync(Handler + "options.SystemdCgroup = true"));
+        Assert.Contains("version 3", await ApplyAsync("version = 2"));
+        Assert.Contains("misspelled", await ApplyAsync(Handler + "misspelled = 1"));
         Assert.Equal(1, restarts);
 
         const string FailsAtStart = "version = 3\nplugins.'io.containerd.cri.v1.images'.snapshotter = 'absent'";

@@ -1,6 +1,7 @@
 using Trireme.Controllers.PersistentVolumes;
 using Trireme.Controllers.Rebalancing;
 using Trireme.Controllers.Runtime;
+using Trireme.Controllers.Unattended;
 using Trireme.TestKit.Client;
 
 namespace Trireme.Controllers.Tests.Runtime;
@@ -9,5 +10,5 @@ public sealed class ControllerProjectionsTests
 {
     [Fact]
     public void Controllers_read_nothing_that_their_informers_pass_over() =>
-        ProjectionUse.Verify(typeof(ControllerProjections).Assembly, ControllerProjections.All, typeof(PodFailover), typeof(RecyclerPod), typeof(TemplatePolicy));
+        ProjectionUse.Verify(typeof(ControllerProjections).Assembly, ControllerProjections.All, typeof(PodFailover), typeof(PolicyEngines), typeof(RecyclerPod), typeof(TemplatePolicy));
 }
