@@ -26,7 +26,7 @@ public static class ServiceCidrRanges
     public static Condition? ReadyCondition(this ServiceCIDR cidr) =>
         cidr.Status?.Conditions?.Find(c => c.Type == "Ready");
 
-    /// <summary>Whether new Services may get its addresses. As in Kubernetes, they need not wait for its status.</summary>
+    /// <summary>Whether Services may get its addresses. As in Kubernetes, a missing status allows it.</summary>
     public static bool IsAllocatable(this ServiceCIDR cidr) =>
         cidr.Metadata.DeletionTimestamp is null && cidr.ReadyCondition()?.Status is null or "True";
 }

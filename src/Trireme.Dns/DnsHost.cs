@@ -72,7 +72,8 @@ public static class DnsHost
             await using var health = await StartHealthAsync(options, controller, settings, metrics, loggerFactory, time, cancellationToken);
             var work = new List<Func<CancellationToken, Task>>
             {
-                controller.RunAsync, settings.RunAsync, informers.RunAsync, events.RunAsync, plugins.Forward.ProbeAsync, stop => FollowAsync(plugins.Forward, plugins.Loop, upstreams, time, logger, stop),
+                controller.RunAsync, settings.RunAsync, informers.RunAsync, events.RunAsync, plugins.Forward.ProbeAsync,
+                stop => FollowAsync(plugins.Forward, plugins.Loop, upstreams, time, logger, stop),
             };
             work.AddRange(udp.Select(u => (Func<CancellationToken, Task>)u.RunAsync));
             work.AddRange(tcp.Select(t => (Func<CancellationToken, Task>)t.RunAsync));

@@ -44,7 +44,8 @@ internal static class CorefileValues
             && AddressRules.TryParse(plain[..plain.LastIndexOf(':')].Trim('[', ']'), out _)
             ? server
             : throw at.Error(
-                $"cannot forward to {Directive.Quote(text)}: use IP addresses with optional ports, or /etc/resolv.conf alone (TLS is not supported)"
+                $"cannot forward to {Directive.Quote(text)}: use IP addresses with optional ports, "
+                    + "or /etc/resolv.conf alone (TLS is not supported)"
             );
     }
 

@@ -34,26 +34,24 @@ internal sealed class RewriteReader(Action<Directive, string> warn)
             warn(directive, "answer value is not supported and is ignored");
         }
 
+        // CoreDNS ends even a prefix or a substring with a dot, so that it matches up to the end of a label.
+        var (part, target) = (CorefileValues.Qualified(from), CorefileValues.Qualified(to));
         var apply = kind switch
         {
             "exact" => Exact(directive.DomainName(from), directive.DomainName(to)),
-            "prefix" => name =>
-                name.StartsWith(from, StringComparison.OrdinalIgnoreCase) ? to + name[from.Length..] : null,
-            "suffix" => Suffix(CorefileValues.Qualified(from), CorefileValues.Qualified(to)),
-            "substring" when from.Length > 0 => name =>
-                name.Contains(from, StringComparison.OrdinalIgnoreCase)
-                    ? name.Replace(from, to, StringComparison.OrdinalIgnoreCase)
+            "prefix" => name => name.StartsWith(part, StringComparison.Ordinal) ? target + name[part.Length..] : null,
+            "suffix" => name => name.EndsWith(part, StringComparison.Ordinal) ? name[..^part.Length] + target : null,
+            "substring" => name =>
+                name.Contains(part, StringComparison.Ordinal)
+                    ? name.Replace(part, target, StringComparison.Ordinal)
                     : null,
-            "regex" => Expression(directive, from, CorefileValues.Qualified(to)),
+            "regex" => Expression(directive, from, target),
             _ => throw directive.Error($"cannot match {Directive.Quote(from)} by {Directive.Quote(kind)}"),
         };
         return new NameRewrite(apply, continues);
     }
 
     private static Func<string, string?> Exact(string from, string to) => name => name == from ? to : null;
-
-    private static Func<string, string?> Suffix(string from, string to) =>
-        name => name.EndsWith(from, StringComparison.Ordinal) ? name[..^from.Length] + to : null;
 
     private Func<string, string?> Expression(Directive directive, string pattern, string to)
     {

@@ -90,6 +90,7 @@ public sealed class SettingsTests
         "rewrite stop {\nname regex (.*)\\.test\\.$ {1}." + Domain + "\nanswer name (.*)\\.default {1}.test\n}"
     )]
     [InlineData("rewrite continue name prefix web app\nrewrite name exact app.test web." + Domain)]
+    [InlineData("rewrite name prefix we x\nrewrite name substring tes x\nrewrite name web.test web." + Domain)]
     public async Task A_rewritten_name_is_answered_as_it_was_asked(string text)
     {
         Apply("a.override", text);

@@ -183,10 +183,11 @@ internal sealed class ServiceAddresses(AddressRanges ranges, Func<IEnumerable<IP
             }
             else if (!RangesOf(FamilyOf(ip)).Any(range => range.Contains(IPAddress.Parse(ip))))
             {
+                var valid = string.Join(", ", RangesOf(FamilyOf(ip)).DefaultIfEmpty(ranges.First));
                 yield return FieldError.Invalid(
                     Path("clusterIPs"),
                     ApiArray.OfStrings(now.IPs),
-                    $"failed to allocate IP {ip}: the provided IP ({ip}) is not in the valid range. The range of valid IPs is {string.Join(", ", RangesOf(FamilyOf(ip)).DefaultIfEmpty(ranges.First))}");
+                    $"failed to allocate IP {ip}: the provided IP ({ip}) is not in the valid range. The range of valid IPs is {valid}");
             }
         }
     }
