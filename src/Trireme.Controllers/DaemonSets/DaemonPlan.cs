@@ -75,8 +75,8 @@ internal sealed class DaemonPlan
             Delete.AddRange(old.Skip(1));
             if (alive.Count == 0)
             {
-                // One that is still ending keeps its place, its ports and its files.
-                if (run && !waits && !_pods[node].Any(p => p.Metadata.DeletionTimestamp is not null))
+                // One that is still ending keeps its place, its ports and its files, unless the set allows two pods on a node.
+                if (run && !waits && ((rolling && surge > 0) || !_pods[node].Any(p => p.Metadata.DeletionTimestamp is not null)))
                 {
                     Create.Add(node);
                 }
@@ -112,7 +112,9 @@ internal sealed class DaemonPlan
             status.CurrentNumberScheduled += pods.Count > 0 ? 1 : 0;
             status.NumberReady += pods.Exists(p => p.IsReady()) ? 1 : 0;
             status.NumberAvailable += pods.Exists(IsAvailable) ? 1 : 0;
-            status.UpdatedNumberScheduled += pods.Exists(IsFresh) ? 1 : 0;
+
+            // During a surge the available pod is the old one, and the rollout must not look complete.
+            status.UpdatedNumberScheduled += pods.Count > 0 && pods.TrueForAll(IsFresh) ? 1 : 0;
         }
 
         status.NumberUnavailable = status.DesiredNumberScheduled - status.NumberAvailable;
@@ -138,6 +140,11 @@ internal sealed class DaemonPlan
         {
             // It serves nobody, or somebody else serves in its place.
             Delete.Add(old);
+        }
+        else if (surging && !_nodes[node].Run)
+        {
+            // No successor could be scheduled here. It goes once every wanted node has an available pod.
+            Delete.AddRange(budget >= 0 ? [old] : []);
         }
         else if (surging && fresh is null && surgeBudget > 0)
         {
