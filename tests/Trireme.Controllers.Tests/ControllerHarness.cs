@@ -25,7 +25,7 @@ internal sealed class ControllerHarness : IAsyncDisposable
     public ControllerHarness(ControllerManagerOptions? options = null)
     {
         Time = new FakeTimeProvider(new DateTimeOffset(2026, 1, 2, 3, 4, 5, TimeSpan.Zero));
-        Api = new TestApi(Time);
+        Api = new TestApi(options?.FeatureGates ?? default, Time);
         Informers = new InformerFactory(Api, NullLoggerFactory.Instance, Time, new Random(1), ControllerProjections.All);
         Context = new ControllerContext
         {

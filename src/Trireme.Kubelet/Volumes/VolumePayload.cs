@@ -1,9 +1,9 @@
 using System.Text;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Kubelet.Certificates;
 using Trireme.Kubelet.Objects;
 using Trireme.Kubelet.Variables;
+using Trireme.Kubelet.Volumes.Certificates;
 
 namespace Trireme.Kubelet.Volumes;
 

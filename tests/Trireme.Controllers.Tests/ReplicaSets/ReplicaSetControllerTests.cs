@@ -45,6 +45,9 @@ public sealed class ReplicaSetControllerTests
 
         await harness.UntilAsync(() => harness.Api.Peek<Pod>(Objects.Ns, weak.Metadata.Name!)?.Metadata.DeletionTimestamp is not null);
         Assert.Equal(3, harness.Api.PeekAll<Pod>().Count(p => p.IsActive()));
+        await harness.UntilAsync(() => harness.Api.Peek<ReplicaSet>(Objects.Ns, "web")?.Status is { Replicas: 3, TerminatingReplicas: 1 });
+        harness.Api.Remove<Pod>(Objects.Ns, weak.Metadata.Name!);
+        await harness.UntilAsync(() => harness.Api.Peek<ReplicaSet>(Objects.Ns, "web")?.Status?.TerminatingReplicas == 0);
     }
 
     [Fact]

@@ -1,9 +1,8 @@
 using Trireme.Api.Models.Certificates.V1beta1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
-using Trireme.Kubelet.Volumes;
 
-namespace Trireme.Kubelet.Certificates;
+namespace Trireme.Kubelet.Volumes.Certificates;
 
 /// <summary>Creates one PodCertificateRequest with a new key, and waits for the signer.</summary>
 internal sealed class CertificateRequester(IApiClient client, TimeProvider time)

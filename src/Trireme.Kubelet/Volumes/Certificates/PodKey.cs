@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Trireme.Component.Certificates;
 
-namespace Trireme.Kubelet.Certificates;
+namespace Trireme.Kubelet.Volumes.Certificates;
 
 /// <summary>A new private key in PKCS#8 PEM, and the empty PKCS#10 request that proves its possession.</summary>
 internal sealed record PodKey(string Pem, byte[] Request)

@@ -6,9 +6,8 @@ using Trireme.Api.Selectors;
 using Trireme.Client;
 using Trireme.Client.Informers;
 using Trireme.Component.Checkpoints;
-using Trireme.Kubelet.Volumes;
 
-namespace Trireme.Kubelet.Certificates;
+namespace Trireme.Kubelet.Volumes.Certificates;
 
 /// <summary>The content of <c>clusterTrustBundle</c> volume sources (KEP-3257). Watches only while a pod has one.</summary>
 internal sealed class TrustBundles(

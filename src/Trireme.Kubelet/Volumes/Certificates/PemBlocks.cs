@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 
-namespace Trireme.Kubelet.Certificates;
+namespace Trireme.Kubelet.Volumes.Certificates;
 
 internal static class PemBlocks
 {

@@ -3,9 +3,8 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Component.Checkpoints;
-using Trireme.Kubelet.Volumes;
 
-namespace Trireme.Kubelet.Certificates;
+namespace Trireme.Kubelet.Volumes.Certificates;
 
 /// <summary>The credentials of <c>podCertificate</c> volume sources (KEP-4317), checkpointed like Secrets.</summary>
 /// <remarks>

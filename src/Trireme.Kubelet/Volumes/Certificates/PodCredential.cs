@@ -1,6 +1,6 @@
 using System.Text.Json.Serialization;
 
-namespace Trireme.Kubelet.Certificates;
+namespace Trireme.Kubelet.Volumes.Certificates;
 
 /// <summary>A private key and its certificate chain, both in PEM.</summary>
 internal sealed record PodCredential(string Key, string Chain, DateTimeOffset RefreshAt, DateTimeOffset NotAfter);
