@@ -22,13 +22,14 @@ public static class PolicyRuleMatcher
 
         foreach (var resource in resources)
         {
-            if (resource == All)
+            // An access review may ask about "pods/log" as its resource, with no subresource.
+            if (resource == All || (attributes.Subresource.Length == 0 && resource == attributes.Resource))
             {
                 return true;
             }
 
             var slash = resource.IndexOf('/', StringComparison.Ordinal);
-            if (slash < 0 ? attributes.Subresource.Length == 0 && resource == attributes.Resource : MatchesSubresource(resource, slash, attributes))
+            if (slash >= 0 && MatchesSubresource(resource, slash, attributes))
             {
                 return true;
             }

@@ -45,6 +45,8 @@ public sealed class RbacTests
         _reader.Set(ClusterRole("r", Rule(["get"], "", ["pods/log", "*/scale"]), Rule(["get"], "", ["secrets"], "one")));
         _reader.Set(ClusterBinding("c", "r", User("bob")));
         Assert.True(May("bob", "get", "pods", "a", subresource: "log"));
+        Assert.True(May("bob", "get", "pods/log", "a"));
+        Assert.False(May("bob", "get", "pods/exec", "a"));
         Assert.False(May("bob", "get", "pods", "a"));
         Assert.True(May("bob", "get", "anything", "a", subresource: "scale"));
         Assert.True(May("bob", "get", "secrets", "a", name: "one"));
