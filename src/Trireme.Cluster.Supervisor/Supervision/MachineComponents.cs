@@ -28,6 +28,12 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     /// <summary>Stands for the proxy's <c>--node-local-dns</c>: during an upgrade or a rollback it may be of a version that would refuse the flag.</summary>
     public const string NodeLocalDnsVariable = "TRIREME_NODE_LOCAL_DNS";
 
+    /// <summary>The cluster domain, by which the ingress recognizes Services in <c>auth-url</c>.</summary>
+    public const string IngressDomainVariable = "TRIREME_INGRESS_DOMAIN";
+
+    /// <summary>The virtual IP, which <c>auth-url</c> may not reach.</summary>
+    public const string IngressVirtualIPVariable = "TRIREME_INGRESS_VIRTUAL_IP";
+
     /// <summary>Stands for the proxy's <c>--overlay</c>, for the same reason.</summary>
     public const string OverlayVariable = "TRIREME_OVERLAY";
 
@@ -176,6 +182,8 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 [NodeLocalDnsVariable] = config.RunsNodeLocalDns ? config.ClusterDomain : "",
                 [DisableVariable] = BuiltInNames.Format(config.Disabled),
                 [StandardPathsVariable] = directory.Root,
+                [IngressDomainVariable] = name == Ingress ? config.ClusterDomain : "",
+                [IngressVirtualIPVariable] = name == Ingress ? $"{config.VirtualIP}" : "",
                 [OverlayVariable] = config.Overlay,
                 [ReconcileNetworkVariable] = config.ReconcileNetwork ? "true" : "false",
                 [ConntrackMaxVariable] = $"{config.ConntrackMax}",

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Net;
 using Trireme.Api;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
@@ -34,6 +35,8 @@ internal static class IngressCommand
             {
                 NodeName = parsed.GetRequiredValue(node),
                 NodeAddress = parsed.GetRequiredValue(address),
+                ClusterDomain = Environment.GetEnvironmentVariable(MachineComponents.IngressDomainVariable) ?? ClusterDefaults.Domain,
+                VirtualIP = IPAddress.TryParse(Environment.GetEnvironmentVariable(MachineComponents.IngressVirtualIPVariable), out var virtualIP) ? virtualIP : null,
                 StateFolder = parsed.GetValue(state),
                 SecretsKeyFile = parsed.GetValue(secretsKey) is { Length: > 0 } key ? key : null,
                 AccessLog = parsed.GetValue(accessLog) ? Console.OpenStandardOutput() : null,
