@@ -46,6 +46,7 @@ public sealed class NginxRoutingTests(ServingRig rig) : IClassFixture<ServingRig
     )]
     [InlineData("/", "/x", "302 https://new.test/", "temporal-redirect=https://new.test/")]
     [InlineData("/(.*)", "/x?q", "302 https://new.test/x?q", "rewrite-target=https://new.test/$1")]
+    [InlineData("/go(.*)", "/go/x.test", "302 http://HOST//x.test", "temporal-redirect=/$1", "use-regex=true")]
     [InlineData("/app", "/", "302 http://HOST/app", "app-root=/app")]
     [InlineData("/docs/", "/docs?q", "301 http://HOST/docs/?q", "proxy-body-size=0")]
     [InlineData("/docs/", "/docs", "200")]
@@ -102,6 +103,16 @@ public sealed class NginxRoutingTests(ServingRig rig) : IClassFixture<ServingRig
         Assert.Empty(await site.ApplyAsync("solver", $"{Token} solver", "whitelist-source-range=0.0.0.0/0,::/0"));
         Assert.Equal($"solver {Token}", await site.AskAsync(Token));
         Assert.DoesNotContain("solver", await site.AskAsync($"{Token}/x"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_prefix_counts_its_slash_against_a_pattern()
+    {
+        var site = await Site.CreateAsync(rig);
+        await site.ApplyAsync("all", "/(.*)", "rewrite-target=/$1");
+        site.PathType = "Prefix";
+        await site.ApplyAsync("api", "/api", "allowlist-source-range=192.0.2.1");
+        Assert.Equal(("403", "a /x"), (await site.AskAsync("/api/x"), await site.AskAsync("/x")));
     }
 
     [Fact]

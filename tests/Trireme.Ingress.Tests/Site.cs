@@ -15,6 +15,8 @@ internal sealed class Site(Rig rig, string space, Echo backend)
 
     public string Host { get; set; } = $"{space}.test";
 
+    public string PathType { get; set; } = "ImplementationSpecific";
+
     public Echo Backend => backend;
 
     public bool HasTls { get; private set; }
@@ -88,7 +90,7 @@ internal sealed class Site(Rig rig, string space, Echo backend)
             $"an event says {text}"
         );
 
-    private static string Spec(string host, string path, string service, bool tls) =>
+    private string Spec(string host, string path, string service, bool tls) =>
         $$"""
             spec:
               ingressClassName: trireme
@@ -98,7 +100,7 @@ internal sealed class Site(Rig rig, string space, Echo backend)
                 http:
                   paths:
                   - path: '{{path}}'
-                    pathType: ImplementationSpecific
+                    pathType: {{PathType}}
                     backend: {service: {name: {{service}}, port: {number: 80} } }
             """;
 }

@@ -15,7 +15,7 @@ internal sealed class Visitor(int port, bool isTls, SslStreamCertificateContext?
     {
         UseProxy = false,
         UseCookies = false,
-        MaxResponseHeadersLength = 256,
+        MaxResponseHeadersLength = 128,
         AllowAutoRedirect = false,
         SslOptions = { RemoteCertificateValidationCallback = (_, _, _, _) => true, ClientCertificateContext = certificate },
         ConnectCallback = async (_, _) => await ConnectAsync(port, preamble),

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using System.Text.RegularExpressions;
 using Trireme.Primitives;
@@ -15,6 +16,7 @@ public static partial class LinearPattern
     private const RegexOptions Options =
         RegexOptions.NonBacktracking | RegexOptions.CultureInvariant | RegexOptions.Singleline;
 
+    private static readonly SearchValues<char> s_operators = SearchValues.Create(@"([{*?+|\$^.");
     private static readonly Lock s_lock = new();
     private static readonly RecentlyUsed<string, bool> s_validity = new(4096);
 
@@ -22,7 +24,7 @@ public static partial class LinearPattern
     public static string OfPath(string path) => "(?i)^" + path;
 
     /// <summary>Whether a path means the same as text and as a pattern.</summary>
-    public static bool IsLiteral(string path) => !path.AsSpan().ContainsAny(@"([{*?+|\$^.");
+    public static bool IsLiteral(string path) => !path.AsSpan().ContainsAny(s_operators);
 
     /// <summary>Returns null if the pattern is not supported. Like nginx, the result matches bytes (as Latin-1).</summary>
     public static Regex? Compile(string pattern)

@@ -48,6 +48,23 @@ internal sealed class IngressMatches(
 
             yield return match;
 
+            // ingress-nginx splits the prefix /api into /api and /api/. The longer one can outrank another's pattern.
+            var isSplit =
+                path.PathType == "Prefix"
+                && !text.EndsWith('/')
+                && nginx.Flag("use-regex") != true
+                && nginx.RewriteOf(text) is null;
+            if (
+                isSplit
+                && match.Kind != PathKind.Exact
+                && references.Classifier.UsesRegex(ingress, host)
+                && MatchOf(ingress, host, new() { Path = text + "/", PathType = path.PathType }, match.Rule)
+                    is { } below
+            )
+            {
+                yield return below;
+            }
+
             // nginx adds the slash of a path such as /docs/, unless /docs is a path too.
             var addsSlash =
                 nginx.IsUsed
@@ -57,7 +74,12 @@ internal sealed class IngressMatches(
                 && !_paths.Contains((space, host, text[..^1], false));
             if (
                 addsSlash
-                && Redirect(text[..^1], "$uri/$is_args$args", StatusCodes.Status301MovedPermanently, path)
+                && Redirect(
+                    text[..^1],
+                    "$scheme://$http_host$uri/$is_args$args",
+                    StatusCodes.Status301MovedPermanently,
+                    path
+                )
                     is { } toSlash
             )
             {
@@ -67,13 +89,7 @@ internal sealed class IngressMatches(
 
         RouteMatch? Redirect(string from, string to, int status, HTTPIngressPath path)
         {
-            var rule = rules.Compile(
-                ingress,
-                host,
-                TextOf(path),
-                path.Backend,
-                NginxFilters.RedirectTo("$scheme://${http_host}" + to, status)
-            );
+            var rule = rules.Compile(ingress, host, TextOf(path), path.Backend, NginxFilters.RedirectTo(to, status));
             return rule.Filters.Redirect is not null && RequestPath.TryParseWritten(from, out var parsed)
                 ? new(rule, PathKind.Exact, parsed)
                 : null;

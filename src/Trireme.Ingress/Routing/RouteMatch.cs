@@ -49,7 +49,8 @@ internal sealed record RouteMatch(Rule Rule, PathKind Kind, RequestPath Path)
     [
         .. matches.OrderByDescending(m => m.Grpc ?? (-1, -1))
             .ThenBy(m => m.Grpc is null ? (m.Kind, -m.Path.Text.Length) : default)
-            .ThenByDescending(m => (m.Method is not null, m.Headers.Length, m.Query.Length, m.Rule.IsClosed)),
+            .ThenByDescending(m => (m.Method is not null, m.Headers.Length, m.Query.Length, m.Rule.IsClosed))
+            .ThenByDescending(m => m is { Kind: PathKind.Prefix, Grpc: null } ? m.Path.Text : "", StringComparer.Ordinal), // as ingress-nginx orders patterns of one length
     ];
 
     /// <exception cref="RegexMatchTimeoutException">A pattern takes too long.</exception>

@@ -212,7 +212,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
     {
         if (to.Template is { } template)
         {
-            http.Response.Headers.Location = to.KeepsQuery ? Templates.ExpandWithQuery(template, exchange) : Templates.Expand(template, exchange);
+            http.Response.Headers.Location = to.KeepsQuery ? Templates.ExpandWithQuery(template, exchange) : Templates.ExpandUrl(template, exchange);
             return to.Status;
         }
 

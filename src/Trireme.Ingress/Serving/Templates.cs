@@ -40,10 +40,14 @@ internal static class Templates
         return template.EndsWith('?') || exchange.Query.Length < 2 ? url : $"{url}{separator}{exchange.Query[1..]}";
     }
 
+    /// <summary>Expands the target of a redirect. A path gets the request's origin, or a capture could name another host.</summary>
+    public static string ExpandUrl(string template, Exchange exchange) =>
+        Expand(template.StartsWith('/') ? "$scheme://$http_host" + template : template, exchange);
+
     /// <summary>Sets the Location header and returns 302.</summary>
     public static int Redirect(string template, HttpContext http, Exchange exchange)
     {
-        http.Response.Headers.Location = Expand(template, exchange);
+        http.Response.Headers.Location = ExpandUrl(template, exchange);
         return StatusCodes.Status302Found;
     }
 

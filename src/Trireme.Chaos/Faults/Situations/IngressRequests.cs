@@ -20,7 +20,7 @@ internal sealed class IngressRequests(SituationContext context)
         (Nginx + "whitelist-source-range", "192.0.2.0/24"),
         (Nginx + "denylist-source-range", "0.0.0.0/0,::/0"),
         (Nginx + "auth-type", "basic"),
-        (Nginx + "auth-url", "http://login.chaos.invalid/"),
+        (Nginx + "auth-url", "http://$host/login"), // protected by itself, so it never succeeds
         (Nginx + "auth-tls-verify-client", "on"),
         ("traefik.ingress.kubernetes.io/router.middlewares", "default-login@kubernetescrd"),
     ];
@@ -54,7 +54,9 @@ internal sealed class IngressRequests(SituationContext context)
                 },
                 stop
             );
-            var enforced = status is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden;
+            var enforced =
+                status is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden
+                || (annotation == Nginx + "auth-url" && status == HttpStatusCode.InternalServerError);
             var closed = status == HttpStatusCode.ServiceUnavailable && warned;
             var seen = $"{(int)status} {(warned ? "with" : "without")} a warning";
             strike.Checks.Require(
