@@ -67,13 +67,11 @@ internal sealed class Site(Rig rig, string space, Echo backend)
         return warnings;
     }
 
-    public Task SecretAsync(string name, params (string Key, string Text)[] data) =>
-        rig.ApplyAsync(
-            "Secret",
-            space,
-            name,
-            $"data: {{{string.Join(", ", data.Select(d => $"{d.Key}: '{Convert.ToBase64String(Encoding.UTF8.GetBytes(d.Text))}'"))}}}"
-        );
+    public Task SecretAsync(string name, params (string Key, string Text)[] data)
+    {
+        var entries = data.Select(d => $"{d.Key}: '{Convert.ToBase64String(Encoding.UTF8.GetBytes(d.Text))}'");
+        return rig.ApplyAsync("Secret", space, name, $"data: {{{string.Join(", ", entries)}}}");
+    }
 
     public Task<string> AskAsync(string path, params string[] headers) => Plain.AskAsync(Host + path, headers);
 

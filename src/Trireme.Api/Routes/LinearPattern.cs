@@ -26,7 +26,9 @@ public static partial class LinearPattern
     /// <summary>Whether a path means the same as text and as a pattern.</summary>
     public static bool IsLiteral(string path) => !path.AsSpan().ContainsAny(s_operators);
 
-    /// <summary>Returns null if the pattern is not supported. Like nginx, the result matches bytes (as Latin-1).</summary>
+    /// <summary>
+    /// Returns null if the pattern is not supported. Like nginx, the result matches bytes (as Latin-1).
+    /// </summary>
     public static Regex? Compile(string pattern)
     {
         // .NET accepts POSIX classes, but gives them another meaning.
@@ -47,7 +49,9 @@ public static partial class LinearPattern
         }
     }
 
-    /// <summary>Whether <see cref="Compile"/> succeeds. The answer is cached, because compiling takes milliseconds.</summary>
+    /// <summary>
+    /// Whether <see cref="Compile"/> succeeds. The answer is cached, because compiling takes milliseconds.
+    /// </summary>
     public static bool IsValid(string pattern)
     {
         if (pattern.Length > MaxLength)

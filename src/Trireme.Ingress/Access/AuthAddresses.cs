@@ -2,6 +2,7 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Ingress.Backends;
+using Trireme.Ingress.Routing;
 
 namespace Trireme.Ingress.Access;
 

@@ -6,7 +6,6 @@ using Trireme.Api.Routes;
 using Trireme.Client;
 using Trireme.Ingress.Backends;
 using Trireme.Ingress.Routing;
-using Trireme.Ingress.Serving;
 using Trireme.Ingress.Watching;
 using Trireme.Primitives;
 
@@ -15,7 +14,9 @@ namespace Trireme.Ingress.Access;
 /// <summary>An open port of this replica, with the load balancer addresses that lead to it.</summary>
 internal sealed record OwnPort(Door Door, IPAddress[] Addresses, int LocalPort, bool ServesIngresses);
 
-/// <summary>Sends the requests of <c>auth-url</c>. Every connection's address is checked just before it is dialed.</summary>
+/// <summary>
+/// Sends the requests of <c>auth-url</c>. Every connection's address is checked just before it is dialed.
+/// </summary>
 internal sealed class AuthClient(
     IngressOptions options,
     ClusterView view,
@@ -69,10 +70,7 @@ internal sealed class AuthClient(
                 return await SendToServiceAsync(request, url, service, either.Token);
             }
 
-            request.RequestUri = new(
-                $"{url.Scheme}://{url.Host ?? exchange.HostName.ToString()}:{url.Port}{url.Target}",
-                in s_verbatim
-            );
+            request.RequestUri = UriOf(url, url.Host ?? exchange.HostName.ToString(), url.Port);
             return await (url.Host is null ? ToOwnHosts : ToOthers).SendAsync(request, either.Token);
         }
         catch (Exception e)
@@ -105,6 +103,10 @@ internal sealed class AuthClient(
         return new HttpMessageInvoker(handler);
     }
 
+    // The target always starts with a slash, so it cannot change the server.
+    private static Uri UriOf(AuthUrl url, string host, int port) =>
+        new(new UriBuilder(url.Scheme, host, port).Uri.GetLeftPart(UriPartial.Authority) + url.Target, in s_verbatim);
+
     private static bool IsHttps(SocketsHttpConnectionContext context) =>
         context.InitialRequestMessage.RequestUri!.Scheme == Uri.UriSchemeHttps;
 
@@ -119,7 +121,7 @@ internal sealed class AuthClient(
         for (var tries = 1; ; tries++)
         {
             target = service.Pick(target) ?? throw new HttpRequestException("the Service has no ready endpoint");
-            request.RequestUri = new($"{url.Scheme}://{target.Name}{url.Target}", in s_verbatim);
+            request.RequestUri = UriOf(url, target.Address.Address.ToString(), target.Address.Port);
             target.Begin();
             try
             {

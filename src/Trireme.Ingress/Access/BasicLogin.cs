@@ -1,6 +1,6 @@
 using System.Text;
 using Microsoft.AspNetCore.Http;
-using Trireme.Ingress.Serving;
+using Trireme.Ingress.Routing;
 
 namespace Trireme.Ingress.Access;
 

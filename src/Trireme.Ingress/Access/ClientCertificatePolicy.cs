@@ -2,7 +2,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.RegularExpressions;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
-using Trireme.Ingress.Serving;
+using Trireme.Ingress.Routing;
 
 namespace Trireme.Ingress.Access;
 

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Primitives;
 using Trireme.Api.Routes;
 using Trireme.Ingress.Backends;
 using Trireme.Ingress.Routing;
-using Trireme.Ingress.Serving;
 
 namespace Trireme.Ingress.Access;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
-using Trireme.Ingress.Serving;
+using Trireme.Ingress.Routing;
 
 namespace Trireme.Ingress.Access;
 
@@ -14,8 +14,8 @@ internal interface ILogin
     void Skip(IHeaderDictionary headers);
 }
 
-/// <summary>Decides who may use a rule.</summary>
-internal sealed record Guard
+/// <summary>Checks client certificates, rates, source ranges and logins, in this order.</summary>
+internal sealed record Guard : IGuard
 {
     /// <summary>Null allows every address.</summary>
     public IPNetwork[]? Allowed { get; init; }
@@ -34,18 +34,14 @@ internal sealed record Guard
     /// <summary>Whether an allowed address or any one login is enough.</summary>
     public bool AnySuffices { get; init; }
 
-    /// <summary>Whether it does more than limit rates.</summary>
+    public bool AsksForCertificate => Certificates is not null;
+
     public bool Restricts => (Allowed ?? Denied) is not null || Certificates is not null || Logins.Length > 0;
 
-    /// <summary>An unknown address passes no list.</summary>
     public bool Allows(IPAddress? client) =>
         (Allowed ?? Denied) is null
         || (client is not null && Denied?.Cover(client) != true && Allowed?.Cover(client) != false);
 
-    /// <summary>Returns null if the request may go on, and otherwise the status of the response.</summary>
-    /// <param name="http">The request.</param>
-    /// <param name="exchange">Has the client's address.</param>
-    /// <param name="needsLogin">False for redirects and CORS preflights, which never reach a backend.</param>
     public async ValueTask<int?> CheckAsync(HttpContext http, Exchange exchange, bool needsLogin)
     {
         if (Certificates?.Check(http, exchange) is { } refusal)

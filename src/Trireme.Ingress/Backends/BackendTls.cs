@@ -12,7 +12,9 @@ internal sealed record BackendTls(string ServerName)
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>Host names and URIs separated by spaces, of which the certificate needs one. Null verifies nothing.</summary>
+    /// <summary>
+    /// Host names and URIs separated by spaces, of which the certificate needs one. Null verifies nothing.
+    /// </summary>
     public string? Names { get; init; }
 
     /// <summary>Null for the system's CAs.</summary>
@@ -32,12 +34,6 @@ internal sealed record BackendTls(string ServerName)
         CancellationToken cancellationToken
     )
     {
-        var policy = OfflineChain.Trusting(Authorities ?? []);
-        if (Names is not null && Authorities is null)
-        {
-            policy.TrustMode = X509ChainTrustMode.System;
-        }
-
         var options = new SslClientAuthenticationOptions
         {
             TargetHost = ServerName,
@@ -45,10 +41,15 @@ internal sealed record BackendTls(string ServerName)
             ApplicationProtocols = protocol is { } wanted ? [wanted] : null,
             ClientCertificateContext = ClientCertificate,
             AllowTlsResume = false, // the session cache is shared by all namespaces
-            CertificateChainPolicy = policy,
+            CertificateChainPolicy = OfflineChain.Trusting(Authorities ?? []),
             RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
                 Names is null || IsValid(certificate, chain, errors),
         };
+        if (Names is not null && Authorities is null)
+        {
+            options.CertificateChainPolicy.TrustMode = X509ChainTrustMode.System;
+        }
+
         var tls = new SslStream(stream);
         try
         {

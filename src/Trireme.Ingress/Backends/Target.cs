@@ -39,6 +39,8 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
     /// <summary>What stands before the path in a URL.</summary>
     public string Origin { get; } = new UriBuilder(Uri.UriSchemeHttp, address.Address.ToString(), address.Port).Uri.GetLeftPart(UriPartial.Authority);
 
+    public string TlsOrigin => field ??= new UriBuilder(Uri.UriSchemeHttps, Address.Address.ToString(), Address.Port).Uri.GetLeftPart(UriPartial.Authority);
+
     public string Name { get; } = address.ToString();
 
     /// <summary>Stands for it in a session cookie.</summary>

@@ -5,7 +5,9 @@ using IngressObject = Trireme.Api.Models.Networking.V1.Ingress;
 
 namespace Trireme.Ingress.Planning;
 
-/// <summary>Joins canary Ingresses to the rules of the same namespace, host and path. They get no rules of their own.</summary>
+/// <summary>
+/// Joins canary Ingresses to the rules of the same namespace, host and path. They get no rules of their own.
+/// </summary>
 internal sealed class IngressCanaries
 {
     private const string Reason = "CanaryIgnored";

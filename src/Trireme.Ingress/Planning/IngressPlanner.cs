@@ -178,7 +178,7 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
             return null;
         }
 
-        if (tunnel.Guard?.Certificates is null && !_hosts[host].Exists(m => m.Rule.IsRestricted && (m.Rule.IsClosed || m.Rule.Meter != tunnel.Meter)))
+        if (tunnel.Guard?.AsksForCertificate != true && !_hosts[host].Exists(m => m.Rule.IsRestricted && (m.Rule.IsClosed || m.Rule.Meter != tunnel.Meter)))
         {
             return tunnel;
         }

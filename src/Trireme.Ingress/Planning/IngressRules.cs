@@ -35,7 +35,9 @@ internal sealed class IngressRules(
 
     public IngressCanaries Canaries { get; } = new(ingresses, references, plan);
 
-    /// <summary>The Ingress whose client certificate settings cover a host: the namespace's own, or the host owner's.</summary>
+    /// <summary>
+    /// The Ingress whose client certificate settings cover a host: the namespace's own, or the host owner's.
+    /// </summary>
     public IngressObject? CertificatesOf(IngressObject ingress, string host) =>
         _certificateHosts[(ingress.Metadata.Namespace, host)]
             .Concat(_certificateHosts[(claims.OwnerOf(host)?.Metadata.Namespace, host)])

@@ -58,7 +58,9 @@ internal sealed partial class References
         return (pem, refusal is null ? null : new("InvalidCACertificateRef", refusal));
     }
 
-    /// <exception cref="UnsupportedValueException">The pattern is not supported, or the namespace has too many.</exception>
+    /// <exception cref="UnsupportedValueException">
+    /// The pattern is not supported, or the namespace has too many.
+    /// </exception>
     public Regex NginxPattern(IKubernetesObject from, string pattern) =>
         Patterns.TryTake(from.Metadata.Namespace!, pattern)
             ? stock.NginxPatterns[pattern] ?? throw new UnsupportedValueException($"It must be {LinearPattern.Form}")

@@ -4,7 +4,9 @@ using Microsoft.AspNetCore.Http;
 namespace Trireme.Ingress.Routing;
 
 /// <summary>CORS as in ingress-nginx, which leaves requests from other origins to the backend.</summary>
-/// <remarks>Its defaults are a star and credentials. Echoing the origin for that star would expose users' data.</remarks>
+/// <remarks>
+/// Its defaults are a star and credentials. Echoing the origin for that star would expose users' data.
+/// </remarks>
 internal sealed record NginxCors(
     string[] Origins,
     bool AllowsCredentials,

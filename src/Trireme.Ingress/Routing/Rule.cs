@@ -1,4 +1,3 @@
-using Trireme.Ingress.Access;
 using Trireme.Ingress.Backends;
 
 namespace Trireme.Ingress.Routing;
@@ -75,13 +74,13 @@ internal sealed class Rule(RouteMeter meter, Backend[] backends, Dice dice)
 
     public TunnelMode Tunnel { get; init; }
 
-    public Guard? Guard { get; init; }
+    public IGuard? Guard { get; init; }
 
     /// <summary>Whether its requests must not fall to another rule.</summary>
     public bool IsRestricted => IsClosed || Guard?.Restricts == true;
 
     /// <summary>Whether it changes how the TLS handshake of its host is answered.</summary>
-    public bool AffectsHandshake => Tunnel != TunnelMode.None || Guard?.Certificates is not null;
+    public bool AffectsHandshake => Tunnel != TunnelMode.None || Guard?.AsksForCertificate == true;
 
     public Canary? Canary { get; init; }
 

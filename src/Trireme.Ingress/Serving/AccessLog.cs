@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Unicode;
 using Microsoft.AspNetCore.Http;
 using Trireme.Component.Metrics;
+using Trireme.Ingress.Routing;
 
 namespace Trireme.Ingress.Serving;
 

@@ -9,7 +9,9 @@ using Trireme.Ingress.Routing;
 
 namespace Trireme.Ingress.Serving;
 
-/// <summary>What happens on a connection before HTTP: the PROXY protocol, routing by server name and the handshake.</summary>
+/// <summary>
+/// What happens on a connection before HTTP: the PROXY protocol, routing by server name and the handshake.
+/// </summary>
 internal sealed class ConnectionSetup(TimeProvider time)
 {
     private const int MaxPreambleBytes = 32 << 10;

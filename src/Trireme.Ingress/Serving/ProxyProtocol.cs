@@ -3,11 +3,13 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Net;
 using System.Text;
-using Trireme.Ingress.Access;
+using Trireme.Ingress.Routing;
 
 namespace Trireme.Ingress.Serving;
 
-/// <summary>Parses the header by which a TCP load balancer names its client: HAProxy's PROXY protocol, v1 and v2.</summary>
+/// <summary>
+/// Parses the header by which a TCP load balancer names its client: HAProxy's PROXY protocol, v1 and v2.
+/// </summary>
 internal static class ProxyProtocol
 {
     private const int MaxLine = 107;

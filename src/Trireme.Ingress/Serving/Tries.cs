@@ -1,4 +1,5 @@
 using Trireme.Ingress.Backends;
+using Trireme.Ingress.Routing;
 
 namespace Trireme.Ingress.Serving;
 

@@ -1,16 +1,20 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Trireme.Ingress.Backends;
-using Trireme.Ingress.Routing;
 using Yarp.ReverseProxy.Forwarder;
 
-namespace Trireme.Ingress.Serving;
+namespace Trireme.Ingress.Routing;
 
-/// <summary>One request: what has been found out about it, and how it and its answer are changed on their way.</summary>
+/// <summary>
+/// One request: what has been found out about it, and how it and its answer are changed on their way.
+/// </summary>
 internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTransformer
 {
     // The path has its form already, and must arrive as it was matched.
-    private static readonly UriCreationOptions s_verbatim = new() { DangerousDisablePathAndQueryCanonicalization = true };
+    private static readonly UriCreationOptions s_verbatim = new()
+    {
+        DangerousDisablePathAndQueryCanonicalization = true,
+    };
 
     public Door Door => door;
 
@@ -36,7 +40,10 @@ internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTr
     public string Host => host;
 
     /// <summary>Without a port, and without the dot that may end a name.</summary>
-    public ReadOnlySpan<char> HostName => (host.LastIndexOf(':') is var colon && colon > host.LastIndexOf(']') ? host.AsSpan(0, colon) : host).TrimEnd('.');
+    public ReadOnlySpan<char> HostName =>
+        (host.LastIndexOf(':') is var colon && colon > host.LastIndexOf(']') ? host.AsSpan(0, colon) : host).TrimEnd(
+            '.'
+        );
 
     public RequestPath Path { get; set; }
 
@@ -55,15 +62,25 @@ internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTr
 
     public int Tries { get; set; }
 
-    public Uri UrlAt(Target target, Backend backend) => new(string.Concat(backend.Tls is null ? target.Origin : $"https://{target.Name}", SentPath, Query), in s_verbatim);
+    public Uri UrlAt(Target target, Backend backend) =>
+        new(string.Concat(backend.Tls is null ? target.Origin : target.TlsOrigin, SentPath, Query), in s_verbatim);
 
-    public override async ValueTask TransformRequestAsync(HttpContext httpContext, HttpRequestMessage proxyRequest, string destinationPrefix, CancellationToken cancellationToken)
+    public override async ValueTask TransformRequestAsync(
+        HttpContext httpContext,
+        HttpRequestMessage proxyRequest,
+        string destinationPrefix,
+        CancellationToken cancellationToken
+    )
     {
         await base.TransformRequestAsync(httpContext, proxyRequest, destinationPrefix, cancellationToken);
         proxyRequest.RequestUri = Target is null ? null : UrlAt(Target, Backend!);
     }
 
-    public override async ValueTask<bool> TransformResponseAsync(HttpContext httpContext, HttpResponseMessage? proxyResponse, CancellationToken cancellationToken)
+    public override async ValueTask<bool> TransformResponseAsync(
+        HttpContext httpContext,
+        HttpResponseMessage? proxyResponse,
+        CancellationToken cancellationToken
+    )
     {
         var copiesBody = await base.TransformResponseAsync(httpContext, proxyResponse, cancellationToken);
 

@@ -1,6 +1,6 @@
 using System.Net;
 
-namespace Trireme.Ingress.Access;
+namespace Trireme.Ingress.Routing;
 
 internal static class Networks
 {

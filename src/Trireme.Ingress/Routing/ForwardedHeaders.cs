@@ -2,11 +2,12 @@ using System.Globalization;
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Primitives;
-using Trireme.Ingress.Access;
 
-namespace Trireme.Ingress.Serving;
+namespace Trireme.Ingress.Routing;
 
-/// <summary>What backends are told of a request's origin. They believe it, so nothing of it comes from the client.</summary>
+/// <summary>
+/// What backends are told of a request's origin. They believe it, so nothing of it comes from the client.
+/// </summary>
 internal static class ForwardedHeaders
 {
     private const string Prefix = "X-Forwarded-";
@@ -40,17 +41,27 @@ internal static class ForwardedHeaders
         headers[Prefix + "For"] = headers["X-Real-IP"] = exchange.Client;
         headers[Prefix + "Host"] = exchange.Host;
         headers[Prefix + "Proto"] = exchange.Scheme;
-        headers[Prefix + "Port"] = exchange.Port == exchange.Door.Port ? exchange.Door.PortText : exchange.Port.ToString(CultureInfo.InvariantCulture);
+        headers[Prefix + "Port"] =
+            exchange.Port == exchange.Door.Port
+                ? exchange.Door.PortText
+                : exchange.Port.ToString(CultureInfo.InvariantCulture);
     }
 
     /// <summary>The header <c>Via</c> for the backend; null when the request goes round in circles.</summary>
-    public static string? Via(StringValues via) => via.Count == 0 ? Pseudonym : via.ToString() is var text && text.AsSpan().Count(Pseudonym) < MaxHops ? $"{text}, {Pseudonym}" : null;
+    public static string? Via(StringValues via) =>
+        via.Count == 0 ? Pseudonym
+        : via.ToString() is var text && text.AsSpan().Count(Pseudonym) < MaxHops ? $"{text}, {Pseudonym}"
+        : null;
 
     /// <summary>Removes headers in every spelling that a backend might take for them.</summary>
     public static void Remove(IHeaderDictionary headers, string[] names)
     {
         var plain = Array.ConvertAll(names, name => name.Replace('_', '-'));
-        foreach (var name in headers.Keys.Where(key => plain.Contains(key.Replace('_', '-'), StringComparer.OrdinalIgnoreCase)).ToList())
+        foreach (
+            var name in headers
+                .Keys.Where(key => plain.Contains(key.Replace('_', '-'), StringComparer.OrdinalIgnoreCase))
+                .ToList()
+        )
         {
             headers.Remove(name);
         }
@@ -59,13 +70,18 @@ internal static class ForwardedHeaders
     private static void ReadFromProxy(IHeaderDictionary headers, Exchange exchange)
     {
         // Each proxy appends its peer. What stands before the last untrusted address is that client's own claim.
-        var hops = headers[Prefix + "For"].ToString().Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        var hops = headers[Prefix + "For"]
+            .ToString()
+            .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
         for (var i = hops.Length - 1; i >= 0 && exchange.Door.Trust.HttpProxies.Cover(exchange.ClientAddress); i--)
         {
             exchange.ClientAddress = IPEndPoint.TryParse(hops[i], out var hop) ? hop.Address.Canonical() : null;
         }
 
-        var scheme = headers[Prefix + "Proto"].ToString().Split(',', StringSplitOptions.TrimEntries)[^1].ToLowerInvariant();
+        var scheme = headers[Prefix + "Proto"]
+            .ToString()
+            .Split(',', StringSplitOptions.TrimEntries)[^1]
+            .ToLowerInvariant();
         if (scheme is "http" or "https" && scheme != exchange.Scheme)
         {
             (exchange.Scheme, exchange.Port) = (scheme, scheme == "https" ? 443 : 80);
@@ -73,7 +89,13 @@ internal static class ForwardedHeaders
     }
 
     // Behind CGI an underscore is a hyphen, and "Proxy" becomes HTTP_PROXY.
-    private static bool IsClaim(string name) => name is ['x' or 'X' or 'f' or 'F' or 'p' or 'P', ..] && name.Replace('_', '-') is var plain
-        && (plain.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase) || plain.Equals("X-Real-IP", StringComparison.OrdinalIgnoreCase)
-            || plain.Equals("Forwarded", StringComparison.OrdinalIgnoreCase) || plain.Equals("Proxy", StringComparison.OrdinalIgnoreCase));
+    private static bool IsClaim(string name) =>
+        name is ['x' or 'X' or 'f' or 'F' or 'p' or 'P', ..]
+        && name.Replace('_', '-') is var plain
+        && (
+            plain.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase)
+            || plain.Equals("X-Real-IP", StringComparison.OrdinalIgnoreCase)
+            || plain.Equals("Forwarded", StringComparison.OrdinalIgnoreCase)
+            || plain.Equals("Proxy", StringComparison.OrdinalIgnoreCase)
+        );
 }

@@ -3,9 +3,8 @@ using System.Text;
 using System.Text.RegularExpressions;
 using Microsoft.AspNetCore.Http;
 using Trireme.Api.Routes;
-using Trireme.Ingress.Routing;
 
-namespace Trireme.Ingress.Serving;
+namespace Trireme.Ingress.Routing;
 
 /// <summary>Fills URL templates with values from a request.</summary>
 internal static class Templates
@@ -32,7 +31,9 @@ internal static class Templates
         }
     }
 
-    /// <summary>Expands a rewrite target. The request's query is appended, unless the target ends in a question mark.</summary>
+    /// <summary>
+    /// Expands a rewrite target. The request's query is appended, unless the target ends in a question mark.
+    /// </summary>
     public static string ExpandWithQuery(string template, Exchange exchange)
     {
         var url = Expand(template.TrimEnd('?'), exchange);
@@ -40,7 +41,9 @@ internal static class Templates
         return template.EndsWith('?') || exchange.Query.Length < 2 ? url : $"{url}{separator}{exchange.Query[1..]}";
     }
 
-    /// <summary>Expands the target of a redirect. A path gets the request's origin, or a capture could name another host.</summary>
+    /// <summary>
+    /// Expands the target of a redirect. A path gets the request's origin, or a capture could name another host.
+    /// </summary>
     public static string ExpandUrl(string template, Exchange exchange) =>
         Expand(template.StartsWith('/') ? "$scheme://$http_host" + template : template, exchange);
 
@@ -51,7 +54,9 @@ internal static class Templates
         return StatusCodes.Status302Found;
     }
 
-    /// <summary>Sets the path and query for the backend. Returns false if a capture would leave the target's directory.</summary>
+    /// <summary>
+    /// Sets the path and query for the backend. Returns false if a capture would leave the target's directory.
+    /// </summary>
     public static bool TryRewrite(string template, Exchange exchange)
     {
         var parts = ExpandWithQuery(template, exchange).Replace("#", "%23", StringComparison.Ordinal).Split('?', 2);
