@@ -44,6 +44,9 @@ internal static class MachineSecrets
         var unreadable = new List<string>();
         Read(directory.Config, content => AddSettings(secrets, content));
         Read(directory.State, content => AddSettings(secrets, content));
+        Read(Path.Combine(directory.Root, Registries.RegistryFiles.ProvidersFile), content =>
+            AddSettings(secrets, content)
+        );
         var objects = new ObjectFilter();
         var checkpoints = Path.Combine(directory.Kubelet, "checkpoints");
         foreach (var file in FilesIn($"{checkpoints}/pods").Concat(FilesIn($"{checkpoints}/objects/configmaps")))

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Kubelet.Volumes;
 
 namespace Trireme.Kubelet.Cgroups;
 
@@ -32,15 +31,13 @@ internal sealed record HugePageSize(long Bytes)
         ];
 
     /// <summary>The page size of an emptyDir with the medium <c>HugePages</c> or <c>HugePages-SIZE</c>.</summary>
-    /// <exception cref="VolumeException">The medium does not match exactly one size that the pod requests.</exception>
+    /// <exception cref="IOException">The medium does not match exactly one size that the pod requests.</exception>
     public static HugePageSize OfMedium(Pod pod, string medium) =>
         Of(pod).FindAll(size => medium == Medium || size == Parse(medium)) switch
         {
             [var size] => size,
-            [] => throw new VolumeException($"medium {medium} needs a matching hugepages limit in the pod"),
-            _ => throw new VolumeException(
-                "the pod requests several huge page sizes: use a medium such as HugePages-2Mi"
-            ),
+            [] => throw new IOException($"medium {medium} needs a matching hugepages limit in the pod"),
+            _ => throw new IOException("the pod requests several huge page sizes: use a medium such as HugePages-2Mi"),
         };
 
     public Quantity Times(long pages) => pages == 0 ? "0" : $"{Scale(pages * Bytes)}i";

@@ -81,7 +81,8 @@ internal sealed class RuntimeConfigFactory(
         var (image, attempt) = (parts.Image, parts.Attempt);
         var space = new ArgumentSpace();
         var variables = await environment.BuildAsync(pod, container, parts.Volumes, space, cancellationToken);
-        string Expand(string text) => space.Take(VariableExpansion.Expand(text, name => variables.GetValueOrDefault(name)));
+        string Expand(string text) => space.Take(VariableExpansion.Expand(text, name =>
+            variables.GetValueOrDefault(name) ?? Devices?.VariableOf(pod, container, name)));
 
         // With an empty value, the container would get the parent directory and other pods' files.
         string ExpandSubPath(string text) => VariableExpansion.Expand(text, name =>

@@ -17,6 +17,8 @@ internal sealed record DeviceAllocation(
     byte[] Edits
 )
 {
+    public string? Variable(string name) => ContainerEdits.Parser.ParseFrom(Edits).Envs.GetValueOrDefault(name);
+
     /// <summary>Adds what the plugin asked for. The pod's own variables, mounts and devices take precedence.</summary>
     public void ApplyTo(ContainerConfig config, KubeletPaths paths)
     {

@@ -23,7 +23,7 @@ internal sealed class DeviceAllocator(KubeletPaths paths, DevicePluginRegistry p
 
     /// <summary>Gives each container the devices that it requests.</summary>
     /// <param name="pod">The pod.</param>
-    /// <param name="isRunning">If not, the machine may have rebooted, and plugins must set the devices up again.</param>
+    /// <param name="isRunning">If not, the machine may have rebooted, and plugins must allocate again.</param>
     /// <param name="cancellationToken">Ends the calls to plugins.</param>
     /// <exception cref="IOException">The pod has to wait.</exception>
     public async Task AllocateAsync(Pod pod, bool isRunning, CancellationToken cancellationToken)
@@ -107,7 +107,8 @@ internal sealed class DeviceAllocator(KubeletPaths paths, DevicePluginRegistry p
             if (count > available.Count)
             {
                 throw new IOException(
-                    $"container {container.Name} needs {count:0} of {resource}, but {available.Count} are healthy and free"
+                    $"container {container.Name} needs {count:0} of {resource}, "
+                        + $"but {available.Count} are healthy and free"
                 );
             }
 
@@ -150,7 +151,8 @@ internal sealed class DeviceAllocator(KubeletPaths paths, DevicePluginRegistry p
         if (_records.Damaged.FirstOrDefault() is { } unknown)
         {
             throw new IOException(
-                $"cannot tell which devices are free: the checkpoint of the pod with UID {unknown} is damaged; delete that pod"
+                "cannot tell which devices are free: "
+                    + $"the checkpoint of the pod with UID {unknown} is damaged; delete that pod"
             );
         }
 

@@ -132,6 +132,13 @@ internal sealed class DeviceHost : IAsyncDisposable
         );
     }
 
+    /// <summary>A variable that a device plugin sets, for <c>$(NAME)</c> in the container's command.</summary>
+    public string? VariableOf(Pod pod, Container container, string name) =>
+        _allocator
+            .Of(pod, container.Name)
+            .Select(allocation => allocation.Variable(name))
+            .FirstOrDefault(value => value is not null);
+
     /// <summary>Frees the devices of a pod whose containers have all stopped.</summary>
     /// <exception cref="IOException">A claim is still prepared. Call again.</exception>
     public async Task ReleaseAsync(Pod pod, CancellationToken cancellationToken)

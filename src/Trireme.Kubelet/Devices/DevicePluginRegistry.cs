@@ -7,7 +7,7 @@ using Trireme.Kubelet.Plugins;
 namespace Trireme.Kubelet.Devices;
 
 /// <summary>The connected device plugins, and the resources that they have advertised on this node.</summary>
-/// <remarks>Resource names are checkpointed, so that a pod never starts without devices while a plugin is down.</remarks>
+/// <remarks>Resource names are checkpointed, so that no pod starts without devices while a plugin is down.</remarks>
 internal sealed class DevicePluginRegistry(CheckpointStore store, Action changed, TimeProvider time, ILogger logger)
 {
     private const string Folder = "device-resources";

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Kubelet.Os;
-using Trireme.Kubelet.Volumes.Csi.Plugins;
+using Trireme.Kubelet.Plugins.V1;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Plugins;
@@ -22,10 +22,10 @@ internal sealed record PluginOffer(
 /// <summary>Keeps a plugin registered until cancelled, which happens when its socket disappears.</summary>
 internal delegate Task PluginSession(CancellationToken cancellationToken);
 
-/// <summary>Validates a plugin of one type. An <see cref="IOException"/> rejects it, and the plugin gets the message.</summary>
+/// <summary>Validates a plugin of one type. An <see cref="IOException"/> rejects it with that message.</summary>
 internal delegate Task<PluginSession> PluginHandler(PluginOffer offer, CancellationToken cancellationToken);
 
-/// <summary>Registers the CSI, DRA and device plugins that listen in <see cref="KubeletPaths.PluginRegistry"/>.</summary>
+/// <summary>Registers the CSI, DRA and device plugins that listen in <c>plugins_registry</c>.</summary>
 /// <remarks>Each socket has its own task, so one that hangs delays no other. Nothing here needs the API.</remarks>
 internal sealed class PluginWatcher(KubeletPaths paths, TimeProvider time, ILogger<PluginWatcher> logger)
 {
@@ -36,7 +36,7 @@ internal sealed class PluginWatcher(KubeletPaths paths, TimeProvider time, ILogg
     /// <summary>The handler of each plugin type. Fill it before <see cref="RunAsync"/>.</summary>
     public Dictionary<string, PluginHandler> Handlers { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>Whether all sockets found at startup have been tried. Until then a missing plugin may be late.</summary>
+    /// <summary>Whether all sockets found at startup have been tried. Until then a plugin may be late.</summary>
     public bool IsSettled { get; private set; }
 
     public Action? Settled { get; set; }

@@ -12,8 +12,35 @@ namespace Trireme.Kubelet.Plugins;
 /// <summary>Serves gRPC on a Unix socket that only root can use.</summary>
 internal static class SocketServer
 {
+    private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(30);
+
     /// <summary>Replaces the socket at <paramref name="path"/> and serves until cancelled.</summary>
     public static async Task RunAsync<TService>(
+        string path,
+        TService service,
+        Action<WebApplication> map,
+        TimeProvider time,
+        ILoggerFactory loggers,
+        CancellationToken cancellationToken
+    )
+        where TService : class
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                await ServeAsync(path, service, map, time, loggers, cancellationToken);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException or AddressUnavailableException)
+            {
+                // A full disk must not stop the kubelet, which is what frees space.
+                loggers.CreateLogger<TService>().LogWarning("Failed to listen on {Socket}: {Error}", path, e.Message);
+                await Task.Delay(s_retryPeriod, time, cancellationToken);
+            }
+        }
+    }
+
+    private static async Task ServeAsync<TService>(
         string path,
         TService service,
         Action<WebApplication> map,

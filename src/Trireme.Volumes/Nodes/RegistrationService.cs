@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Volumes;
-using Trireme.Kubelet.Volumes.Csi.Plugins;
+using Trireme.Kubelet.Plugins.V1;
 
 namespace Trireme.Volumes.Nodes;
 

@@ -190,6 +190,10 @@ public sealed class SupportBundleTests
             $"{root}/registries.yaml",
             $"configs: {{r: {{auth: {{password: '{Plant("registry word")}'}}}}}}"
         );
+        File.WriteAllText(
+            $"{root}/credential-providers.yaml",
+            $"providers: [{{env: [{{name: KEY, value: '{Plant("provider word")}'}}]}}]"
+        );
         Plant(RecoveryKey.Of(machine.Pki).ToString());
         Plant(File.ReadAllLines(machine.Pki.PathOf("ca.key"))[2]);
         Plant(File.ReadAllLines(machine.Pki.PathOf("admin.key"))[2]);

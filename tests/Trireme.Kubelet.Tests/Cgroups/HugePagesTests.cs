@@ -3,7 +3,6 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Tests.Workers;
 using Trireme.Kubelet.Variables;
-using Trireme.Kubelet.Volumes;
 using Trireme.TestKit;
 
 namespace Trireme.Kubelet.Tests.Cgroups;
@@ -67,13 +66,38 @@ public sealed class HugePagesTests : IDisposable
     }
 
     [Fact]
+    public async Task An_emptyDir_is_a_hugetlbfs_mount_until_its_pod_ends()
+    {
+        await using var kubelet = new SyncerRig();
+        _pod.Status = new() { StartTime = Pods.Noon }; // Already admitted: the rig's node has no pool.
+        _pod.Spec!.Volumes =
+        [
+            new()
+            {
+                Name = "pages",
+                EmptyDir = new() { Medium = "HugePages" },
+            },
+        ];
+        _pod.Containers()[0].VolumeMounts = [new() { Name = "pages", MountPath = "/pages" }];
+        var directory = kubelet.Paths.Volume(_pod.Uid(), "empty-dir", "pages");
+
+        await kubelet.SyncAsync(_pod);
+        var format = new DriveInfo(directory).DriveFormat;
+        await kubelet.TerminateAsync(_pod);
+        await kubelet.Syncer.SyncTerminatedPodAsync(_pod, removed: true, TestContext.Current.CancellationToken);
+
+        Assert.Equal("hugetlbfs", format);
+        Assert.False(Directory.Exists(directory));
+    }
+
+    [Fact]
     public void A_medium_must_match_one_requested_size()
     {
         Assert.Equal(2 << 20, HugePageSize.OfMedium(_pod, "HugePages").Bytes);
-        Assert.Throws<VolumeException>(() => HugePageSize.OfMedium(_pod, "HugePages-1Gi"));
+        Assert.Throws<IOException>(() => HugePageSize.OfMedium(_pod, "HugePages-1Gi"));
         _pod.Containers()[0].Resources!.Limits!["hugepages-1Gi"] = "1Gi";
         Assert.Equal(1 << 30, HugePageSize.OfMedium(_pod, "HugePages-1Gi").Bytes);
-        Assert.Throws<VolumeException>(() => HugePageSize.OfMedium(_pod, "HugePages"));
+        Assert.Throws<IOException>(() => HugePageSize.OfMedium(_pod, "HugePages"));
     }
 
     [Theory]

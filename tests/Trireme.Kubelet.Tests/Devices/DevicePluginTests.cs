@@ -29,12 +29,14 @@ public sealed class DevicePluginTests : IAsyncDisposable
         var plugin = await ConnectAsync(new() { Preferred = ["unknown", "c"], NeedsPreStart = true });
         var pod = _rig.AddPod("one", Gpus(1));
         pod.Containers()[0].Env = [new() { Name = "MODE", Value = "own" }];
+        pod.Containers()[0].Args = ["$(IDS) $(MODE)"];
 
         await _rig.Kubelet.SyncAsync(pod);
 
         var config = Assert.Single(_rig.Kubelet.Cri.Configs("one"));
         Assert.Equal(["allocate c", "prestart c"], plugin.Calls);
         Assert.Equal("own", Assert.Single(config.Envs, variable => variable.Key == "MODE").Value);
+        Assert.Equal("c own", Assert.Single(config.Args));
         Assert.Equal("c", config.Annotations["example.com/ids"]);
         Assert.Equal("example.com/gpu=c", Assert.Single(config.CdiDevices).Name);
         Assert.Equal("/dev/gpu", Assert.Single(config.Devices).ContainerPath);
@@ -198,6 +200,20 @@ public sealed class DevicePluginTests : IAsyncDisposable
             var error = await Assert.ThrowsAsync<DriverException>(() => RegisterAsync(version, name, endpoint));
             Assert.Contains(reason, error.Message, StringComparison.Ordinal);
         }
+    }
+
+    [Fact]
+    public async Task A_socket_that_cannot_be_created_is_retried()
+    {
+        var (path, time) = (Path.Combine(Paths.Root, "blocked.sock"), _rig.Kubelet.Time);
+        Directory.CreateDirectory(path);
+        _rig.Start(stop =>
+            SocketServer.RunAsync(path, new FakeDevicePlugin(), _ => { }, time, NullLoggerFactory.Instance, stop)
+        );
+
+        Directory.Delete(path);
+        time.Advance(TimeSpan.FromSeconds(30));
+        await DeviceRig.UntilListeningAsync(path);
     }
 
     // HttpClient cannot send such a header, so the test writes the HTTP/2 frames itself.

@@ -23,7 +23,7 @@ internal sealed class DeviceRig : IAsyncDisposable
 
     public List<Pod> Pods { get; } = [];
 
-    /// <summary>Replaces <see cref="Host"/> by one that knows only the checkpoints. The syncer keeps the old one.</summary>
+    /// <summary>Replaces <see cref="Host"/> from the checkpoints. The syncer keeps the old one.</summary>
     public void Restart() => CreateHost(Kubelet);
 
     public Background Start(Func<CancellationToken, Task> run)

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Trireme.Kubelet;
-using Trireme.Kubelet.Volumes.Csi.Plugins;
+using Trireme.Kubelet.Plugins.V1;
 using Trireme.Kubelet.Volumes.Csi.V1;
 
 namespace Trireme.TestKit.Csi;

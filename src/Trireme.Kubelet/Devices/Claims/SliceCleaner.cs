@@ -5,7 +5,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Devices.Claims;
 
-/// <summary>Deletes this node's ResourceSlices of drivers that are gone, so that no more pods are scheduled for them.</summary>
+/// <summary>Deletes this node's ResourceSlices of missing drivers, so that no pod is scheduled for them.</summary>
 /// <remarks>A driver that returns publishes its slices again.</remarks>
 internal sealed class SliceCleaner(
     string nodeName,

@@ -56,7 +56,7 @@ internal sealed class CredentialProviders(
         return logins;
     }
 
-    /// <summary>The pod's service account, if providers pull this image on its behalf. No provider runs for this.</summary>
+    /// <summary>The pod's service account, if providers pull this image on its behalf. No provider runs.</summary>
     public async Task<PullCredential?> IdentityAsync(Pod pod, ImageReference image, CancellationToken cancellationToken)
     {
         foreach (var token in Matching(pod, image).Select(provider => provider.Settings.Token).OfType<TokenSettings>())
