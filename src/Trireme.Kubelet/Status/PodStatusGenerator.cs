@@ -86,7 +86,10 @@ internal static class PodStatusGenerator
 
         status.Phase = phase;
         status.Conditions = PodConditions.Of(pod, status, input);
-        if (input.Failure is not null && input.Runtime.Sandboxes.Count == 0 && status.ContainerStatuses?.TrueForAll(c => c.State?.Waiting is not null) == true)
+
+        // After a restart of the kubelet, only the old status tells that the pod was rejected.
+        var wasRejected = input.Old is { Phase: PodPhase.Failed, Reason.Length: > 0, ContainerStatuses: null };
+        if ((input.Failure is not null || wasRejected) && input.Runtime.Sandboxes.Count == 0 && status.ContainerStatuses?.TrueForAll(c => c.State?.Waiting is not null) == true)
         {
             // Nothing of it ever was here, nor will be: that its containers wait would hide the reason.
             (status.InitContainerStatuses, status.ContainerStatuses) = (null, null);

@@ -20,6 +20,18 @@ public sealed class PodAdmissionTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _rig.DisposeAsync();
 
+    [Fact]
+    public async Task A_rejected_pod_still_shows_its_reason_after_a_kubelet_restart()
+    {
+        var pod = Pods.Make("main");
+        pod.Status = new PodStatus { Phase = PodPhase.Failed, Reason = "OutOfcpu" };
+
+        await _rig.TerminateAsync(pod);
+
+        Assert.Equal("OutOfcpu", _rig.Status.Reason);
+        Assert.Null(_rig.Status.ContainerStatuses);
+    }
+
     [Theory]
     [InlineData("cpu", "OutOfcpu", "Node didn't have enough resource: cpu, requested: 1500, used: 1000, capacity: 2000")]
     [InlineData("memory", "OutOfmemory", "Node didn't have enough resource: memory, requested: 1073741824, used: 1024, capacity: 1073741824")]
