@@ -9,6 +9,8 @@ namespace Trireme.Scheduler.Tests.Devices;
 /// <summary>How allocations reach the API, also when things fail.</summary>
 public sealed class ClaimBindingTests : IAsyncDisposable
 {
+    private const string Claims = "resourceclaims.resource.k8s.io";
+
     private readonly DeviceCluster _cluster = new();
 
     public ClaimBindingTests() =>
@@ -27,11 +29,12 @@ public sealed class ClaimBindingTests : IAsyncDisposable
     public async Task Lost_responses_allocate_no_device_twice()
     {
         _cluster.Api.LoseAnswer = call =>
-            call is { Resource: "resourceclaims", IsWrite: true } ? new ApiUnavailableException("lost") : null;
+            call is { Resource: Claims, IsWrite: true } ? new ApiUnavailableException("lost") : null;
         List<string> names = ["p", "q", "r"];
         names.ForEach(name => _cluster.Add(name));
         var placements = await Task.WhenAll(names.Select(_cluster.BoundAsync));
         Assert.Equal(["b d0", "b d1", "b d2"], placements.Order(StringComparer.Ordinal));
+        Assert.Contains(_cluster.Api.Writes, call => call.Resource == Claims);
     }
 
     [Fact]
@@ -41,12 +44,12 @@ public sealed class ClaimBindingTests : IAsyncDisposable
         _cluster.Api.Intercept = call =>
         {
             // The first list has filled the cache, and its watch is down.
-            if (call is { Resource: "resourceclaims", Verb: "list" } && ++lists == 2)
+            if (call is { Resource: Claims, Verb: "list" } && ++lists == 2)
             {
                 _cluster.Api.Seed(Allocated("earlier"));
             }
 
-            return call is { Resource: "resourceclaims", Verb: "watch" } ? new ApiUnavailableException("down") : null;
+            return call is { Resource: Claims, Verb: "watch" } ? new ApiUnavailableException("down") : null;
         };
         _cluster.Add("p");
         await Eventually.HoldsAsync(
