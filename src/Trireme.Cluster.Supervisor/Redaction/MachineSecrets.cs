@@ -22,7 +22,7 @@ internal static class MachineSecrets
         podCIDR serviceCIDR clusterDomain nodeLocalDNS overlay proxyHealthz podSecrets ingress ingressAccessLog
         runtimeConfig featureGates etcdQuota replaceAfter etcdServers snapshotInterval snapshotKeep snapshotKeepFor
         snapshotTarget noProxy notifyAfter notifyClusterName formerAddress etcdMember etcdInitialCluster
-        etcdJoinsExisting standsBy createdCluster components
+        etcdJoinsExisting standsBy createdCluster components disable
         """
     );
 
@@ -132,6 +132,7 @@ internal static class MachineSecrets
         [
             .. FilesIn(directory.Pki).Where(file => Path.GetExtension(file) is not (".crt" or ".pub")),
             .. FilesIn(directory.Webhooks),
+            .. FilesIn(directory.ContainerdDropIns),
             directory.EncryptionConfig,
             Path.Combine(directory.Root, S3Target.CredentialsFile),
             Registries.RegistryFiles.SettingsPath(directory),
