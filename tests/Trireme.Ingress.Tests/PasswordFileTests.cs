@@ -20,7 +20,7 @@ public sealed class PasswordFileTests
     [InlineData("{SSHA}TT3KyWdAv/JLdtMx2NvrsS5bJkFzYWx0")]
     public async Task Only_the_right_password_is_accepted(string hash)
     {
-        var file = Read($"\uFEFFjörg:{hash}\r\n\n#old:{hash}\nbob:{hash}:comment");
+        var file = Read($"\uFEFFjörg:{hash} \r\n\n#old:{hash}\rbob:{hash}:comment");
         Assert.True(await AcceptsAsync(file, $"jörg:{Password}"));
         Assert.True(await AcceptsAsync(file, $"bob:{Password}"));
         string[] wrong =

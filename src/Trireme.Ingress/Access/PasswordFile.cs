@@ -24,7 +24,7 @@ internal sealed class PasswordFile
     {
         var lines = isMap
             ? data.Select(user => $"{user.Key}:{Text(user.Value)}")
-            : Text(data.GetValueOrDefault("auth")).Split('\n');
+            : Text(data.GetValueOrDefault("auth")).Split('\r', '\n');
         foreach (
             var line in lines.Select(line => line.Trim(' ', '\t', '\r', '\n')).Where(line => !line.StartsWith('#'))
         )
