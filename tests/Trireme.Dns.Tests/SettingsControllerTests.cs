@@ -99,7 +99,7 @@ public sealed class SettingsControllerTests : IAsyncDisposable
             Data = new() { ["a.override"] = text },
         };
 
-    private static async Task<bool> ResolvesAsync(DnsFixture dns) =>
+    private static async ValueTask<bool> ResolvesAsync(DnsFixture dns) =>
         (await dns.AskAsync("nas.test")).Answers.Length > 0;
 
     private async Task RunAsync(Func<DnsFixture, Task> test)
