@@ -127,7 +127,7 @@ internal sealed partial class DriverRegistry
         }
 
         Changed?.Invoke();
-        await Task.Delay(Timeout.Infinite, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await new TaskCompletionSource().Task.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_lock)
         {
             _drivers.Remove(offer);
