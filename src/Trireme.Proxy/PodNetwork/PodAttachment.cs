@@ -57,15 +57,17 @@ internal sealed class PodAttachment(JsonElement entry)
     private IEnumerable<JsonElement> Interfaces => Result.Items("interfaces");
 
     /// <summary>All readable entries, newest first. Some may be of pods from before a reboot.</summary>
+    /// <remarks>Ours are known by the bridge, because behind Multus they bear its network name.</remarks>
     public static List<PodAttachment> ReadAll(string folder) =>
         Directory.Exists(folder)
             ?
             [
                 .. Directory
-                    .GetFiles(folder, CniConfig.Network + "-*")
+                    .GetFiles(folder, "*-eth0")
                     .OrderByDescending(path => File.GetLastWriteTimeUtc(path))
                     .Select(Read)
-                    .OfType<PodAttachment>(),
+                    .OfType<PodAttachment>()
+                    .Where(pod => pod.Interfaces.Any(i => i.Text("name") == CniConfig.Bridge)),
             ]
             : [];
 

@@ -26,7 +26,8 @@ internal sealed record Sandbox(string Pod, string Port, IReadOnlyList<Address> A
 /// <param name="logger">Logs.</param>
 internal sealed class Sandboxes(string folder, RunProgram run, Action changed, ILogger logger) : IDisposable
 {
-    private const string OfOurNetwork = "trireme-*";
+    // Of any network: behind Multus, the runtime files our result under that name.
+    private const string OfOurNetwork = "*-eth0";
 
     private Dictionary<string, Sandbox[]> _notes = [];
     private IReadOnlyList<Sandbox> _present = [];

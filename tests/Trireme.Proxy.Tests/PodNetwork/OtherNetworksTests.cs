@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Proxy.Detection;
 using Trireme.Proxy.PodNetwork;
+using Trireme.Proxy.Policies;
 using Trireme.TestKit;
 
 namespace Trireme.Proxy.Tests.PodNetwork;
@@ -91,6 +92,27 @@ public sealed class OtherNetworksTests : IDisposable
         var peer = Assert.Single(Peer.Among([node], "a", s_pods, usesPodCidrs: false));
 
         Assert.Equal([IPNetwork.Parse("192.0.2.2/32")], peer.Networks);
+    }
+
+    [Fact]
+    public async Task A_pod_behind_multus_is_guarded_and_restored_like_any_other()
+    {
+        const string Entry = """
+            {"cniArgs":[["K8S_POD_UID","uid"]],
+             "result":{"interfaces":[{"name":"cni0"},{"name":"veth1"}],"ips":[{"address":"10.201.0.5/24"}]}}
+            """;
+        var token = TestContext.Current.CancellationToken;
+        await File.WriteAllTextAsync(_disk["multus-cni-network-1-eth0"], Entry, token);
+        await File.WriteAllTextAsync(_disk["podman-2-eth0"], """{"result":{"interfaces":[{"name":"veth2"}]}}""", token);
+        using var sandboxes = new Sandboxes(
+            _disk.Path,
+            (_, _, _, _) => Task.FromResult<(string?, string)>((null, "7: veth1@if2: <UP>")),
+            () => { },
+            NullLogger.Instance
+        );
+
+        Assert.Equal("veth1", Assert.Single(await sandboxes.ReadAsync(thorough: true, token)).Port);
+        Assert.Equal("veth1", Assert.Single(PodAttachment.ReadAll(_disk.Path)).HostLink);
     }
 
     private static byte[] Own(int mtu) => CniConfig.Build(s_pods, "/leases", mtu);
