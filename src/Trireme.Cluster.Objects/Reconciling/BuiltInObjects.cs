@@ -25,7 +25,7 @@ internal sealed class BuiltInObjects(IApiClient client)
 
     private static readonly string[] s_takeoverAnnotations =
     [
-        "kubectl.kubernetes.io/last-applied-configuration",
+        WellKnownAnnotations.LastApplied,
         "meta.helm.sh/release-name",
         OptOut.Annotation,
     ];

@@ -127,7 +127,9 @@ internal sealed partial class DriverRegistry
         }
 
         Changed?.Invoke();
-        await new TaskCompletionSource().Task.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await new TaskCompletionSource()
+            .Task.WaitAsync(cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_lock)
         {
             _drivers.Remove(offer);
