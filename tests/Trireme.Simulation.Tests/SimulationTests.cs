@@ -35,7 +35,7 @@ public class SimulationTests(Simulations simulations) : IClassFixture<Simulation
     [Theory]
     [InlineData("election+Unfenced", "is a write of the term")]
     [InlineData("caches+LostUpdate", "is lost at revision")]
-    [InlineData("caches+WatchGap", "has a gap or is wrong|a confirmed read|informer-. has")]
+    [InlineData("caches+WatchGap", "has a gap or is wrong|a confirmed read|informer-. has|watcher-. is still at")]
     [InlineData("workloads+TwoSchedulers", "overcommits")]
     [InlineData("disruptions+NoLock", "overlaps|costs the quorum")]
     [InlineData("disruptions+HiddenLag", "overlaps|costs the quorum")]
