@@ -179,6 +179,9 @@ internal sealed partial class CgroupManager : ICgroupManager
         }
     }
 
+    /// <summary>Whether a version 1 hierarchy is mounted. systemd leaves an empty directory for one that it could not mount.</summary>
+    public static bool IsMounted(string mount, string controller) => File.Exists(Path.Combine(mount, controller, "tasks"));
+
     private string[] Candidates(string podUid) =>
         [$"{_parent}/pod{podUid}", $"{_parent}/{Burstable}/pod{podUid}", $"{_parent}/{BestEffort}/pod{podUid}"];
 
@@ -196,7 +199,7 @@ internal sealed partial class CgroupManager : ICgroupManager
 
         foreach (var controller in s_controllers)
         {
-            if (Directory.Exists(Path.Combine(_mount, controller)))
+            if (IsMounted(_mount, controller))
             {
                 Directory.CreateDirectory(Path.Combine(_mount, controller) + cgroup);
             }

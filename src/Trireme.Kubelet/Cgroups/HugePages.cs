@@ -11,7 +11,7 @@ internal sealed class HugePages(string pools = "/sys/kernel/mm/hugepages", strin
     private readonly Dictionary<HugePageSize, long> _pages = ReadPools(pools);
     private readonly bool _isUnified = File.Exists(Path.Combine(cgroups, "cgroup.controllers"));
     private readonly bool _canLimit =
-        Directory.Exists(Path.Combine(cgroups, "hugetlb"))
+        CgroupManager.IsMounted(cgroups, "hugetlb")
         || KernelFile.Text(Path.Combine(cgroups, "cgroup.controllers")).Split().Contains("hugetlb");
 
     public Dictionary<string, Quantity> Capacity =>

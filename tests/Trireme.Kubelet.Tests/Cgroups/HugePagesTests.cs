@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Cgroups;
@@ -55,6 +56,21 @@ public sealed class HugePagesTests : IDisposable
         Assert.Equal(3L << 30, pages.SubtractFrom(new(1000, 4L << 30, 100), _root["meminfo"]).MemoryBytes);
         Assert.Throws<IOException>(() => pages.Limit(_pod, "/pod"));
         pages.Limit(Pods.Make("plain"), "/pod");
+    }
+
+    [Fact]
+    public void An_empty_mount_point_is_not_a_controller()
+    {
+        Write("cgroup/cpu/tasks", "");
+        var mountPoint = Directory.CreateDirectory(_root["cgroup/hugetlb"]);
+        var pages = new HugePages(_root["pools"], _root["cgroup"]);
+        var cgroups = new CgroupManager("", NullLogger<CgroupManager>.Instance, mount: _root["cgroup"]);
+
+        cgroups.EnsurePod(_pod);
+
+        Assert.True(Directory.Exists(_root["cgroup/cpu"] + cgroups.PodCgroup(_pod)));
+        Assert.Empty(mountPoint.GetFileSystemInfos());
+        Assert.Equal(0, pages.Allocatable["hugepages-2Mi"].LongValue);
     }
 
     [Fact]
