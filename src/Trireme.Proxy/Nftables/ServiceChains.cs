@@ -50,7 +50,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
             AddOutside(definitions, elements, id, rule, cluster, clusterCidr);
         }
 
-        elements.AddRange(rule.Backends.Concat(rule.ExternalBackends).Select(b => b.Address).Distinct().Select(a => ("hairpin", $"{a.ForNft()} . {a.ForNft()}")));
+        elements.AddRange(rule.AllBackends().Select(b => b.Address).Distinct().Select(a => ("hairpin", $"{a.ForNft()} . {a.ForNft()}")));
         return new ServiceChains(definitions, elements);
     }
 
@@ -58,7 +58,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
         List<KeyValuePair<string, string>> definitions, List<(string, string)> elements, string id, ServicePortRule rule, string? cluster, IPNetwork clusterCidr)
     {
         var (protocol, ip) = (NameOf(rule.Protocol), TableFamily.Of(rule.ClusterAddress.AddressFamily).Ip);
-        if (rule.Backends.Count + rule.ExternalBackends.Count == 0)
+        if (!rule.AllBackends().Any())
         {
             // Refused at once; a node port is refused by the kernel itself, as nobody listens there.
             elements.AddRange(rule.ExternalAddresses.Select(a => ("refused", $"{a.ForNft()} . {protocol} . {rule.Port}")));
@@ -67,6 +67,7 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
 
         var target = rule.ExternalBackends.Count == 0 ? null
             : rule.ExternalBackends.SequenceEqual(rule.Backends) ? cluster : AddBalancing(definitions, "out-" + id, rule, rule.ExternalBackends);
+        var anyNode = rule.ClusterWideBackends is { } everywhere ? AddBalancing(definitions, "out-all-" + id, rule, everywhere) : cluster;
         var entry = "ext-" + id;
         definitions.Add(new(entry, Entry()));
         var guarded = entry;
@@ -94,10 +95,10 @@ internal sealed record ServiceChains(IReadOnlyList<KeyValuePair<string, string>>
 
             // The policy is about clients outside: pods and the node itself reach every backend. Whoever comes from outside to a node without a backend has
             // come to the wrong one, and tries another when nothing answers.
-            var inside = cluster is null ? ""
-                : $"{ip} saddr {clusterCidr.ForNft()} goto {cluster}\n"
+            var inside = anyNode is null ? ""
+                : $"{ip} saddr {clusterCidr.ForNft()} goto {anyNode}\n"
                 + $"fib saddr type local meta mark set meta mark or {MasqueradeMark}\n"
-                + $"fib saddr type local goto {cluster}\n";
+                + $"fib saddr type local goto {anyNode}\n";
             return inside + (target is null ? "drop\n" : $"goto {target}\n");
         }
     }

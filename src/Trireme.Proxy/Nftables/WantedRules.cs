@@ -20,12 +20,12 @@ internal sealed class WantedRules(IReadOnlyList<ServicePortRule> rules, Func<IEn
         var gone = current._rules.Where(r => !come.Remove(r)).ToList();
 
         // All that rules have in common is one element for each backend's address: a rule that stays, on both sides, keeps it.
-        var addresses = come.Concat(gone).SelectMany(r => r.Backends.Concat(r.ExternalBackends)).Select(b => b.Address).ToHashSet();
+        var addresses = come.Concat(gone).SelectMany(r => r.AllBackends()).Select(b => b.Address).ToHashSet();
         var sharing = new List<ServicePortRule>();
         foreach (var rule in _rules.Where(r => addresses.Count > 0 && !come.Contains(r)))
         {
             var before = addresses.Count;
-            addresses.ExceptWith((ReferenceEquals(rule.Backends, rule.ExternalBackends) ? rule.Backends : rule.Backends.Concat(rule.ExternalBackends)).Select(b => b.Address));
+            addresses.ExceptWith(rule.AllBackends().Select(b => b.Address));
             if (addresses.Count < before)
             {
                 sharing.Add(rule);

@@ -73,5 +73,5 @@ internal sealed class UnreachableFlows(
     }
 
     private static bool LeadsTo(ServicePortRule rule, IPAddress address) =>
-        rule.Backends.Concat(rule.ExternalBackends).Any(backend => backend.Address.Equals(address));
+        rule.AllBackends().Any(backend => backend.Address.Equals(address));
 }

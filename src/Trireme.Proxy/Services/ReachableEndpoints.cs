@@ -59,6 +59,9 @@ internal static class ReachableEndpoints
             Backends = preferred.Backends.Count > 0 ? preferred.Backends : fallback.Backends,
             ExternalBackends =
                 preferred.ExternalBackends.Count > 0 ? preferred.ExternalBackends : fallback.ExternalBackends,
+            ClusterWideBackends = preferred.ClusterWideBackends is []
+                ? fallback.ClusterWideBackends
+                : preferred.ClusterWideBackends,
         };
 
     // By address, as packets are routed. The API servers' endpoints, for example, name no node.

@@ -137,6 +137,7 @@ public static class ServiceMap
             NodePort = spec.Type is "NodePort" or "LoadBalancer" && IsPort(port.NodePort) ? port.NodePort : 0,
             Backends = spec.InternalTrafficPolicy == "Local" ? local : all,
             ExternalBackends = spec.ExternalTrafficPolicy == "Local" ? local : all,
+            ClusterWideBackends = spec is { InternalTrafficPolicy: "Local", ExternalTrafficPolicy: "Local" } ? all : null,
             PreserveSource = spec.ExternalTrafficPolicy == "Local",
             Affinity = spec.SessionAffinity == "ClientIP"
                 ? TimeSpan.FromSeconds(spec.SessionAffinityConfig?.ClientIP?.TimeoutSeconds is { } given and > 0 and <= MaxAffinitySeconds ? given : DefaultAffinitySeconds)

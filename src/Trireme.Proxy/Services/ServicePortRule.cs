@@ -60,6 +60,18 @@ public sealed record ServicePortRule
     /// <summary>Where traffic to a node port or an external address goes; differs from <see cref="Backends"/> when a traffic policy is Local.</summary>
     public required IReadOnlyList<ServiceBackend> ExternalBackends { get; init; }
 
+    /// <summary>
+    /// When both traffic policies are Local: the endpoints of all nodes, which pods and the node itself still reach
+    /// through a node port or an external address. Otherwise null, because one of the other lists has them.
+    /// </summary>
+    public IReadOnlyList<ServiceBackend>? ClusterWideBackends { get; init; }
+
+    /// <summary>Every backend that this rule can choose, possibly more than once.</summary>
+    public IEnumerable<ServiceBackend> AllBackends() =>
+        ReferenceEquals(Backends, ExternalBackends) && ClusterWideBackends is null
+            ? Backends
+            : Backends.Concat(ExternalBackends).Concat(ClusterWideBackends ?? []);
+
     /// <summary>Whether traffic from outside keeps its source address (externalTrafficPolicy Local).</summary>
     public bool PreserveSource { get; init; }
 

@@ -27,7 +27,7 @@ public static class StaleFlows
         foreach (var rule in after.Where(r => r.Protocol == ServiceProtocol.Udp))
         {
             // With a traffic policy of Local clients of the cluster still get to any backend.
-            Add(rule, [.. rule.Backends], [.. rule.ExternalBackends, .. rule.PreserveSource ? rule.Backends : []]);
+            Add(rule, [.. rule.Backends], [.. rule.ExternalBackends, .. rule.PreserveSource ? rule.ClusterWideBackends ?? rule.Backends : []]);
         }
 
         return flows.Where(flow =>
@@ -58,5 +58,6 @@ public static class StaleFlows
     private static bool IsStale(UdpFlow flow, HashSet<ServiceBackend> backends) => flow.IsTranslated ? !backends.Contains(new(flow.Backend, flow.BackendPort)) : backends.Count > 0;
 
     private static string Targets(ServicePortRule rule) =>
-        $"{rule.ClusterAddress}:{rule.Port} {rule.NodePort} {string.Join(',', rule.ExternalAddresses)} {string.Join(',', rule.Backends)} {string.Join(',', rule.ExternalBackends)}";
+        $"{rule.ClusterAddress}:{rule.Port} {rule.NodePort} {string.Join(',', rule.ExternalAddresses)} {string.Join(',', rule.Backends)} {string.Join(',', rule.ExternalBackends)}"
+        + $" {string.Join(',', rule.ClusterWideBackends ?? [])}";
 }

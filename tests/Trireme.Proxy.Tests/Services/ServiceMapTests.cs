@@ -44,6 +44,24 @@ public class ServiceMapTests
         Assert.True(rule.PreserveSource);
     }
 
+    [Fact]
+    public void With_both_policies_local_pods_still_reach_other_nodes_through_the_node_port()
+    {
+        var service = Web();
+        service.Spec!.Type = "NodePort";
+        service.Spec.ExternalTrafficPolicy = service.Spec.InternalTrafficPolicy = "Local";
+        service.Spec.Ports![0].NodePort = 30080;
+
+        var rule = Assert.Single(Build([service], [Slice(Pod("10.201.2.5", node: "n2"))]));
+        var chains = Trireme.Proxy.Nftables.ServiceChains.Of(rule, IPNetwork.Parse("10.201.0.0/16"), null);
+
+        var remote = Assert.Single(chains.Definitions, chain => chain.Value.Contains("10.201.2.5:8080", StringComparison.Ordinal));
+        var entry = Assert.Single(chains.Definitions, chain => chain.Key != remote.Key).Value;
+        Assert.StartsWith($"ip saddr 10.201.0.0/16 goto {remote.Key}\n", entry, StringComparison.Ordinal);
+        Assert.EndsWith("drop\n", entry, StringComparison.Ordinal);
+        Assert.DoesNotContain(chains.Elements, element => element.Map == "services");
+    }
+
     [Theory]
     [InlineData("None", "ClusterIP")]
     [InlineData("", "ClusterIP")]
