@@ -110,7 +110,7 @@ internal sealed class ClaimStatusAccess : IAdmissionPlugin
         var scope = question.Name is { Length: > 0 } driver ? $"for driver \"{driver}\"" : "at the cluster scope";
         var error = FieldError.Forbidden(
             FieldPath.Of("status", field),
-            $"User \"{request.User.Name}\" cannot {prefixes[0]}update "
+            $"this change is forbidden: User \"{request.User.Name}\" cannot {prefixes[0]}update "
                 + $"resource \"resourceclaims/{question.Subresource}\" "
                 + $"in API group \"{Group}\" {scope}"
         );

@@ -26,6 +26,24 @@ public sealed class ClaimBindingTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_pod_is_not_reported_unschedulable_before_its_claim_is_generated()
+    {
+        _cluster.Add(
+            Objects.Pod("p").With(spec => spec.ResourceClaims = [new() { Name = "c", ResourceClaimTemplateName = "t" }])
+        );
+        _cluster.AddUser("q", "missing");
+        await _cluster.PendingAsync("q", "not found");
+        var pod = _cluster.Pod("p");
+        Assert.Null(pod.Condition("PodScheduled"));
+
+        // An entry without a claim's name says that none is needed.
+        pod.Status = new() { Phase = "Pending", ResourceClaimStatuses = [new() { Name = "c" }] };
+        await _cluster.Api.UpdateStatusAsync(pod, TestContext.Current.CancellationToken);
+
+        await _cluster.BoundAsync("p");
+    }
+
+    [Fact]
     public async Task Lost_responses_allocate_no_device_twice()
     {
         _cluster.Api.LoseAnswer = call =>

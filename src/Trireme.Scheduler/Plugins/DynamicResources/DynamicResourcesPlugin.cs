@@ -11,7 +11,8 @@ namespace Trireme.Scheduler.Plugins.DynamicResources;
 /// A failed binding leaves its reservations in place. The next attempt uses them, or releases them in PostFilter.
 /// </remarks>
 internal sealed class DynamicResourcesPlugin(ClusterDevices devices, IPodWriter pods, TimeProvider time)
-    : IPreFilterPlugin,
+    : IPreEnqueuePlugin,
+        IPreFilterPlugin,
         IFilterPlugin,
         IPostFilterPlugin,
         IPreScorePlugin,
@@ -43,6 +44,12 @@ internal sealed class DynamicResourcesPlugin(ClusterDevices devices, IPodWriter 
             )
         ),
     ];
+
+    // Generating a claim is a normal step, so the pod must not be marked unschedulable meanwhile.
+    public SchedulingStatus PreEnqueue(PodInfo pod) =>
+        pod.Pod.Spec?.ResourceClaims?.Exists(entry => !DeviceClaims.TryResolve(pod.Pod, entry, out _)) == true
+            ? SchedulingStatus.Unresolvable(Name, "waiting for resourceclaims to be created")
+            : SchedulingStatus.Success;
 
     public PreFilterResult PreFilter(CycleState state, PodInfo pod, Snapshot snapshot)
     {
