@@ -69,6 +69,14 @@ internal static class Measurements
     public static async Task WatchAsync(ClusterUnderTest cluster, int watchers, int events, int writers)
     {
         await PrepareAsync(cluster);
+        var (rate, median, tail) = await DeliverAsync(cluster, watchers, events, writers);
+        Print("watch", $"{rate:0} deliveries/s, p50 {median:0.#} ms, p99 {tail:0} ms ({watchers} watchers, {events} events of {writers} writers)");
+        await CleanAsync(cluster);
+    }
+
+    /// <summary>Deliveries per second, and their delay in milliseconds at p50 and p99. <paramref name="mark"/> is called before and after the timed part.</summary>
+    public static async Task<(double Rate, double Median, double Tail)> DeliverAsync(ClusterUnderTest cluster, int watchers, int events, int writers, Action? mark = null)
+    {
         var ready = new SemaphoreSlim(0);
         var done = new List<Task<double[]>>();
         var clients = new List<HttpClient>();
@@ -90,22 +98,32 @@ internal static class Measurements
         GC.Collect();
         GC.Collect();
 
+        mark?.Invoke();
         var start = s_clock.GetTimestamp();
         await Parallel.ForAsync(0, events, new ParallelOptions { MaxDegreeOfParallelism = writers }, async (e, _) =>
             await cluster.SendAsync(HttpMethod.Post, $"/api/v1/namespaces/{Space}/configmaps", $$$"""{"metadata":{"name":"e{{{e}}}"},"data":{"t":"{{{s_clock.GetTimestamp()}}}"}}"""));
 
         var delays = await Task.WhenAll(done);
         var seconds = s_clock.GetElapsedTime(start).TotalSeconds;
+        mark?.Invoke();
         var sorted = delays.SelectMany(d => d).Order().ToList();
-        Print("watch", $"{(double)watchers * events / seconds:0} deliveries/s, p50 {sorted[sorted.Count / 2]:0.#} ms, p99 {sorted[(int)(sorted.Count * 0.99)]:0} ms ({watchers} watchers, {events} events of {writers} writers)");
         clients.ForEach(c => c.Dispose());
-        await CleanAsync(cluster);
+        return ((double)watchers * events / seconds, sorted[sorted.Count / 2], sorted[(int)(sorted.Count * 0.99)]);
     }
 
     /// <summary>Pods bound per second on nodes that only exist as objects.</summary>
     public static async Task ScheduleAsync(ClusterUnderTest cluster, int pods, int nodes)
     {
         await PrepareAsync(cluster);
+        var rate = await BindAsync(cluster, pods, nodes);
+        Print("schedule", $"{rate:0} pods/s from creation to binding ({pods} pods, {nodes} nodes)");
+        await CleanAsync(cluster);
+        await cluster.SendAsync(HttpMethod.Delete, "/api/v1/nodes?labelSelector=bench%3Dyes", null);
+    }
+
+    /// <summary>Creates nodes and pods, and returns pods bound per second. <paramref name="mark"/> is called before and after the timed part.</summary>
+    public static async Task<double> BindAsync(ClusterUnderTest cluster, int pods, int nodes, Action? mark = null)
+    {
         await Parallel.ForEachAsync(Enumerable.Range(0, nodes), new ParallelOptions { MaxDegreeOfParallelism = 16 }, async (n, _) =>
         {
             var name = $"bench-{n}";
@@ -117,6 +135,7 @@ internal static class Measurements
         });
         using var stop = new CancellationTokenSource();
         var heartbeats = HeartbeatsAsync(cluster, nodes, stop.Token);
+        mark?.Invoke();
         var start = s_clock.GetTimestamp();
         await CreatePodsAsync(cluster, pods, 32, padding: 0, schedulerName: "default-scheduler");
         while (await CountAsync(cluster, "spec.nodeName=") > 0)
@@ -125,11 +144,10 @@ internal static class Measurements
         }
 
         var rate = pods / s_clock.GetElapsedTime(start).TotalSeconds;
+        mark?.Invoke();
         await stop.CancelAsync();
         await heartbeats;
-        Print("schedule", $"{rate:0} pods/s from creation to binding ({pods} pods, {nodes} nodes)");
-        await CleanAsync(cluster);
-        await cluster.SendAsync(HttpMethod.Delete, "/api/v1/nodes?labelSelector=bench%3Dyes", null);
+        return rate;
     }
 
     /// <summary>Renews the leases of the nodes, as their kubelets would: without them they count as lost after a while.</summary>
@@ -181,7 +199,7 @@ internal static class Measurements
         return delays;
     }
 
-    private static async Task<double> CreatePodsAsync(ClusterUnderTest cluster, int count, int callers, int padding, string schedulerName)
+    public static async Task<double> CreatePodsAsync(ClusterUnderTest cluster, int count, int callers, int padding, string schedulerName)
     {
         var filler = new string('x', padding);
         var start = s_clock.GetTimestamp();
