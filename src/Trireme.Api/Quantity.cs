@@ -104,8 +104,8 @@ public readonly partial struct Quantity : IEquatable<Quantity>, IComparable<Quan
         }
 
         var fraction = point < 0 ? 0 : end - point - 1;
-        value = digits <= 15 && power2 == 0 && power10 - fraction is >= -9 and <= 12
-            ? Bound(Shift(decimal.Parse(rest[..end], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture), power10))
+        value = digits <= 15 && (power2 == 0 || (point < 0 && power2 <= 40)) && power10 - fraction is >= -9 and <= 12
+            ? Bound(Shift(decimal.Parse(rest[..end], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture), power10) * (1L << power2))
             : Exact(rest[..end], fraction, power10, power2);
         value = negative ? -value : value;
         return true;

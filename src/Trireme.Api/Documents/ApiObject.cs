@@ -16,6 +16,9 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
     private int _count;
     private Dictionary<string, int>? _index;
 
+    // A Bloom filter of all names ever added. Defaults and validation mostly ask for fields that are absent.
+    private uint _filter;
+
     public ApiObject()
         : this(4)
     {
@@ -207,7 +210,7 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
     /// <summary>A copy that shares nothing that can change.</summary>
     public ApiObject Clone()
     {
-        var copy = new ApiObject(_count) { Dropped = Dropped };
+        var copy = new ApiObject(_count) { Dropped = Dropped, _filter = _filter };
         for (var i = 0; i < _count; i++)
         {
             copy._names[i] = _names[i];
@@ -250,6 +253,7 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
 
         _names[_count] = name;
         _values[_count] = value;
+        _filter |= FilterBit(name);
         _index?.Add(name, _count);
         _count++;
     }
@@ -294,8 +298,15 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
         return true;
     }
 
+    private static uint FilterBit(string name) => string.IsNullOrEmpty(name) ? 1 : 1u << ((name.Length * 7) + name[0] + (name[^1] * 3));
+
     private int IndexOf(string name)
     {
+        if ((_filter & FilterBit(name)) == 0)
+        {
+            return -1;
+        }
+
         if (_count >= IndexThreshold)
         {
             if (_index is null)
@@ -314,7 +325,7 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
 
         for (var i = 0; i < _count; i++)
         {
-            if (ReferenceEquals(_names[i], name) || _names[i] == name)
+            if (_names[i].Length == name?.Length && _names[i] == name)
             {
                 return i;
             }

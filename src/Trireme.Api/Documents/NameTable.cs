@@ -14,7 +14,7 @@ internal static class NameTable
 {
     private const int MaxLength = 40;
 
-    private static readonly Entry?[] s_slots = new Entry?[4096];
+    private static readonly string?[] s_slots = new string?[4096];
 
     /// <summary>Whether the token's text is short and plain enough to be looked up.</summary>
     public static bool IsShort(ref Utf8JsonReader reader) => !reader.ValueIsEscaped && reader.ValueSpan.Length <= MaxLength;
@@ -34,16 +34,6 @@ internal static class NameTable
         }
 
         ref var slot = ref s_slots[(hash ^ (hash >> 12)) & 4095];
-        var entry = slot;
-        if (entry is not null && utf8.SequenceEqual(entry.Utf8))
-        {
-            return entry.Text;
-        }
-
-        var text = Encoding.UTF8.GetString(utf8);
-        slot = new Entry(utf8.ToArray(), text);
-        return text;
+        return slot is { } known && Ascii.Equals(utf8, known) ? known : slot = Encoding.UTF8.GetString(utf8);
     }
-
-    private sealed record Entry(byte[] Utf8, string Text);
 }

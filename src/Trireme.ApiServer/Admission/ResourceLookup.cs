@@ -7,13 +7,15 @@ namespace Trireme.ApiServer.Admission;
 /// <summary>What admission asks about other objects: the cache answers, and the store where an absence matters and may be the cache's lag.</summary>
 internal sealed class ResourceLookup(IResourceReader reader, IRevisionedStore store, string root)
 {
+    private readonly ParsedObjects _parsed = new();
+
     /// <summary>One object; null when it does not exist.</summary>
     /// <exception cref="StoreUnavailableException">It is not in the cache and the store does not answer.</exception>
     public async ValueTask<ApiDocument?> FindAsync(string group, string resource, string? @namespace, string name, CancellationToken cancellationToken)
     {
         if (reader.Get(group, resource, @namespace, name) is { } cached)
         {
-            return ApiDocument.Parse(cached.Json.Span);
+            return _parsed.CopyOf(cached.Json);
         }
 
         var (entry, _) = await store.GetAsync(Key(group, resource, @namespace, name), null, cancellationToken);
@@ -25,7 +27,7 @@ internal sealed class ResourceLookup(IResourceReader reader, IRevisionedStore st
     {
         foreach (var cached in reader.List(group, resource, @namespace))
         {
-            yield return ApiDocument.Parse(cached.Json.Span);
+            yield return _parsed.CopyOf(cached.Json);
         }
     }
 

@@ -20,6 +20,9 @@ public static class ComponentLogging
         // Kestrel logs an aborted handshake or a failed bind; the first is noise and the second is thrown anyhow.
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Error);
         logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.None);
+
+        // If any level is on, every request gets an Activity, whose id then goes out with each call to etcd.
+        logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         logging.AddFilter("Yarp", LogLevel.Warning);
 
         // A provider given to AddProvider is never disposed, so a process that exits would lose its queued lines.

@@ -29,6 +29,9 @@ internal sealed class EtcdChannel : IDisposable
             PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60),
             InitialHttp2StreamWindowSize = 1 << 20,
             UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ActivityHeadersPropagator = null,
         };
         if (tls is not null)
         {
