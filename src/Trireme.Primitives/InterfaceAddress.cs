@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Net;
 using System.Net.NetworkInformation;
-using System.Net.Sockets;
 
 namespace Trireme.Primitives;
 
@@ -25,10 +24,7 @@ public sealed record InterfaceAddress(string Device, IPAddress Address, int Pref
         const string OfIPv6 = "/proc/thread-self/net/if_inet6";
         try
         {
-            var four = from device in NetworkInterface.GetAllNetworkInterfaces()
-                       from own in device.GetIPProperties().UnicastAddresses
-                       where own.Address.AddressFamily == AddressFamily.InterNetwork && own.Address.GetAddressBytes() is not ([127, ..] or [169, 254, ..])
-                       select new InterfaceAddress(device.Name, own.Address, own.PrefixLength);
+            var four = IPv4Addresses.Read().Where(own => own.Address.GetAddressBytes() is not ([127, ..] or [169, 254, ..]));
             return [.. four, .. ParseIPv6(File.Exists(OfIPv6) ? File.ReadAllLines(OfIPv6) : [])];
         }
         catch (Exception e) when (e is NetworkInformationException or IOException)

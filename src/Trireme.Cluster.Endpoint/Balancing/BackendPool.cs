@@ -7,6 +7,10 @@ internal sealed class BackendPool(Random random)
 {
     private readonly Lock _lock = new(); // serializes changes of the list and use of the random source
     private volatile Backend[] _backends = [];
+    private TaskCompletionSource _updated = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Completes at the next <see cref="Update"/>. Read it before <see cref="Backends"/>, so that no change is missed.</summary>
+    public Task Updated => Volatile.Read(ref _updated).Task;
 
     /// <summary>All known servers.</summary>
     public IReadOnlyList<Backend> Backends => _backends;
@@ -29,6 +33,7 @@ internal sealed class BackendPool(Random random)
             _backends = [.. addresses.Distinct().Select(a => before.FirstOrDefault(b => b.Address.Equals(a)) ?? new Backend(a))];
         }
 
+        Interlocked.Exchange(ref _updated, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
         foreach (var gone in before.Except(_backends))
         {
             gone.CloseConnections();

@@ -26,6 +26,7 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Time
         {
             while (true)
             {
+                var updated = pool.Updated;
                 var backends = pool.Backends;
                 foreach (var backend in backends.Where(b => !probing.ContainsKey(b)))
                 {
@@ -41,7 +42,7 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Time
                     probing.Remove(gone);
                 }
 
-                await Task.Delay(s_intervalUntilReady, time, cancellationToken);
+                await updated.WaitAsync(cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

@@ -69,7 +69,7 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
         {
             try
             {
-                if (Holding() is { } device)
+                if (Holding() is { } name && Array.Find(NetworkInterface.GetAllNetworkInterfaces(), i => i.Name == name) is { } device)
                 {
                     using var socket = LinkSocket.Open(device.GetIPProperties().GetIPv4Properties().Index, NeighbourFrames.Arp);
                     await socket.SendAsync(NeighbourFrames.Announcement(device.GetPhysicalAddress().GetAddressBytes(), virtualIP), CancellationToken.None);
@@ -85,23 +85,16 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
     }
 
     /// <summary>The network's interface, if the virtual address is on it and an API server is ready behind it.</summary>
-    private NetworkInterface? Holding()
+    private string? Holding()
     {
         if (!pool.HasReady)
         {
             return null;
         }
 
-        foreach (var device in NetworkInterface.GetAllNetworkInterfaces())
-        {
-            var addresses = device.GetIPProperties().UnicastAddresses;
-            if (addresses.Any(a => a.Address.Equals(config.AdvertiseAddress)))
-            {
-                return addresses.Any(a => a.Address.Equals(virtualIP)) ? device : null;
-            }
-        }
-
-        return null;
+        var addresses = IPv4Addresses.Read();
+        var device = addresses.Find(a => a.Address.Equals(config.AdvertiseAddress))?.Device;
+        return addresses.Exists(a => a.Device == device && a.Address.Equals(virtualIP)) ? device : null;
     }
 
     private async Task PauseAsync(CancellationToken cancellationToken) =>

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Balancing;
+using Trireme.Storage.Etcd.Membership;
 
 namespace Trireme.Cluster.Membership;
 
@@ -39,8 +40,11 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
             {
                 try
                 {
-                    await LookForSuccessorAsync(cancellationToken);
-                    using var members = EtcdMembers.Connect(directory, config().AdvertiseAddress, time);
+                    // Both share one set of connections: TLS handshakes are most of what a look costs.
+                    var known = endpoints.Known.Members(config().AdvertiseAddress);
+                    var client = EtcdMembers.CreateClient(directory, known, time);
+                    using var members = new EtcdMembers(client);
+                    await LookForSuccessorAsync(client, cancellationToken);
                     seen = await LookAsync(members, MachineRecord.Of(directory, config()), cancellationToken);
                     await MeasureAsync(cancellationToken);
                 }
@@ -56,7 +60,9 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
     }
 
     /// <summary>Notes it when another store has taken the place of this machine's. Asked before the member starts too: with others that come back it would be a second cluster.</summary>
-    public async Task LookForSuccessorAsync(CancellationToken cancellationToken)
+    public Task LookForSuccessorAsync(CancellationToken cancellationToken) => LookForSuccessorAsync(null, cancellationToken);
+
+    private async Task LookForSuccessorAsync(EtcdClusterClient? shared, CancellationToken cancellationToken)
     {
         var known = endpoints.Known.Members(config().AdvertiseAddress);
         if (File.Exists(directory.EtcdSuperseded))
@@ -71,8 +77,8 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
             return;
         }
 
-        using var client = EtcdMembers.CreateClient(directory, known, time);
-        if (await StoreSuccession.FindAsync(directory, client, known[0], known, time, cancellationToken) is { } successor)
+        using var owned = shared is null ? EtcdMembers.CreateClient(directory, known, time) : null;
+        if (await StoreSuccession.FindAsync(directory, shared ?? owned!, known[0], known, time, cancellationToken) is { } successor)
         {
             PrivateFile.Write(directory.EtcdSuperseded, successor.Host, durable: true);
             Record("StopMember", $"a restored etcd cluster runs at {successor.Host}", "stopped, with its data kept");
