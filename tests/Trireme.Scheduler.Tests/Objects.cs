@@ -57,6 +57,7 @@ internal static class Objects
     public static PersistentVolume Volume(string name, string size = "1Gi", string? node = null, string storageClass = "local") => new()
     {
         Metadata = new ObjectMeta { Name = name, Uid = $"uid-{name}" },
+        Status = new PersistentVolumeStatus { Phase = "Available" },
         Spec = new PersistentVolumeSpec
         {
             Capacity = new() { ["storage"] = size },

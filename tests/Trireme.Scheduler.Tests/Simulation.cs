@@ -184,9 +184,18 @@ internal sealed class Simulation : IPodWriter, IDisposable
     /// <summary>Plays the volume controller too, which completes the binding.</summary>
     public Task KeepVolumeAsync(PersistentVolume volume, PersistentVolumeClaim claim, CancellationToken cancellationToken)
     {
+        if (volume.Metadata.Name == DeletedWhenChosen)
+        {
+            volume.Metadata.DeletionTimestamp = Time.GetUtcNow();
+            return Task.CompletedTask;
+        }
+
         Volumes.Bind(volume.Metadata.Name!, claim.Metadata.Name!);
         return Task.CompletedTask;
     }
+
+    /// <summary>A volume that someone deletes before its binding is complete.</summary>
+    public string? DeletedWhenChosen { get; set; }
 
     /// <summary>Nodes on which no volume can be made.</summary>
     public HashSet<string> FullNodes { get; } = [];

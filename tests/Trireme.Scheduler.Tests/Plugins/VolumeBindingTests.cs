@@ -177,6 +177,36 @@ public sealed class VolumeBindingTests
         Assert.Equal(maker, simulation.Bound["p"]);
     }
 
+    [Fact]
+    public void A_volume_is_not_chosen_before_it_is_available()
+    {
+        using var simulation = Start();
+        var pending = Volume("pending", "1Gi", node: "a");
+        pending.Status = new() { Phase = "Pending" };
+        simulation.Volumes.Add(pending);
+        simulation.Volumes.Add(Volume("larger", "2Gi", node: "a"));
+        simulation.Volumes.Add(Claim("c", "1Gi"));
+        simulation.Add(Pod("p").WithClaim("c")).Run();
+
+        Assert.Equal("larger", simulation.Volumes.Claim("default", "c")!.Spec!.VolumeName);
+    }
+
+    [Fact]
+    public void A_pod_does_not_wait_for_a_volume_that_was_deleted_after_it_was_chosen()
+    {
+        using var simulation = Start();
+        simulation.Volumes.Add(Volume("deleted", "1Gi", node: "a"));
+        simulation.Volumes.Add(Volume("larger", "2Gi", node: "a"));
+        simulation.Volumes.Add(Claim("c", "1Gi"));
+        simulation.DeletedWhenChosen = "deleted";
+        simulation.Add(Pod("p").WithClaim("c")).Run();
+        simulation.Time.Advance(TimeSpan.FromSeconds(20));
+        simulation.Run();
+
+        Assert.Equal("a", simulation.Bound["p"]);
+        Assert.Equal("larger", simulation.Volumes.Claim("default", "c")!.Spec!.VolumeName);
+    }
+
     private static Simulation Start()
     {
         var simulation = new Simulation().Add(Node("a"), Node("b"));

@@ -201,13 +201,13 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
             // One after the other, the largest first. A node that has no room for it has made nothing yet, and the pod can go to another.
             foreach (var claim in claims.Chosen.Where(c => c.Volume is null && IsMadeByNode(c.Claim)).Select(c => c.Claim).OrderByDescending(SizeOf))
             {
-                if (await AwaitAsync([await writer.SelectNodeAsync(claim, nodeName, cancellationToken)], nodeName, s_localTimeout, cancellationToken) is { } failure)
+                if (await AwaitAsync([await writer.SelectNodeAsync(claim, nodeName, cancellationToken)], claims, nodeName, s_localTimeout, cancellationToken) is { } failure)
                 {
                     return failure;
                 }
             }
 
-            if (await AwaitAsync(open, nodeName, s_bindTimeout, cancellationToken) is { } problem)
+            if (await AwaitAsync(open, claims, nodeName, s_bindTimeout, cancellationToken) is { } problem)
             {
                 return problem;
             }
@@ -230,11 +230,16 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
     }
 
     /// <summary>Waits until claims are bound; null when they are.</summary>
-    private async Task<SchedulingStatus?> AwaitAsync(IReadOnlyList<PersistentVolumeClaim> claims, string nodeName, TimeSpan timeout, CancellationToken cancellationToken)
+    private async Task<SchedulingStatus?> AwaitAsync(IReadOnlyList<PersistentVolumeClaim> claims, Claims choices, string nodeName, TimeSpan timeout, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
         while (claims.Where(c => !IsComplete(c)).ToList() is { Count: > 0 } open)
         {
+            if (choices.Chosen.Find(c => c.Volume is not null && open.Contains(c.Claim) && IsLost(c.Volume, c.Claim)).Volume is { } lost)
+            {
+                return SchedulingStatus.Error(PluginName, new InvalidOperationException($"volume \"{lost.Metadata.Name}\" was deleted or taken while it was being bound"));
+            }
+
             var isLate = time.GetElapsedTime(began) > timeout;
             if (open.Find(c => IsTakenBack(c, nodeName) || (isLate && IsAskedOf(c))) is { } refused)
             {
@@ -257,6 +262,14 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
 
         return null;
     }
+
+    private bool IsLost(PersistentVolume chosen, PersistentVolumeClaim claim) =>
+        volumes.Volume(chosen.Metadata.Name!) is not { Metadata.DeletionTimestamp: null } now
+        || now.Metadata.Uid != chosen.Metadata.Uid
+        || (now.Spec?.ClaimRef is not null && !VolumeClaims.IsFor(now, claim));
+
+    // The volume controller is about to make such a volume Available, and our write would conflict with that.
+    private static bool IsNew(PersistentVolume volume) => volume is { Spec.ClaimRef: null, Status.Phase: PersistentVolumePhase.Pending };
 
     private static decimal SizeOf(PersistentVolumeClaim claim) => claim.Spec?.Resources?.Requests?.GetValueOrDefault("storage").Value ?? 0;
 
@@ -316,6 +329,7 @@ internal sealed class VolumeBindingPlugin(IVolumeLister volumes, IPodWriter writ
                 volumes.Volumes(),
                 claim,
                 v => !taken.Contains(v.Metadata.Name!)
+                    && !IsNew(v)
                     && (string.IsNullOrEmpty(claim.Spec?.VolumeName) || claim.Spec.VolumeName == v.Metadata.Name)
                     && (!_setAside.TryGetValue(v.Metadata.Name!, out var other) || other == claim.Metadata.Uid)
                     && new ReachMatcher(v).Reaches(node));
