@@ -47,7 +47,8 @@ internal sealed class AuditStage(AuditLog? log, AuditWebhook? webhook, SettingsF
         }
         finally
         {
-            Write("ResponseComplete", code);
+            // A watch that its client closes ends with an exception, long after it was answered with 200.
+            Write("ResponseComplete", http.Response.HasStarted ? http.Response.StatusCode : code);
         }
 
         void Write(string stage, int? status)

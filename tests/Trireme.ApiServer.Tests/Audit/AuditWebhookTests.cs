@@ -38,6 +38,20 @@ public sealed class AuditWebhookTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_watch_that_its_client_closes_is_recorded_with_the_status_that_was_sent()
+    {
+        var host = await _harness.StartAsync(_store, options => options with { AuditWebhook = Options() with { MaxBatchWait = TimeSpan.FromMilliseconds(1) } });
+        using (var admin = _harness.Admin(host))
+        {
+            using var watch = await admin.GetAsync("/api/v1/secrets?watch=true", HttpCompletionOption.ResponseHeadersRead);
+        }
+
+        var recorded = (await _hook.NextAsync())["items"]![0]!;
+        Assert.Equal("watch", recorded["verb"]!.AsString());
+        Assert.Equal(200, recorded.Find("responseStatus", "code")!.AsInt32());
+    }
+
+    [Fact]
     public async Task A_batch_is_sent_until_it_is_taken_and_what_finds_no_room_meanwhile_is_counted()
     {
         _hook.Code = 503;
