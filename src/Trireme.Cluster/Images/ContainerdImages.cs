@@ -26,7 +26,13 @@ internal sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationT
     /// <summary>Imports the archive and pins what is in it. Null when that succeeded, else what ctr said.</summary>
     public async Task<string?> ImportAsync(string archive, CancellationToken cancellationToken)
     {
-        var (code, output) = await run(["images", "import", archive], cancellationToken);
+        // The transfer service takes three times the CPU. ctr 1.6 has neither it nor the flag.
+        var (code, output) = await run(["images", "import", "--local", archive], cancellationToken);
+        if (code != 0 && output.Contains("not defined: -local", StringComparison.Ordinal))
+        {
+            (code, output) = await run(["images", "import", archive], cancellationToken);
+        }
+
         if (code != 0)
         {
             return output.Trim();

@@ -111,9 +111,10 @@ public static class ImageArchive
         return buffer.WrittenSpan.ToArray();
     }
 
-    private static byte[] Layer(IReadOnlyList<ImageFile> files)
+    private static ReadOnlyMemory<byte> Layer(IReadOnlyList<ImageFile> files)
     {
-        var buffer = new MemoryStream();
+        // Sized once: growing would copy the whole binary several times.
+        var buffer = new MemoryStream(files.Sum(f => (f.Content?.Length ?? 0) + 4096) + (64 << 10));
         using (var tar = new TarWriter(buffer, TarEntryFormat.Ustar, leaveOpen: true))
         {
             var folders = s_folders.Concat(files.SelectMany(f => ParentsOf(f.Path))).Distinct().Order(StringComparer.Ordinal);
@@ -139,7 +140,7 @@ public static class ImageArchive
             }
         }
 
-        return buffer.ToArray();
+        return buffer.GetBuffer().AsMemory(0, (int)buffer.Length);
     }
 
     private static IEnumerable<string> ParentsOf(string path)
@@ -152,7 +153,8 @@ public static class ImageArchive
 
     private static void Add(TarWriter tar, string name, ReadOnlyMemory<byte> content, bool executable = false)
     {
-        using var data = new MemoryStream(content.ToArray(), writable: false);
+        var bytes = MemoryMarshal.TryGetArray(content, out var segment) ? segment : new(content.ToArray());
+        using var data = new MemoryStream(bytes.Array!, bytes.Offset, bytes.Count, writable: false);
         tar.WriteEntry(new UstarTarEntry(TarEntryType.RegularFile, name)
         {
             Mode = (UnixFileMode)(executable ? 0b111_101_101 : 0b110_100_100),
@@ -161,9 +163,9 @@ public static class ImageArchive
         });
     }
 
-    private sealed record Blob(byte[] Bytes)
+    private sealed record Blob(ReadOnlyMemory<byte> Bytes)
     {
-        public string Digest { get; } = Convert.ToHexStringLower(SHA256.HashData(Bytes));
+        public string Digest { get; } = Convert.ToHexStringLower(SHA256.HashData(Bytes.Span));
     }
 
     private sealed record Parts(string Reference, Blob Config, Blob Manifest, Blob Layer)

@@ -69,7 +69,7 @@ public static class TriremeImages
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (var file in Beside(program).Prepend(program))
         {
-            await using var stream = File.OpenRead(file);
+            await using var stream = new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 1 << 20);
             hash.AppendData(await SHA256.HashDataAsync(stream, cancellationToken));
         }
 

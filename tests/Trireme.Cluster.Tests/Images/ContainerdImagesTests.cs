@@ -25,7 +25,7 @@ public sealed class ContainerdImagesTests
 
         Assert.Equal(
             [
-                "images import /a.tar",
+                "images import --local /a.tar",
                 "images label localhost/trireme-pause:1 io.cri-containerd.pinned=pinned",
                 "images label localhost/trireme:dev io.cri-containerd.pinned=pinned",
                 "flush",
@@ -34,16 +34,29 @@ public sealed class ContainerdImagesTests
     }
 
     [Fact]
+    public async Task A_ctr_without_the_local_flag_imports_too()
+    {
+        var images = new ContainerdImages((arguments, _) =>
+        {
+            _calls.Add(string.Join(' ', arguments));
+            return Task.FromResult(arguments.Contains("--local") ? (1, "ctr: flag provided but not defined: -local\n") : (0, ""));
+        });
+
+        Assert.Null(await images.ImportAsync("/a.tar", TestContext.Current.CancellationToken));
+        Assert.Contains("images import /a.tar", _calls);
+    }
+
+    [Fact]
     public async Task Only_what_is_missing_is_imported_again()
     {
         _present = "localhost/trireme-pause:1\nlocalhost/trireme:dev\n";
         Assert.Null(await _images.EnsureAsync("/a.tar", TestContext.Current.CancellationToken));
-        Assert.DoesNotContain("images import /a.tar", _calls);
+        Assert.DoesNotContain("images import --local /a.tar", _calls);
 
         _present = "localhost/trireme:dev\n";
         Assert.Null(await _images.EnsureAsync("/a.tar", TestContext.Current.CancellationToken));
 
-        Assert.Contains("images import /a.tar", _calls);
+        Assert.Contains("images import --local /a.tar", _calls);
     }
 
     [Fact]
@@ -56,12 +69,12 @@ public sealed class ContainerdImagesTests
         Assert.Equal("connection refused", await _images.EnsureAsync("/a.tar", TestContext.Current.CancellationToken));
         using var stop = new CancellationTokenSource();
         var watching = _images.WatchAsync(directory["a.tar"], time, stop.Token);
-        Assert.DoesNotContain($"images import {directory["a.tar"]}", _calls);
+        Assert.DoesNotContain($"images import --local {directory["a.tar"]}", _calls);
 
         _isDown = false;
         time.Advance(TimeSpan.FromSeconds(2));
 
-        Assert.Contains($"images import {directory["a.tar"]}", _calls);
+        Assert.Contains($"images import --local {directory["a.tar"]}", _calls);
         await stop.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watching);
     }
