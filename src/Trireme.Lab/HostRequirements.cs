@@ -6,6 +6,7 @@ public static class HostRequirements
     /// <summary>Program that must be on the path, and the Debian package that brings it.</summary>
     private static readonly (string Program, string Package)[] s_programs =
     [
+        ("bash", "bash"),
         ("nft", "nftables"),
         ("ip", "iproute2"),
         ("conntrack", "conntrack"),

@@ -148,8 +148,8 @@ public sealed class MachineTests : IAsyncLifetime
         await Eventually.HoldsAsync(
             async () =>
             {
-                pauses.Add((await machine.TryRunAsync(["pgrep", "-f", "^sleep 0.25"], Cancelled)).Output);
-                return pauses.Count(p => p.Length > 0) >= 3;
+                pauses.Add((await machine.TryRunAsync(["grep", "^rchar", "/proc/1/io"], Cancelled)).Output);
+                return pauses.Count(p => p.Length > 0) >= 5;
             },
             "the machine has looked twice");
 

@@ -373,7 +373,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         Group,
         $"echo $$ > \"{ProcessFile}\"",
         $"nsenter --net={LabNetwork.FileOf(network.NamespaceOf(machine.Name))}",
-        $"--mount --uts --ipc --pid --fork --mount-proc --kill-child=KILL /bin/sh \"{script}\"");
+        $"--mount --uts --ipc --pid --fork --mount-proc --kill-child=KILL bash \"{script}\"");
 
     private string InitScript() =>
         $"""
@@ -395,9 +395,10 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         [ ! -d /run/dbus ] || mount -t tmpfs -o mode=755 tmpfs /run/dbus
         echo 1 > /proc/sys/net/ipv4/ip_forward
         {Switches.ExportScript}
+        mkfifo /run/containerd/.trireme-idle
         : > "{_hostSide}/up"
         while :; do
-          # No process but the one that waits: this runs four times a second on every machine.
+          # Builtins only: this runs four times a second on every machine.
           id= since= stat=
           [ -e "{DataDirectory}/run/supervisor.pid" ] && read -r id since < "{DataDirectory}/run/supervisor.pid"
           # By its start time: it has no command line while it becomes another program, and a second one would take its place.
@@ -417,7 +418,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
                  sleep 2 & wait $!
                fi ;;
           esac
-          sleep 0.25 & wait $!
+          read -rt 0.25 <> /run/containerd/.trireme-idle || [ $? -gt 128 ] || sleep 0.25
         done
         """;
 }
