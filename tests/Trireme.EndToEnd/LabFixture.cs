@@ -33,13 +33,19 @@ public sealed class LabFixture : IAsyncLifetime, INotifyTestLifecycleAsync
 
     public async ValueTask DisposeAsync() => await TriremeAsync("down", "--name", Name);
 
-    public ValueTask OnTestStartingAsync(IXunitTest test) => ValueTask.CompletedTask;
+    /// <summary>Whether a test class runs alone and does not use this lab. Such classes come last.</summary>
+    internal static bool IsUnusedBy(IXunitTestClass test) =>
+        test.TestCollection.CollectionDefinition == typeof(Alone)
+        && !test.Class.GetConstructors().SelectMany(c => c.GetParameters()).Any(p => p.ParameterType == typeof(LabFixture));
+
+    /// <summary>An idle lab takes CPU too, so it is removed after its last test.</summary>
+    public ValueTask OnTestStartingAsync(IXunitTest test) => IsUnusedBy(test.TestCase.TestClass) ? DisposeAsync() : ValueTask.CompletedTask;
 
     /// <summary>A test that fails may leave the lab in pieces. Its logs are kept in <c>artifacts/failures</c>, and the next test gets a new one: one fault is one failure.</summary>
     public async ValueTask OnTestFinishedAsync(IXunitTest test)
     {
         var lane = test.TestCase.TestCollection.CollectionDefinition;
-        if (TestContext.Current.TestState!.Result != TestResult.Failed || lane == typeof(OwnLabs) || lane == typeof(WithoutMachines))
+        if (TestContext.Current.TestState!.Result != TestResult.Failed || lane == typeof(OwnLabs) || lane == typeof(WithoutMachines) || IsUnusedBy(test.TestCase.TestClass))
         {
             return;
         }

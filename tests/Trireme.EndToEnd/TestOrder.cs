@@ -17,7 +17,7 @@ public sealed class TestOrder : ITestClassOrderer, ITestMethodOrderer
 {
     public IReadOnlyCollection<T?> OrderTestClasses<T>(IReadOnlyCollection<T?> testClasses)
         where T : notnull, ITestClass =>
-        [.. testClasses.OrderBy(c => Rank(c?.TestClassName ?? ""), StringComparer.Ordinal)];
+        [.. testClasses.OrderBy(c => c is IXunitTestClass test && LabFixture.IsUnusedBy(test)).ThenBy(c => Rank(c?.TestClassName ?? ""), StringComparer.Ordinal)];
 
     public IReadOnlyCollection<T?> OrderTestMethods<T>(IReadOnlyCollection<T?> testMethods)
         where T : notnull, ITestMethod =>

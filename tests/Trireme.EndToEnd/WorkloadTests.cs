@@ -3,7 +3,68 @@ using System.Text.Json;
 namespace Trireme.EndToEnd;
 
 /// <summary>Databases, jobs and schedules, as people run them.</summary>
-public class WorkloadTests(LabFixture lab, ITestOutputHelper output)
+public class WorkloadTests(LabFixture lab)
+{
+    [Fact]
+    public async Task What_pods_use_is_shown_and_scales_them()
+    {
+        await lab.KubectlAsync("create", "deployment", "busy", "--image=localhost/trireme:dev", "--", "/usr/local/bin/trireme", "demo");
+        try
+        {
+            await lab.KubectlAsync("set", "resources", "deployment", "busy", "--requests=cpu=1m"); // less than it takes to do nothing
+            await lab.RolloutAsync("busy", TimeSpan.FromMinutes(2));
+            await lab.KubectlAsync("autoscale", "deployment", "busy", "--min=1", "--max=2", "--cpu-percent=50");
+            await LabFixture.EventuallyAsync("kubectl top shows the pod at work", TimeSpan.FromMinutes(2), async () =>
+            {
+                var top = await Shell.TryAsync("kubectl", ["top", "pod", "-l", "app=busy", "--no-headers"], lab.Environment);
+                return (top.Output.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, _, var memory, ..] && !memory.StartsWith('0'), top.Output + top.Errors);
+            });
+            await LabFixture.EventuallyAsync("the autoscaler adds a pod", TimeSpan.FromMinutes(3), async () =>
+            {
+                var replicas = await lab.KubectlAsync("get", "deployment", "busy", "-o", "jsonpath={.spec.replicas}");
+                return (replicas == "2", await lab.KubectlAsync("describe", "hpa", "busy"));
+            });
+        }
+        finally
+        {
+            await lab.KubectlAsync("delete", "deployment,hpa", "busy");
+        }
+    }
+
+    [Fact]
+    public async Task Pods_that_are_deleted_in_the_moment_of_their_start_do_not_hold_their_namespace()
+    {
+        const int Namespaces = 8;
+        for (var n = 0; n < Namespaces; n++)
+        {
+            await lab.AskAsync(["apply", "-f", "-"], $$$"""{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"brief-{{{n}}}"}}""");
+            await lab.AskAsync(["apply", "-n", $"brief-{n}", "-f", "-"], CrowdedWorkloadTests.Job(n));
+
+            // Every second one only when its pods have a node, and so in the middle of their start.
+            await LabFixture.EventuallyAsync("the pods have nodes", TimeSpan.FromMinutes(1), async () =>
+            {
+                var nodes = n % 2 == 0 ? "any" : await lab.AskAsync(["get", "pods", "-n", $"brief-{n}", "-o", "jsonpath={.items[*].spec.nodeName}"]);
+                return (nodes.Length > 0, nodes);
+            });
+            await lab.AskAsync(["delete", "namespace", $"brief-{n}", "--wait=false", "--ignore-not-found"]);
+        }
+
+        for (var n = 0; n < Namespaces; n++)
+        {
+            await GoneAsync(lab, $"brief-{n}");
+        }
+    }
+
+    internal static Task GoneAsync(LabFixture lab, string name) => LabFixture.EventuallyAsync($"namespace {name} is gone", TimeSpan.FromMinutes(3), async () =>
+    {
+        var seen = await Shell.TryAsync("kubectl", ["get", "namespace", name, "-o", "jsonpath={.status.conditions}"], lab.Environment);
+        return (seen.Errors.Contains("NotFound", StringComparison.Ordinal), seen.Output + seen.Errors);
+    });
+}
+
+/// <summary>Starting hundreds of pods takes every CPU for minutes, which would starve a lab beside this one.</summary>
+[Collection<Alone>]
+public class CrowdedWorkloadTests(LabFixture lab, ITestOutputHelper output)
 {
     private const int Jobs = 200;
     private const int StatefulSets = 20;
@@ -63,71 +124,15 @@ public class WorkloadTests(LabFixture lab, ITestOutputHelper output)
             await lab.AskAsync(["delete", "namespace", "crowd", "--wait=false", "--ignore-not-found"]);
         }
 
-        await GoneAsync("crowd");
+        await WorkloadTests.GoneAsync(lab, "crowd");
     }
-
-    [Fact]
-    public async Task What_pods_use_is_shown_and_scales_them()
-    {
-        await lab.KubectlAsync("create", "deployment", "busy", "--image=localhost/trireme:dev", "--", "/usr/local/bin/trireme", "demo");
-        try
-        {
-            await lab.KubectlAsync("set", "resources", "deployment", "busy", "--requests=cpu=1m"); // less than it takes to do nothing
-            await lab.RolloutAsync("busy", TimeSpan.FromMinutes(2));
-            await lab.KubectlAsync("autoscale", "deployment", "busy", "--min=1", "--max=2", "--cpu-percent=50");
-            await LabFixture.EventuallyAsync("kubectl top shows the pod at work", TimeSpan.FromMinutes(2), async () =>
-            {
-                var top = await Shell.TryAsync("kubectl", ["top", "pod", "-l", "app=busy", "--no-headers"], lab.Environment);
-                return (top.Output.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, _, var memory, ..] && !memory.StartsWith('0'), top.Output + top.Errors);
-            });
-            await LabFixture.EventuallyAsync("the autoscaler adds a pod", TimeSpan.FromMinutes(3), async () =>
-            {
-                var replicas = await lab.KubectlAsync("get", "deployment", "busy", "-o", "jsonpath={.spec.replicas}");
-                return (replicas == "2", await lab.KubectlAsync("describe", "hpa", "busy"));
-            });
-        }
-        finally
-        {
-            await lab.KubectlAsync("delete", "deployment,hpa", "busy");
-        }
-    }
-
-    [Fact]
-    public async Task Pods_that_are_deleted_in_the_moment_of_their_start_do_not_hold_their_namespace()
-    {
-        const int Namespaces = 8;
-        for (var n = 0; n < Namespaces; n++)
-        {
-            await lab.AskAsync(["apply", "-f", "-"], $$$"""{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"brief-{{{n}}}"}}""");
-            await lab.AskAsync(["apply", "-n", $"brief-{n}", "-f", "-"], Job(n));
-
-            // Every second one only when its pods have a node, and so in the middle of their start.
-            await LabFixture.EventuallyAsync("the pods have nodes", TimeSpan.FromMinutes(1), async () =>
-            {
-                var nodes = n % 2 == 0 ? "any" : await lab.AskAsync(["get", "pods", "-n", $"brief-{n}", "-o", "jsonpath={.items[*].spec.nodeName}"]);
-                return (nodes.Length > 0, nodes);
-            });
-            await lab.AskAsync(["delete", "namespace", $"brief-{n}", "--wait=false", "--ignore-not-found"]);
-        }
-
-        for (var n = 0; n < Namespaces; n++)
-        {
-            await GoneAsync($"brief-{n}");
-        }
-    }
-
-    private Task GoneAsync(string name) => LabFixture.EventuallyAsync($"namespace {name} is gone", TimeSpan.FromMinutes(3), async () =>
-    {
-        var seen = await Shell.TryAsync("kubectl", ["get", "namespace", name, "-o", "jsonpath={.status.conditions}"], lab.Environment);
-        return (seen.Errors.Contains("NotFound", StringComparison.Ordinal), seen.Output + seen.Errors);
-    });
 
     private async Task<int> SucceededAsync() =>
         (await lab.AskAsync(["get", "jobs", "-n", "crowd", "-o", "jsonpath={.items[*].status.succeeded}"])).Split(' ', StringSplitOptions.RemoveEmptyEntries).Sum(int.Parse);
 
     private static int Completions(int job) => job < 20 ? 2 : 1;
 
-    private static string Job(int n) => $$$$$"""
+    internal static string Job(int n) => $$$$$"""
         {"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"job-{{{{{n}}}}}"},"spec":{"completions":{{{{{Completions(n)}}}}},"parallelism":2,"template":{"spec":{"restartPolicy":"Never",
         "containers":[{"name":"c","image":"localhost/trireme:dev","command":["/usr/local/bin/trireme","--version"]}]}}}}
         """;
