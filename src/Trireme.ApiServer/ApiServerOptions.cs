@@ -86,6 +86,9 @@ public sealed record ApiServerOptions
     /// <summary>Bytes that all objects of one namespace may take together, but for the cluster's own namespaces; 0 for no bound.</summary>
     public long NamespaceBytesMax { get; init; } = Registry.ResourceRegistryOptions.DefaultNamespaceBytesMax;
 
+    /// <summary>How long Events are kept after their last change.</summary>
+    public TimeSpan EventTtl { get; init; } = TimeSpan.FromHours(1);
+
     /// <summary>Client certificate for kubelets; null: kubelets are not reached (no logs, exec, port-forward).</summary>
     public string? KubeletClientCertificateFile { get; init; }
 

@@ -5,6 +5,9 @@ namespace Trireme.Component.Metrics;
 /// <summary>What every process tells of itself, under the names that Prometheus client libraries use.</summary>
 public static class ProcessMetrics
 {
+    private static readonly (string Name, GCKind Kind)[] s_collectionKinds =
+        [("ephemeral", GCKind.Ephemeral), ("background", GCKind.Background), ("blocking", GCKind.FullBlocking)];
+
     /// <summary>Adds memory, processor, thread and collection figures of this process, and what its parts count by <see cref="Primitives.Meters"/>.</summary>
     public static void AddTo(MetricsRegistry metrics)
     {
@@ -17,6 +20,7 @@ public static class ProcessMetrics
         var heap = metrics.Gauge("dotnet_gc_heap_bytes", "Bytes on the managed heap.").With();
         var collections = metrics.Total("dotnet_gc_collections_total", "Garbage collections by generation.", "generation");
         var pauses = metrics.Total("dotnet_gc_pause_seconds_total", "Total garbage collection pause time in seconds.").With();
+        var lastPause = metrics.Gauge("dotnet_gc_last_pause_seconds", "Longest pause of the latest garbage collection of each kind.", "kind");
         using (var self = Process.GetCurrentProcess())
         {
             start.Set(new DateTimeOffset(self.StartTime.ToUniversalTime()).ToUnixTimeMilliseconds() / 1000.0);
@@ -28,6 +32,11 @@ public static class ProcessMetrics
             resident.Set(self.WorkingSet64);
             cpu.Set(self.TotalProcessorTime.TotalSeconds);
             pauses.Set(GC.GetTotalPauseDuration().TotalSeconds);
+            foreach (var (name, kind) in s_collectionKinds)
+            {
+                lastPause.With(name).Set(GC.GetGCMemoryInfo(kind).PauseDurations.ToArray().Max().TotalSeconds);
+            }
+
             threads.Set(self.Threads.Count);
             heap.Set(GC.GetTotalMemory(forceFullCollection: false));
             if (Directory.Exists("/proc/self/fd"))

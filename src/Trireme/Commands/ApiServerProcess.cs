@@ -33,6 +33,7 @@ internal static class ApiServerProcess
             EmulatedVersion = options.EmulatedVersion,
             FeatureGates = options.FeatureGates,
             NamespaceBytesMax = options.NamespaceBytesMax,
+            EventTtl = options.EventTtl,
             StoreSpace = space,
         };
         var metrics = new MetricsRegistry();
