@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.ApiServer.Pipeline;
 using Trireme.ApiServer.Requests;
 using Trireme.Component.Metrics;
+using Trireme.Primitives;
 
 namespace Trireme.ApiServer.FlowControl;
 
@@ -13,8 +14,14 @@ namespace Trireme.ApiServer.FlowControl;
 /// </remarks>
 internal sealed class FlowControlStage(FlowController controller, MetricsRegistry metrics, TimeProvider time, RequestHandler next)
 {
+    private const int UnpacedRequests = 32;
+    private const int MaxPacedRejections = 2000;
+
     /// <summary>A quarter of the time that a request has, as Kubernetes allows for waiting.</summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(15);
+
+    // A client that retries at once would otherwise take the CPUs with its rejections.
+    private readonly CpuGate _rejections = new(2 * Environment.ProcessorCount);
 
     private readonly CounterFamily _rejected = metrics.Counter(
         "apiserver_flowcontrol_rejected_requests_total", "Number of requests rejected by API Priority and Fairness.", "flow_schema", "priority_level");
@@ -31,9 +38,17 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
         }
 
         var held = await AcquireAsync(http, context, context.Info.Verb == "watch" ? DeadlineStage.Longest : null);
+        if (held is null)
+        {
+            // Not thrown: unwinding the pipeline takes CPU that an overloaded server lacks.
+            await StatusWriter.WriteAsync(http, TooManyRequests());
+            return;
+        }
+
         context.ReleaseSlot = held.Release;
         try
         {
+            await held.AwaitCpuAsync();
             await next(http, context);
         }
         finally
@@ -45,9 +60,11 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
     /// <summary>Takes a slot of the request's present user for work that comes before this stage.</summary>
     /// <returns>Gives it back.</returns>
     /// <exception cref="ApiStatusException">429: there is none.</exception>
-    public async ValueTask<Action> HoldAsync(HttpContext http, RequestContext context) => (await AcquireAsync(http, context, null)).Release;
+    public async ValueTask<Action> HoldAsync(HttpContext http, RequestContext context) => (await AcquireAsync(http, context, null) ?? throw TooManyRequests()).Release;
 
-    private async ValueTask<Slot> AcquireAsync(HttpContext http, RequestContext context, TimeSpan? longest)
+    private static ApiStatusException TooManyRequests() => new(ApiStatus.TooManyRequests("Too many requests, please try again later.", retryAfterSeconds: 1));
+
+    private async ValueTask<Slot?> AcquireAsync(HttpContext http, RequestContext context, TimeSpan? longest)
     {
         var classification = controller.Classify(context.Info, context.User);
         var (schema, level, flow) = classification;
@@ -56,7 +73,8 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
         if (!await level.AcquireAsync(flow, s_patience, time, http.RequestAborted))
         {
             _rejected.With(schema, level.Name).Increment();
-            throw new ApiStatusException(ApiStatus.TooManyRequests("Too many requests, please try again later.", retryAfterSeconds: 1));
+            await (_rejections.Waiting < MaxPacedRejections ? _rejections.EnterAsync() : Task.CompletedTask);
+            return null;
         }
 
         _dispatched.With(schema, level.Name).Increment();
@@ -76,6 +94,8 @@ internal sealed class FlowControlStage(FlowController controller, MetricsRegistr
             (_level, _flow) = (level, flow);
             _latest = longest is { } due ? time.CreateTimer(static slot => ((Slot)slot!).Release(), this, due, Timeout.InfiniteTimeSpan) : null;
         }
+
+        public Task AwaitCpuAsync() => _level.Running > UnpacedRequests ? _level.Cpu.EnterAsync() : Task.CompletedTask;
 
         public void Release()
         {

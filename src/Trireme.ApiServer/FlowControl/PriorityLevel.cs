@@ -1,3 +1,5 @@
+using Trireme.Primitives;
+
 namespace Trireme.ApiServer.FlowControl;
 
 /// <summary>
@@ -45,6 +47,9 @@ public sealed class PriorityLevel(string name)
 
     /// <summary>Requests that wait now.</summary>
     public int Waiting => Volatile.Read(ref _waiting);
+
+    /// <summary>Paces the start of requests while many run. Slots are sized for requests that wait, and far outnumber the CPUs.</summary>
+    internal CpuGate Cpu { get; } = new(2 * Environment.ProcessorCount);
 
     /// <summary>Slots that other levels may use while they are idle here.</summary>
     internal int Lendable => (int)PercentOfSlots(_lendablePercent);

@@ -22,6 +22,7 @@ internal static class ServerListener
     {
         SetLimits(kestrel);
         var tls = new TlsContexts(certificate);
+        var handshakes = new CpuGate(Environment.ProcessorCount);
         foreach (var address in options.BindAddresses)
         {
             kestrel.Listen(address, options.SecurePort, listen =>
@@ -31,7 +32,13 @@ internal static class ServerListener
                 new LingeringClose(time).Around(listen, () => listen.UseHttps(new TlsHandshakeCallbackOptions
                 {
                     HandshakeTimeout = TimeSpan.FromSeconds(10),
-                    OnConnection = _ => ValueTask.FromResult(tls.Current),
+                    OnConnection = async handshake =>
+                    {
+                        // A handshake takes milliseconds of CPU before flow control can see it.
+                        await handshakes.EnterAsync();
+                        handshake.CancellationToken.ThrowIfCancellationRequested();
+                        return tls.Current;
+                    },
                 }));
             });
         }

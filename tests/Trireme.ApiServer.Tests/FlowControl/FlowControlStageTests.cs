@@ -112,6 +112,7 @@ public sealed class FlowControlStageTests
     {
         using var server = new StuckServer("system:serviceaccounts");
         var work = Enumerable.Range(0, 200).Select(_ => server.SendAsync("update", "apps", "deployments")).ToList();
+        await Eventually.HoldsAsync(() => server.Begun == server.SlotsInUse, "all that have a slot have begun");
         var begun = server.Begun;
         Assert.InRange(begun, 1, 199);
 
@@ -120,6 +121,22 @@ public sealed class FlowControlStageTests
 
         server.Store.SetResult();
         await Task.WhenAll(work);
+    }
+
+    [Fact]
+    public async Task A_flood_beyond_the_queue_gets_429_and_leaves_no_slot_taken()
+    {
+        using var server = new StuckServer("system:serviceaccounts");
+        var requests = Enumerable.Range(0, 1000).Select(_ => new DefaultHttpContext()).ToList();
+        var work = requests.ConvertAll(http => server.SendAsync("create", "", "pods", http));
+
+        await work[^1];
+        Assert.Equal((429, "1"), (requests[^1].Response.StatusCode, requests[^1].Response.Headers.RetryAfter.ToString()));
+
+        server.Store.SetResult();
+        await Task.WhenAll(work);
+        Assert.Equal(requests.Count(http => http.Response.StatusCode != 429), server.Begun);
+        Assert.Equal(0, server.SlotsInUse);
     }
 
     /// <summary>Flow control as every cluster begins with it, before a store that answers when the test says so.</summary>
@@ -146,7 +163,9 @@ public sealed class FlowControlStageTests
 
         public int Begun => _begun;
 
-        public Task SendAsync(string verb, string group, string resource) => _stage.InvokeAsync(new DefaultHttpContext(), Context(verb, group, resource));
+        public int SlotsInUse => _flows.Levels.Sum(level => level.Running);
+
+        public Task SendAsync(string verb, string group, string resource, HttpContext? http = null) => _stage.InvokeAsync(http ?? new DefaultHttpContext(), Context(verb, group, resource));
 
         public Task<Action> HoldAsync(string verb, string group, string resource) => _stage.HoldAsync(new DefaultHttpContext(), Context(verb, group, resource)).AsTask();
 
