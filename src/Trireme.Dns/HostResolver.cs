@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Component.Resolver;
+using Trireme.Primitives;
 
 namespace Trireme.Dns;
 
@@ -58,7 +59,7 @@ public static class HostResolver
                 lastError = e.Message;
             }
 
-            await Task.Delay(PollInterval, time, cancellationToken);
+            await Polling.NextAsync(PollInterval, time, cancellationToken);
         }
     }
 

@@ -3,6 +3,7 @@ using Trireme.Commands;
 using Trireme.Component.Lifetime;
 using Trireme.Help;
 using Trireme.Output;
+using Trireme.Primitives;
 
 try
 {
@@ -23,6 +24,7 @@ try
     using var signals = new ShutdownSignals();
     var stopping = signals.Token;
     MachineClock.ObeyLab();
+    Polling.HasRealTimers = true;
 
     // Most commands end before it looks for the first time; components live for months.
     _ = new HeapTrimmer(TimeProvider.System).RunAsync(stopping);

@@ -6,6 +6,7 @@ using Trireme.Api.Models.Apiregistration.V1;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Requests;
 using Trireme.ApiServer.ResourceMetrics;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Aggregation;
@@ -69,7 +70,7 @@ internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Fun
             }
 
             HasSynced = isFilled;
-            await Task.Delay(isFilled ? s_tick : TimeSpan.FromMilliseconds(10), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Polling.NextAsync(isFilled ? s_tick : TimeSpan.FromMilliseconds(10), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await Task.WhenAll(loops.Values.Select(l => l.EndAsync()));

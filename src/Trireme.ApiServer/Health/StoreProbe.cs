@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Component.Health;
 using Trireme.Component.Metrics;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Health;
@@ -25,7 +26,7 @@ public sealed class StoreProbe(IRevisionedStore store, MetricsRegistry metrics, 
             await ProbeAsync(cancellationToken);
             try
             {
-                await Task.Delay(s_interval, time, cancellationToken);
+                await Polling.NextAsync(s_interval, time, cancellationToken);
             }
             catch (OperationCanceledException)
             {

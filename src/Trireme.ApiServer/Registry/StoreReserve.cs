@@ -2,6 +2,7 @@ using Trireme.Api;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Requests;
 using Trireme.Component.Certificates;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry;
@@ -41,7 +42,7 @@ internal sealed class StoreReserve(StoreSpace? space, TimeProvider time)
                 // Nothing is written meanwhile either.
             }
 
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
         }
     }
 

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Trireme.Component.Lifetime;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Balancing;
 
@@ -130,7 +131,7 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
                 logger.LogWarning(e, "Failed to list this machine's IP addresses");
             }
 
-            await Task.Delay(s_addressInterval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Polling.NextAsync(s_addressInterval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -98,5 +98,5 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
     }
 
     private async Task PauseAsync(CancellationToken cancellationToken) =>
-        await Task.Delay(s_interval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Polling.NextAsync(s_interval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

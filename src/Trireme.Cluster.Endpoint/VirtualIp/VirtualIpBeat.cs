@@ -1,4 +1,5 @@
 using Trireme.Cluster.Balancing;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
 
@@ -29,7 +30,7 @@ internal sealed class VirtualIpBeat(string path, BackendPool pool, SilentAddress
             var ready = pool.IsAsGoodAsAny;
             if (!ready && time.GetElapsedTime(start) < s_takeover)
             {
-                await Task.Delay(s_interval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Polling.NextAsync(s_interval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 continue;
             }
 
@@ -44,7 +45,7 @@ internal sealed class VirtualIpBeat(string path, BackendPool pool, SilentAddress
                 await silent.RemoveAsync(cancellationToken);
             }
 
-            await Task.Delay(s_interval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Polling.NextAsync(s_interval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         // Another program takes this one's place, and clients keep their connections: the address stays with them.

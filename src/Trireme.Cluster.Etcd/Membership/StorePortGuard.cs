@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Balancing;
 using Trireme.Component.Kernel;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Membership;
 
@@ -30,7 +31,7 @@ internal sealed class StorePortGuard(EndpointBook endpoints, Func<MachineConfig>
                 said = complaint;
             }
 
-            await Task.Delay(said is null ? KernelMonitor.PollInterval : s_retryInterval, time, cancellationToken);
+            await Polling.NextAsync(said is null ? KernelMonitor.PollInterval : s_retryInterval, time, cancellationToken);
         }
     }
 

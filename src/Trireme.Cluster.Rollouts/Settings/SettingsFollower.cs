@@ -144,7 +144,11 @@ internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget targ
     {
         while (true)
         {
-            await Task.Delay(await TryAsync(round, cancellationToken) ? pause : s_retry, time, cancellationToken);
+            await Polling.NextAsync(
+                await TryAsync(round, cancellationToken) ? pause : s_retry,
+                time,
+                cancellationToken
+            );
         }
     }
 

@@ -53,7 +53,7 @@ internal sealed class AddressWatch(
                 return change;
             }
 
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
         }
     }
 

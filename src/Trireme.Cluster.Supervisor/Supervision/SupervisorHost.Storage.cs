@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
 using Trireme.Component.Reconciling;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -58,7 +59,7 @@ public sealed partial class SupervisorHost
                 changedAt = null;
             }
 
-            await Task.Delay(s_storageInterval, _time, cancellationToken);
+            await Polling.NextAsync(s_storageInterval, _time, cancellationToken);
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Lifetime;
 
@@ -29,7 +30,7 @@ public sealed class HaltWatch : IDisposable
 
     private readonly TimeProvider _time;
     private readonly Func<TimeSpan> _processorTime;
-    private readonly ITimer _timer;
+    private readonly ITimer? _timer;
     private readonly Lock _lock = new(); // serializes the discovery of a halt
     private readonly object _bell = new(); // between the thread and those who ask; guards the next two
     private int _beats;
@@ -56,7 +57,8 @@ public sealed class HaltWatch : IDisposable
         _lastProcessorTime = processorTime();
 
         // The thread keeps the system's time. A clock that goes by another has beats of its own.
-        _timer = time.CreateTimer(static watch => ((HaltWatch)watch!).Look(), this, s_beat, s_beat);
+        var needsTimer = queueTime is null || !Polling.HasRealTimers;
+        _timer = !needsTimer ? null : time.CreateTimer(static watch => ((HaltWatch)watch!).Look(), this, s_beat, s_beat);
         if (queueTime is not null)
         {
             new Thread(() => Watch(queueTime)) { IsBackground = true, Name = "halt-watch" }.Start();
@@ -87,7 +89,7 @@ public sealed class HaltWatch : IDisposable
 
     public void Dispose()
     {
-        _timer.Dispose();
+        _timer?.Dispose();
         lock (_bell)
         {
             _ended = true;

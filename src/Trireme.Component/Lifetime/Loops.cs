@@ -1,3 +1,5 @@
+using Trireme.Primitives;
+
 namespace Trireme.Component.Lifetime;
 
 /// <summary>What runs for as long as a process does. Its loops are of no use without each other: half a server would look as if it were a whole one.</summary>
@@ -28,15 +30,16 @@ public static class Loops
         }
     }
 
-    /// <summary>Does a round in each period until cancelled, the first when one has passed. Rounds never overlap: after one that takes longer the next begins at once.</summary>
+    /// <summary>Does a round in each period until cancelled, the first after about one. Rounds never overlap. See <see cref="Polling"/> for short periods.</summary>
     /// <exception cref="Exception">What a round failed with. Being cancelled is no failure.</exception>
     public static async Task EveryAsync(TimeSpan period, TimeProvider time, Func<CancellationToken, Task> round, CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(period, time);
+        using var timer = Polling.IsAligned(period) ? null : new PeriodicTimer(period, time);
         try
         {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
+            while (true)
             {
+                await (timer?.WaitForNextTickAsync(cancellationToken).AsTask() ?? Polling.NextAsync(period, time, cancellationToken));
                 await round(cancellationToken);
             }
         }

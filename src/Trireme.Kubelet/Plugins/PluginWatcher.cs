@@ -70,7 +70,9 @@ internal sealed class PluginWatcher(KubeletPaths paths, TimeProvider time, ILogg
                 settling ??= SettleAsync(firstTries);
             }
 
-            await Task.Delay(s_period, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Polling
+                .NextAsync(s_period, time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await Task.WhenAll(running);
