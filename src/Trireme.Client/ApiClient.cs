@@ -46,10 +46,16 @@ public sealed class ApiClient : IApiClient, IDisposable
         where T : class, IKubernetesObject<T> =>
         ExchangeAsync<T>(Get(T.Resource.Path(@namespace, name)), cancellationToken);
 
-    public async Task<T?> FindAsync<T>(string? @namespace, string name, CancellationToken cancellationToken)
+    public Task<T?> FindAsync<T>(string? @namespace, string name, CancellationToken cancellationToken)
+        where T : class, IKubernetesObject<T> => FindAsync<T>(T.Resource.Path(@namespace, name), cancellationToken);
+
+    public Task<T?> FindCachedAsync<T>(string? @namespace, string name, CancellationToken cancellationToken)
+        where T : class, IKubernetesObject<T> => FindAsync<T>(T.Resource.Path(@namespace, name) + "?resourceVersion=0", cancellationToken);
+
+    private async Task<T?> FindAsync<T>(string path, CancellationToken cancellationToken)
         where T : class, IKubernetesObject<T>
     {
-        var (code, body, _) = await _transport.ExchangeAsync(Get(T.Resource.Path(@namespace, name)), cancellationToken);
+        var (code, body, _) = await _transport.ExchangeAsync(Get(path), cancellationToken);
         using (body)
         {
             // A missing route (the kind is not served) has no Status with reason NotFound for the object, but means the same to the caller.
@@ -173,6 +179,9 @@ public sealed class ApiClient : IApiClient, IDisposable
         new ApiClient(_transport, _term, _confirmed, $"application/json;as=PartialObjectMetadata{(isList ? "List" : "")};g=meta.k8s.io;v=v1,application/json");
 
     public IApiClient Impatient(TimeSpan attemptTimeout) => new ApiClient(_transport.Impatient(attemptTimeout), _term, _confirmed);
+
+    /// <summary>A client on the same connections. Disposing it leaves them open.</summary>
+    public ApiClient Share() => new(_transport.Share(), _term, _confirmed, _accept);
 
     public void Dispose() => _transport.Dispose();
 

@@ -23,6 +23,10 @@ public interface IApiClient
     Task<T?> FindAsync<T>(string? @namespace, string name, CancellationToken cancellationToken)
         where T : class, IKubernetesObject<T>;
 
+    /// <summary>As <see cref="FindAsync"/>, from the server's cache. The result may be stale, and costs etcd nothing.</summary>
+    Task<T?> FindCachedAsync<T>(string? @namespace, string name, CancellationToken cancellationToken)
+        where T : class, IKubernetesObject<T> => FindAsync<T>(@namespace, name, cancellationToken);
+
     /// <param name="namespace">Null lists all namespaces.</param>
     /// <param name="options">Selectors and resourceVersion; null for a consistent list of everything.</param>
     /// <param name="cancellationToken">Ends the request.</param>

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
 using System.Net.Http.Headers;
@@ -16,11 +17,15 @@ internal sealed class FaultyMember : IAsyncDisposable
 {
     private readonly WebApplication _app;
     private readonly HttpMessageInvoker _member = new(new SocketsHttpHandler { UseProxy = false });
+    private readonly ConcurrentDictionary<string, bool> _connections = new();
 
     private FaultyMember(WebApplication app) => _app = app;
 
     /// <summary>Where clients connect.</summary>
     public Uri Url { get; private set; } = null!;
+
+    /// <summary>How many connections have carried a call.</summary>
+    public int Connections => _connections.Count;
 
     /// <summary>What becomes of a transaction; null passes it on. The second argument passes it on and brings the answer, also when its client has long gone.</summary>
     public Func<TxnRequest, Func<Task<Reply>>, Task<Reply>>? OnTxn { get; set; }
@@ -50,6 +55,7 @@ internal sealed class FaultyMember : IAsyncDisposable
 
     private async Task AnswerAsync(HttpContext http, Uri member)
     {
+        _connections[http.Connection.Id] = true;
         using var buffer = new MemoryStream();
         await http.Request.Body.CopyToAsync(buffer);
         var (path, body) = (http.Request.Path.Value!, buffer.ToArray());

@@ -206,8 +206,11 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
             return true;
         }
 
-        // 2. See who holds it.
-        var lease = await _client.FindAsync<Lease>(options.Namespace, options.Name, cancellationToken);
+        // 2. See who holds it. While another keeps renewing, the cache will do: a stale record cannot be written over.
+        var isRenewed = !_isLeader && _observed is not null && time.GetElapsedTime(_observedAt) < options.RetryPeriod * 2;
+        var lease = isRenewed
+            ? await _client.FindCachedAsync<Lease>(options.Namespace, options.Name, cancellationToken)
+            : await _client.FindAsync<Lease>(options.Namespace, options.Name, cancellationToken);
         if (lease is null)
         {
             Observe(await _client.CreateAsync(Record(null), cancellationToken), began);

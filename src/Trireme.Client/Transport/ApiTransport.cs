@@ -48,6 +48,7 @@ internal sealed class ApiTransport : IDisposable
 
     private readonly EndpointSet _endpoints;
     private readonly ConnectionPool _connections;
+    private readonly bool _ownsConnections;
     private readonly TimeProvider _time;
     private readonly ApiClientOptions _options;
     private readonly ILogger _logger;
@@ -64,10 +65,12 @@ internal sealed class ApiTransport : IDisposable
     /// <param name="time">Timeouts and pauses.</param>
     /// <param name="userAgent">What the servers are told.</param>
     /// <param name="attemptTimeout">How long one server may take; null for as long as the request has.</param>
-    public ApiTransport(ApiClientOptions options, ILogger logger, TimeProvider time, string userAgent, TimeSpan? attemptTimeout = null)
+    /// <param name="shared">Connections that another transport owns; null opens its own.</param>
+    public ApiTransport(ApiClientOptions options, ILogger logger, TimeProvider time, string userAgent, TimeSpan? attemptTimeout = null, ConnectionPool? shared = null)
     {
         _endpoints = new EndpointSet(options.Servers);
-        _connections = new ConnectionPool(options, time, logger);
+        _connections = shared ?? new ConnectionPool(options, time, logger);
+        _ownsConnections = shared is null;
         _time = time;
         _logger = logger;
         _options = options;
@@ -114,6 +117,13 @@ internal sealed class ApiTransport : IDisposable
         return impatient;
     }
 
+    /// <inheritdoc cref="ApiClient.Share"/>
+    public ApiTransport Share()
+    {
+        _connections.Refresh();
+        return new ApiTransport(_options, _logger, _time, _userAgent, _attemptTimeout, _connections);
+    }
+
     public void Dispose()
     {
         lock (_lock)
@@ -121,7 +131,10 @@ internal sealed class ApiTransport : IDisposable
             _impatient.ForEach(i => i.Dispose());
         }
 
-        _connections.Dispose();
+        if (_ownsConnections)
+        {
+            _connections.Dispose();
+        }
     }
 
     // A controller's write must outlast a silent webhook whose failure is ignored, which may take all of the usual 30 s.

@@ -26,6 +26,9 @@ internal sealed class ConnectionPool : IDisposable
     private readonly CancellationTokenSource _disposed = new();
     private readonly Lock _lock = new();
 
+    // When new connections are silent too, the servers are overloaded, and more TLS handshakes would keep them so.
+    private readonly RateLimiter _replacements;
+
     // Guarded by _lock.
     private HttpMessageInvoker _invoker;
     private (DateTime Authority, DateTime Certificate, DateTime Key, DateTime Token) _versions;
@@ -37,6 +40,7 @@ internal sealed class ConnectionPool : IDisposable
         _options = options;
         _time = time;
         _logger = logger;
+        _replacements = new RateLimiter(ratePerSecond: 0.1, burst: 3, time);
         _versions = Versions();
         _authorization = ReadToken();
         _invoker = Open();
@@ -58,12 +62,21 @@ internal sealed class ConnectionPool : IDisposable
         }
     }
 
+    /// <summary>Checks the credential files now.</summary>
+    public void Refresh()
+    {
+        lock (_lock)
+        {
+            Reload();
+        }
+    }
+
     /// <summary>Opens new connections in place of those on which an answer did not come; those of another generation stay.</summary>
     public void Replace(HttpMessageInvoker silent)
     {
         lock (_lock)
         {
-            if (_disposed.IsCancellationRequested || !ReferenceEquals(_invoker, silent))
+            if (_disposed.IsCancellationRequested || !ReferenceEquals(_invoker, silent) || !_replacements.TryAcquire())
             {
                 return;
             }

@@ -163,7 +163,9 @@ internal sealed class ApiBalancer : IDisposable
 
         try
         {
-            var http = new HttpClient(ServerCredentials.CreateHandler(File.ReadAllText(authority), client))
+            var handler = ServerCredentials.CreateHandler(File.ReadAllText(authority), client);
+            PeerConnection.Configure(handler, handler.ConnectTimeout);
+            var http = new HttpClient(handler)
             {
                 DefaultRequestVersion = HttpVersion.Version11,
                 Timeout = Timeout.InfiniteTimeSpan,

@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Balancing;
 
@@ -62,14 +63,22 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Time
     {
         var failingSince = time.GetTimestamp();
         var readyOrGone = failingSince;
+        Task<bool>? pending = null;
         while (!cancellationToken.IsCancellationRequested)
         {
             var before = backend.Health;
+            var began = time.GetTimestamp();
             try
             {
-                using var timeout = new CancellationTokenSource(s_timeout, time);
-                using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-                backend.Report(await probe(backend.Address, either.Token));
+                // Cancelling a slow probe would close its connection, so it runs on. Its late answer does not count.
+                if (pending is { IsCompleted: false })
+                {
+                    await Task.WhenAny(pending).WaitAsync(s_timeout, time, cancellationToken);
+                }
+
+                pending = AskAsync(backend.Address, cancellationToken);
+                var remaining = TimeSpan.FromTicks(Math.Max(0, (s_timeout - time.GetElapsedTime(began)).Ticks));
+                backend.Report(await pending.WaitAsync(remaining, time, cancellationToken));
                 failingSince = time.GetTimestamp();
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -101,10 +110,18 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Time
                 backend.CloseConnections();
             }
 
-            // A server that has been away for long is looked at less often.
-            var hurry = backend.Health != BackendHealth.Ready && time.GetElapsedTime(failingSince) < TimeSpan.FromSeconds(30);
-            await Task.Delay(hurry ? s_intervalUntilReady : s_interval, time, cancellationToken)
+            // A server that has been away for long, or answers slowly, is looked at less often.
+            var isBusy = backend.Health == BackendHealth.NotReady && time.GetElapsedTime(began) > s_intervalUntilReady / 5;
+            var hurry = backend.Health != BackendHealth.Ready && !isBusy && time.GetElapsedTime(failingSince) < TimeSpan.FromSeconds(30);
+            await Polling.NextAsync(hurry ? s_intervalUntilReady : s_interval, time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+    }
+
+    private async Task<bool> AskAsync(IPEndPoint address, CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(PeerConnection.ProcessTimeout, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        return await probe(address, either.Token);
     }
 }

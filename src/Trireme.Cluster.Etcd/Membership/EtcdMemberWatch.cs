@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Balancing;
-using Trireme.Storage.Etcd.Membership;
 
 namespace Trireme.Cluster.Membership;
 
@@ -40,11 +39,8 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
             {
                 try
                 {
-                    // Both share one set of connections: TLS handshakes are most of what a look costs.
-                    var known = endpoints.Known.Members(config().AdvertiseAddress);
-                    var client = EtcdMembers.CreateClient(directory, known, time);
-                    using var members = new EtcdMembers(client);
-                    await LookForSuccessorAsync(client, cancellationToken);
+                    await LookForSuccessorAsync(cancellationToken);
+                    using var members = EtcdMembers.Connect(directory, endpoints.Known.Members(config().AdvertiseAddress), time);
                     seen = await LookAsync(members, MachineRecord.Of(directory, config()), cancellationToken);
                     await MeasureAsync(cancellationToken);
                 }
@@ -60,9 +56,7 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
     }
 
     /// <summary>Notes it when another store has taken the place of this machine's. Asked before the member starts too: with others that come back it would be a second cluster.</summary>
-    public Task LookForSuccessorAsync(CancellationToken cancellationToken) => LookForSuccessorAsync(null, cancellationToken);
-
-    private async Task LookForSuccessorAsync(EtcdClusterClient? shared, CancellationToken cancellationToken)
+    public async Task LookForSuccessorAsync(CancellationToken cancellationToken)
     {
         var known = endpoints.Known.Members(config().AdvertiseAddress);
         if (File.Exists(directory.EtcdSuperseded))
@@ -77,8 +71,8 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
             return;
         }
 
-        using var owned = shared is null ? EtcdMembers.CreateClient(directory, known, time) : null;
-        if (await StoreSuccession.FindAsync(directory, shared ?? owned!, known[0], known, time, cancellationToken) is { } successor)
+        using var client = EtcdMembers.CreateClient(directory, known, time);
+        if (await StoreSuccession.FindAsync(directory, client, known[0], known, time, cancellationToken) is { } successor)
         {
             PrivateFile.Write(directory.EtcdSuperseded, successor.Host, durable: true);
             Record("StopMember", $"a restored etcd cluster runs at {successor.Host}", "stopped, with its data kept");

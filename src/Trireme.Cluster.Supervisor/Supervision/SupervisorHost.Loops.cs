@@ -13,6 +13,8 @@ namespace Trireme.Cluster.Supervision;
 /// <content>What each of the supervisor's loops is given.</content>
 public sealed partial class SupervisorHost
 {
+    private readonly Dictionary<string, ApiClient> _clients = [];
+
     private Task TendStoreAsync(CancellationToken cancellationToken)
     {
         var room = new StoreRoom(_config.EtcdQuotaBytes, () => ConnectGuarded("the etcd database is near its quota"), _time, _logger);
@@ -106,6 +108,31 @@ public sealed partial class SupervisorHost
         }
     }
 
-    private ApiClient CreateClient(string certificate) =>
-        CertificateClient.Create(new PkiDirectory(_directory.Pki, _time, _logger), certificate, [ApiBalancer.LocalUrl], "cluster", _loggerFactory, _time);
+    // One connection per certificate, not per loop: each is pinged, and needs a TLS handshake after every failover.
+    private ApiClient CreateClient(string certificate)
+    {
+        lock (_clients)
+        {
+            if (!_clients.TryGetValue(certificate, out var client))
+            {
+                var pki = new PkiDirectory(_directory.Pki, _time, _logger);
+                _clients[certificate] = client = CertificateClient.Create(pki, certificate, [ApiBalancer.LocalUrl], "cluster", _loggerFactory, _time);
+            }
+
+            return client.Share();
+        }
+    }
+
+    private void CloseClients()
+    {
+        lock (_clients)
+        {
+            foreach (var client in _clients.Values)
+            {
+                client.Dispose();
+            }
+
+            _clients.Clear();
+        }
+    }
 }

@@ -20,14 +20,12 @@ public sealed class EtcdClusterClient : IDisposable
     private readonly EtcdOptions _options;
     private readonly TimeProvider _time;
     private readonly MemberPool _pool;
-    private readonly TlsCredentials? _tls;
     private readonly ConcurrentDictionary<Uri, MemberConnection> _byEndpoint = new();
 
     public EtcdClusterClient(EtcdOptions options, TimeProvider time, ILoggerFactory? loggerFactory = null)
     {
         _options = options;
         _time = time;
-        _tls = options.Tls is { } files ? new TlsCredentials(files) : null;
         _pool = new MemberPool(
             options, time, (loggerFactory ?? NullLoggerFactory.Instance).CreateLogger<EtcdClusterClient>());
     }
@@ -258,7 +256,7 @@ public sealed class EtcdClusterClient : IDisposable
         }
 
         // A connection of its own: others are given up when their member is slow for a moment, and this takes long.
-        using var channel = new EtcdChannel(endpoint, _tls, _options.TotalTimeout);
+        using var channel = new EtcdChannel(endpoint, _options);
         try
         {
             return await SnapshotFile.WriteAsync(channel, path, progress, cancellationToken);
@@ -432,11 +430,16 @@ public sealed class EtcdClusterClient : IDisposable
         catch (RpcException e)
         {
             cancellationToken.ThrowIfCancellationRequested();
+            if (e.StatusCode == StatusCode.DeadlineExceeded)
+            {
+                SharedConnection.To(endpoint, _options, _time).ReportTimeout();
+            }
+
             session.Abandon();
             throw Translate(endpoint, e, mayHaveApplied: true);
         }
     }
 
     private MemberConnection Member(Uri endpoint) =>
-        _byEndpoint.GetOrAdd(endpoint, e => new MemberConnection(e, _tls, _options, _time));
+        _byEndpoint.GetOrAdd(endpoint, e => new MemberConnection(e, _options, _time));
 }

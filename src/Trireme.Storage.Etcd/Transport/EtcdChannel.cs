@@ -1,5 +1,5 @@
-using System.Net.Sockets;
 using Grpc.Net.Client;
+using Trireme.Primitives;
 using Trireme.Storage.Etcd.Rpc;
 
 namespace Trireme.Storage.Etcd.Transport;
@@ -10,41 +10,21 @@ internal sealed class EtcdChannel : IDisposable
 {
     // Members close connections that ping more often than every 5 s, or that ping without an open call (--grpc-keepalive-min-time).
     private static readonly TimeSpan s_keepAlivePingDelay = TimeSpan.FromSeconds(6);
-    private static readonly TimeSpan s_keepAlivePingTimeout = TimeSpan.FromSeconds(2);
 
     private readonly GrpcChannel _channel;
 
-    public EtcdChannel(Uri endpoint, TlsCredentials? tls, TimeSpan connectTimeout)
+    /// <summary>Opens a connection of its own, for a long transfer.</summary>
+    public EtcdChannel(Uri endpoint, EtcdOptions options)
+        : this(endpoint, CreateHandler(options.Tls is { } files ? new TlsCredentials(files) : null, options.TotalTimeout))
     {
-        var handler = new SocketsHttpHandler
-        {
-            ConnectTimeout = connectTimeout,
+    }
 
-            // Without a callback of ours the channel would add its own connecting and backing off.
-            ConnectCallback = ConnectAsync,
-            EnableMultipleHttp2Connections = true,
-            KeepAlivePingDelay = s_keepAlivePingDelay,
-            KeepAlivePingTimeout = s_keepAlivePingTimeout,
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60),
-            InitialHttp2StreamWindowSize = 1 << 20,
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ActivityHeadersPropagator = null,
-        };
-        if (tls is not null)
-        {
-            handler.SslOptions = tls.CreateOptions();
-
-            // A renewed certificate is used by new connections only.
-            handler.PooledConnectionLifetime = TimeSpan.FromMinutes(30);
-        }
-
+    public EtcdChannel(Uri endpoint, HttpMessageHandler handler)
+    {
         _channel = GrpcChannel.ForAddress(endpoint, new GrpcChannelOptions
         {
             HttpHandler = handler,
-            DisposeHttpClient = true,
+            DisposeHttpClient = handler is not SharedConnection,
             MaxReceiveMessageSize = null,
             MaxSendMessageSize = null,
         });
@@ -62,22 +42,35 @@ internal sealed class EtcdChannel : IDisposable
 
     public Maintenance.MaintenanceClient Maintenance { get; }
 
-    /// <summary>Ends every call in flight and closes the connection.</summary>
+    /// <summary>Ends every call in flight and closes the connection, unless it is shared.</summary>
     public void Dispose() => _channel.Dispose();
 
-    private static async ValueTask<Stream> ConnectAsync(
-        SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+    public static SocketsHttpHandler CreateHandler(TlsCredentials? tls, TimeSpan connectTimeout)
     {
-        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
+        var handler = new SocketsHttpHandler
         {
-            await socket.ConnectAsync(context.DnsEndPoint, cancellationToken);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
+            EnableMultipleHttp2Connections = true,
+            KeepAlivePingDelay = s_keepAlivePingDelay,
+            KeepAlivePingTimeout = PeerConnection.ProcessTimeout,
+            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+            PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60),
+            InitialHttp2StreamWindowSize = 1 << 20,
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            ActivityHeadersPropagator = null,
+        };
+
+        // Without a callback of ours the channel would add its own connecting and backing off.
+        PeerConnection.Configure(handler, connectTimeout);
+        if (tls is not null)
         {
-            socket.Dispose();
-            throw;
+            handler.SslOptions = tls.CreateOptions();
+
+            // A renewed certificate is used by new connections only.
+            handler.PooledConnectionLifetime = TimeSpan.FromMinutes(30);
         }
+
+        return handler;
     }
 }

@@ -3,8 +3,8 @@ using Trireme.Storage.Etcd.Rpc;
 
 namespace Trireme.Storage.Etcd.Transport;
 
-/// <summary>One member as a client sees it: its connection, which is replaced when the member was given up.</summary>
-internal sealed class MemberConnection(Uri endpoint, TlsCredentials? tls, EtcdOptions options, TimeProvider time) : IDisposable
+/// <summary>One member as a client sees it: its session, which is replaced when the member was given up.</summary>
+internal sealed class MemberConnection(Uri endpoint, EtcdOptions options, TimeProvider time) : IDisposable
 {
     private static readonly RangeRequest s_probe = new() { Key = Keys.First, CountOnly = true };
 
@@ -22,13 +22,13 @@ internal sealed class MemberConnection(Uri endpoint, TlsCredentials? tls, EtcdOp
             lock (_lock)
             {
                 ObjectDisposedException.ThrowIf(_disposed, this);
-                return _session ??= new Session(this, new EtcdChannel(Endpoint, tls, options.AttemptTimeout));
+                return _session ??= new Session(this, new EtcdChannel(Endpoint, SharedConnection.To(Endpoint, options, time)));
             }
         }
     }
 
     /// <summary>A separate connection for a long transfer; the caller disposes it.</summary>
-    public EtcdChannel OpenChannel() => new(Endpoint, tls, options.TotalTimeout);
+    public EtcdChannel OpenChannel() => new(Endpoint, options);
 
     /// <summary>A linearizable read: succeeds only on a member that can reach a leader which can reach a quorum.</summary>
     public async Task<Session?> ProbeAsync(CancellationToken cancellationToken)
@@ -50,7 +50,8 @@ internal sealed class MemberConnection(Uri endpoint, TlsCredentials? tls, EtcdOp
         {
             if (e.StatusCode == StatusCode.DeadlineExceeded)
             {
-                // Perhaps only this connection is dead (packets dropped in silence): the next probe gets a new one.
+                // Perhaps only this connection is dead, behind a proxy that still acknowledges packets.
+                SharedConnection.To(Endpoint, options, time).ReportTimeout();
                 Abandon(session);
             }
 

@@ -14,7 +14,6 @@ internal sealed class MemberPool : IDisposable
     private static readonly TimeSpan s_stagger = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(100);
 
-    private readonly TlsCredentials? _tls;
     private readonly EtcdOptions _options;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
@@ -41,7 +40,6 @@ internal sealed class MemberPool : IDisposable
             throw new ConfigurationException("No etcd endpoint is configured");
         }
 
-        _tls = options.Tls is { } files ? new TlsCredentials(files) : null;
         _options = options;
         _time = time;
         _logger = logger;
@@ -171,7 +169,7 @@ internal sealed class MemberPool : IDisposable
         }
     }
 
-    private MemberConnection NewMember(Uri endpoint) => new(endpoint, _tls, _options, _time);
+    private MemberConnection NewMember(Uri endpoint) => new(endpoint, _options, _time);
 
     private async Task VerifyAsync(MemberConnection.Session session, RpcException reason)
     {

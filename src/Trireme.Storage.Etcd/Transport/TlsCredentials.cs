@@ -12,6 +12,9 @@ internal sealed class TlsCredentials(EtcdTlsFiles files)
     private (DateTime Ca, DateTime Cert, DateTime Key) _stamp;
     private (X509Certificate2Collection Authorities, X509Certificate2 Client)? _loaded;
 
+    /// <summary>Changes whenever one of the files does.</summary>
+    public (DateTime Ca, DateTime Cert, DateTime Key) Stamp => (Changed(files.CaFile), Changed(files.CertFile), Changed(files.KeyFile));
+
     /// <summary>Options whose callbacks look at the files of the moment.</summary>
     public SslClientAuthenticationOptions CreateOptions() => new()
     {
@@ -37,7 +40,7 @@ internal sealed class TlsCredentials(EtcdTlsFiles files)
     {
         lock (_lock)
         {
-            var stamp = (Changed(files.CaFile), Changed(files.CertFile), Changed(files.KeyFile));
+            var stamp = Stamp;
             if (_loaded is { } loaded && stamp == _stamp)
             {
                 return loaded;

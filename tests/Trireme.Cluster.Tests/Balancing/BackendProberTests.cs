@@ -1,0 +1,46 @@
+using System.Net;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+using Trireme.Cluster.Balancing;
+using Trireme.TestKit;
+
+namespace Trireme.Cluster.Tests.Balancing;
+
+public sealed class BackendProberTests
+{
+    [Fact]
+    public async Task A_slow_probe_counts_as_failed_but_keeps_its_connection()
+    {
+        var time = new FakeTimeProvider();
+        var pool = new BackendPool(new Random(1));
+        pool.Update([new IPEndPoint(IPAddress.Loopback, 1)]);
+        var backend = Assert.Single(pool.Backends);
+        var answer = new TaskCompletionSource<bool>();
+        var probes = new System.Collections.Concurrent.ConcurrentQueue<CancellationToken>();
+        using var stop = new CancellationTokenSource();
+        var running = new BackendProber(pool, ProbeAsync, time, NullLogger.Instance).RunAsync(stop.Token);
+
+        time.Advance(TimeSpan.FromSeconds(1));
+        await Eventually.HoldsAsync(() => backend.Health == BackendHealth.Unreachable, "the probe is late");
+        time.Advance(TimeSpan.FromSeconds(5));
+        Assert.False(Assert.Single(probes).IsCancellationRequested);
+
+        answer.SetResult(true);
+        await Eventually.HoldsAsync(IsReadyAfterAMoment, "the server is ready");
+        Assert.True(probes.Count > 1, "a late answer must not count");
+        await stop.CancelAsync();
+        await running;
+
+        Task<bool> ProbeAsync(IPEndPoint address, CancellationToken cancellationToken)
+        {
+            probes.Enqueue(cancellationToken);
+            return answer.Task;
+        }
+
+        bool IsReadyAfterAMoment()
+        {
+            time.Advance(TimeSpan.FromMilliseconds(100));
+            return backend.Health == BackendHealth.Ready;
+        }
+    }
+}
