@@ -38,6 +38,9 @@ public sealed record ComponentSpec(string Name, string Command, IReadOnlyList<st
     /// <summary>Says before each start why the program must not run now; null when it may.</summary>
     public Func<string?> Obstacle { get; init; } = static () => null;
 
+    /// <summary>Adapts the command line to the moment of each start.</summary>
+    public Func<IReadOnlyList<string>, CancellationToken, Task<IReadOnlyList<string>>>? AdaptArguments { get; init; }
+
     /// <summary>The log is moved aside to <c>NAME.log.1</c> when it has grown to this.</summary>
     public long MaxLogBytes { get; init; } = DefaultMaxLogBytes;
 

@@ -229,10 +229,14 @@ internal sealed class ComponentUnit
             return;
         }
 
-        ComponentSpec spec;
+        var spec = Spec;
+        if (spec.AdaptArguments is { } adapt)
+        {
+            spec = spec with { Arguments = await adapt(spec.Arguments, cancellationToken) };
+        }
+
         lock (_lock)
         {
-            spec = _spec;
             _starts++;
         }
 

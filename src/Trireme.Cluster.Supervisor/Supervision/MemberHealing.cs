@@ -42,6 +42,9 @@ internal sealed class MemberHealing(
     /// <summary>Turns etcd's start-up comparison with its peers on or off for the following starts.</summary>
     public Action<bool> SetStartupCheck { get; init; } = static _ => { };
 
+    /// <summary>How often the member started without that comparison. Each time, it is compared afterwards.</summary>
+    public Func<int> UncheckedStarts { get; init; } = static () => 0;
+
     private bool IsResting => _healedAt is { } since && time.GetElapsedTime(since) < s_afterHealing;
 
     private Uri OwnUrl => EtcdAddresses.ClientUrl(config().AdvertiseAddress);
@@ -57,9 +60,9 @@ internal sealed class MemberHealing(
         var polledAt = time.GetTimestamp();
         while (true)
         {
-            await Task.Delay(s_statusPoll, time, cancellationToken);
+            await Polling.NextAsync(s_statusPoll, time, cancellationToken);
             var status = member();
-            _restarts = status?.Restarts ?? 0;
+            _restarts = (status?.Restarts ?? 0) + UncheckedStarts();
             if (status is { State: ComponentStatus.BackOff } failed && failed.Restarts != restarts)
             {
                 // Twice in a row: one crash may be chance, and its log may hold old complaints.
@@ -189,7 +192,7 @@ internal sealed class MemberHealing(
         {
             for (var start = time.GetTimestamp(); !isRequested && time.GetElapsedTime(start) < s_startTimeout; )
             {
-                await Task.Delay(s_statusPoll, time, cancellationToken);
+                await Polling.NextAsync(s_statusPoll, time, cancellationToken);
                 isRequested = await TryAsync(() => RequestComparisonOnceStartedAsync(cancellationToken));
             }
         }

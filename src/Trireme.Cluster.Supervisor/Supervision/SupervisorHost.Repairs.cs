@@ -16,6 +16,8 @@ public sealed partial class SupervisorHost
     private static readonly TimeSpan s_staleServerInterval = TimeSpan.FromSeconds(15);
 
     private volatile bool _apiServerMayBeStale;
+    private volatile bool _isStartupCheckOff;
+    private int _uncheckedStarts;
 
     private BackendHealth? OwnApiServerHealth =>
         _pool.Backends.FirstOrDefault(b => b.Address.Address.Equals(_config.AdvertiseAddress))?.Health;
@@ -248,20 +250,30 @@ public sealed partial class SupervisorHost
             _logger
         )
         {
-            SetStartupCheck = SetEtcdStartupCheck,
+            SetStartupCheck = isOn => _isStartupCheckOff = !isOn,
+            UncheckedStarts = () => Volatile.Read(ref _uncheckedStarts),
         };
         return Loops.RunTogetherAsync(cancellationToken, healing.CompareAsync, stop =>
             healing.WatchStartsAsync(() => _units.GetValueOrDefault(MachineComponents.Etcd).Unit?.Status(), stop)
         );
     }
 
-    private void SetEtcdStartupCheck(bool isOn)
+    private ComponentSpec WithStartupCheck(ComponentSpec spec) =>
+        spec.Name == MachineComponents.Etcd ? spec with { AdaptArguments = ChooseStartupCheckAsync } : spec;
+
+    private async Task<IReadOnlyList<string>> ChooseStartupCheckAsync(
+        IReadOnlyList<string> arguments,
+        CancellationToken cancellationToken
+    )
     {
-        UpdateSpecs();
-        if (!isOn && _units.GetValueOrDefault(MachineComponents.Etcd).Unit is { } etcd)
+        var address = _config.AdvertiseAddress;
+        if (!_isStartupCheckOff && !await StartupCheck.IsPointlessAsync(_directory, address, _time, cancellationToken))
         {
-            etcd.Spec = etcd.Spec with { Arguments = MemberDamage.WithoutStartupCheck(etcd.Spec.Arguments) };
+            return arguments;
         }
+
+        Interlocked.Increment(ref _uncheckedStarts);
+        return MemberDamage.WithoutStartupCheck(arguments);
     }
 
     private Task RotateCertificatesAsync(CancellationToken cancellationToken) =>

@@ -157,6 +157,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
 
         await permitted.CancelAsync();
         await permit;
+        CloseClients();
         if (_successor is not null && _config.IsNode)
         {
             await HandOverAsync(balancer);
@@ -320,7 +321,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         FollowIngress(MachineComponents.Due(_config).Contains(MachineComponents.Ingress));
         foreach (var name in MachineComponents.Due(_config).Where(n => !_units.ContainsKey(n)))
         {
-            var unit = new ComponentUnit(components.Spec(name), _directory, _time, _logger);
+            var unit = new ComponentUnit(WithStartupCheck(components.Spec(name)), _directory, _time, _logger);
             _units[name] = (unit, _loops.KeepAsync(name, unit.RunAsync, _leave.Token));
         }
     }
@@ -351,7 +352,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         var components = new MachineComponents(_directory, _config, _endpoints.Known, _programs);
         foreach (var (unit, _) in _units.Values.Where(u => MachineComponents.Order.Contains(u.Unit.Name)))
         {
-            unit.Spec = components.Spec(unit.Name);
+            unit.Spec = WithStartupCheck(components.Spec(unit.Name));
         }
     }
 
