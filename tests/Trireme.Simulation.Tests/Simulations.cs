@@ -32,8 +32,8 @@ public sealed class Simulations : IAsyncLifetime
         var program = Path.Combine(here.Parent!.Parent!.FullName, "Trireme.Simulation", here.Name, "Trireme.Simulation");
         using var process = Process.Start(new ProcessStartInfo(program, orders.SelectMany(order => order.Split(' '))) { RedirectStandardOutput = true, RedirectStandardError = true })!;
 
-        // Code that blocks its thread stops the simulation for good.
-        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(10));
+        // Code that blocks its thread stops the simulation for good. Kill it before ./test kills us, or it would outlive the run.
+        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(8));
         using var killing = patience.Token.Register(process.Kill);
         var said = await Task.WhenAll(process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
         await process.WaitForExitAsync();

@@ -37,9 +37,14 @@ public static class Loops
         using var timer = Polling.IsAligned(period) ? null : new PeriodicTimer(period, time);
         try
         {
-            while (true)
+            // The timer answers false when it is finalized, as it is once a simulation abandons this loop.
+            while (timer is null || await timer.WaitForNextTickAsync(cancellationToken))
             {
-                await (timer?.WaitForNextTickAsync(cancellationToken).AsTask() ?? Polling.NextAsync(period, time, cancellationToken));
+                if (timer is null)
+                {
+                    await Polling.NextAsync(period, time, cancellationToken);
+                }
+
                 await round(cancellationToken);
             }
         }
