@@ -20,6 +20,26 @@ public static class Polling
             cancellationToken
         );
 
+    /// <summary>Polls until cancelled, which throws.</summary>
+    public static async Task EveryAsync(
+        TimeSpan interval,
+        TimeProvider time,
+        Func<CancellationToken, Task> poll,
+        CancellationToken cancellationToken
+    )
+    {
+        var next = NextAsync(interval, time, cancellationToken);
+        while (true)
+        {
+            await next;
+            cancellationToken.ThrowIfCancellationRequested();
+
+            // The wait runs beside the poll, so that a renewal that timed out is retried at once.
+            next = NextAsync(interval, time, cancellationToken);
+            await poll(cancellationToken);
+        }
+    }
+
     /// <summary>The time to the next multiple of the interval that is at least a quarter of it away.</summary>
     public static TimeSpan UntilNext(TimeSpan interval, long nowMilliseconds)
     {

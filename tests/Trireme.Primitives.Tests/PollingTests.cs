@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Time.Testing;
+
 namespace Trireme.Primitives.Tests;
 
 public sealed class PollingTests
@@ -14,6 +16,29 @@ public sealed class PollingTests
 
             Assert.Equal(0, (now + wait) % interval);
             Assert.InRange(wait, 0.25 * interval, 1.25 * interval);
+        }
+    }
+
+    [Fact]
+    public async Task A_poll_that_overruns_is_followed_at_once_unless_the_loop_is_cancelled()
+    {
+        var time = new FakeTimeProvider();
+        var interval = TimeSpan.FromSeconds(1);
+        using var stop = new CancellationTokenSource();
+        var polls = 0;
+
+        var loop = Polling.EveryAsync(interval, time, OverrunAsync, stop.Token);
+        time.Advance(interval);
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            loop.WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken)
+        );
+        Assert.Equal(3, polls);
+
+        Task OverrunAsync(CancellationToken _)
+        {
+            time.Advance(2 * interval);
+            return ++polls == 3 ? stop.CancelAsync() : Task.CompletedTask;
         }
     }
 }

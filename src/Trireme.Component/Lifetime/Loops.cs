@@ -30,21 +30,21 @@ public static class Loops
         }
     }
 
-    /// <summary>Does a round in each period until cancelled, the first after about one. Rounds never overlap. See <see cref="Polling"/> for short periods.</summary>
+    /// <summary>Does a round in each period until cancelled, the first after about one. Rounds never overlap: after one that takes longer the next begins at once.</summary>
     /// <exception cref="Exception">What a round failed with. Being cancelled is no failure.</exception>
     public static async Task EveryAsync(TimeSpan period, TimeProvider time, Func<CancellationToken, Task> round, CancellationToken cancellationToken)
     {
-        using var timer = Polling.IsAligned(period) ? null : new PeriodicTimer(period, time);
         try
         {
-            // The timer answers false when it is finalized, as it is once a simulation abandons this loop.
-            while (timer is null || await timer.WaitForNextTickAsync(cancellationToken))
+            if (Polling.IsAligned(period))
             {
-                if (timer is null)
-                {
-                    await Polling.NextAsync(period, time, cancellationToken);
-                }
+                await Polling.EveryAsync(period, time, round, cancellationToken);
+                return;
+            }
 
+            using var timer = new PeriodicTimer(period, time);
+            while (await timer.WaitForNextTickAsync(cancellationToken))
+            {
                 await round(cancellationToken);
             }
         }
