@@ -109,7 +109,7 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
         return status;
     }
 
-    /// <summary>The conditions without the times that change with every heartbeat.</summary>
+    /// <summary>The status in a form for comparisons: without heartbeat times, and with quantities as plain numbers.</summary>
     public static Api.Models.Core.V1.NodeStatus WithoutHeartbeat(Api.Models.Core.V1.NodeStatus status)
     {
         var copy = Api.Models.ModelJson.Clone(status);
@@ -118,7 +118,13 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
             condition.LastHeartbeatTime = null;
         }
 
+        (copy.Capacity, copy.Allocatable) = (Amounts(copy.Capacity), Amounts(copy.Allocatable));
         return copy;
+
+        // The API server stores 8388608Ki as 8Gi, and other writers change the order.
+        static Dictionary<string, Quantity>? Amounts(Dictionary<string, Quantity>? resources) => resources?
+            .OrderBy(r => r.Key, StringComparer.Ordinal)
+            .ToDictionary(r => r.Key, r => Quantity.TryParse(r.Value.ToString(), out var amount) ? new Quantity(amount.ToString("G29", CultureInfo.InvariantCulture)) : r.Value);
     }
 
     private static bool IsOwned(string? type) =>

@@ -58,6 +58,23 @@ public sealed class NodeTests : IAsyncDisposable
             status.Conditions!.Where(c => c.Type == "Ready").Select(c => (c.Status, c.Reason, c.Message)).Single();
     }
 
+    [Theory]
+    [InlineData("""{"cpu":"2000m","memory":"8388608Ki"}""", true)]
+    [InlineData("""{"memory":"8Gi","cpu":"2"}""", true)]
+    [InlineData("""{"cpu":"2","memory":"8388609Ki"}""", false)]
+    [InlineData("""{"cpu":"1999m","memory":"8Gi"}""", false)]
+    [InlineData("""{"cpu":"2"}""", false)]
+    public void A_status_is_unchanged_if_its_resources_have_the_same_amounts(string resources, bool isSame)
+    {
+        foreach (var field in new[] { "capacity", "allocatable" })
+        {
+            Assert.Equal(isSame, ModelJson.JsonEquals(Compared(field, """{"cpu":"2","memory":"8Gi"}"""), Compared(field, resources)));
+        }
+
+        static Api.Models.Core.V1.NodeStatus Compared(string field, string json) => NodeStatusBuilder.WithoutHeartbeat(
+            ModelJson.Read<Api.Models.Core.V1.NodeStatus>(System.Text.Encoding.UTF8.GetBytes($$"""{"{{field}}":{{json}} }""")));
+    }
+
     [Fact]
     public void What_others_advertise_of_a_node_stays_until_they_take_it_back()
     {
