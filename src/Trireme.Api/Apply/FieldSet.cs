@@ -10,7 +10,10 @@ namespace Trireme.Api.Apply;
 /// <remarks>Mutable while it is built; the operations return new sets and share nothing that they change.</remarks>
 public sealed class FieldSet
 {
-    private readonly SortedDictionary<string, FieldSet> _children = new(StringComparer.Ordinal);
+    // Most places are leaves, which share this. It stays empty.
+    private static readonly Dictionary<string, FieldSet> s_noChildren = [];
+
+    private Dictionary<string, FieldSet> _children = s_noChildren;
 
     /// <summary>Whether this place itself is a member.</summary>
     public bool IsMember { get; private set; }
@@ -36,7 +39,7 @@ public sealed class FieldSet
 
                 var child = Read(inner);
                 child.IsMember = inner is not ApiObject { Count: > 0 } content || content.ContainsKey(".");
-                set._children[element] = child;
+                set.Put(element, child);
             }
         }
 
@@ -44,24 +47,9 @@ public sealed class FieldSet
     }
 
     /// <summary>The set as <c>fieldsV1</c>.</summary>
-    public ApiObject ToFieldsV1()
-    {
-        var result = new ApiObject(_children.Count);
-        foreach (var (element, child) in _children)
-        {
-            var inner = child.ToFieldsV1();
-            if (child.IsMember && inner.Count > 0)
-            {
-                inner.SetFirst(".", new ApiObject());
-            }
+    public ApiObject ToFieldsV1() => ToFieldsV1(withDot: false);
 
-            result.Set(element, inner);
-        }
-
-        return result;
-    }
-
-    public FieldSet? Child(string element) => _children.GetValueOrDefault(element);
+    public FieldSet? Child(string element) => _children.TryGetValue(element, out var child) ? child : null;
 
     /// <summary>Everything that is in either.</summary>
     public FieldSet Union(FieldSet other)
@@ -92,7 +80,7 @@ public sealed class FieldSet
             var rest = other.Child(element) is { } taken ? child.Difference(taken) : child.Copy();
             if (!rest.IsEmpty)
             {
-                result._children[element] = rest;
+                result.Put(element, rest);
             }
         }
 
@@ -107,7 +95,7 @@ public sealed class FieldSet
         {
             if (other.Child(element) is { } match && child.Intersection(match) is { IsEmpty: false } common)
             {
-                result._children[element] = common;
+                result.Put(element, common);
             }
         }
 
@@ -122,7 +110,7 @@ public sealed class FieldSet
         var copy = new FieldSet { IsMember = IsMember };
         foreach (var (element, child) in _children)
         {
-            copy._children[element] = child.Copy();
+            copy.Put(element, child.Copy());
         }
 
         return copy;
@@ -142,9 +130,45 @@ public sealed class FieldSet
             }
             else
             {
-                _children[element] = child;
+                Put(element, child);
             }
         }
+    }
+
+    private void Put(string element, FieldSet child)
+    {
+        _children = _children == s_noChildren ? [] : _children;
+        _children[element] = child;
+    }
+
+    private string[] SortedElements()
+    {
+        if (_children.Count == 0)
+        {
+            return [];
+        }
+
+        var elements = new string[_children.Count];
+        _children.Keys.CopyTo(elements, 0);
+        elements.AsSpan().Sort(string.CompareOrdinal);
+        return elements;
+    }
+
+    private ApiObject ToFieldsV1(bool withDot)
+    {
+        var result = new ApiObject(_children.Count + (withDot ? 1 : 0));
+        if (withDot)
+        {
+            result.Append(".", new ApiObject());
+        }
+
+        foreach (var element in SortedElements())
+        {
+            var child = _children[element];
+            result.Append(element, child.ToFieldsV1(withDot: child.IsMember && child._children.Count > 0));
+        }
+
+        return result;
     }
 
     private void AddAll(FieldSet other)
@@ -158,7 +182,7 @@ public sealed class FieldSet
             }
             else
             {
-                _children[element] = child.Copy();
+                Put(element, child.Copy());
             }
         }
     }
@@ -170,9 +194,9 @@ public sealed class FieldSet
             yield return prefix;
         }
 
-        foreach (var (element, child) in _children)
+        foreach (var element in SortedElements())
         {
-            foreach (var path in child.Paths(prefix + Describe(element)))
+            foreach (var path in _children[element].Paths(prefix + Describe(element)))
             {
                 yield return path;
             }

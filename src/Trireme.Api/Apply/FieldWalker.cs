@@ -60,6 +60,12 @@ internal sealed class FieldWalker(bool isCustom)
             return result;
         }
 
+        if (shape == Shape.Fields)
+        {
+            CompareFields(result, old.AsObject() ?? [], updated.AsObject() ?? [], schema);
+            return result;
+        }
+
         var before = Parts(old, schema, shape);
         var after = Parts(updated, schema, shape);
         foreach (var (element, part) in after)
@@ -189,6 +195,26 @@ internal sealed class FieldWalker(bool isCustom)
         (value as ApiArray)?.RemoveAll(items.Contains);
     }
 
+    // Objects are indexed already, and only the fields that differ need a path element.
+    private void CompareFields(FieldComparison result, ApiObject old, ApiObject updated, SchemaNode? schema)
+    {
+        foreach (var (name, value) in updated)
+        {
+            if (!old.TryGetValue(name, out var previous) || !ApiNode.DeepEquals(previous, value))
+            {
+                Attach(result, "f:" + name, Compare(previous, value, schema?.Child(name)));
+            }
+        }
+
+        foreach (var (name, value) in old)
+        {
+            if (!updated.ContainsKey(name))
+            {
+                Attach(result, "f:" + name, Compare(value, null, schema?.Child(name)));
+            }
+        }
+    }
+
     private void Fill(FieldSet set, ApiNode value, SchemaNode? schema)
     {
         var shape = ShapeOf(value, schema);
@@ -255,7 +281,7 @@ internal sealed class FieldWalker(bool isCustom)
     private static ApiObject KeyOf(ApiNode item, SchemaNode list)
     {
         var key = new ApiObject(list.ListKeys.Count);
-        foreach (var name in list.ListKeys.Order(StringComparer.Ordinal))
+        foreach (var name in list.ListKeys.Count == 1 ? list.ListKeys : [.. list.ListKeys.Order(StringComparer.Ordinal)])
         {
             var value = item[name];
             if (value is null && list.Items?.TryGetField(name, out var field) == true)
@@ -302,7 +328,15 @@ internal sealed class FieldWalker(bool isCustom)
     private FieldSet FillAll(FieldSet set, ApiNode value, SchemaNode? schema)
     {
         set.MarkMember();
-        if (ShapeOf(value, schema) is not Shape.Leaf and var shape)
+        var shape = ShapeOf(value, schema);
+        if (shape == Shape.Fields)
+        {
+            foreach (var (name, child) in (ApiObject)value)
+            {
+                set.Attach("f:" + name, FillAll(new FieldSet(), child, schema?.Child(name)));
+            }
+        }
+        else if (shape != Shape.Leaf)
         {
             foreach (var (element, part) in Parts(value, schema, shape))
             {

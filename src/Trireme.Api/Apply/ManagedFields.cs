@@ -46,7 +46,7 @@ internal static class ManagedFields
 
     public static void Write(ApiDocument document, List<FieldManagerEntry> entries)
     {
-        var kept = Capped([.. entries.Where(e => !e.Fields.IsEmpty)]);
+        var kept = Capped(entries.FindAll(e => !e.Fields.IsEmpty));
         if (kept.Count == 0)
         {
             document.Metadata.ManagedFields = null;
@@ -54,11 +54,7 @@ internal static class ManagedFields
         }
 
         var array = new ApiArray();
-        foreach (var entry in kept.OrderBy(e => e.Operation, StringComparer.Ordinal)
-            .ThenBy(e => e.Time, StringComparer.Ordinal)
-            .ThenBy(e => e.Manager, StringComparer.Ordinal)
-            .ThenBy(e => e.ApiVersion, StringComparer.Ordinal)
-            .ThenBy(e => e.Subresource, StringComparer.Ordinal))
+        foreach (var entry in kept.Count == 1 ? kept : Sorted(kept))
         {
             var node = new ApiObject(7);
             node.Set("manager", entry.Manager);
@@ -76,8 +72,22 @@ internal static class ManagedFields
 
     public static string Format(DateTimeOffset time) => KubernetesTime.Format(time);
 
+    private static List<FieldManagerEntry> Sorted(List<FieldManagerEntry> entries) =>
+    [
+        .. entries.OrderBy(e => e.Operation, StringComparer.Ordinal)
+            .ThenBy(e => e.Time, StringComparer.Ordinal)
+            .ThenBy(e => e.Manager, StringComparer.Ordinal)
+            .ThenBy(e => e.ApiVersion, StringComparer.Ordinal)
+            .ThenBy(e => e.Subresource, StringComparer.Ordinal),
+    ];
+
     private static List<FieldManagerEntry> Capped(List<FieldManagerEntry> entries)
     {
+        if (entries.Count <= MaxUpdaters)
+        {
+            return entries;
+        }
+
         var updaters = entries.Where(e => e.Operation == FieldManagerEntry.Update).OrderBy(e => e.Time, StringComparer.Ordinal).ToList();
         var excess = updaters.Count - MaxUpdaters;
         if (excess <= 0)

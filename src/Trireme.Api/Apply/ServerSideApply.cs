@@ -24,7 +24,7 @@ public static partial class ServerSideApply
     private const string Kubectl = "kubectl";
 
     private static readonly string[] s_unmanaged =
-        ["name", "namespace", "creationTimestamp", "selfLink", "uid", "clusterName", "generation", "managedFields", "resourceVersion"];
+        ["f:name", "f:namespace", "f:creationTimestamp", "f:selfLink", "f:uid", "f:clusterName", "f:generation", "f:managedFields", "f:resourceVersion"];
 
     /// <summary>Lays an applied configuration over the live object.</summary>
     /// <param name="live">The stored object; null to create it.</param>
@@ -301,7 +301,7 @@ public static partial class ServerSideApply
         {
             foreach (var name in s_unmanaged)
             {
-                metadata.Remove("f:" + name);
+                metadata.Remove(name);
             }
 
             set.Remove("f:metadata");
@@ -333,12 +333,23 @@ public static partial class ServerSideApply
         return ApiStatus.ApplyConflict($"Apply failed with {count} conflicts: {string.Join('\n', lines)}", causes);
     }
 
-    private static bool HasOwnedDrops(ApiNode value) => value switch
+    private static bool HasOwnedDrops(ApiNode value)
     {
-        ApiObject fields => fields.Dropped?.Any(field => field.IsOwned) == true || fields.Any(field => HasOwnedDrops(field.Value)),
-        ApiArray items => items.Any(HasOwnedDrops),
-        _ => false,
-    };
+        if (value is not ApiObject fields)
+        {
+            return value is ApiArray items && items.Any(HasOwnedDrops);
+        }
+
+        foreach (var (_, child) in fields)
+        {
+            if (HasOwnedDrops(child))
+            {
+                return true;
+            }
+        }
+
+        return fields.Dropped?.Any(field => field.IsOwned) == true;
+    }
 
     /// <summary>Gives a copy back what was dropped from it and has an owner nonetheless.</summary>
     private static ApiNode AsGiven(ApiNode copy)

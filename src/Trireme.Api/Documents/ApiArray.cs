@@ -42,7 +42,17 @@ public sealed class ApiArray : ApiNode, IEnumerable<ApiNode>
     public void Clear() => _items.Clear();
 
     /// <inheritdoc/>
-    public override ApiNode DeepClone() => new ApiArray(_items.Select(i => i.DeepClone()));
+    public override ApiNode DeepClone()
+    {
+        var copy = new ApiArray();
+        copy._items.Capacity = _items.Count;
+        foreach (var item in _items)
+        {
+            copy._items.Add(item.DeepClone());
+        }
+
+        return copy;
+    }
 
     /// <inheritdoc/>
     public override void Write(Utf8JsonWriter writer)

@@ -15,6 +15,11 @@ namespace Trireme.Api.Documents;
 /// </remarks>
 public abstract class ApiNode
 {
+    private const int MaxKeptBufferBytes = 64 << 10;
+
+    [ThreadStatic]
+    private static ArrayBufferWriter<byte>? s_buffer;
+
     private protected ApiNode()
     {
     }
@@ -35,7 +40,7 @@ public abstract class ApiNode
 
     /// <summary>The field's value; null where this is no object, the field is missing or its value is JSON null.</summary>
     public ApiNode? this[string name] =>
-        this is ApiObject o && o.TryGetValue(name, out var value) && value.Kind != JsonValueKind.Null ? value : null;
+        this is ApiObject o && o.TryGetValue(name, out var value) && value is not ApiScalar { Kind: JsonValueKind.Null } ? value : null;
 
     /// <summary>The element; null where this is no array or has no such index.</summary>
     public ApiNode? this[int index] => this is ApiArray a && (uint)index < (uint)a.Count ? a.ItemAt(index) : null;
@@ -59,8 +64,8 @@ public abstract class ApiNode
     /// <summary>Whether two values mean the same: objects without regard to field order, numbers by value (1 equals 1.0).</summary>
     public static bool DeepEquals(ApiNode? left, ApiNode? right)
     {
-        left = left is { Kind: JsonValueKind.Null } ? null : left;
-        right = right is { Kind: JsonValueKind.Null } ? null : right;
+        left = left is ApiScalar { Kind: JsonValueKind.Null } ? null : left;
+        right = right is ApiScalar { Kind: JsonValueKind.Null } ? null : right;
         return ReferenceEquals(left, right) || (left is not null && right is not null && left.DeepEqualsCore(right));
     }
 
@@ -160,8 +165,12 @@ public abstract class ApiNode
     /// <summary>The value as compact UTF-8 JSON.</summary>
     public byte[] ToUtf8()
     {
-        var buffer = new ArrayBufferWriter<byte>(1024);
+        // A new buffer would grow through several sizes, and leave ten times the result as garbage.
+        var buffer = s_buffer ?? new ArrayBufferWriter<byte>(8192);
+        s_buffer = null;
+        buffer.ResetWrittenCount();
         WriteTo(buffer);
+        s_buffer = buffer.Capacity <= MaxKeptBufferBytes ? buffer : null;
         return buffer.WrittenSpan.ToArray();
     }
 

@@ -1,6 +1,7 @@
 using System.Collections;
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 
 namespace Trireme.Api.Documents;
@@ -20,7 +21,7 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
     private uint _filter;
 
     public ApiObject()
-        : this(4)
+        : this(0)
     {
     }
 
@@ -155,7 +156,12 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
     /// <summary>Whether a field is missing because it was given as an empty list or map.</summary>
     internal bool WasEmpty(string name)
     {
-        foreach (var field in Dropped ?? ImmutableStack<DroppedField>.Empty)
+        if (Dropped is null)
+        {
+            return false;
+        }
+
+        foreach (var field in Dropped)
         {
             if (field.IsEmpty && field.Name == name)
             {
@@ -247,8 +253,14 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
         if (_count == _names.Length)
         {
             var capacity = Math.Max(4, _count * 2);
-            Array.Resize(ref _names, capacity);
-            Array.Resize(ref _values, capacity);
+            var (names, values) = (new string[capacity], new ApiNode[capacity]);
+            if (_count > 0)
+            {
+                Array.Copy(_names, names, _count);
+                Array.Copy(_values, values, _count);
+            }
+
+            (_names, _values) = (names, values);
         }
 
         _names[_count] = name;
@@ -274,9 +286,21 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
             return;
         }
 
-        var order = Enumerable.Range(0, _count).OrderBy(i => ranks[i]).ToArray();
-        _names = [.. order.Select(i => _names[i])];
-        _values = [.. order.Select(i => _values[i])];
+        // With the position in the low half, equal ranks keep their order.
+        var order = new long[_count];
+        for (var i = 0; i < _count; i++)
+        {
+            order[i] = ((long)ranks[i] << 32) + i;
+        }
+
+        Array.Sort(order);
+        var (names, values) = (new string[_names.Length], new ApiNode[_names.Length]);
+        for (var i = 0; i < _count; i++)
+        {
+            (names[i], values[i]) = (_names[(int)order[i]], _values[(int)order[i]]);
+        }
+
+        (_names, _values) = (names, values);
         _index = null;
     }
 
@@ -289,7 +313,9 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
 
         for (var i = 0; i < _count; i++)
         {
-            if (!o.TryGetValue(_names[i], out var value) || !DeepEquals(_values[i], value))
+            // Two versions of an object mostly have the same field order.
+            var match = ReferenceEquals(_names[i], o._names[i]) ? i : o.IndexOf(_names[i]);
+            if (match < 0 || !DeepEquals(_values[i], o._values[match]))
             {
                 return false;
             }
@@ -298,6 +324,7 @@ public sealed class ApiObject : ApiNode, IEnumerable<KeyValuePair<string, ApiNod
         return true;
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static uint FilterBit(string name) => string.IsNullOrEmpty(name) ? 1 : 1u << ((name.Length * 7) + name[0] + (name[^1] * 3));
 
     private int IndexOf(string name)

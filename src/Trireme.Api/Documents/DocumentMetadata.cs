@@ -1,4 +1,3 @@
-using System.Globalization;
 using Trireme.Api.Models;
 
 namespace Trireme.Api.Documents;
@@ -110,7 +109,7 @@ public sealed class DocumentMetadata(ApiObject root)
 
     private DateTimeOffset? ReadTime(string name) =>
         Node?.GetString(name) is { Length: > 0 } text
-        && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time)
+        && KubernetesTime.TryParseLenient(text, out var time)
             ? time
             : null;
 

@@ -25,8 +25,15 @@ internal static class DocumentReader
                 throw new ApiDocumentException("unexpected end of JSON input");
             }
 
-            var path = duplicateFields is null ? null : new List<string>();
-            var node = ReadValue(ref reader, path, duplicateFields);
+            // Paths cost a string per field, so they are built in a second pass if there is a duplicate to report.
+            var start = reader;
+            var repeated = duplicateFields is null ? null : new HashSet<string>();
+            var node = ReadValue(ref reader, path: null, repeated);
+            if (repeated is { Count: > 0 })
+            {
+                ReadValue(ref start, [], duplicateFields);
+            }
+
             if (reader.Read())
             {
                 throw new ApiDocumentException($"invalid data after top-level value at byte {reader.TokenStartIndex}");
@@ -91,7 +98,7 @@ internal static class DocumentReader
             {
                 if (duplicates is not null)
                 {
-                    ReportedFields.Add(duplicates, path!);
+                    ReportedFields.Add(duplicates, path ?? [name]);
                 }
 
                 result.Set(name, value);

@@ -7,11 +7,11 @@ public static class KubernetesTime
 {
     /// <summary>Formats as <c>metav1.Time</c>: <c>2026-01-02T03:04:05Z</c>.</summary>
     public static string Format(DateTimeOffset time) =>
-        time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
+        time.UtcDateTime.ToString("s", CultureInfo.InvariantCulture) + "Z";
 
     /// <summary>Formats as <c>metav1.MicroTime</c>: <c>2026-01-02T03:04:05.123456Z</c>.</summary>
     public static string FormatMicro(DateTimeOffset time) =>
-        time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
+        string.Concat(time.UtcDateTime.ToString("O", CultureInfo.InvariantCulture).AsSpan(0, 26), "Z");
 
     /// <summary>Reads RFC 3339.</summary>
     public static bool TryParse(string text, out DateTimeOffset time)
@@ -19,6 +19,24 @@ public static class KubernetesTime
         time = default;
         return text.Length >= 20 && text[4] == '-' && text[7] == '-' && text[10] is 'T' or 't' && text[13] == ':' && text[16] == ':'
             && (text[^1] is 'Z' or 'z' || text[^3] == ':')
-            && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out time);
+            && TryParseLenient(text, out time);
+    }
+
+    /// <summary>Reads any time that .NET understands. The API's two formats take its much faster round-trip parser.</summary>
+    internal static bool TryParseLenient(string? text, out DateTimeOffset time)
+    {
+        if (text is { Length: 20 or 27 } and [.., 'Z'])
+        {
+            const string Padding = "0000-00-00T00:00:00.0000000Z";
+            Span<char> padded = stackalloc char[Padding.Length];
+            Padding.CopyTo(padded);
+            text.AsSpan(..^1).CopyTo(padded);
+            if (DateTimeOffset.TryParseExact(padded, "O", CultureInfo.InvariantCulture, DateTimeStyles.None, out time))
+            {
+                return true;
+            }
+        }
+
+        return DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out time);
     }
 }

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Globalization;
 using System.Text.Json;
 
 namespace Trireme.Api.Models;
@@ -178,7 +177,7 @@ public ref struct ModelReader
 
     public DateTimeOffset? ReadNullableTime() => IsNull
         ? null
-        : DateTimeOffset.TryParse(ReadString(), CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time) ? time : throw Unexpected("a time");
+        : KubernetesTime.TryParseLenient(ReadString(), out var time) ? time : throw Unexpected("a time");
 
     public readonly byte[]? ReadBytes() => IsNull
         ? null

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Text;
 
 namespace Trireme.Api.Models;
@@ -86,7 +87,7 @@ public sealed class Projection
     /// <param name="parts">The parts that are read; null for the whole field.</param>
     internal bool Has(ReadOnlySpan<byte> name, out Projection? parts)
     {
-        foreach (var field in _fields)
+        foreach (ref var field in CollectionsMarshal.AsSpan(_fields))
         {
             if (name.SequenceEqual(field.Name))
             {

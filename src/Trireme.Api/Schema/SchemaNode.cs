@@ -157,10 +157,10 @@ public sealed class SchemaNode
     }
 
     /// <summary>The fields that Kubernetes writes even when they were not given: structs, and scalars that are not optional.</summary>
-    internal IReadOnlyList<SchemaField> ZeroValued { get; private set; } = [];
+    internal SchemaField[] ZeroValued { get; private set; } = [];
 
     /// <summary>The fields with a static default that means something.</summary>
-    internal IReadOnlyList<SchemaField> Defaulted { get; private set; } = [];
+    internal SchemaField[] Defaulted { get; private set; } = [];
 
     internal void SetFields(IReadOnlyList<SchemaField> fields)
     {

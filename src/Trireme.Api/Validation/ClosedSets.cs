@@ -10,10 +10,12 @@ internal static class ClosedSets
     {
         if (place.Value is ApiObject fields && place.Schema?.Kind == SchemaKind.Object)
         {
-            foreach (var name in fields.Names)
+            foreach (var (name, value) in fields)
             {
+                var isUnrestricted = value is ApiScalar && place.Schema.Field(name)?.Enum is null;
+
                 // Status is written by components, in the words of their own version.
-                if (name is not ("metadata" or "status"))
+                if (!isUnrestricted && name is not ("metadata" or "status"))
                 {
                     Validate(place[name]);
                 }

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Trireme.Api.Documents;
@@ -68,7 +69,7 @@ internal sealed class AuditStage(AuditLog? log, AuditWebhook? webhook, SettingsF
     private static byte[] ToJson(HttpContext http, RequestContext context, UserInfo user, (AuditLevel Level, string Stage, int? Code) state, DateTimeOffset received, DateTimeOffset ended)
     {
         var info = context.Info;
-        using var buffer = new MemoryStream();
+        var buffer = new ArrayBufferWriter<byte>(1536);
         using (var json = new Utf8JsonWriter(buffer, new() { MaxDepth = DocumentWriter.Options.MaxDepth + 1 }))
         {
             json.WriteStartObject();
@@ -111,7 +112,7 @@ internal sealed class AuditStage(AuditLog? log, AuditWebhook? webhook, SettingsF
             json.WriteEndObject();
         }
 
-        return buffer.ToArray();
+        return buffer.WrittenSpan.ToArray();
     }
 
     private static void WriteOutcome(Utf8JsonWriter json, RequestContext context, int code, AuditedBodies? bodies)

@@ -12,6 +12,9 @@ public static class JsonAnswer
     /// <summary>The largest body that is read: what Kubernetes allows for a request.</summary>
     public const int MaxBodyBytes = 3 * 1024 * 1024;
 
+    private const int MinChunkBytes = 256;
+    private const int MaxChunkBytes = 16 * 1024;
+
     /// <summary>Answers with a model, with the status code that is set; in Protobuf for a client that likes that best.</summary>
     public static Task WriteAsync<T>(HttpContext http, T value)
         where T : IModel<T> => ProtobufAnswer.WriteIfPreferredAsync(http, ModelJson.ToUtf8(value));
@@ -47,7 +50,7 @@ public static class JsonAnswer
     public static async Task<byte[]> ReadBodyAsync(HttpContext http)
     {
         using var buffer = new MemoryStream();
-        var chunk = new byte[16 * 1024];
+        var chunk = new byte[Math.Clamp(http.Request.ContentLength ?? MaxChunkBytes, MinChunkBytes, MaxChunkBytes)];
         int read;
         while ((read = await ReadAsync(http, chunk)) > 0)
         {
