@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using Trireme.Bench.Macro;
+using System.Globalization;
 
 namespace Trireme.Bench.Compare;
 
@@ -25,10 +25,14 @@ internal sealed class ProcessSet : IDisposable
     public Dictionary<string, TimeSpan> CpuTimes() =>
         _running.AggregateBy(p => p.Role, TimeSpan.Zero, (sum, p) => sum + p.Process.TotalProcessorTime).ToDictionary();
 
-    /// <summary>The proportional set size of some roles, in MiB.</summary>
-    public double Memory(IReadOnlyList<string> roles) =>
-        _running.Where(p => roles.Contains(p.Role)).Sum(p => ProcessMeasurements.ProportionalSetSize(p.Process.Id))
-        / 1024.0;
+    /// <summary>The sum of a field of <c>smaps_rollup</c> over some roles, in MiB.</summary>
+    public double Memory(IReadOnlyList<string> roles, string field) =>
+        _running
+            .Where(p => roles.Contains(p.Role))
+            .SelectMany(p => File.ReadLines($"/proc/{p.Process.Id}/smaps_rollup"))
+            .Select(line => line.Split([' ', ':'], StringSplitOptions.RemoveEmptyEntries))
+            .Where(words => words[0] == field)
+            .Sum(words => long.Parse(words[1], CultureInfo.InvariantCulture) / 1024.0);
 
     public async Task AwaitAsync(string what, Func<Task<bool>> condition, CancellationToken cancellationToken)
     {

@@ -66,7 +66,8 @@ internal sealed class Trial(ControlPlane plane, Action<string, double> record)
         );
         SampleCpu();
         record("pods/s", Pods / seconds);
-        record("MiB afterwards", plane.Processes.Memory(ControlPlane.Components));
+        record("MiB afterwards", plane.Processes.Memory(ControlPlane.Components, "Pss"));
+        record("MiB of that in mapped files", plane.Processes.Memory(ControlPlane.Components, "Pss_File"));
         RecordCpu("pod", Pods);
         Pod = await plane.Client.Http.GetByteArrayAsync($"/api/v1/namespaces/{Measurements.Space}/pods/p0");
     }
