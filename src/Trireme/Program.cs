@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Runtime;
 using Trireme.Commands;
 using Trireme.Component.Lifetime;
 using Trireme.Help;
@@ -25,6 +26,9 @@ try
     var stopping = signals.Token;
     MachineClock.ObeyLab();
     Polling.HasRealTimers = true;
+
+    // A fragmented heap is no reason to stop a busy server. HeapTrimmer compacts it when the process is quiet.
+    GCSettings.LatencyMode = GCLatencyMode.SustainedLowLatency;
 
     // Most commands end before it looks for the first time; components live for months.
     _ = new HeapTrimmer(TimeProvider.System).RunAsync(stopping);

@@ -21,6 +21,8 @@ public static class ProcessMetrics
         var collections = metrics.Total("dotnet_gc_collections_total", "Garbage collections by generation.", "generation");
         var pauses = metrics.Total("dotnet_gc_pause_seconds_total", "Total garbage collection pause time in seconds.").With();
         var lastPause = metrics.Gauge("dotnet_gc_last_pause_seconds", "Longest pause of the latest garbage collection of each kind.", "kind");
+        var longestPause = metrics.Gauge("dotnet_gc_longest_pause_seconds", "Longest garbage collection pause since startup.").With();
+        var trackedPauses = GcPauses.OfProcess;
         using (var self = Process.GetCurrentProcess())
         {
             start.Set(new DateTimeOffset(self.StartTime.ToUniversalTime()).ToUnixTimeMilliseconds() / 1000.0);
@@ -32,6 +34,7 @@ public static class ProcessMetrics
             resident.Set(self.WorkingSet64);
             cpu.Set(self.TotalProcessorTime.TotalSeconds);
             pauses.Set(GC.GetTotalPauseDuration().TotalSeconds);
+            longestPause.Set(trackedPauses.ReadLongest().TotalSeconds);
             foreach (var (name, kind) in s_collectionKinds)
             {
                 lastPause.With(name).Set(GC.GetGCMemoryInfo(kind).PauseDurations.ToArray().Max().TotalSeconds);
