@@ -57,7 +57,6 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         var images = lab.Store.ImagesOf(spec.Name);
         await KernelModules.LoadAsync(cancellationToken);
         var archive = TriremeImages.EnsureArchiveAsync(images, lab.Program, cancellationToken);
-        var isBlank = !spec.Machines.Any(m => Directory.Exists(lab.Machine(m.Name).DataDirectory));
         await LayNetworkAsync(cancellationToken);
         var revived = new ConcurrentBag<string>();
         await Task.WhenAll(spec.Machines.Select(async machine =>
@@ -84,8 +83,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         var begun = IsSetUp(first);
         if (!begun)
         {
-            string[] init = isBlank ? ["init", "--new-lab-network"] : ["init"];
-            await lab.Machine(first.Name).RunAsync([lab.Program, .. init, .. InitArguments(first, secrets, images)], cancellationToken);
+            await lab.Machine(first.Name).RunAsync([lab.Program, "init", .. InitArguments(first, secrets, images)], cancellationToken);
             await File.WriteAllTextAsync(SetUpMark(first), "", cancellationToken);
             Report(first.Name, "control plane is initialized");
         }

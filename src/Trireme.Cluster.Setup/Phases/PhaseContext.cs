@@ -75,9 +75,6 @@ public sealed class PhaseContext : IDisposable
     /// <summary>Whether a service may be installed that starts the machine after a reboot.</summary>
     public bool MayInstallService { get; init; } = true;
 
-    /// <summary>Whether a lab has just created this machine's network, so that no other cluster can be on it.</summary>
-    public bool IsOnNewNetwork { get; set; }
-
     /// <summary>Finds a program of the system; another one for tests.</summary>
     internal Func<string, string?> FindProgram { get; init; } = EngineChoice.FindOnPath;
 

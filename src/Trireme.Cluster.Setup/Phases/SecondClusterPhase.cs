@@ -24,7 +24,7 @@ internal static class SecondClusterPhase
         async (context, cancellationToken) =>
         {
             // What answers behind a machine that has begun is the machine itself.
-            if (context.Config.Components.Count > 0 || context.IsOnNewNetwork)
+            if (context.Config.Components.Count > 0)
             {
                 return;
             }
