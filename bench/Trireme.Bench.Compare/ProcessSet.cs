@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using System.Globalization;
+using Trireme.Bench.Macro;
 
 namespace Trireme.Bench.Compare;
 
@@ -29,10 +29,7 @@ internal sealed class ProcessSet : IDisposable
     public double Memory(IReadOnlyList<string> roles, string field) =>
         _running
             .Where(p => roles.Contains(p.Role))
-            .SelectMany(p => File.ReadLines($"/proc/{p.Process.Id}/smaps_rollup"))
-            .Select(line => line.Split([' ', ':'], StringSplitOptions.RemoveEmptyEntries))
-            .Where(words => words[0] == field)
-            .Sum(words => long.Parse(words[1], CultureInfo.InvariantCulture) / 1024.0);
+            .Sum(p => ProcessMeasurements.ProportionalSetSize(p.Process.Id, field) / 1024.0);
 
     public async Task AwaitAsync(string what, Func<Task<bool>> condition, CancellationToken cancellationToken)
     {

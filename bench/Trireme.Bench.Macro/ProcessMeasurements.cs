@@ -234,7 +234,7 @@ internal sealed class ProcessMeasurements(string program)
     }
 
     /// <summary>Memory of a process in KiB, with what it shares counted in parts.</summary>
-    public static long ProportionalSetSize(int process) => Size($"/proc/{process}/smaps_rollup", "Pss:");
+    public static long ProportionalSetSize(int process, string field = "Pss") => Size($"/proc/{process}/smaps_rollup", $"{field}:");
 
     /// <summary>The most that a process has had in memory, in KiB, what it shares included.</summary>
     private static long PeakSize(int process) => Size($"/proc/{process}/status", "VmHWM:");
