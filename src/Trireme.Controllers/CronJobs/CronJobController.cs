@@ -98,7 +98,7 @@ internal sealed class CronJobController : Controller
 
         // 4.
         await TidyUpAsync(cron, jobs, cancellationToken);
-        if (failure is not null && !(failure is ApiException refusal && PodControl.IsNamespaceTerminating(refusal)))
+        if (failure is not null)
         {
             throw failure;
         }

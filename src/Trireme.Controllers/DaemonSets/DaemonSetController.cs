@@ -96,7 +96,7 @@ internal sealed class DaemonSetController : Controller
 
         var alive = pods.Select(p => p.Metadata.Labels?.GetValueOrDefault(RevisionHistory.PodLabel)).Append(hash).ToHashSet();
         await _history.TruncateAsync(history, r => alive.Contains(HashOf(r)), set.Spec.RevisionHistoryLimit, cancellationToken);
-        if (failure is not null && !(failure is ApiException refusal && PodControl.IsNamespaceTerminating(refusal)))
+        if (failure is not null)
         {
             throw failure;
         }

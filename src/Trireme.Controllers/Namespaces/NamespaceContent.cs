@@ -16,6 +16,8 @@ internal sealed class NamespaceContent
 
     public bool IsEmpty => _remaining.Count == 0 && _failures.Count == 0 && FailedGroups.Count == 0;
 
+    public int Remaining => _remaining.Values.Sum();
+
     public void AddFailure(string message)
     {
         lock (_lock)

@@ -20,6 +20,9 @@ internal sealed class NamespaceController : Controller
     private const int Parallel = 8;
     private static readonly TimeSpan s_again = TimeSpan.FromSeconds(2);
 
+    // Each pass lists all that remains, so a fixed interval would make the total cost quadratic.
+    private static readonly TimeSpan s_pausePerObject = TimeSpan.FromMilliseconds(2);
+
     private readonly ISharedInformer<Namespace> _namespaces;
     private readonly DiscoveryClient _discovery;
 
@@ -28,7 +31,7 @@ internal sealed class NamespaceController : Controller
     {
         _discovery = new DiscoveryClient(context.Client);
         _namespaces = context.Informers.For<Namespace>();
-        _namespaces.AddEventHandler(new ResourceEventHandler<Namespace>(EnqueueTerminating, (_, now) => EnqueueTerminating(now)));
+        _namespaces.AddEventHandler(new ResourceEventHandler<Namespace>(EnqueueTerminating, OnUpdate));
     }
 
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
@@ -64,7 +67,7 @@ internal sealed class NamespaceController : Controller
             await Client.UpdateStatusAsync(ns, cancellationToken);
         }
 
-        return ReconcileResult.After(s_again);
+        return ReconcileResult.After(s_again + (state.Remaining * s_pausePerObject));
     }
 
     private async Task EmptyAsync(string name, NamespaceContent state, CancellationToken cancellationToken)
@@ -128,7 +131,7 @@ internal sealed class NamespaceController : Controller
     private async Task<List<PartialObjectMetadata>> ListAsync(string name, ResourceInfo resource, CancellationToken cancellationToken)
     {
         // What an old cache does not show would outlive its namespace.
-        using var response = await Client.Confirmed().SendAsync(HttpMethod.Get, resource.Path(name), null, null, cancellationToken);
+        using var response = await Client.Confirmed().MetadataOnly(isList: true).SendAsync(HttpMethod.Get, resource.Path(name), null, null, cancellationToken);
         var body = await response.Content.ReadAsByteArrayAsync(cancellationToken);
         return response.StatusCode switch
         {
@@ -161,6 +164,17 @@ internal sealed class NamespaceController : Controller
     }
 
     private static bool IsFinalizing(Namespace ns) => ns.Spec?.Finalizers?.Contains(Finalizer) == true;
+
+    private void OnUpdate(Namespace old, Namespace now)
+    {
+        // Each pass reports how much remains. If that started the next pass, there would be no pause between them.
+        var isInProgress = old.Metadata.Uid == now.Metadata.Uid && old.Metadata.DeletionTimestamp is not null && IsFinalizing(old);
+        var isProgressReport = isInProgress && !ModelJson.JsonEquals(old.Status, now.Status);
+        if (!isProgressReport)
+        {
+            EnqueueTerminating(now);
+        }
+    }
 
     private void EnqueueTerminating(Namespace ns)
     {

@@ -114,7 +114,7 @@ internal abstract class ReplicaController<T> : Controller
             await WriteStatusAsync(owner, status, cancellationToken);
         }
 
-        if (failure is not null && !(failure is ApiException refusal && PodControl.IsNamespaceTerminating(refusal)))
+        if (failure is not null)
         {
             throw failure;
         }

@@ -17,6 +17,7 @@ namespace Trireme.Controllers.Runtime;
 internal abstract class Controller : IController
 {
     private static readonly TimeSpan s_pausePerThousandNodes = TimeSpan.FromMilliseconds(25);
+    private static readonly TimeSpan s_terminatingNamespacePause = TimeSpan.FromSeconds(30);
 
     private readonly int _workers;
 
@@ -124,6 +125,13 @@ internal abstract class Controller : IController
         {
             Logger.LogDebug("{Key}: {Reason}", key, e.Message);
             Queue.AddRateLimited(key);
+        }
+        catch (ApiException e) when (PodControl.IsNamespaceTerminating(e))
+        {
+            // The object is about to be deleted. The late retry covers a server that has not yet seen the namespace recreated.
+            succeeded = true;
+            Logger.LogDebug("{Key}: {Reason}", key, e.Message);
+            Queue.AddAfter(key, s_terminatingNamespacePause);
         }
         catch (ApiUnavailableException e)
         {

@@ -93,7 +93,7 @@ internal sealed class StatefulSetController : Controller
         await ReportAsync(set, status, cancellationToken);
         HashSet<string?> alive = [status.CurrentRevision, status.UpdateRevision, .. pods.Values.Select(StatefulIdentity.RevisionOf)];
         await _history.TruncateAsync(history, r => alive.Contains(r.Metadata.Name), set.Spec.RevisionHistoryLimit, cancellationToken);
-        if (failure is not null && !(failure is ApiException refusal && PodControl.IsNamespaceTerminating(refusal)))
+        if (failure is not null)
         {
             throw failure;
         }
