@@ -1,4 +1,4 @@
-# The steps of eng/vm-test in which the guest is the only server.
+# The steps of tests/system/vm-test in which the guest is the only server.
 # shellcheck shell=bash disable=SC2154,SC2016
 
 # The guest gets the same files and maintainer scripts without compression, which takes minutes under emulation.
@@ -10,7 +10,7 @@ make_media() {
   dpkg-deb --fsys-tarfile "$package" > "$parts/data.tar"
   ar rcS "$out/media/trireme.deb" "$parts"/{debian-binary,control.tar,data.tar}
   rm -r "$parts"
-  eng/guest/busybox-image "$out/busybox.tar" localhost/busybox:1
+  tests/system/guest/busybox-image "$out/busybox.tar" localhost/busybox:1
   cp "$out/busybox.tar" "$out/media"
   mke2fs -q -t ext4 -d "$out/media" "$out/media.raw" 1G > /dev/null
   rm -r "$out/media"
@@ -24,13 +24,13 @@ remove_guest() {
 step_install() {
   remove_guest
   rm -rf "$out"/{console,journal,logs}
-  [ -f "$image/base.raw" ] || eng/vm/make-image "$image"
+  [ -f "$image/base.raw" ] || tests/system/vm/make-image "$image"
   make_media
   qemu-img create -q -f qcow2 -F raw -b "$image/base.raw" "$out/disk.qcow2"
   power_on
-  prints cgroup2fs guest stat -f -c %T /sys/fs/cgroup
+  outputs cgroup2fs guest stat -f -c %T /sys/fs/cgroup
   guest 'mount -r /dev/vdb /mnt; dpkg -i /mnt/trireme.deb; cp /mnt/busybox.tar .; sync -f /; uname -r'
-  prints inactive guest systemctl show --value -p ActiveState trireme
+  outputs inactive guest systemctl show --value -p ActiveState trireme
   sha256sum < "$package" > "$out/installed"
 }
 
@@ -38,7 +38,7 @@ step_install() {
 ufw_fix() {
   local config=$'apiVersion: trireme.dev/v1alpha1\nkind: MachineConfig\npodCIDR: '$1
   guest "echo '$config' | trireme preflight --config - --virtual-ip $virtual_ip -o json" |
-    tee "$out/preflight.json" | jq -r '.findings[] | select(.check == "ufw") | .fix[]'
+    tee "$out/preflight.json" | jq -rn 'input.findings[] | select(.check == "ufw") | .fix[]'
 }
 
 # open_firewall POD-CIDR
@@ -49,8 +49,8 @@ open_firewall() {
   [ -n "$commands" ] || fail "preflight has not noticed ufw"
   echo "$commands"
   guest "$commands" > /dev/null
-  prints '' ufw_fix "$1"
-  prints '*deny (incoming)*' guest ufw status verbose
+  outputs '' ufw_fix "$1"
+  outputs '*deny (incoming)*' guest ufw status verbose
 }
 
 step_firewall() { open_firewall 10.201.0.0/16; }
@@ -63,7 +63,7 @@ step_init() {
   await has_reservation
 }
 
-is_ready() { prints True field "node/$1" '.status.conditions[?(@.type=="Ready")].status'; }
+is_ready() { outputs True field "node/$1" '.status.conditions[?(@.type=="Ready")].status'; }
 
 has_reservation() {
   guest 'cd /sys/fs/cgroup; set -x
@@ -77,11 +77,11 @@ has_reservation() {
 }
 
 serves() {
-  prints hello http "http://$address:30080" && prints hello http "http://$virtual_ip" &&
-    prints hello inside web-0 'timeout 20 wget -qO- http://web.default.svc.cluster.local'
+  outputs hello http "http://$address:30080" && outputs hello http "http://$virtual_ip" &&
+    outputs hello inside web-0 'timeout 20 wget -qO- http://web.default.svc.cluster.local'
 }
 
-container() { field pod/web-0 '.status.containerStatuses[0].containerID'; }
+container() { field pod/web-0 '.status.containerStatuses[0].containerID' | grep .; }
 components() { guest 'pgrep -f "[t]rireme (supervisor|apiserver|kubelet|proxy)"; pgrep -x "etcd|containerd"'; }
 
 # unique NAME
@@ -93,12 +93,12 @@ step_pods() {
   apply routes
   apply pods
   await serves
-  prints $'67108864\n50000 100000\n1' inside web-0 'cd /sys/fs/cgroup; cat memory.max cpu.max memory.oom.group'
-  prints '* (enforce)' inside web-0 'cat /proc/1/attr/current'
-  prints '*not permitted' inside web-0 'grep -q "^Seccomp:.2" /proc/1/status; ! unshare -U sh -c : 2>&1'
-  await prints '@(Failed|Succeeded)' field pod/oom .status.phase
-  prints 'OOMKilled 137' field pod/oom ".status.containerStatuses[0].state.terminated['reason','exitCode']"
-  prints 'unconfined*' k logs oom
+  outputs $'67108864\n50000 100000\n1' inside web-0 'cd /sys/fs/cgroup; cat memory.max cpu.max memory.oom.group'
+  outputs '* (enforce)' inside web-0 'cat /proc/1/attr/current'
+  outputs '*not permitted' inside web-0 'grep -q "^Seccomp:.2" /proc/1/status; ! unshare -U sh -c : 2>&1'
+  await outputs '@(Failed|Succeeded)' field pod/oom .status.phase
+  outputs 'OOMKilled 137' field pod/oom ".status.containerStatuses[0].state.terminated['reason','exitCode']"
+  outputs 'unconfined*' k logs oom
   k delete pod oom > /dev/null
   await k top pod web-0
 }
@@ -111,7 +111,7 @@ step_services() {
     await serves
     await has_reservation
   done
-  prints "$before" container
+  outputs "$before" container
 }
 
 step_hog() {
@@ -120,17 +120,17 @@ step_hog() {
   components=$(components)
   k delete pod hog --ignore-not-found > /dev/null
   apply hog
-  until prints Failed field pod/hog .status.phase 2> /dev/null; do
+  until outputs Failed field pod/hog .status.phase 2> /dev/null; do
     [ $SECONDS -lt $deadline ] || fail "the hog is still running"
     write "$(unique hog)"
-    prints hello http "http://$virtual_ip"
+    outputs hello http "http://$virtual_ip"
     sleep 2
   done
-  prints '*@(Evicted|OOMKilled)*' field pod/hog .status..reason
+  outputs '*@(Evicted|OOMKilled)*' field pod/hog .status..reason
   k delete pod hog > /dev/null
-  await prints '' field node/guest .spec.taints
-  prints "$container" container
-  prints "$components" components
+  await outputs '' field node/guest .spec.taints
+  outputs "$container" container
+  outputs "$components" components
   serves
 }
 
@@ -149,10 +149,10 @@ step_reboot() {
   boot=$(boot_id)
   guest trireme reboot guest --allow-downtime --no-wait
   recovers "$boot"
-  prints "$boot" inside web-0 'cat /data/stopped'
-  await prints '@(Done|Failed)' reboot_state
-  prints Done reboot_state
-  prints '' field node/guest .spec.unschedulable
+  outputs "$boot" inside web-0 'cat /data/stopped'
+  await outputs '@(Done|Failed)' reboot_state
+  outputs Done reboot_state
+  outputs '' field node/guest .spec.unschedulable
 }
 
 step_shutdown() {
@@ -161,7 +161,7 @@ step_shutdown() {
   # The connection may close before the command returns.
   guest systemctl reboot || [ $? = 255 ]
   recovers "$boot"
-  prints "$boot" inside web-0 'cat /data/stopped'
+  outputs "$boot" inside web-0 'cat /data/stopped'
 }
 
 step_power() {
@@ -174,10 +174,10 @@ step_power() {
   power_on
   recovers "$boot"
   k get configmap "$name" > /dev/null
-  prints "$name" inside web-0 "cat /data/$name"
+  outputs "$name" inside web-0 "cat /data/$name"
 }
 
-watchdog_is() { prints "i6300ESB timer?$1" guest 'cat /sys/class/watchdog/watchdog0/{identity,state}'; }
+watchdog_is() { outputs "i6300ESB timer?$1" guest 'cat /sys/class/watchdog/watchdog0/{identity,state}'; }
 
 step_watchdog() {
   local boot
@@ -186,7 +186,7 @@ step_watchdog() {
   await watchdog_is active
   # Three times the watchdog's timeout, on the guest's clock.
   guest sleep 15
-  prints "$boot" boot_id
+  outputs "$boot" boot_id
   guest 'kill -STOP "$(pgrep -f "[t]rireme fencing-guard")"'
   recovers "$boot"
 
@@ -195,15 +195,17 @@ step_watchdog() {
   boot=$(boot_id)
   guest systemctl stop trireme
   await watchdog_is inactive
-  guest '! pgrep -x httpd'
+  lacks '^httpd$' guest ps -eo comm
   await guest 'grep "Killed the fenced pods" /var/lib/trireme/logs/fencing-guard.log'
   guest systemctl start trireme
   await serves
-  prints "$boot" boot_id
+  outputs "$boot" boot_id
 }
 
 leftovers() {
-  guest 'set +e
+  # A tool that fails would find nothing.
+  guest '{ ps -e; ip rule; nft list tables; systemctl list-units; } > /dev/null
+    set +e
     ps -eo comm | grep -E "trireme|etcd|containerd|keepalived|pause|httpd"
     { ip -o link; nft list tables; cat /proc/mounts; } | grep -E "trireme|cni|veth|containerd"
     { ip -o address; ip route show table all; } | grep -E "'"$virtual_ip"'\b|169\.254|proto 84"
@@ -218,7 +220,7 @@ leftovers() {
 
 step_reset() {
   guest trireme reset --force
-  prints '' leftovers
+  outputs '' leftovers
 }
 
 step_clean() {

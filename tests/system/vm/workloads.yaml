@@ -1,4 +1,4 @@
-# The workloads of eng/vm-test, selected by their label "step".
+# The workloads of tests/system/vm-test, selected by their label "step".
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: web, labels: {step: pods}}

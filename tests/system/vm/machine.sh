@@ -1,4 +1,4 @@
-# The guest of eng/vm-test: its network, power and shell. $out holds its state, so that a later run can continue.
+# The guest of tests/system/vm-test: its network, power and shell. $out holds its state, so that a later run can continue.
 # shellcheck shell=bash disable=SC2154
 
 # The guest is alone with this script in a network namespace that has no other link.

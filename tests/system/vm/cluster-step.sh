@@ -1,9 +1,8 @@
-# The step of eng/vm-test in which the guest is the third server of a lab.
+# The step of tests/system/vm-test in which the guest is the third server of a lab.
 # shellcheck shell=bash disable=SC2154,SC2034
 
-lab_name=${LAB:-vm-test} binary=$out/package/usr/lib/trireme/trireme owns_lab=false
+lab=${LAB:-vm-test} binary=$out/package/usr/lib/trireme/trireme owns_lab=false
 
-lab() { "$binary" lab "$1" --name "$lab_name" "${@:2}"; }
 about_lab() { lab ls -o json | jq -r "$1"; }
 on_first_server() { lab exec server-1 -- "$binary" "$@" --data-dir "$(about_lab '.machines[0].dataDir')"; }
 can_lose_one() { on_first_server status -o json | jq -en 'input | .quorum, .quorum.margin == 1'; }
@@ -11,11 +10,11 @@ pod_on() { k get pods --selector app=web --field-selector "spec.nodeName=$1" -o 
 
 create_lab() {
   dpkg-deb --extract "$package" "$out/package"
-  if lab ls &> /dev/null; then fail "the lab $lab_name exists: remove it, or set LAB to another name"; fi
+  require_new_lab
   owns_lab=true
   # The engines that other labs on this host use stay as they are.
   export TRIREME_ENGINES=$out/package/engines
-  "$binary" up --name "$lab_name" --servers 2 --no-egress > "$out/up.log"
+  trireme up --servers 2 --no-egress > "$out/up.log"
   lab load "$out/busybox.tar" > /dev/null
 }
 
@@ -23,7 +22,7 @@ use_lab_network() {
   virtual_ip=$(about_lab .virtualIP)
   kubeconfig=$(about_lab .kubeconfig)
   gateway=$(lab exec server-1 -- ip -json route show default | jq -r '.[0].gateway')
-  switch=trireme-$lab_name-switch address=${virtual_ip%.*}.250 client=()
+  switch=trireme-$lab-switch address=${virtual_ip%.*}.250 client=()
   # Its peers expect heartbeats in real time, which one emulated CPU cannot deliver. Disk writes are discarded.
   clock=() cpus=2 disk_options=,snapshot=on
 }
@@ -31,7 +30,7 @@ use_lab_network() {
 remove_lab() {
   $owns_lab || return 0
   cut_power
-  "$binary" down --name "$lab_name" > /dev/null
+  trireme down > /dev/null
   owns_lab=false
   use_private_network
 }
@@ -42,7 +41,7 @@ join_lab() {
   secrets=$(on_first_server certs upload | grep '^--token')
   # An emulated server has no time to spare for the system images, which 'init' covers. It gets busybox as its pause
   # image, and a cordon keeps the DNS replicas away.
-  eng/guest/busybox-image "$out/package/system.tar" localhost/trireme-pause:1 localhost/busybox:1
+  tests/system/guest/busybox-image "$out/package/system.tar" localhost/trireme-pause:1 localhost/busybox:1
   scp -q -F "$out/ssh_config" "$out/package/system.tar" "root@$address:"
   join="trireme join --control-plane --server $virtual_ip:6443 --ca-cert-hash $hash $secrets"
   await k cordon guest &
@@ -60,17 +59,17 @@ join_lab() {
 fetch_from() { inside "$(pod_on "$1" .metadata.name)" "timeout 20 wget -qO- http://$2"; }
 
 # reaches NODE NODE
-reaches() { prints "$2" fetch_from "$1" "$(pod_on "$2" .status.podIP):8080"; }
+reaches() { outputs "$2" fetch_from "$1" "$(pod_on "$2" .status.podIP):8080"; }
 
 # balances_to NODE URL: one of several requests is answered by the pod on that node.
-balances_to() { prints "*$1*" http --header 'Connection: close' "$2/?[1-10]"; }
+balances_to() { outputs "*$1*" http --header 'Connection: close' "$2/?[1-10]"; }
 
 check_traffic() {
   local peer
   peer=$(about_lab '.machines[0].address')
   await reaches server-1 guest
   await reaches guest server-1
-  await prints 'server-?' fetch_from guest web.default.svc.cluster.local
+  await outputs 'server-?' fetch_from guest web.default.svc.cluster.local
   await balances_to server-1 "http://$address:30080"
   await balances_to guest "http://$peer:30080"
   await balances_to guest "http://$virtual_ip"
@@ -102,18 +101,18 @@ fail_over_to_guest() {
 }
 
 takes_virtual_ip() {
-  prints guest holders guest server-1 || { lab kill server-1 keepalived; return 1; }
+  outputs guest holders guest server-1 || { lab kill server-1 keepalived; return 1; }
 }
 
 fail_over_from_guest() {
   ip -n "$switch" link set guest nomaster
-  await prints 'server-?' holders server-1 server-2
+  await outputs 'server-?' holders server-1 server-2
   await accepts_writes
   await balances_to server-1 "http://$virtual_ip"
   ip -n "$switch" link set guest master br0
   await can_lose_one
   # Both would keep the address if ufw dropped VRRP.
-  await prints '@(guest|server-?)' holders guest server-1 server-2
+  await outputs '@(guest|server-?)' holders guest server-1 server-2
 }
 
 step_cluster() {
@@ -132,7 +131,7 @@ step_cluster() {
   apply routes
   apply cluster
   check_traffic
-  await prints '@(guest|server-?)' holders guest server-1 server-2
+  await outputs '@(guest|server-?)' holders guest server-1 server-2
   say "traffic crosses between the nodes"
   fail_over_to_guest
   say "the guest has taken over"

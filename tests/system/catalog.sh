@@ -1,0 +1,100 @@
+# The tests of tests/system/run. Each has a line "NAME MINUTES NEED... | PURPOSE" and a function run_NAME.
+# That runs in the checkout under 'set -eu', with $binary, the unused lab name $lab (also exported as LAB) and the
+# empty directory $work. The runner removes the lab and the directory.
+# shellcheck shell=bash disable=SC2154
+
+catalog() {
+  cat << 'END'
+apply              60 lab mmdebstrap ssh sudo openssl rpmbuild | 'cluster apply' grows, upgrades and shrinks a cluster
+arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | The arm64 server runs under qemu-user
+dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
+failover           90 lab dotnet | Applications recover from each fault of each kind of machine
+failover-stability 90 lab dotnet | CPU load, packet loss, restarts and an upgrade cause no failover
+fencing-seeds     180 lab | A fenced pod runs twice with a planted bug, and never in 50 seeds
+firewall           30 binary root mmdebstrap | Preflight's commands fix ufw, firewalld, iptables and NetworkManager
+import             20 binary root etcd jq kubectl helm kubeadm kube-apiserver kube-controller-manager | 'import' from Kubernetes
+kernel-volumes     60 lab amd64 debian-12 busybox ceph-osd qemu-system-x86_64 | A guest's kernel mounts nfs, rbd and ceph
+large-store        30 binary etcd curl jq openssl | etcd and an API server restart with 2 GB of objects, in 8 GB of memory
+monitoring         45 lab curl python3 prometheus promtool prometheus-alertmanager | Scrapes work; alerts fire and resolve
+overload           20 lab h2load | A flood of writes gets 429s, and no leader or node is lost
+replacements       30 lab busybox | Standard paths, DNS settings, and switching built-in networking off and on
+replace-coredns    20 lab busybox coredns | CoreDNS replaces the built-in DNS
+replace-crun       20 lab busybox crun | crun serves a RuntimeClass, and a bad containerd drop-in is refused
+replace-kube-proxy 20 lab busybox kube-proxy | kube-proxy replaces the Service proxy
+replace-traefik    20 lab busybox traefik | Traefik replaces the built-in ingress
+settings           30 lab | Settings survive bad flags, a lockout, a power cut, a restore and a join
+settings-upgrade   75 lab dotnet git | Settings work after an upgrade from a release that has none, and after a rollback
+settings-witness   30 lab | Settings reach a witness, and a server that was off
+situations        150 lab curl openssl mmdebstrap | The shop recovers from each chaos situation without losing an order
+soak              150 root amd64 dotnet | The shop through the loss of each machine, and eight situations in a row
+soak-volumes       60 root dotnet | Ceph keeps its data through removed, wiped and lost machines
+storage-faults    240 lab dotnet ceph-osd | PostgreSQL loses no acknowledged transaction in 50 seeded faults
+storage-lifecycle  90 lab busybox ceph-osd | A replicated volume loses no write through maintenance and a full pool
+storage-planted    45 lab dotnet ceph-osd | storage-faults finds two writers when the blocklist is skipped
+upgrade            90 lab dotnet git curl | The last release upgrades and rolls back under traffic
+upgrade-older      90 lab dotnet git curl | The release before it does too
+vm                240 binary root amd64 qemu-system-x86_64 qemu-img mmdebstrap rpmbuild ssh ar curl jq busybox kubectl | The deb in QEMU
+watchdog           60 amd64 debian-12 dotnet busybox qemu-system-x86_64 | A watchdog resets its guest only when it is not fed
+END
+}
+
+run_apply() { "$system/apply-test" "$binary" "$lab"; }
+run_arm64() { "$system/arm64-test"; }
+run_dns-compare() { "$system/dns-compare" "$binary"; }
+run_failover() { bench/failover --runs 1 --binary "$binary"; }
+run_failover-stability() { bench/failover stability --binary "$binary"; }
+run_fencing-seeds() { "$system/fencing-seeds" "$binary" "$lab"; }
+run_firewall() { "$system/firewall-test" "$binary"; }
+run_import() { "$system/import-test" "$binary" "$(dirname "$(type -P kube-apiserver)")"; }
+run_large-store() { TRIREME=$binary "$system/large-store"; }
+run_overload() { bench/overload "$binary"; }
+run_replacements() { "$system/replacements-test" "$binary" "$lab" paths balancer network dns; }
+run_replace-coredns() { "$system/replacements-test" "$binary" "$lab" coredns; }
+run_replace-crun() { "$system/replacements-test" "$binary" "$lab" crun; }
+run_replace-kube-proxy() { "$system/replacements-test" "$binary" "$lab" kube-proxy; }
+run_replace-traefik() { "$system/replacements-test" "$binary" "$lab" traefik; }
+run_settings() { "$system/settings-test" "$binary" "$lab" single; }
+run_settings-upgrade() { old=$(binary_of b074c2c3); "$system/settings-test" "$binary" "$lab" upgrade "$old"; }
+run_settings-witness() { "$system/settings-test" "$binary" "$lab" witness; }
+run_situations() { TRIREME=$binary "$system/situations"; }
+run_soak() { ./test endtoend --soak; }
+run_soak-volumes() { ./test volumes --soak; }
+run_storage-faults() { bench/storage faults --binary "$binary"; }
+run_upgrade() { "$system/upgrade-test" --new "$binary"; }
+run_upgrade-older() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
+run_watchdog() { download_kernel; "$system/watchdog-test" "$work"/linux-image-*.deb; }
+
+run_kernel-volumes() {
+  download_kernel kmod nfs-common nfs-kernel-server rpcbind libevent-core-2.1-7 libnfsidmap1 libwrap0
+  trireme up --no-egress --storage
+  "$system/kernel-volumes" "$binary" "$lab" "$work"
+}
+
+run_monitoring() {
+  trireme up --no-egress --servers 2 --witness --workers 1
+  "$system/monitoring-test" "$binary" "$lab"
+}
+
+run_storage-lifecycle() {
+  trireme up --no-egress --storage --servers 1 --workers 2
+  "$system/storage-lifecycle" "$binary" "$lab"
+}
+
+run_storage-planted() {
+  planted() { bench/storage faults --fault PlantedNoBlocklist --binary "$binary" 2>&1 | tee -a /dev/fd/3; }
+  refused 'two writers' planted 3>&1
+}
+
+run_vm() {
+  eng/release --fast --program "${binary%/*}" "$work/release"
+  # After a failure the test keeps its guest.
+  trap '"$system/vm-test" "$work"/release/trireme_*.deb clean' EXIT
+  "$system/vm-test" "$work"/release/trireme_*.deb
+}
+
+# download_kernel [OTHER-PACKAGE...]
+download_kernel() {
+  local kernel
+  kernel=$(apt-cache depends linux-image-amd64 | grep -oE 'linux-image-[0-9][^ ]+')
+  env -C "$work" apt-get download "$kernel" "$@"
+}

@@ -1,0 +1,167 @@
+# The library of the system tests: see docs/system-tests.md. Sourcing it also answers --help.
+# No function relies on 'set -e', which bash ignores inside conditions and command substitutions.
+# shellcheck shell=bash disable=SC2154
+set -o pipefail
+system=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
+checkout=$(realpath "$system/../..")
+export PATH=$checkout/artifacts/tools:$PATH
+trap 'exit 130' INT TERM
+
+say() { printf '%(%T)T  %s\n' -1 "$*"; }
+fail() { say "FAILED: $*" >&2; exit 1; }
+usage_error() { echo "${0##*/}: $* (see --help)" >&2; exit 2; }
+case ${1:-} in -h | --help) sed -n '1d; /^#/!q; /^# shellcheck/d; s/^# //p' "$0"; exit 0 ;; esac
+
+# Prerequisites
+
+# missing NEED...: prints those that this host lacks. A need is a program or one of the words below.
+missing() {
+  local need
+  for need; do
+    case $need in
+      binary) ;; # The runner supplies it.
+      lab) missing root ip nft iptables conntrack keepalived kubectl jq ;;
+      root) [ $EUID = 0 ] ;;
+      amd64) [ "$HOSTTYPE" = x86_64 ] ;;
+      debian-12) grep -qs '^12\.' /etc/debian_version ;;
+      *) type -P "$need" > /dev/null ;;
+    esac || echo "$need"
+  done
+}
+require() { [ -z "$(missing "$@")" ] || fail "this test needs $(missing "$@" | xargs)"; }
+
+require_steps() {
+  local step
+  for step in "${@:-}"; do declare -F "step_$step" > /dev/null || usage_error "unknown step '$step'"; done
+}
+
+# Builds this checkout's release binary if it is outdated, and prints its path.
+native_binary() {
+  (cd "$checkout" && eng/install build && eng/engines artifacts/trireme-engines &&
+    eng/publish --native --if-outdated) >&2 && echo "$checkout/artifacts/native/trireme"
+}
+
+# binary_of COMMIT: builds it once, and prints the path of its release binary.
+binary_of() {
+  local commit clone built=artifacts/trireme/trireme flags=()
+  commit=$(git -C "$checkout" rev-parse -q --verify "$1^{commit}") ||
+    fail "$1 is not a commit of this clone: run 'git fetch --unshallow', or give a binary"
+  clone=$checkout/artifacts/releases/$commit
+  [ -d "$clone" ] || git clone -q --shared --no-checkout "$checkout" "$clone" || return
+  git -C "$clone" checkout -q --detach "$commit" || return
+  # Early releases have only one kind of build, and the earliest have no bundle of engines.
+  if grep -q -e --native "$clone/eng/publish"; then built=artifacts/native/trireme flags=(--native); fi
+  [ ! -e "$clone/eng/engines" ] || "$clone/eng/engines" "$clone/artifacts/trireme-engines" >&2 || return
+  [ -x "$clone/$built" ] || "$clone/eng/publish" "${flags[@]}" >&2 || return
+  echo "$clone/$built"
+}
+
+# Conditions. PATTERN is an extended regular expression for a line of stdout or stderr.
+
+# capture COMMAND...: sets the caller's $output and $code. A daemon that the command starts would keep a pipe open.
+capture() {
+  local captured
+  [ $# -gt 0 ] || fail "a condition has no command"
+  captured=$(mktemp) || exit
+  if "$@" &> "$captured"; then code=0; else code=$?; fi
+  output=$(tr -d '\0' < "$captured")
+  rm -f "$captured"
+}
+unexpected() { printf 'expected %s; got exit code %s and:\n%s\n' "$1" "$code" "$(tail -n 30 <<< "$output")" >&2; false; }
+
+# search_output LOWEST-CODE HIGHEST-CODE with|without PATTERN COMMAND...
+search_output() {
+  local output code found=error
+  capture "${@:5}"
+  if grep -qE -- "$4" <<< "$output"; then found=with; elif [ $? = 1 ]; then found=without; fi
+  [[ -n $4 && $found == "$3" && $code -ge $1 && $code -le $2 ]] ||
+    unexpected "'${*:5}' to exit with $1..$2, $3 '$4' in its output"
+}
+
+# Each takes PATTERN COMMAND... An exit code from 124 on is no answer: it means a timeout, no program or a signal.
+prints() { search_output 0 0 with "$@"; }
+lacks() { search_output 0 0 without "$@"; }
+refused() { search_output 1 123 with "$@"; }
+mentions() { search_output 0 123 with "$@"; }
+
+# outputs GLOB COMMAND...: it succeeds, and all of its stdout matches.
+outputs() {
+  local output code=0
+  output=$("${@:2}") || code=$?
+  # shellcheck disable=SC2053
+  [[ $# -ge 2 && $code = 0 && $output == $1 ]] || unexpected "'$1' from '${*:2}'"
+}
+
+# satisfies FILTER COMMAND...: it succeeds, and the filter's last result is true. Plain 'jq -e' accepts empty input.
+satisfies() {
+  local output code=0
+  output=$("${@:2}" | jq -cn "input | $1") || code=$?
+  [[ $code = 0 && ${output##*$'\n'} = true ]] || unexpected "'$1' of '${*:2}'"
+}
+
+# none_lost ACKNOWLEDGED STORED: the first file has lines, and the second has all of them.
+none_lost() {
+  local lost
+  grep -q . "$1" || { echo "no write was acknowledged" >&2; return 1; }
+  lost=$(grep -avxFf "$2" "$1") || [ $? = 1 ] || return
+  [ -z "$lost" ] || { echo "acknowledged writes are lost: $lost" >&2; return 1; }
+}
+
+# stayed_available LOG STEP MAX-FAILED MAX-GAP-SECONDS, for a log of the lines "TIME NUMBER ok|failed STEP".
+stayed_available() {
+  awk -v client="${1##*/}" -v step="$2" -v max_failed="$3" -v max_gap="$4" '
+    $4 == step { all++; failed += $3 != "ok"; if (last && $1 - last > gap) gap = $1 - last }
+    $3 == "ok" { last = $1 }
+    END {
+      printf "          %s: %d requests, %d failed, longest gap %.1f s\n", client, all, failed, gap
+      exit (all == failed || failed > max_failed || gap > max_gap)
+    }' "$1"
+}
+
+# Waiting. A test may change these seconds, and redefine can_still_succeed to stop early.
+wait_limit=300 wait_interval=1
+can_still_succeed() { true; }
+
+# within SECONDS COMMAND...: repeats the command until it succeeds.
+within() {
+  local output code deadline=$((SECONDS + $1))
+  until capture "${@:2}" && [ "$code" = 0 ]; do
+    if ((SECONDS >= deadline)) || ! can_still_succeed; then
+      unexpected "'${*:2}' to succeed within $1 s" || return 1
+    fi
+    sleep "$wait_interval"
+  done
+}
+eventually() { within "$wait_limit" "$@"; }
+await() { eventually "$@" || fail "gave up waiting for: $*"; }
+
+# Checks that let the test continue after a failure. Such a test ends with report_checks.
+checks=0 failures=0
+
+# check_that DESCRIPTION COMMAND...
+check_that() {
+  local began=$SECONDS verdict=ok
+  checks=$((checks + 1))
+  { [ $# -ge 2 ] && "${@:2}"; } || verdict=FAILED failures=$((failures + 1))
+  echo "== $verdict ($((SECONDS - began)) s): $1"
+}
+check() { check_that "$*" "$@"; }
+report_checks() { echo "$failures of $checks checks failed"; ((checks > 0 && failures == 0)); }
+
+# Labs. The test sets $binary and $lab; use_lab sets $kubeconfig and $root.
+trireme() { "$binary" "$@" --name "$lab"; }
+lab() { "$binary" lab "$1" --name "$lab" "${@:2}"; }
+lab_exists() { [ -e "${TRIREME_LABS:-/var/lib/trireme-labs}/$lab" ]; }
+require_new_lab() { if lab_exists; then usage_error "the lab $lab already exists"; fi; }
+use_lab() { kubeconfig=$(trireme kubeconfig) || exit; root=${kubeconfig%/*}; }
+data() { echo "$root/$1/data"; }
+on() { lab exec "$1" -- timeout --foreground 900 "$binary" "${@:2}" --data-dir "$(data "$1")"; }
+config() { on server-1 config "$@"; }
+k() { kubectl --kubeconfig "$kubeconfig" --request-timeout=5s "$@"; }
+
+# save_lab_logs DIRECTORY: as many as there are, because cleanup must continue.
+save_lab_logs() {
+  lab ls -o json | jq -r '.machines[] | "\(.name) \(.dataDir)"' | while read -r machine directory; do
+    mkdir -p "$1" && cp -rT "$directory/logs" "$1/$machine"
+  done || true
+}
