@@ -22,7 +22,13 @@ PATH=$workstation/bin:$PATH
 
 lab() { "$lab_binary" lab "$1" "$2" --name "$lab_name" "${@:3}"; }
 power_off() { lab poweroff "$1"; }
-await_boot() { until ssh -n "root@$1" systemctl is-active --quiet multi-user.target 2> /dev/null; do sleep 0.2; done; }
+await_boot() {
+  local deadline=$((SECONDS + 600))
+  until ssh -n "root@$1" systemctl is-active --quiet multi-user.target 2> /dev/null; do
+    ((SECONDS < deadline)) || { echo "$1 has not booted" >&2; exit 1; }
+    sleep 0.2
+  done
+}
 
 # Runs between the shutdown and the start of a machine that reboots. Redefine it before power_on.
 while_down() { :; }
@@ -56,6 +62,6 @@ bare_lab() {
   for machine in server-{1,2,3}; do power_on $machine; done
   set -- $("$lab_binary" lab ls --name "$lab_name" -o json | jq -r '.machines[].address')
   one=root@${1:?} two=root@${2:?} three=root@${3:?}
-  virtual=$(sed -n 's/^virtualIP: //p' "$lab_folder/server-1/data/config.yaml" | tr -d "\"'")
+  virtual=$(sed -n 's/^virtualIP: //p' "$lab_folder/server-1/data/config.yaml" | tr -d "\"'" | grep .) || exit
   for machine; do await_boot "$machine"; done
 }

@@ -7,7 +7,7 @@ trap 'kill $(jobs -p) 2> /dev/null || :' EXIT
 
 check_untouched() {
   for machine in $one $two $three; do
-    left=$(ssh $machine 'find /usr/lib /var/lib /var/cache -maxdepth 1 -name "trireme*"
+    left=$(ssh $machine 'find /usr/lib /var/lib /var/cache -maxdepth 1 -name "trireme*" || exit
       command -v nft keepalived || :')
     [ -z "$left" ] || fail "after a dry run $machine has $left"
   done
@@ -29,10 +29,10 @@ kill_apply_during_init() {
 }
 
 fingerprint() {
-  stat -c '%n %i %y' first.*
+  stat -c '%n %i %y' first.* || return
   for machine in $one $two $three; do
     ssh $machine 'stat -c "%n %i %z" /usr/lib/trireme/trireme \
-      /var/lib/trireme/{config.yaml,pki/ca.crt,run/supervisor.pid}'
+      /var/lib/trireme/{config.yaml,pki/ca.crt,run/supervisor.pid}' || return
   done
 }
 
@@ -40,13 +40,16 @@ check_repeat() {
   before=$(fingerprint)
   trireme cluster apply -f cluster.yaml -o json | tee repeat.json
   grep -q '"result": "Unchanged"' repeat.json || fail "a repeat had something to do"
-  diff <(echo "$before") <(fingerprint) || fail "a repeat changed something"
+  fingerprint | diff <(echo "$before") - || fail "a repeat changed something"
 }
 
 check_secrets() {
   [ "$(stat -c %a first.* | uniq)" = 600 ] || fail "others can read the credentials"
-  [[ $(ssh $two trireme snapshot key) == *"$(cat first.recovery-key)"* ]] || fail "that is not the recovery key"
-  [[ $(kubectl -n kube-system get secrets -o name) != *bootstrap-token* ]] || fail "a join token is still valid"
+  local key secrets
+  key=$(cat first.recovery-key)
+  [[ -n $key && $(ssh $two trireme snapshot key) == *"$key"* ]] || fail "that is not the recovery key"
+  secrets=$(kubectl -n kube-system get secrets -o name)
+  [[ $secrets != *bootstrap-token* ]] || fail "a join token is still valid"
 }
 
 # A machine stays off until the shop has taken orders without it.
@@ -64,5 +67,7 @@ check_reboots() {
   diff <(sort "$workstation/served-without") <(printf 'server-%s\n' 1 2 3) ||
     fail "each machine must reboot once, and the shop must take orders meanwhile"
   [ "$(tail -n 1 confirmed)" = "$(wc -l < confirmed)" ] || fail "the customer gave up on an order"
-  [[ $(kubectl get nodes) != *SchedulingDisabled* ]] || fail "a node is still cordoned"
+  local nodes
+  nodes=$(kubectl get nodes)
+  [[ $nodes != *SchedulingDisabled* ]] || fail "a node is still cordoned"
 }
