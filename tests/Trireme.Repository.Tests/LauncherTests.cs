@@ -9,7 +9,7 @@ public sealed class LauncherTests : IDisposable
 
     public LauncherTests()
     {
-        foreach (var script in new[] { "trireme", "eng/publish", "eng/outdated" })
+        foreach (var script in new[] { "trireme", "eng/publish", "eng/outdated", "eng/dotnet-settings.sh" })
         {
             Directory.CreateDirectory(Path.GetDirectoryName(Path.Combine(_root, script))!);
             File.Copy(Path.Combine(Checkout.Root, script), Path.Combine(_root, script));
@@ -76,15 +76,59 @@ public sealed class LauncherTests : IDisposable
         Assert.Equal(0, Run("eng/outdated", ""));
     }
 
+    [Theory]
+    [InlineData("status", "", "program")]
+    [InlineData("init --help", "", "program")]
+    [InlineData("init", "", "native")]
+    [InlineData("cluster apply", "", "native")]
+    [InlineData("init", "jit", "program")]
+    [InlineData("status", "aot", "native")]
+    public void Real_machines_get_the_native_build(string words, string build, string expected)
+    {
+        Script("artifacts/native/trireme", "echo \"native $*\" >> calls");
+        Assert.Equal(0, Run("./trireme", words, build));
+
+        Assert.Equal([$"{expected} {words}"], Calls());
+    }
+
+    [Fact]
+    public void A_quick_build_stays_in_place_for_as_long_as_it_runs()
+    {
+        Script("tools/dotnet", "mkdir artifacts/trireme.new; cp /bin/sh artifacts/trireme.new/trireme; echo $$ >> artifacts/trireme.new/trireme");
+        Assert.Equal(0, Run("eng/publish", ""));
+        var first = Assert.Single(Builds());
+        using var running = Process.Start(new ProcessStartInfo(Path.Combine(_root, "artifacts/trireme/trireme")) { RedirectStandardInput = true })!;
+
+        Assert.Equal(0, Run("eng/publish", ""));
+        Assert.Contains(first, Builds());
+
+        running.StandardInput.Close();
+        running.WaitForExit();
+        Assert.Equal(0, Run("eng/publish", ""));
+        Assert.NotEqual(first, Assert.Single(Builds()));
+
+        string[] Builds() => Directory.GetDirectories(Path.Combine(_root, "artifacts"), "quick-*");
+    }
+
+    [Fact]
+    public void A_failed_build_does_not_run_the_old_binary()
+    {
+        Script("tools/dotnet", "false");
+        File.SetLastWriteTimeUtc(Path.Combine(_root, "artifacts/trireme/trireme"), DateTime.UnixEpoch);
+
+        Assert.Equal(1, Run("./trireme", "status"));
+        Assert.Empty(Calls());
+    }
+
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
     private string[] Calls() => File.Exists(Path.Combine(_root, "calls")) ? File.ReadAllLines(Path.Combine(_root, "calls")) : [];
 
-    private int Run(string script, string words)
+    private int Run(string script, string words, string build = "jit")
     {
         var start = new ProcessStartInfo(Path.Combine(_root, script), words.Split(' ', StringSplitOptions.RemoveEmptyEntries)) { WorkingDirectory = _root, RedirectStandardError = true };
         start.Environment["PATH"] = $"{Path.Combine(_root, "tools")}:{Environment.GetEnvironmentVariable("PATH")}";
-        start.Environment["TRIREME_BUILD"] = "jit";
+        start.Environment["TRIREME_BUILD"] = build;
         using var process = Process.Start(start)!;
         process.StandardError.ReadToEnd();
         process.WaitForExit();

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
@@ -77,7 +76,7 @@ internal sealed class PanicRecoveryStage(
         }
         catch (Exception gone) when (gone is OperationCanceledException or IOException)
         {
-            Debug.Assert(http.RequestAborted.IsCancellationRequested, "Only a client that left makes a Status unwritable");
+            // The client has left, although RequestAborted may not say so yet.
         }
     }
 
