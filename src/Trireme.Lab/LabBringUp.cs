@@ -36,12 +36,20 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
     /// <summary>The built-in parts that a new cluster starts without.</summary>
     public BuiltIn Disabled { get; init; }
 
+    /// <summary>Whether to restart what runs another build than this one, as a checkout does after a change.</summary>
+    public bool ReplacesBuild { get; init; }
+
     /// <summary>Builds what is missing and waits until the cluster serves.</summary>
     /// <returns>When each machine's node was Ready, since the command began.</returns>
     /// <exception cref="LabException">A step failed; the message says which and why.</exception>
     public async Task<IReadOnlyDictionary<string, TimeSpan>> RunAsync(CancellationToken cancellationToken)
     {
         var spec = lab.Spec;
+        if (ReplacesBuild)
+        {
+            await LabBuild.StopIfOutdatedAsync(lab, Report, cancellationToken);
+        }
+
         if (spec.Simulated)
         {
             await lab.Simulation.StartAsync(time, cancellationToken);

@@ -123,7 +123,8 @@ internal static class UpCommand
 
         try
         {
-            var bringUp = new LabBringUp(lab, time, ShowProgress) { Storage = storage, Disabled = disabled };
+            var isCheckout = Environment.GetEnvironmentVariable("TRIREME_COMMAND") is { Length: > 0 };
+            var bringUp = new LabBringUp(lab, time, ShowProgress) { Storage = storage, Disabled = disabled, ReplacesBuild = isCheckout };
             var ready = await bringUp.RunAsync(cancellationToken);
             if (demo)
             {
