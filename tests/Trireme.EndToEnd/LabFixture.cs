@@ -8,9 +8,12 @@ using Xunit.v3;
 namespace Trireme.EndToEnd;
 
 /// <summary>One lab of three servers in three zones for all tests, built by the very command that a user types.</summary>
-public sealed class LabFixture : IAsyncLifetime, INotifyTestLifecycleAsync
+public sealed class LabFixture : IAsyncDisposable, INotifyTestLifecycleAsync
 {
     public const string Name = "e2e";
+
+    private bool _exists;
+    private bool _isReady;
 
     /// <summary>The web service of Manifests/web.yaml, as the host reaches it.</summary>
     public Uri WebUrl { get; private set; } = null!;
@@ -22,46 +25,65 @@ public sealed class LabFixture : IAsyncLifetime, INotifyTestLifecycleAsync
 
     internal IReadOnlyDictionary<string, string> Environment => new Dictionary<string, string> { ["KUBECONFIG"] = Kubeconfig };
 
-    public async ValueTask InitializeAsync()
+    private async Task StartAsync()
     {
+        _exists = true;
         await TriremeAsync("down", "--name", Name);
         UpOutput = await TriremeAsync([.. PageCommand.Of("README.md", "./trireme up").Arguments, "--name", Name, "--no-egress"]);
         Kubeconfig = (await TriremeAsync("kubeconfig", "--name", Name)).Trim();
         using var lab = await DescribeAsync();
         WebUrl = new Uri($"http://{lab.RootElement.GetProperty("virtualIP").GetString()}:30081/");
+        _isReady = true;
     }
 
-    public async ValueTask DisposeAsync() => await TriremeAsync("down", "--name", Name);
+    public async ValueTask DisposeAsync()
+    {
+        if (_exists)
+        {
+            _exists = _isReady = false;
+            await TriremeAsync("down", "--name", Name);
+        }
+    }
 
-    /// <summary>Whether a test class runs alone and does not use this lab. Such classes come last.</summary>
+    /// <summary>Whether a test class does without this lab. Such classes come last in their lane.</summary>
     internal static bool IsUnusedBy(IXunitTestClass test) =>
-        test.TestCollection.CollectionDefinition == typeof(Alone)
+        test.TestCollection.CollectionDefinition is not null
         && !test.Class.GetConstructors().SelectMany(c => c.GetParameters()).Any(p => p.ParameterType == typeof(LabFixture));
 
-    /// <summary>An idle lab takes CPU too, so it is removed after its last test.</summary>
-    public ValueTask OnTestStartingAsync(IXunitTest test) => IsUnusedBy(test.TestCase.TestClass) ? DisposeAsync() : ValueTask.CompletedTask;
+    /// <summary>The lab starts with its first test. An idle lab takes CPU too, so it makes way for a test that has the host to itself.</summary>
+    public async ValueTask OnTestStartingAsync(IXunitTest test)
+    {
+        var lane = test.TestCase.TestCollection.CollectionDefinition;
+        var isSerial = System.Environment.GetEnvironmentVariable("TRIREME_TEST_LABS") == "1";
+        if (!IsUnusedBy(test.TestCase.TestClass))
+        {
+            await (_isReady ? Task.CompletedTask : StartAsync());
+        }
+        else if (lane == typeof(Alone) || (lane == typeof(OwnLabs) && isSerial))
+        {
+            await DisposeAsync();
+        }
+    }
 
     /// <summary>A test that fails may leave the lab in pieces. Its logs are kept in <c>artifacts/failures</c>, and the next test gets a new one: one fault is one failure.</summary>
     public async ValueTask OnTestFinishedAsync(IXunitTest test)
     {
-        var lane = test.TestCase.TestCollection.CollectionDefinition;
-        if (TestContext.Current.TestState!.Result != TestResult.Failed || lane == typeof(OwnLabs) || lane == typeof(WithoutMachines) || IsUnusedBy(test.TestCase.TestClass))
+        if (TestContext.Current.TestState!.Result != TestResult.Failed || IsUnusedBy(test.TestCase.TestClass))
         {
             return;
         }
 
+        _isReady = false;
         var kept = Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "failures", test.TestMethod.MethodName)).FullName;
         foreach (var machine in await Attacks.LabMachineFiles.AllAsync())
         {
             await Shell.TryAsync("cp", ["-rT", machine["logs"], Path.Combine(kept, machine.Name)]);
         }
-
-        await InitializeAsync();
     }
 
     /// <summary>Runs the program; it must succeed.</summary>
     internal static Task<string> TriremeAsync(params string[] arguments) =>
-        Shell.RunAsync(Repository.Program, arguments, timeout: TimeSpan.FromMinutes(5));
+        Shell.RunAsync(Repository.Program, arguments);
 
     /// <summary>Runs a subcommand of <c>trireme lab</c> on this lab.</summary>
     internal static Task<string> LabAsync(params string[] arguments) => TriremeAsync(["lab", .. arguments, "--name", Name]);

@@ -3,7 +3,7 @@
 namespace Trireme.EndToEnd;
 
 /// <summary>
-/// Tests that never touch the shared lab. They run one after the other, and beside those that do: most of the time of either is spent waiting for leases and grace periods.
+/// Tests that never touch the shared lab. They run one after the other, and beside those that do if the host has two cores for each lab.
 /// </summary>
 [CollectionDefinition]
 public sealed class OwnLabs;

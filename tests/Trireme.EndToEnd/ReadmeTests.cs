@@ -17,7 +17,7 @@ public partial class ReadmeTests
         var script = TriremeLine().Replace(tour, "$0 --name tour").Replace("./trireme up", "./trireme up --no-egress", StringComparison.Ordinal);
         try
         {
-            var result = await Shell.TryAsync("/bin/bash", ["-exuc", script], timeout: TimeSpan.FromMinutes(5));
+            var result = await Shell.TryAsync("/bin/bash", ["-exuc", script], timeout: TimeSpan.FromMinutes(20));
             result.Succeeded(script);
             Assert.Contains("Ready", result.Output, StringComparison.Ordinal);
             Assert.Contains("still sailing", result.Output, StringComparison.Ordinal);

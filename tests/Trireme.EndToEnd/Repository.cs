@@ -9,7 +9,14 @@ internal static class Repository
     public static string Program { get; } = Path.Combine(Root, "trireme");
 
     /// <summary>The same without the script that builds it when it is outdated.</summary>
-    public static string Executable { get; } = Path.Combine(Root, "artifacts", "trireme", "trireme");
+    public static string Executable { get; } = FindExecutable();
+
+    private static string FindExecutable()
+    {
+        var isNative = Environment.GetEnvironmentVariable("TRIREME_BUILD") == "aot";
+        var folder = new DirectoryInfo(Path.Combine(Root, "artifacts", isNative ? "native" : "trireme"));
+        return Path.Combine(Root, "artifacts", folder.LinkTarget ?? folder.Name, "trireme");
+    }
 
     private static string Find()
     {

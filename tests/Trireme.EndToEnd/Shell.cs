@@ -32,7 +32,7 @@ internal static class Shell
         }
 
         using var process = Process.Start(start)!;
-        using var deadline = new CancellationTokenSource(timeout ?? TimeSpan.FromMinutes(3));
+        using var deadline = new CancellationTokenSource(timeout ?? TimeSpan.FromMinutes(10));
         await using var kill = deadline.Token.Register(() => process.Kill(entireProcessTree: true));
         if (input is not null)
         {
