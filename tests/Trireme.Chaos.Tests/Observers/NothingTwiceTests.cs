@@ -21,8 +21,8 @@ public class NothingTwiceTests
     [Fact]
     public async Task Two_servers_that_share_no_store_give_a_name_twice()
     {
-        await using var rehearsal = new Rehearsal();
         await using var other = new TestApi(null, Rehearsal.Namespace);
+        await using var rehearsal = new Rehearsal();
         var observer = await rehearsal.StartAsync(new AddressObserver(rehearsal.Stage, [("a", rehearsal.Api), ("b", other.Confirmed())]) { Period = TimeSpan.FromMilliseconds(10) });
 
         var invariant = await Rehearsal.UntilAsync(observer, i => i.Violations.Any(v => v.Summary.StartsWith("two clients both succeeded", StringComparison.Ordinal)), "it is found");
