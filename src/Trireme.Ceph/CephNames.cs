@@ -24,9 +24,6 @@ public static class CephNames
     /// <summary>Image metadata: Filesystem or Block.</summary>
     public const string VolumeModeKey = "trireme.volume-mode";
 
-    /// <summary>On a released PersistentVolume: "true" deletes it even if Ceph still has it attached.</summary>
-    public const string DeleteOrphanAnnotation = "trireme.dev/delete-orphan";
-
     /// <summary>The volume attribute with a subvolume's path in <see cref="FileSystem"/>.</summary>
     public const string PathAttribute = "path";
 }

@@ -52,7 +52,7 @@ public sealed class OrphanAdmin(IApiClient client, TimeProvider time)
     {
         var volume = VolumeOf(await FindAsync(handle, cancellationToken), "Delete");
         volume.Spec!.ClaimRef = VolumeClaims.ReferenceTo(ClaimFor(volume, "kube-system", "deleted-orphan"));
-        volume.Metadata.Annotations![CephNames.DeleteOrphanAnnotation] = "true";
+        volume.Metadata.Annotations![VolumeReclaim.DeleteOrphanAnnotation] = "true";
         volume.Spec.ClaimRef.Uid = Guid.NewGuid().ToString();
         await client.CreateAsync(volume, cancellationToken);
     }

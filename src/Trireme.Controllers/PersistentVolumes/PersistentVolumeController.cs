@@ -15,6 +15,7 @@ namespace Trireme.Controllers.PersistentVolumes;
 /// <code>
 /// claim:  Pending ──► Bound ──(its volume is gone)──► Lost
 /// volume: Available ──► Bound ──(its claim is gone)──► Released; Failed, if it should be deleted: nobody here can
+///         Pending instead of Released, if that would delete data that may be wanted (ReclaimGuard)
 /// </code>
 /// A binding is written in four steps: 1. the volume names the claim, 2. its status; 3. the claim names the volume, 4. its status. Only the first is a decision, and
 /// the volume's version lets only one claim win; the rest follows from it, whoever does it and however often. Claims of a class that waits for the first
@@ -33,6 +34,8 @@ internal sealed class PersistentVolumeController : Controller
     private readonly ISharedInformer<StorageClass> _classes;
     private readonly LostLocalVolumes _lost;
     private readonly VolumeRecycler _recycler;
+    private readonly AbandonedClaims _abandoned = new();
+    private readonly ReclaimGuard _guard;
     private readonly IEventRecorder _events;
 
     public PersistentVolumeController(ControllerContext context)
@@ -44,8 +47,9 @@ internal sealed class PersistentVolumeController : Controller
         _classes = context.Informers.For<StorageClass>();
         _lost = new LostLocalVolumes(context, _volumes, _events, Enqueue);
         _recycler = new VolumeRecycler(context, _events, OnVolume);
+        _guard = new ReclaimGuard(context, _events, _abandoned);
         _volumes.Indexer.AddIndex(ByClaim, static v => v.Spec?.ClaimRef is { } claim ? [$"{claim.Namespace}/{claim.Name}"] : []);
-        _claims.AddEventHandler(new ResourceEventHandler<PersistentVolumeClaim>(EnqueueBoth, (_, now) => EnqueueBoth(now), EnqueueBoth));
+        _claims.AddEventHandler(new ResourceEventHandler<PersistentVolumeClaim>(EnqueueBoth, (_, now) => EnqueueBoth(now), OnClaimDeleted));
         _volumes.AddEventHandler(new ResourceEventHandler<PersistentVolume>(OnVolume, (_, now) => OnVolume(now), OnVolume));
         _classes.AddEventHandler(new ResourceEventHandler<StorageClass>(_ => EnqueuePending(), (_, _) => EnqueuePending()));
     }
@@ -78,6 +82,12 @@ internal sealed class PersistentVolumeController : Controller
         {
             if (chosen is null || (chosen.Spec?.ClaimRef is not null && !VolumeClaims.IsFor(chosen, claim)))
             {
+                if (claim.Status?.Phase != PersistentVolumeClaimPhase.Lost)
+                {
+                    var (reason, problem) = chosen is null ? ("ClaimLost", "does not exist") : ("ClaimMisbound", "is reserved for another claim");
+                    _events.Event(claim, "Warning", reason, $"Bound claim has lost its PersistentVolume: {claim.Spec.VolumeName} {problem}");
+                }
+
                 await SetPhaseAsync(claim, PersistentVolumeClaimPhase.Lost, cancellationToken);
                 return;
             }
@@ -212,7 +222,7 @@ internal sealed class PersistentVolumeController : Controller
 
         if (claim?.Metadata.Uid != reference.Uid)
         {
-            await ReleaseAsync(volume, cancellationToken);
+            await ReleaseOrKeepAsync(volume, claim, cancellationToken);
         }
         else if (claim!.Spec?.VolumeName == volume.Metadata.Name)
         {
@@ -230,8 +240,19 @@ internal sealed class PersistentVolumeController : Controller
             && volume.Metadata.Annotations?.ContainsKey(LocalVolumes.ProvisionedBy) == true)
         {
             // It was made for a claim that got another one meanwhile: nobody has used it, and nobody will.
-            await ReleaseAsync(volume, cancellationToken);
+            await ReleaseOrKeepAsync(volume, claim, cancellationToken);
         }
+    }
+
+    private async Task ReleaseOrKeepAsync(PersistentVolume volume, PersistentVolumeClaim? namesake, CancellationToken cancellationToken)
+    {
+        if (await _guard.TryKeepAsync(volume, namesake, cancellationToken))
+        {
+            Queue.AddAfter(NamespacedName.Of(volume), ReclaimGuard.ReminderPeriod);
+            return;
+        }
+
+        await ReleaseAsync(volume, cancellationToken);
     }
 
     private Task ReleaseAsync(PersistentVolume volume, CancellationToken cancellationToken)
@@ -253,7 +274,7 @@ internal sealed class PersistentVolumeController : Controller
     }
 
     /// <summary>Whoever made the volume also deletes it, once it is released; one of a CSI driver is that driver's to delete.</summary>
-    private static bool IsProvisionedElsewhere(PersistentVolume volume) => volume.Spec?.Csi is not null || volume.Metadata.Annotations?.ContainsKey(LocalVolumes.ProvisionedBy) == true;
+    internal static bool IsProvisionedElsewhere(PersistentVolume volume) => volume.Spec?.Csi is not null || volume.Metadata.Annotations?.ContainsKey(LocalVolumes.ProvisionedBy) == true;
 
     private async Task<PersistentVolume> SetPhaseAsync(PersistentVolume volume, string phase, string? message, CancellationToken cancellationToken)
     {
@@ -264,6 +285,12 @@ internal sealed class PersistentVolumeController : Controller
 
         var changed = volume.Clone();
         changed.Status = new PersistentVolumeStatus { Phase = phase, Message = message, LastPhaseTransitionTime = Time.GetUtcNow() };
+        if (phase == PersistentVolumePhase.Released && LocalVolumes.NodeOf(volume) is not null
+            && volume.Metadata.Name != LocalVolumes.NameFor(volume.Spec!.ClaimRef!.Uid!))
+        {
+            changed.Status.Reason = VolumeReclaim.LaterClaimDeleted;
+        }
+
         if (message is not null)
         {
             _events.Event(volume, "Warning", "VolumeFailedDelete", message);
@@ -281,12 +308,13 @@ internal sealed class PersistentVolumeController : Controller
 
         var changed = claim.Clone();
         changed.Status = new PersistentVolumeClaimStatus { Phase = phase };
-        if (phase == PersistentVolumeClaimPhase.Lost)
-        {
-            _events.Event(claim, "Warning", "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
-        }
-
         return await Client.UpdateStatusAsync(changed, cancellationToken);
+    }
+
+    private void OnClaimDeleted(PersistentVolumeClaim claim)
+    {
+        _abandoned.OnDeleted(claim);
+        EnqueueBoth(claim);
     }
 
     private void EnqueueBoth(PersistentVolumeClaim claim)
@@ -301,6 +329,11 @@ internal sealed class PersistentVolumeController : Controller
     private void OnVolume(PersistentVolume volume)
     {
         Enqueue(volume);
+        foreach (var claim in _guard.ClaimsNaming(volume))
+        {
+            Enqueue(claim);
+        }
+
         if (volume.Spec?.ClaimRef is { Namespace: { Length: > 0 } @namespace, Name: { Length: > 0 } name })
         {
             Queue.Add(new NamespacedName(@namespace, name));

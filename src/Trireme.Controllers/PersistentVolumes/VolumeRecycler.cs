@@ -20,7 +20,7 @@ internal sealed class VolumeRecycler
     private readonly ControllerContext _context;
     private readonly IEventRecorder _events;
     private readonly IIndexer<Pod> _pods;
-    private readonly IIndexer<Node> _nodes;
+    private readonly VolumeLocations _locations;
     private readonly IIndexer<PersistentVolume> _volumes;
     private readonly IIndexer<PersistentVolumeClaim> _claims;
 
@@ -28,7 +28,7 @@ internal sealed class VolumeRecycler
     {
         _context = context;
         _events = events;
-        _nodes = context.Informers.For<Node>().Indexer;
+        _locations = new VolumeLocations(context.Informers.For<Node>().Indexer);
         _volumes = context.Informers.For<PersistentVolume>().Indexer;
         _claims = context.Informers.For<PersistentVolumeClaim>().Indexer;
         var pods = context.Informers.For<Pod>();
@@ -111,12 +111,6 @@ internal sealed class VolumeRecycler
                 { PersistentVolumeReclaimPolicy: PersistentVolumeReclaimPolicy.Recycle, ClaimRef.Uid.Length: > 0 },
             };
 
-    /// <summary>Normalized, with a final slash; null for a volume without a path.</summary>
-    private static string? DirectoryOf(PersistentVolumeSpec? spec) =>
-        (spec?.Nfs?.Path ?? spec?.HostPath?.Path ?? spec?.Local?.Path) is { } path
-            ? "/" + string.Concat(path.Split('/').Where(part => part is not ("" or ".")).Select(part => part + "/"))
-            : null;
-
     private Pod? PodOf(PersistentVolume volume) => _pods.Get(RecyclerPod.Namespace, RecyclerPod.NameFor(volume));
 
     /// <summary>A pod outlives its claim if someone removed the claim's finalizer.</summary>
@@ -135,45 +129,18 @@ internal sealed class VolumeRecycler
             );
     }
 
-    private List<string> NodesOf(PersistentVolume volume)
-    {
-        var terms = volume.Spec?.NodeAffinity?.Required is { } required ? new NodeTerms(required) : null;
-        return
-        [
-            .. _nodes
-                .List()
-                .Where(node => terms?.Match(node.Metadata.Name!, node.Metadata.Labels) != false)
-                .Select(node => node.Metadata.Name!),
-        ];
-    }
-
-    private bool Overlaps(PersistentVolume volume, PersistentVolume other)
-    {
-        if (other.Metadata.Name == volume.Metadata.Name || DirectoryOf(other.Spec) is not { } theirs)
-        {
-            return false;
-        }
-
-        var own = DirectoryOf(volume.Spec)!;
-        var server = volume.Spec!.Nfs?.Server;
-        var isNested =
-            own.StartsWith(theirs, StringComparison.Ordinal) || theirs.StartsWith(own, StringComparison.Ordinal);
-        return isNested
-            && server == other.Spec!.Nfs?.Server
-            && (server is not null || NodesOf(volume).Intersect(NodesOf(other)).Any());
-    }
-
     private async Task StartAsync(PersistentVolume volume, CancellationToken cancellationToken)
     {
-        var nodes = NodesOf(volume);
+        var nodes = _locations.NodesOf(volume);
         var obstacle = volume.Spec switch
         {
             { Nfs: null, HostPath: null } or { VolumeMode: PersistentVolumeMode.Block } =>
                 "only nfs and hostPath directories can be recycled",
-            { HostPath: not null } when DirectoryOf(volume.Spec) == "/" => "its path is the node's root directory",
+            { HostPath: not null } when VolumeLocations.DirectoryOf(volume.Spec) == "/" =>
+                "its path is the node's root directory",
             { HostPath: not null } when nodes.Count != 1 =>
                 "a hostPath volume needs a nodeAffinity that selects exactly one node",
-            _ when _volumes.List().FirstOrDefault(other => Overlaps(volume, other)) is { } other =>
+            _ when _volumes.List().FirstOrDefault(other => _locations.Overlaps(volume, other)) is { } other =>
                 $"it shares files with volume {other.Metadata.Name}",
             _ => null,
         };

@@ -74,13 +74,17 @@ internal sealed class LocalVolumeProvisioner
             _released[volume.Metadata.Name!] = volume;
             _queue.Add(NamespacedName.Of(volume));
         }
+        else
+        {
+            _released.TryRemove(volume.Metadata.Name!, out _);
+        }
     }
 
     private bool IsToBeRemoved(PersistentVolume volume) =>
         LocalVolumes.NodeOf(volume) == _node
         && volume is { Status.Phase: PersistentVolumePhase.Released, Spec: { PersistentVolumeReclaimPolicy: PersistentVolumeReclaimPolicy.Delete, ClaimRef.Uid: { Length: > 0 } claim } }
-        && volume.Metadata.Name == LocalVolumes.NameFor(claim)
-        && volume.Spec.Local?.Path == _directories.PathOf(volume.Metadata.Name);
+        && (volume.Metadata.Name == LocalVolumes.NameFor(claim) || volume.Status.Reason == VolumeReclaim.LaterClaimDeleted)
+        && volume.Spec.Local?.Path == _directories.PathOf(volume.Metadata.Name!);
 
     private async Task ProcessAsync(NamespacedName key, CancellationToken cancellationToken)
     {
@@ -172,6 +176,12 @@ internal sealed class LocalVolumeProvisioner
             {
                 // Its claim went before its time. A pod that still ends must not lose its files, and one that writes on and on would keep this busy for ever.
                 throw new VolumeException("the volume is still in use by a pod");
+            }
+
+            if (_claims.Indexer.List().Any(c => c.Spec?.VolumeName == name))
+            {
+                // A saved manifest can set Delete on a volume that is already Released, before the controller can object.
+                throw new VolumeException("a claim still names the volume");
             }
 
             if (!_directories.TryRemove(name))

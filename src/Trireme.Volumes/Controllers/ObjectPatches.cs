@@ -35,6 +35,21 @@ internal static class ObjectPatches
         );
     }
 
+    public static Task<T> AnnotateAsync<T>(
+        this IApiClient client,
+        T target,
+        string key,
+        string? value,
+        CancellationToken cancellationToken
+    )
+        where T : class, IKubernetesObject<T> =>
+        client.MergeAsync(
+            target,
+            "metadata",
+            new JsonObject { ["annotations"] = new JsonObject { [key] = value } },
+            cancellationToken
+        );
+
     /// <summary>Merges fields into the section metadata, spec or status.</summary>
     public static Task<T> MergeAsync<T>(
         this IApiClient client,

@@ -9,9 +9,6 @@ namespace Trireme.Volumes.Controllers;
 /// <summary>Deletes a volume whose PersistentVolume is released and has the Delete policy, and no other.</summary>
 internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVolume>(context, context.Informers)
 {
-    // Kubernetes' name. It keeps the policy in force when the PersistentVolume is deleted before its claim.
-    public const string Finalizer = "external-provisioner.volume.kubernetes.io/finalizer";
-
     private static readonly TimeSpan s_pollInterval = TimeSpan.FromSeconds(2);
 
     protected override string FailureReason => "VolumeFailedDelete";
@@ -31,7 +28,7 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
             // A finalizer cannot be added during deletion.
             if (!isDeletable || cached.Metadata.DeletionTimestamp is null)
             {
-                await Client.SetFinalizerAsync(cached, Finalizer, isDeletable, cancellationToken);
+                await Client.SetFinalizerAsync(cached, VolumeReclaim.Finalizer, isDeletable, cancellationToken);
             }
 
             return null;
@@ -48,7 +45,7 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
             await DeleteDataAsync(cached, handle, cancellationToken);
         }
 
-        await Client.SetFinalizerAsync(cached, Finalizer, false, cancellationToken);
+        await Client.SetFinalizerAsync(cached, VolumeReclaim.Finalizer, false, cancellationToken);
         await Client.DeleteAsync<PersistentVolume>(
             null,
             cached.Metadata.Name!,
@@ -72,8 +69,10 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
         );
         var isClaimed =
             claim is not null
-            && VolumeClaims.IsFor(volume, claim)
-            && (!VolumeClaims.IsBound(claim) || claim.Spec!.VolumeName == volume.Metadata.Name);
+            && (
+                claim.Spec?.VolumeName == volume.Metadata.Name
+                || (VolumeClaims.IsFor(volume, claim) && !VolumeClaims.IsBound(claim))
+            );
         return isClaimed
             || (await Attacher.AttachmentsOfAsync(Context, handle, cancellationToken)).Count > 0
             || await HasPendingSnapshotAsync(handle, cancellationToken);
@@ -85,7 +84,7 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
         {
             var contents = await Client.ListAsync<VolumeSnapshotContent>(null, null, cancellationToken);
             return contents.Items.Any(content =>
-                content is { IsOurs: true, IsReady: false } && content.SourceVolume == handle
+                content is { IsOurs: true, IsReady: false, IsRestored: false } && content.SourceVolume == handle
             );
         }
         catch (ApiException e) when (e.IsNotFound)
@@ -100,7 +99,7 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
         CancellationToken cancellationToken
     )
     {
-        if (volume.Metadata.Annotations?.GetValueOrDefault(CephNames.DeleteOrphanAnnotation) == "true")
+        if (volume.Metadata.Annotations?.GetValueOrDefault(VolumeReclaim.DeleteOrphanAnnotation) == "true")
         {
             await Context.Access.GrantAsync(handle, _ => Task.FromResult<IReadOnlyList<string>>([]), cancellationToken);
         }
@@ -110,7 +109,7 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
         {
             throw new VolumeRequestException(
                 $"the volume is kept because node {node} was never detached from it: "
-                    + $"to delete it, annotate the PersistentVolume with {CephNames.DeleteOrphanAnnotation}=true"
+                    + $"to delete it, annotate the PersistentVolume with {VolumeReclaim.DeleteOrphanAnnotation}=true"
             );
         }
 

@@ -205,6 +205,16 @@ internal sealed class SnapshotBinder : Reconciler<VolumeSnapshot>
 
         if (content is { IsOurs: true, DeletesData: true } && content.SnapshotUid == snapshot.Metadata.Uid)
         {
+            if (!content.IsReady)
+            {
+                content = await Client.AnnotateAsync(
+                    content,
+                    VolumeSnapshotContent.AbandonedAnnotation,
+                    content.Metadata.Uid,
+                    cancellationToken
+                );
+            }
+
             var unchanged = new DeleteRequest(PreconditionResourceVersion: content.Metadata.ResourceVersion);
             await Client.DeleteAsync<VolumeSnapshotContent>(null, snapshot.ContentName, unchanged, cancellationToken);
         }

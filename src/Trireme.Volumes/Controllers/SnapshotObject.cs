@@ -70,13 +70,22 @@ internal sealed class VolumeSnapshot : SnapshotObject, IKubernetesObject<VolumeS
     public string? BoundContent => Text("status", "boundVolumeSnapshotContentName");
 
     /// <summary>Kubernetes' snapshot controller derives the same name, so the two never create two contents.</summary>
-    public string ContentName => Text("spec", "source", "volumeSnapshotContentName") ?? $"snapcontent-{Metadata.Uid}";
+    public string ContentName =>
+        Text("spec", "source", "volumeSnapshotContentName") ?? VolumeSnapshotContent.NamePrefix + Metadata.Uid;
 
     public static VolumeSnapshot Read(ref ModelReader reader) => Read<VolumeSnapshot>(ref reader);
 }
 
 internal sealed class VolumeSnapshotContent : SnapshotObject, IKubernetesObject<VolumeSnapshotContent>
 {
+    public const string NamePrefix = "snapcontent-";
+
+    /// <summary>Holds <see cref="OriginUid"/> if that VolumeSnapshot did not exist when the content appeared.</summary>
+    public const string RestoredAnnotation = $"{ReplicatedStorage.Driver}/restored-from";
+
+    /// <summary>Holds the content's own UID if its VolumeSnapshot was deleted before it was ready.</summary>
+    public const string AbandonedAnnotation = $"{ReplicatedStorage.Driver}/abandoned";
+
     public static ResourceInfo Resource { get; } =
         new(Group, "v1", "VolumeSnapshotContent", "volumesnapshotcontents", false);
 
@@ -90,6 +99,29 @@ internal sealed class VolumeSnapshotContent : SnapshotObject, IKubernetesObject<
 
     public string? SnapshotUid => Text("spec", "volumeSnapshotRef", "uid");
 
+    /// <summary>The VolumeSnapshot that it was made for. Its name still says so if a manifest omits the UID.</summary>
+    public string? OriginUid =>
+        SourceVolume is not null
+        && Metadata.Name is { } name
+        && name.StartsWith(NamePrefix, StringComparison.Ordinal)
+        && Guid.TryParse(name.AsSpan(NamePrefix.Length), out _)
+            ? name[NamePrefix.Length..]
+            : SnapshotUid;
+
+    /// <summary>Whether it comes from a saved manifest, and has not been bound since.</summary>
+    public bool IsRestored =>
+        Metadata.Annotations?.GetValueOrDefault(RestoredAnnotation) is { } origin
+        && (SnapshotUid is null || SnapshotUid == origin);
+
+    /// <summary>Whether it is restored, or has not been checked for that yet.</summary>
+    public bool MayBeRestored =>
+        IsRestored
+        || (
+            !IsReady
+            && OriginUid is not null
+            && Metadata.Annotations?.GetValueOrDefault(AbandonedAnnotation) != Metadata.Uid
+        );
+
     public long RestoreSize => Number("status", "restoreSize");
 
     /// <summary>Null if the content imports an existing snapshot.</summary>
@@ -99,7 +131,7 @@ internal sealed class VolumeSnapshotContent : SnapshotObject, IKubernetesObject<
         SnapshotHandle.Parse(
             Text("status", "snapshotHandle")
                 ?? Text("spec", "source", "snapshotHandle")
-                ?? $"{SourceVolume}@{SnapshotHandle.Prefix}{SnapshotUid ?? Metadata.Uid}"
+                ?? $"{SourceVolume}@{SnapshotHandle.Prefix}{OriginUid ?? Metadata.Uid}"
         );
 
     public static VolumeSnapshotContent Read(ref ModelReader reader) => Read<VolumeSnapshotContent>(ref reader);

@@ -162,6 +162,44 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
         Assert.False(IsGone(volume));
     }
 
+    [Fact]
+    public async Task A_volume_that_was_bound_again_goes_with_its_later_claim_unless_an_earlier_version_kept_it()
+    {
+        Start();
+        var kept = await VolumeOfAsync(_api.Seed(Claim("c")));
+        var deleted = await VolumeOfAsync(_api.Seed(Claim("d")));
+        foreach (var volume in new[] { kept, deleted })
+        {
+            volume.Spec!.ClaimRef!.Uid = "later";
+            _api.Remove<PersistentVolumeClaim>("default", volume.Spec.ClaimRef.Name!);
+            volume.Status = new() { Phase = "Released", Reason = volume == deleted ? VolumeReclaim.LaterClaimDeleted : null };
+            _api.Seed(volume);
+        }
+
+        await Eventually.HoldsAsync(() => IsGone(deleted), "the volume is gone");
+        Assert.False(Directory.Exists(deleted.Spec!.Local!.Path));
+        Assert.True(Directory.Exists(kept.Spec!.Local!.Path));
+    }
+
+    [Fact]
+    public async Task A_released_volume_keeps_its_files_while_a_recreated_claim_names_it()
+    {
+        Start();
+        var volume = await VolumeOfAsync(_api.Seed(Claim("c")));
+        await StopAsync();
+        await ReleaseAsync(volume);
+        var recreated = Claim("c");
+        recreated.Spec!.VolumeName = volume.Metadata.Name;
+        _api.Seed(recreated);
+
+        Start();
+
+        await Eventually.HoldsAsync(
+            () => IsGone(volume) || _api.Requests.Count(r => r is { Verb: "list", Resource: "persistentvolumes" }) > 3,
+            "the kubelet has looked at it more than once");
+        Assert.True(Directory.Exists(volume.Spec!.Local!.Path));
+    }
+
     void IEventRecorder.Event(IKubernetesObject regarding, string type, string reason, string message, string? fieldPath)
     {
         lock (_events)

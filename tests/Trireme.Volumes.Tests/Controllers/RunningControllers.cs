@@ -107,7 +107,7 @@ public sealed class RunningControllers : IAsyncLifetime
         var name = claim.Metadata.Name!;
         var volumeName = VolumePlan.NameOf(claim);
         var volume = await UntilAsync<PersistentVolume>(volumeName, found =>
-            found?.HasFinalizer(Reclaimer.Finalizer) == true
+            found?.HasFinalizer(VolumeReclaim.Finalizer) == true
         );
         await PatchAsync<PersistentVolumeClaim>(
             name,

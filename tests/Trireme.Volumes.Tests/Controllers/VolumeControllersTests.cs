@@ -157,6 +157,26 @@ public sealed class VolumeControllersTests(RunningControllers cluster) : IClassF
         await cluster.UntilAsync<PersistentVolume>(volume.Name, found => found is null);
     }
 
+    [Fact]
+    public async Task A_released_volume_is_kept_while_a_recreated_claim_names_it()
+    {
+        var volume = await cluster.ProvisionAsync("recreated");
+        await cluster.PatchAsync<PersistentVolume>(volume.Name, """{"spec": {"claimRef": {"uid": "saved"}}}""");
+        var before = ClaimReads();
+
+        await cluster.PatchAsync<PersistentVolume>(volume.Name, """{"status": {"phase": "Released"}}""", "status");
+
+        await Eventually.HoldsAsync(() => IsDeleted() || ClaimReads() > before + 2, "the volume is checked repeatedly");
+        Assert.Contains(volume.Name, await RbdAsync("ls", TestCeph.Pool), StringComparison.Ordinal);
+        cluster.Api.Remove<PersistentVolumeClaim>(RunningControllers.Namespace, "recreated");
+        await Eventually.HoldsAsync(IsDeleted, "the volume goes with the claim");
+
+        int ClaimReads() => cluster.Api.Requests.Count(request => request is { Verb: "get", Key.Name: "recreated" });
+
+        bool IsDeleted() =>
+            cluster.Api.Peek<PersistentVolume>(null, volume.Name) is not { Metadata.DeletionTimestamp: null };
+    }
+
     private Task<string> RbdAsync(params string[] arguments) => cluster.Ceph.RbdAsync(arguments, Token);
 
     private async Task FillAsync(VolumeHandle volume)
