@@ -60,6 +60,7 @@ internal sealed class FairPlaces(int places, TimeSpan turn, TimeProvider time)
         private readonly string _namespace;
         private readonly ITimer _timer;
         private bool _isGiven;
+        private bool _isDisposed;
 
         public Place(FairPlaces owner, string @namespace)
         {
@@ -69,6 +70,11 @@ internal sealed class FairPlaces(int places, TimeSpan turn, TimeProvider time)
 
         public void Dispose()
         {
+            if (Interlocked.Exchange(ref _isDisposed, true))
+            {
+                return;
+            }
+
             _timer.Dispose();
             lock (_owner._lock)
             {

@@ -15,22 +15,27 @@ public class ImageMirrorTests(LabFixture lab)
     public async Task A_pod_starts_on_a_third_node_without_its_registry_and_without_the_node_that_pulled_its_image()
     {
         await LabFaults.WholeAsync();
-        var host = IPAddress.Parse(lab.WebUrl.Host).GetAddressBytes();
-        host[^1] = 254;
-        using var registry = new RegistryProcess(new IPEndPoint(new IPAddress(host), FreePort.Next()));
+        using var registry = CreateRegistry();
         await registry.StartAsync();
         var digest = await registry.PushAsync(App, "latest");
         var (image, source) = ($"{registry.Endpoint}/{App}:latest", LabFaults.Servers[0]);
         registry.ConfigureLabs();
         try
         {
-            await RunOnAsync(source, image);
+            await AllowOnlyAsync(source);
+            await DeployAsync(image, replicas: 1);
             var holder = await HolderAsync(image);
             var third = LabFaults.Servers.Except([source, holder]).Single();
 
             registry.Stop();
             await LabFixture.LabAsync("stop", source, "kubelet");
-            await RunOnAsync(third, image);
+            await AllowOnlyAsync(third);
+            await lab.KubectlAsync("delete", "pods", "-l", $"app={App}", "--force");
+            await LabFixture.EventuallyAsync("the pod is replaced", s_timeout, async () =>
+            {
+                var phase = await lab.KubectlAsync("get", "pods", "-l", $"app={App}", "-o", "jsonpath={..phase}");
+                return (phase.Trim() == "Running", phase);
+            });
 
             var running = await lab.KubectlAsync(
                 "get",
@@ -46,23 +51,93 @@ public class ImageMirrorTests(LabFixture lab)
         finally
         {
             await LabFixture.LabAsync("cont", source, "kubelet");
-            await lab.KubectlAsync("delete", "deployment", App, "--ignore-not-found", "--cascade=foreground");
+            await CleanUpAsync();
             await LabFaults.WholeAsync();
         }
     }
 
-    private async Task RunOnAsync(string node, string image)
+    [Fact]
+    public async Task A_restart_waits_for_a_slow_registry_and_runs_only_the_new_image()
+    {
+        await LabFaults.WholeAsync();
+        using var registry = CreateRegistry();
+        await registry.StartAsync();
+        await registry.PushAsync("moved", "latest");
+        var image = $"{registry.Endpoint}/moved:latest";
+        registry.ConfigureLabs();
+        try
+        {
+            await AllowOnlyAsync([.. LabFaults.Servers]);
+            await DeployAsync(image, replicas: 3);
+            var digest = await registry.PushAsync("moved", "latest");
+
+            await registry.PauseAsync();
+            await lab.KubectlAsync("rollout", "restart", $"deployment/{App}");
+            await LabFixture.EventuallyAsync("the rollout waits", s_timeout, async () =>
+            {
+                var pending = await lab.KubectlAsync(
+                    "get",
+                    "pods",
+                    "-l",
+                    $"app={App}",
+                    "--field-selector=status.phase=Pending",
+                    "-o",
+                    "name"
+                );
+                var events = await lab.KubectlAsync("get", "events", "--field-selector=reason=WaitingForRegistry");
+                return (
+                    pending.Trim() is { Length: > 0 } pod && events.Contains(pod, StringComparison.Ordinal),
+                    events
+                );
+            });
+            await registry.ResumeAsync();
+            await lab.RolloutAsync(App, s_timeout);
+
+            await LabFixture.EventuallyAsync("all replicas run the new image", s_timeout, async () =>
+            {
+                var images = await lab.KubectlAsync("get", "pods", "-l", $"app={App}", "-o", "jsonpath={..imageID}");
+                return (images.Split().Count(id => id.EndsWith(digest, StringComparison.Ordinal)) == 3, images);
+            });
+        }
+        finally
+        {
+            await CleanUpAsync();
+        }
+    }
+
+    private RegistryProcess CreateRegistry()
+    {
+        var host = IPAddress.Parse(lab.WebUrl.Host).GetAddressBytes();
+        host[^1] = 254;
+        return new RegistryProcess(new IPEndPoint(new IPAddress(host), FreePort.Next()));
+    }
+
+    // By a node label, because a change of the template would be a rollout.
+    private async Task AllowOnlyAsync(params string[] nodes)
+    {
+        await lab.KubectlAsync("label", "nodes", "--all", $"{App}-");
+        await lab.KubectlAsync(["label", "nodes", .. nodes, $"{App}=allowed"]);
+    }
+
+    private async Task CleanUpAsync()
+    {
+        await lab.KubectlAsync("delete", "deployment", App, "--ignore-not-found", "--cascade=foreground");
+        await lab.KubectlAsync("label", "nodes", "--all", $"{App}-");
+    }
+
+    private async Task DeployAsync(string image, int replicas)
     {
         var manifest = $$"""
             apiVersion: apps/v1
             kind: Deployment
             metadata: { name: {{App}} }
             spec:
+              replicas: {{replicas}}
               selector: { matchLabels: { app: {{App}} } }
               template:
                 metadata: { labels: { app: {{App}} } }
                 spec:
-                  nodeSelector: { kubernetes.io/hostname: {{node}} }
+                  nodeSelector: { {{App}}: allowed }
                   terminationGracePeriodSeconds: 0
                   containers: [{ name: main, image: "{{image}}" }]
             """;

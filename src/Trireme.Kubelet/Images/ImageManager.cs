@@ -50,7 +50,13 @@ internal sealed class ImageManager(
         if (present is not null && await pulled.MayUseAsync(present.Id, reference, () => CredentialsAsync(pod, reference, cancellationToken)))
         {
             events.Event(pod, "Normal", "Pulled", $"Container image \"{name}\" already present on machine and can be accessed by the pod", path);
-            await ShareAsync(pod, reference, present, cancellationToken);
+
+            // If another container of the pod always pulls this tag, a cached image must not count as the registry's answer.
+            if (PodRevision.Of(pod, reference.ToString()) == PodRevision.Any)
+            {
+                await ShareAsync(pod, reference, present, cancellationToken);
+            }
+
             return new ImageResult(present, "", "");
         }
 
@@ -81,7 +87,7 @@ internal sealed class ImageManager(
         {
             // By name: after an edit of the pod, the ID in its status belongs to another tag.
             if (ImageReference.TryParse(name, out var reference)
-                && !known.Exists(r => r.Image == reference.ToString())
+                && !known.Exists(r => r.Image == reference.ToString() && (r.Revision is null || r.Revision == PodRevision.Of(pod, r.Image)))
                 && await cri.ImageStatusAsync(reference.ToString(), cancellationToken) is { } image)
             {
                 await ShareAsync(pod, reference, image, cancellationToken);
@@ -151,7 +157,7 @@ internal sealed class ImageManager(
             var request = new PullRequest(pod, reference, await CredentialsAsync(pod, reference, cancellationToken), sandbox);
             var image = mirror is null
                 ? await PullAndRecordAsync(request, provided, cancellationToken)
-                : await mirror.Fallback.PullAsync(request, stop => PullAndRecordAsync(request, provided, stop), cancellationToken);
+                : await mirror.Fallback.PullAsync(request, stop => PullAndRecordAsync(request, provided, stop), place.Dispose, cancellationToken);
             events.Event(
                 pod,
                 "Normal",

@@ -74,6 +74,11 @@ public sealed class RegistryProcess(IPEndPoint endpoint) : IDisposable
         }
     }
 
+    /// <summary>Leaves requests unanswered until <see cref="ResumeAsync"/>.</summary>
+    public Task PauseAsync() => SignalAsync("-STOP");
+
+    public Task ResumeAsync() => SignalAsync("-CONT");
+
     public void Stop()
     {
         _process?.Kill();
@@ -141,6 +146,16 @@ public sealed class RegistryProcess(IPEndPoint endpoint) : IDisposable
     private string PathOf(string name) => Path.Combine(_directory.FullName, name);
 
     private Uri Url(string path) => new($"http://{Endpoint}/v2/{path}");
+
+    private async Task SignalAsync(string signal)
+    {
+        using var kill = Process.Start(Busybox, ["kill", signal, $"{_process!.Id}"]);
+        await kill.WaitForExitAsync();
+        if (kill.ExitCode != 0)
+        {
+            throw new InvalidOperationException($"kill {signal} failed for the registry");
+        }
+    }
 
     private async Task PutAsync(Uri url, string type, byte[] body)
     {

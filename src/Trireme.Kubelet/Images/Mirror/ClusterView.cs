@@ -46,6 +46,7 @@ internal sealed class ClusterView(IApiClient client, string self, TimeSpan timeo
             && !p.IsMirror()
             && PodIdentity.Of(p) == record.Pod
             && PodIdentity.Uses(p, record.Image)
+            && (record.Revision is null || record.Revision == PodRevision.Of(p, record.Image))
         );
     }
 

@@ -26,9 +26,10 @@ internal sealed class CopyFinder(
     {
         var image = name.ToString();
         var peers = Peer.For(image, await cluster.PeersAsync(cancellationToken) ?? []);
-        var answers = await Task.WhenAll(peers.Select(peer => AskAsync(peer, image, cancellationToken)));
-        var sources = own
-            .All.Concat(copies.Find(r => r.Image == image).Select(trust.Verify).OfType<ImageRecord>())
+        var answers = await Task.WhenAll(peers.Select(peer => AskAsync(peer, pod, image, cancellationToken)));
+        var local = own.All.Concat(copies.Find(r => r.Image == image).Select(trust.Verify).OfType<ImageRecord>());
+        var sources = PodRevision
+            .Filter(local, pod, image)
             .Select(r => new ImageSource(r, null))
             .Concat(answers.SelectMany(a => a))
             .ToList();
@@ -62,10 +63,15 @@ internal sealed class CopyFinder(
             ?? throw new IOException("running pods disagree about the digest of this tag");
     }
 
-    private async Task<List<ImageSource>> AskAsync(Peer peer, string image, CancellationToken cancellationToken)
+    private async Task<List<ImageSource>> AskAsync(
+        Peer peer,
+        Pod pod,
+        string image,
+        CancellationToken cancellationToken
+    )
     {
         var signed = await client.RecordsAsync(peer, image, cancellationToken) ?? [];
-        var records = signed.Select(trust.Verify).OfType<ImageRecord>().ToList();
+        var records = PodRevision.Filter(signed.Select(trust.Verify).OfType<ImageRecord>(), pod, image);
         var confirmed = await Task.WhenAll(records.Select(IsConfirmedAsync));
         return [.. records.Where((_, i) => confirmed[i]).Select(r => new ImageSource(r, peer))];
 

@@ -26,6 +26,9 @@ internal sealed record ImageRecord
 
     public required PodIdentity Pod { get; init; }
 
+    /// <summary>The pod's <see cref="PodRevision"/>; null in the records of earlier versions.</summary>
+    public string? Revision { get; init; }
+
     /// <summary>The namespace, name and UID of the pull secret that was needed; null for a public image.</summary>
     public required string? Secret { get; init; }
 
@@ -36,7 +39,7 @@ internal sealed record ImageRecord
 
     /// <summary>A newer record with the same key replaces this one.</summary>
     [JsonIgnore]
-    public string Key => Hash($"{Node}\n{Image}\n{Pod.Namespace}\n{Pod.ServiceAccount}\n{Secret}");
+    public string Key => Hash($"{Node}\n{Image}\n{Pod.Namespace}\n{Pod.ServiceAccount}\n{Secret}{Revision}");
 
     public static string Hash(string text) => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
 

@@ -48,6 +48,7 @@ internal sealed class OwnRecords(string node, CheckpointStore files, TimeProvide
                     Digest = pulled[prefix.Length..],
                     ImageId = image.Id,
                     Pod = PodIdentity.Of(pod),
+                    Revision = PodRevision.Of(pod, name.ToString()),
                     Secret = secret,
                     FromRegistry = true,
                     Renewed = time.GetUtcNow(),
@@ -63,6 +64,7 @@ internal sealed class OwnRecords(string node, CheckpointStore files, TimeProvide
             {
                 Node = node,
                 Pod = PodIdentity.Of(pod),
+                Revision = PodRevision.Of(pod, record.Image),
                 FromRegistry = record.FromRegistry && record.Node == node,
                 Renewed = time.GetUtcNow(),
             }
@@ -81,11 +83,14 @@ internal sealed class OwnRecords(string node, CheckpointStore files, TimeProvide
                 var users = accounts[(record.Pod.Namespace, record.Pod.ServiceAccount)]
                     .Where(p => PodIdentity.Uses(p, record.Image))
                     .ToList();
+                needed.AddRange(AddMissingRevisions(record, users));
+                var revision = record.Revision ?? PodRevision.Any;
+                users.RemoveAll(p => PodRevision.Of(p, record.Image) != revision);
                 var user = users.Find(p => PodIdentity.Of(p) == record.Pod)
                     ?? users.Find(p => p.Status?.Phase == PodPhase.Running);
                 if (user is not null)
                 {
-                    Add(record with { Pod = PodIdentity.Of(user), Renewed = now });
+                    Add(record with { Pod = PodIdentity.Of(user), Revision = revision, Renewed = now });
                     needed.Add(_records[key]);
                 }
                 else if (record.IsExpired(now))
@@ -97,6 +102,29 @@ internal sealed class OwnRecords(string node, CheckpointStore files, TimeProvide
         }
 
         return needed;
+    }
+
+    // A running pod can get another owner, and earlier versions kept one record for all pods of a service account.
+    private List<ImageRecord> AddMissingRevisions(ImageRecord record, List<Pod> users)
+    {
+        var missing = users
+            .Where(pod => PodIdentity.Of(pod) == record.Pod || (record.Revision is null && WasCovered(pod)))
+            .Select(pod =>
+                record with
+                {
+                    Pod = PodIdentity.Of(pod),
+                    Revision = PodRevision.Of(pod, record.Image),
+                    Renewed = time.GetUtcNow(),
+                }
+            )
+            .Where(derived => !_records.ContainsKey(derived.Key))
+            .DistinctBy(derived => derived.Key)
+            .ToList();
+        missing.ForEach(Add);
+        return missing;
+
+        bool WasCovered(Pod pod) =>
+            pod.Status?.Phase == PodPhase.Running && PodIdentity.Of(pod).Created <= record.Renewed;
     }
 
     private void Add(ImageRecord record)

@@ -13,7 +13,10 @@ internal sealed record PullRequest(
     ImageReference Name,
     IReadOnlyList<PullCredential> Credentials,
     Cri.V1.PodSandboxConfig Sandbox
-);
+)
+{
+    public bool IsTiedToRevision => PodRevision.Of(Pod, Name.ToString()) != PodRevision.Any;
+}
 
 /// <summary>Pulls from the registry, and from other nodes only if the registry fails or stays silent.</summary>
 internal sealed class RegistryFallback(
@@ -30,10 +33,12 @@ internal sealed class RegistryFallback(
     // When each registry last stayed silent for the whole timeout.
     private readonly ConcurrentDictionary<string, long> _silentAt = new(StringComparer.Ordinal);
 
+    /// <summary>Gets the image. Calls <c>releaseSlot</c> if a rollout has to wait for a silent registry.</summary>
     /// <exception cref="CriException">The registry's error, if no copy can be used.</exception>
     public async Task<Cri.V1.Image> PullAsync(
         PullRequest request,
         Func<CancellationToken, Task<Cri.V1.Image>> pullFromRegistry,
+        Action releaseSlot,
         CancellationToken cancellationToken
     )
     {
@@ -63,6 +68,12 @@ internal sealed class RegistryFallback(
                     }
 
                     return Use(request, early);
+                }
+
+                if (request.IsTiedToRevision && await IsUnavailableAsync())
+                {
+                    // The replacements of lost pods must not queue behind it.
+                    releaseSlot();
                 }
             }
 
@@ -130,7 +141,7 @@ internal sealed class RegistryFallback(
             error = e.Message;
         }
 
-        // A miss has no event: a pod must not learn whether another tenant's image exists.
+        // A miss says nothing about other workloads: a pod must not learn whether another tenant's image exists.
         pulls.With(error is null ? "miss" : "error").Increment();
         if (error is not null)
         {
@@ -139,6 +150,16 @@ internal sealed class RegistryFallback(
                 "Warning",
                 "MirrorPullFailed",
                 $"Failed to pull image \"{request.Name}\" from other nodes: {error}"
+            );
+        }
+        else if (request.IsTiedToRevision)
+        {
+            events.Event(
+                request.Pod,
+                "Warning",
+                "WaitingForRegistry",
+                $"Waiting for registry {request.Name.Registry}: the pull policy of \"{request.Name}\" is Always, "
+                    + "and no node has a copy from this revision of the workload"
             );
         }
 

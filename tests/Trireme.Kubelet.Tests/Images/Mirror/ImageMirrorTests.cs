@@ -85,6 +85,64 @@ public sealed class ImageMirrorTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_rollout_waits_for_a_slow_or_stopped_registry_while_lost_pods_are_replaced()
+    {
+        var (a, c) = (_nodes[0], _nodes[2]);
+        string[] kinds = ["ReplicaSet", "StatefulSet", "DaemonSet"];
+        var image = $"{_registry.Endpoint}/app:latest";
+        await _registry.StartAsync();
+        var oldDigest = await _registry.PushAsync("app", "latest");
+        Assert.All(await PullAsync(a, "1"), result => AssertPulled(oldDigest, result));
+        var newDigest = await _registry.PushAsync("app", "latest");
+
+        // Three waiting pulls are more than the node runs at once.
+        await c.StartAsync(registryTimeout: TimeSpan.FromMilliseconds(50));
+        await _registry.PauseAsync();
+        var rollout = PullAsync(c, "2");
+        await Eventually.HoldsAsync(
+            () =>
+                rollout.IsCompleted
+                || c.Events.Count(e => e.StartsWith("Waiting for", StringComparison.Ordinal)) >= kinds.Length,
+            "the rollout has asked the other nodes"
+        );
+        Assert.All(await PullAsync(c, "1"), result => AssertPulled(oldDigest, result));
+        await _registry.ResumeAsync();
+        Assert.All(await rollout, result => AssertPulled(newDigest, result));
+
+        _registry.Stop();
+        Assert.All(await PullAsync(a, "3"), result => AssertFailed("connection refused", result));
+        Assert.All(await PullAsync(a, "2"), result => AssertPulled(newDigest, result));
+        Assert.All(await PullAsync(a, "1"), result => AssertPulled(oldDigest, result));
+
+        Task<ImageResult[]> PullAsync(MirrorNode node, string revision) =>
+            Task.WhenAll(
+                kinds.Select(kind => node.PullAsync(image, configure: PodRevisionTests.OwnedBy(kind, revision)))
+            );
+    }
+
+    [Fact]
+    public async Task A_revision_survives_its_only_node_and_its_registry()
+    {
+        var (a, c) = (_nodes[0], _nodes[2]);
+        var image = $"{_registry.Endpoint}/app:latest";
+        var revision = PodRevisionTests.OwnedBy("ReplicaSet", "1");
+        await _registry.StartAsync();
+        var digest = await _registry.PushAsync("app", "latest");
+        await a.PullAsync(image, configure: revision);
+        await a.UntilCopiedAsync(image, "b");
+
+        _registry.Stop();
+        await a.StopAsync();
+        _api.Remove<Pod>("default", _api.PeekAll<Pod>().Single().Name());
+
+        AssertPulled(digest, await c.PullAsync(image, configure: revision));
+        AssertFailed(
+            "connection refused",
+            await c.PullAsync(image, configure: PodRevisionTests.OwnedBy("ReplicaSet", "2"))
+        );
+    }
+
+    [Fact]
     public async Task A_private_image_is_only_for_nodes_and_for_pods_with_its_pull_secret()
     {
         var (a, b, c) = (_nodes[0], _nodes[1], _nodes[2]);

@@ -179,27 +179,32 @@ internal sealed class MirrorNode(string name, TestApi api, ContainerdProcess con
     public Task StopAsync() => Interlocked.Exchange(ref _stop, null)?.Invoke() ?? Task.CompletedTask;
 
     /// <summary>Binds a new pod to the node and gets its image.</summary>
-    public async Task<ImageResult> PullAsync(string image, string tenant = "default", bool withSecret = false)
+    public async Task<ImageResult> PullAsync(
+        string image,
+        string tenant = "default",
+        bool withSecret = false,
+        Action<Pod>? configure = null
+    )
     {
         var container = new Container { Name = "main", Image = image };
         var id = Guid.NewGuid().ToString();
-        var pod = api.Seed(
-            new Pod
+        var pod = new Pod
+        {
+            Metadata = new()
             {
-                Metadata = new()
-                {
-                    Name = id,
-                    Uid = id,
-                    Namespace = tenant,
-                },
-                Spec = new()
-                {
-                    NodeName = name,
-                    Containers = [container],
-                    ImagePullSecrets = withSecret ? [new() { Name = "login" }] : [],
-                },
-            }
-        );
+                Name = id,
+                Uid = id,
+                Namespace = tenant,
+            },
+            Spec = new()
+            {
+                NodeName = name,
+                Containers = [container],
+                ImagePullSecrets = withSecret ? [new() { Name = "login" }] : [],
+            },
+        };
+        configure?.Invoke(pod);
+        pod = api.Seed(pod);
         using var deadline = Eventually.Deadline();
         var result = await _images.EnsureAsync(pod, container, new(), deadline.Token);
         if (result.Image is not null)
