@@ -72,7 +72,8 @@ internal sealed class ServerAgent(PhaseContext context)
         {
             Builds = new[] { "amd64", "arm64" }.ToDictionary(name => name, _ => own),
         };
-        var (reported, _) = await reader.SurveyAsync(target, stop);
+        var wait = new ReadinessWait(context.Time, context.Say, s_surveyTimeout);
+        var (reported, _) = await wait.ReadAsync(token => reader.SurveyAsync(target, token), stop);
         var machines = await PollAsync(found => found.Count > 0, s_surveyTimeout, stop);
         return machines.Count == 0
             ? throw new PhaseException("the API is down or etcd has no quorum")

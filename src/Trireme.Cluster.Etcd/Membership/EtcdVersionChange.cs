@@ -27,7 +27,8 @@ public static class EtcdVersionChange
         }
 
         using var members = EtcdMembers.Connect(directory, config.AdvertiseAddress, time);
-        if (WhyNot(target, await members.ListAsync(cancellationToken)) is { } reason)
+        var list = await ReadinessWait.ForCommand(time).ListMembersAsync(members, cancellationToken);
+        if (WhyNot(target, list) is { } reason)
         {
             throw new PhaseException(reason);
         }

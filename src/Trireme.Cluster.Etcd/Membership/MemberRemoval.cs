@@ -77,7 +77,7 @@ internal sealed class MemberRemoval(IEtcdMembers members, TimeProvider time, ILo
     {
         try
         {
-            return await members.ListAsync(cancellationToken);
+            return await ReadinessWait.ForCommand(time).ReadAsync(members.ListAsync, cancellationToken);
         }
         catch (MembershipException e)
         {

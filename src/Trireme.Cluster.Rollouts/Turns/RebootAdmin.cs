@@ -97,14 +97,29 @@ public sealed class RebootAdmin(IApiClient client, TimeProvider time)
             Status = new EtcdMemberStatus(facts.IsLeader, "", 0, 0),
         };
 
+    private static List<TurnMachine> ServersOf(IReadOnlyList<Node> nodes) =>
+        TurnMachine.Survey(nodes, [], _ => true).FindAll(machine => machine.IsServer);
+
+    private static string? FindUnready(IReadOnlyList<Node> nodes)
+    {
+        var servers = ServersOf(nodes);
+        var ready = servers.FindAll(server => server.Node!.IsUp());
+        if (servers.Count > 0 && ready.Count == 0)
+        {
+            return "no server is ready";
+        }
+
+        return ready.Find(server => server.Report is null) is { } silent ? $"{silent.Name} has not reported yet" : null;
+    }
+
     private async Task<IReadOnlyList<Node>> ListNodesAsync(CancellationToken cancellationToken) =>
         (await client.ListAsync<Node>(null, null, cancellationToken)).Items;
 
     // etcd members are known here only from the servers' last reports. The conductor checks them again.
     private async Task<List<TurnMachine>> SurveyAsync(Rollout rollout, CancellationToken cancellationToken)
     {
-        var nodes = await ListNodesAsync(cancellationToken);
-        var servers = TurnMachine.Survey(nodes, [], _ => true).FindAll(m => m.IsServer && m.Node!.IsUp());
+        var nodes = await ReadinessWait.ForCommand(time).ReadAsync(ListNodesAsync, FindUnready, cancellationToken);
+        var servers = ServersOf(nodes).FindAll(server => server.Node!.IsUp());
         if (servers.Count == 0)
         {
             throw new PhaseException("Cannot reboot: no server that was set up by 'trireme init' or 'join' is ready");

@@ -25,7 +25,11 @@ internal static class DemotePhases
         {
             var config = context.Config;
             var own = MachineConfig.ApiServerUrl(config.AdvertiseAddress).Authority;
-            if (!(await ComponentPhases.BeforeRoleChangeAsync(context, cancellationToken)).Backends.Any(b => b.Value && b.Key != own))
+            var others = await context.Readiness.ReadAsync(
+                async stop => (await ComponentPhases.BeforeRoleChangeAsync(context, stop)).Backends.Where(b => b.Key != own).ToList(),
+                backends => backends.Count > 0 && !backends.Exists(b => b.Value) ? "no other API server is ready" : null,
+                cancellationToken);
+            if (!others.Exists(b => b.Value))
             {
                 throw new PhaseException("Cannot demote this server because no other API server is ready: join or start another server first");
             }

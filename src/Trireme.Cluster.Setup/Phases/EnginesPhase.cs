@@ -80,7 +80,7 @@ internal static class EnginesPhase
     private static async Task RenewMemberAsync(PhaseContext context, SupervisorClient supervisor, CancellationToken cancellationToken)
     {
         using var members = EtcdMembers.Connect(context.Directory, context.Config.AdvertiseAddress, context.Time);
-        var before = await members.ListAsync(cancellationToken);
+        var before = await context.Readiness.ReadAsync(members.ListAsync, cancellationToken);
         if (context.Engines.VersionOf(Engine.Etcd) is { } version && StoreVersions.WhyNot(version, before) is { } reason)
         {
             throw new PhaseException(reason);

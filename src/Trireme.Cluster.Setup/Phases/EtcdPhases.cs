@@ -88,6 +88,7 @@ internal static class EtcdPhases
             try
             {
                 using var client = EtcdMembers.CreateClient(context.Directory, KnownEndpoints.Load(context.Directory).Members(context.Config.AdvertiseAddress), context.Time);
+                await context.Readiness.ReadAsync(async stop => await client.MemberListAsync(linearizable: true, stop), cancellationToken);
                 await new StoreRoom(context.Config.EtcdQuotaBytes, ConnectGuarded, context.Time, context.Logger)
                     .MakeAsync(client, text => context.Say($"[etcd-defragment] {text}"), cancellationToken);
             }
@@ -108,7 +109,7 @@ internal static class EtcdPhases
         async (context, cancellationToken) =>
         {
             using var members = EtcdMembers.Connect(context.Directory, context.Config.AdvertiseAddress, context.Time);
-            var list = await members.ListAsync(cancellationToken);
+            var list = await context.Readiness.ListMembersAsync(members, cancellationToken);
             if (list.FirstOrDefault(m => !m.IsHealthy) is { } absent)
             {
                 throw new PhaseException($"Cannot downgrade etcd while member {absent.Describe()} is not responding");

@@ -39,6 +39,9 @@ public sealed class PhaseContext : IDisposable
 
     public ILogger Logger { get; }
 
+    /// <summary>For the reads on which a command decides whether to start.</summary>
+    public ReadinessWait Readiness => ReadinessWait.ForCommand(Time);
+
     /// <summary>Logs of the parts that phases use.</summary>
     public ILoggerFactory Loggers { get; }
 

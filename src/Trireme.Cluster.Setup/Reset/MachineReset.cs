@@ -156,7 +156,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
             // A copy must not be given up for a reset that etcd then refuses.
             using var context = new PhaseContext(directory, config, loggerFactory, time);
             var removal = new DisruptionRequest(DisruptionKind.Remove, MachineRecord.Of(directory, config), "trireme reset");
-            if (config.HoldsStore && await context.Gate().PreviewAsync(removal, cancellationToken) is { Decision: Decision.Wait } verdict)
+            if (config.HoldsStore && await PreviewAsync(context, removal, cancellationToken) is { Decision: Decision.Wait } verdict)
             {
                 throw new PhaseException($"It cannot leave etcd now: {verdict.Message}");
             }
@@ -169,6 +169,9 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
             throw new PhaseException($"This machine is still part of replicated storage. {e.Message.TrimEnd('.')}. To delete the whole cluster and its volumes, pass --keep-membership", e);
         }
     }
+
+    private static Task<Verdict> PreviewAsync(PhaseContext context, DisruptionRequest request, CancellationToken cancellationToken) =>
+        context.Readiness.ReadAsync(stop => context.Gate().PreviewAsync(request, stop), verdict => verdict.Decision == Decision.Wait ? verdict.Message : null, cancellationToken);
 
     // A store that was never finished has nobody to tell. Of one that exists only the store itself knows who is in it: what was noted down may be older than the last join.
     private async Task<bool> IsAloneAsync(MachineConfig config, CancellationToken cancellationToken)

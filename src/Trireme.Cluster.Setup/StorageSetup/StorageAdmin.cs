@@ -26,7 +26,11 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
 
     private StorageWait Wait => new(time, say, Timeout);
 
-    private StorageWait AgentWait => new(time, say, Timeout < s_agentTimeout ? Timeout : s_agentTimeout);
+    private TimeSpan AgentTimeout => Timeout < s_agentTimeout ? Timeout : s_agentTimeout;
+
+    private StorageWait AgentWait => new(time, say, AgentTimeout);
+
+    private ReadinessWait Readiness => new(time, say, AgentTimeout);
 
     /// <summary>Enables storage. With a size, it also adds a file on each suitable node that has no disk.</summary>
     public Task EnableAsync(long? fileBytes, bool force, CancellationToken cancellationToken) =>
@@ -40,12 +44,8 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         CancellationToken cancellationToken
     )
     {
-        await ReportAsync(cancellationToken);
-        await AgentWait.TryUntilAsync(
-            async () => HasAgent(await NodeAsync(node, cancellationToken)) ? null : $"{node} has not reported yet",
-            cancellationToken
-        );
-        var found = await NodeAsync(node, cancellationToken);
+        await Readiness.ReadAsync(ReportAsync, cancellationToken);
+        var found = await Readiness.ReadAsync(stop => NodeAsync(node, stop), FindUnready, cancellationToken);
         if (StoragePreflight.ObstacleOf(found, force) is { } obstacle)
         {
             throw new PhaseException($"Cannot add a disk: {obstacle}");
@@ -59,7 +59,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     /// <returns>False if the node is lost, and its removal has to wait for more than time.</returns>
     public async Task<bool> RemoveAsync(string node, string? disk, bool force, CancellationToken cancellationToken)
     {
-        var health = await ReportAsync(cancellationToken);
+        var health = await Readiness.ReadAsync(ReportAsync, cancellationToken);
         var found = await client.FindAsync<Node>(null, node, cancellationToken);
         if (found is null && !health.Nodes().Contains(node))
         {
@@ -97,7 +97,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     /// <summary>Releases the space reserve for some time; zero ends that.</summary>
     public async Task UnblockAsync(TimeSpan duration, CancellationToken cancellationToken)
     {
-        await ReportAsync(cancellationToken);
+        await Readiness.ReadAsync(ReportAsync, cancellationToken);
         var isReleased = duration > TimeSpan.Zero;
         await SpaceReserve.ReleaseAsync(client, isReleased ? time.GetUtcNow() + duration : default, cancellationToken);
         await Wait.UntilAsync(
@@ -159,6 +159,14 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         new(name, node is null ? "" : StorageRecords.ReportOf(node)?.MachineId ?? "");
 
     private static bool HasAgent(Node node) => StorageRecords.ReportOf(node) is not null;
+
+    private static string? FindUnready(Node node) =>
+        node switch
+        {
+            _ when !node.IsReady() => $"{node.Metadata.Name} is not Ready",
+            _ when !HasAgent(node) => $"{node.Metadata.Name} has not reported yet",
+            _ => null,
+        };
 
     private static bool IsRunningCeph(Node? node) =>
         node is not null && node.IsReady() && StorageRecords.ReportOf(node) is not { Daemons: [] };

@@ -1,13 +1,8 @@
-using System.Net;
-using Trireme.Client;
-
 namespace Trireme.Cluster.StorageSetup;
 
 /// <summary>Waits for the storage agents, through API outages, and says what it is waiting for.</summary>
 internal sealed class StorageWait(TimeProvider time, Action<string> say, TimeSpan timeout)
 {
-    private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
-
     /// <summary>Polls until <paramref name="pending"/> returns null.</summary>
     /// <exception cref="PhaseException">The time is up.</exception>
     public async Task UntilAsync(Func<Task<string?>> pending, CancellationToken cancellationToken)
@@ -36,38 +31,14 @@ internal sealed class StorageWait(TimeProvider time, Action<string> say, TimeSpa
     /// <returns>What is still pending when the time is up, or null.</returns>
     public async Task<string?> TryUntilAsync(Func<Task<string?>> pending, CancellationToken cancellationToken)
     {
-        var start = time.GetTimestamp();
-        HashSet<string> said = [];
-        while (true)
+        try
         {
-            string? reason;
-            try
-            {
-                reason = await pending();
-            }
-            catch (Exception error)
-                when (error
-                        is ApiUnavailableException
-                            or ApiException
-                            {
-                                Code: >= HttpStatusCode.InternalServerError or HttpStatusCode.TooManyRequests
-                            }
-                )
-            {
-                reason = "the API is unavailable";
-            }
-
-            if (reason is null || time.GetElapsedTime(start) >= timeout)
-            {
-                return reason;
-            }
-
-            if (said.Add(reason))
-            {
-                say($"Waiting: {reason}");
-            }
-
-            await Task.Delay(s_interval, time, cancellationToken);
+            var wait = new ReadinessWait(time, say, timeout);
+            return await wait.ReadAsync(_ => pending(), reason => reason, cancellationToken);
+        }
+        catch (Exception error) when (ReadinessWait.DescribeOutage(error) is { } outage)
+        {
+            return outage;
         }
     }
 }

@@ -52,7 +52,7 @@ internal static class UpgradeChecks
     public static IReadOnlyList<UpgradeCheck> Of(UpgradeCircumstances seen) =>
     [
         Order(seen), Versions(seen), Servers(seen), Workers(seen), Store(seen), Snapshot(seen), Room(seen),
-        .. Witnesses(seen), .. Blockers(seen), .. Volumes(seen), .. Architectures(seen), .. seen.Routes,
+        .. Downgrade(seen), .. Witnesses(seen), .. Blockers(seen), .. Volumes(seen), .. Architectures(seen), .. seen.Routes,
     ];
 
     /// <summary>Whether there is a young snapshot, proved by a restore.</summary>
@@ -114,7 +114,18 @@ internal static class UpgradeChecks
         // On the way down it would be newer than the servers when it comes back.
         return seen.Machines.FirstOrDefault(m => m is { IsServer: false, IsWitness: false, Trouble: not null, Report: { } report } && report.Node.Version > target) is { } off
             ? new("versions", CheckResult.Refused, $"{off.Name} is down and its kubelet is newer than {target}: start the machine, or run 'kubectl delete node {off.Name}' if it is permanently lost")
+            { Unready = $"{off.Name}: {off.Trouble}" }
             : new("versions", CheckResult.Passed, "all machines are at most one minor version apart");
+    }
+
+    // Only a note, because a rollback is a downgrade too.
+    private static IEnumerable<UpgradeCheck> Downgrade(UpgradeCircumstances seen)
+    {
+        var newest = seen.Machines.SelectMany(m => new[] { m.Report?.ControlPlane?.Version, m.Report?.Node.Version }).Max();
+        if (newest is not null && newest > seen.Program.Version)
+        {
+            yield return new("downgrade", CheckResult.Noted, $"{seen.Program.Version} is older than the cluster's {newest}");
+        }
     }
 
     private static UpgradeCheck Servers(UpgradeCircumstances seen)
@@ -122,12 +133,13 @@ internal static class UpgradeChecks
         var servers = seen.Machines.Where(m => m.IsServer).ToList();
         if (servers.FirstOrDefault(m => m.Trouble is not null) is { } unwell)
         {
-            return new("servers", CheckResult.Refused, $"{unwell.Name}: {unwell.Trouble}. Fix that first; see 'trireme status' for details");
+            return new("servers", CheckResult.Refused, $"{unwell.Name}: {unwell.Trouble}. Fix that first; see 'trireme status' for details") { Unready = $"{unwell.Name}: {unwell.Trouble}" };
         }
 
         return servers.FirstOrDefault(m => m.Report is null) is { } silent
             ? new("servers", CheckResult.Refused,
                 $"{silent.Name} reports no version: its supervisor is stopped or too old for rolling upgrades. Install the new binary there manually and restart its service")
+            { Unready = $"{silent.Name} has not reported its version" }
             : new("servers", servers.Count > 1 ? CheckResult.Passed : CheckResult.Noted,
                 servers.Count > 1 ? "every API server is ready" : "there is only one server: the API will be unavailable for a few seconds during its upgrade");
     }
@@ -144,8 +156,8 @@ internal static class UpgradeChecks
     {
         if (seen.Members.FirstOrDefault(m => !m.IsHealthy || m.IsLearner) is { } member)
         {
-            return new("store", CheckResult.Refused,
-                $"etcd member {member.Describe()} {(member.IsLearner ? "is still a learner" : "is unreachable")}: start it, or remove it with 'trireme replace {member.Describe()}'");
+            var unready = $"etcd member {member.Describe()} {(member.IsLearner ? "is still a learner" : "is unreachable")}";
+            return new("store", CheckResult.Refused, $"{unready}: start it, or remove it with 'trireme replace {member.Describe()}'") { Unready = unready };
         }
 
         if (seen.Members.Any(m => m.Status?.IsFull == true))

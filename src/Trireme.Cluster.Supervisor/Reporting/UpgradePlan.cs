@@ -18,6 +18,16 @@ public sealed record UpgradePlan
 
     /// <summary>Whether nothing stands in the way.</summary>
     public bool IsPossible => Checks.All(c => c.Result != CheckResult.Refused);
+
+    /// <summary>What a command should wait for; null if nothing is refused, or if waiting cannot help.</summary>
+    public string? FindUnready()
+    {
+        // An upgrade in progress restarts servers itself, and following or replacing it needs no healthy cluster.
+        var isRolling = Order is { State: UpgradeState.Rolling };
+        var reasons = Checks.Where(c => c.Result == CheckResult.Refused).Select(c => c.Unready).ToList();
+        var isPermanent = reasons.Contains(null);
+        return isRolling || isPermanent ? null : reasons.FirstOrDefault();
+    }
 }
 
 /// <param name="Name">Name of its node, or of a witness.</param>
@@ -50,7 +60,11 @@ public enum CheckResult
 /// <param name="Name">What was looked at.</param>
 /// <param name="Result">How it went.</param>
 /// <param name="Text">What was seen, and what helps.</param>
-public sealed record UpgradeCheck(string Name, CheckResult Result, string Text);
+public sealed record UpgradeCheck(string Name, CheckResult Result, string Text)
+{
+    /// <summary>The cause of a refusal that may end without the operator. Not part of the JSON.</summary>
+    internal string? Unready { get; init; }
+}
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, WriteIndented = true, UseStringEnumConverter = true)]
 [JsonSerializable(typeof(UpgradePlan))]

@@ -46,13 +46,13 @@ internal static class RotateAuthorityCommand
             using var context = new PhaseContext(directory, config, loggers, TimeProvider.System) { Say = Console.WriteLine };
             var replacement = new AuthorityReplacement(context.Admin(), context.Pki, new Witnesses(directory, config, context.Pki, TimeProvider.System), TimeProvider.System);
             var pin = CertificateInspection.PublicKeyHash(context.Pki.PathOf("ca.crt"));
-            var before = await replacement.StatusAsync(cancellationToken);
             if (parsed.GetValue(status))
             {
-                Console.WriteLine(before is ({ } plan, { } awaited) ? Describe(plan, awaited) : "No CA has been rotated yet.");
+                Console.WriteLine(await replacement.StatusAsync(cancellationToken) is ({ } plan, { } awaited) ? Describe(plan, awaited) : "No CA has been rotated yet.");
                 return ExitCode.Done;
             }
 
+            var before = await context.Readiness.ReadAsync(replacement.StatusAsync, cancellationToken);
             var isUnderWay = before is ({ } last, _) && last.Authorities.Values.Any(a => a.Trusted.Count > 1 || !a.IsSettled);
             if (parsed.GetValue(abort))
             {

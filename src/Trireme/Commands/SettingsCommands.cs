@@ -114,7 +114,8 @@ internal static class SettingsCommands
         return OnServer(command, async (parsed, server, stop) =>
         {
             var isDryRun = parsed.GetValue(dryRun);
-            if (await server.Admin.ReadAsync(stop) is not { Pending: { } pending, Current: var current })
+            var record = await server.Context.Readiness.ReadAsync(server.Admin.ReadAsync, stop);
+            if (record is not { Pending: { } pending, Current: var current })
             {
                 return await RollOutAsync(
                     parsed,
@@ -213,7 +214,7 @@ internal static class SettingsCommands
                 return await RollOutAsync(
                     parsed,
                     server,
-                    await server.Admin.ProposeAsync(wanted, stop),
+                    await server.Context.Readiness.ReadAsync(token => server.Admin.ProposeAsync(wanted, token), stop),
                     parsed.GetValue(dryRun),
                     stop
                 );

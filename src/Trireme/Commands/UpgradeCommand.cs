@@ -69,7 +69,7 @@ internal static class UpgradeCommand
             async (parsed, cancellationToken) =>
         {
             using var context = Open(parsed, dataDirectory, verbosity);
-            var former = (await new UpgradeOrders(context.Admin()).ReadAsync(cancellationToken)).Order?.FormerTarget()?.For(CpuArchitecture.This)
+            var former = (await context.Readiness.ReadAsync(new UpgradeOrders(context.Admin()).ReadAsync, cancellationToken)).Order?.FormerTarget()?.For(CpuArchitecture.This)
                 ?? throw new PhaseException("There is no upgrade to roll back: to downgrade, run 'upgrade apply' with the older binary");
             var shelf = new ProgramShelf(context.Directory);
             if (!shelf.Has(former.Hash))
@@ -78,7 +78,7 @@ internal static class UpgradeCommand
             }
 
             // The previous version may know nothing of reboots, and would leave a node cordoned.
-            if (await new RolloutStore(context.Admin()).ReadAsync(cancellationToken) is { IsActive: true, IsReboot: true })
+            if (await context.Readiness.ReadAsync(new RolloutStore(context.Admin()).ReadAsync, cancellationToken) is { IsActive: true, IsReboot: true })
             {
                 throw new PhaseException("A reboot is in progress: see 'trireme status'");
             }
@@ -135,14 +135,14 @@ internal static class UpgradeCommand
         }
 
         var reader = new UpgradePlanReader(context.Admin(), context.Directory, context.Config, context.Time);
-        if (!isUnderWay && context.Config.HoldsStore && !await reader.IsSavedAsync(cancellationToken))
+        if (!isUnderWay && context.Config.HoldsStore && !await context.Readiness.ReadAsync(reader.IsSavedAsync, cancellationToken))
         {
             await SaveAsync(context.Directory, program, reader, cancellationToken);
         }
 
         var orders = new UpgradeOrders(context.Admin());
+        var (machines, _) = await context.Readiness.ReadAsync(stop => reader.SurveyAsync(payload.Target, stop), cancellationToken);
         await orders.AllowNodesAsync(cancellationToken);
-        var (machines, _) = await reader.SurveyAsync(payload.Target, cancellationToken);
         var order = await orders.GiveAsync(payload.Target, machines, replace, cancellationToken);
         Console.WriteLine($"Upgrade to {program.Describe()}: {turns} steps. It continues if this command is interrupted");
         await WatchAsync(orders, order, payload, machines, context.Time, cancellationToken);
@@ -220,8 +220,11 @@ internal static class UpgradeCommand
             : throw new PhaseException("This machine is not a server: run this on a server to upgrade all machines");
     }
 
-    private static Task<UpgradePlan> ReadAsync(PhaseContext context, UpgradePayload payload, CancellationToken cancellationToken) =>
-        new UpgradePlanReader(context.Admin(), context.Directory, context.Config, context.Time).ReadAsync(payload.Target, payload.Bytes, cancellationToken);
+    private static Task<UpgradePlan> ReadAsync(PhaseContext context, UpgradePayload payload, CancellationToken cancellationToken)
+    {
+        var reader = new UpgradePlanReader(context.Admin(), context.Directory, context.Config, context.Time);
+        return context.Readiness.ReadAsync(stop => reader.ReadAsync(payload.Target, payload.Bytes, stop), plan => plan.FindUnready(), cancellationToken);
+    }
 
     private static string Refusals(UpgradePlan plan) => string.Join("; ", plan.Checks.Where(c => c.Result == CheckResult.Refused).Select(c => c.Text));
 

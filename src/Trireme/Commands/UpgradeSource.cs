@@ -72,15 +72,18 @@ internal sealed class UpgradeSource
         if (parsed.GetValue(Program) is { } program)
         {
             var hash = File.Exists(program) ? ProgramHash.Of(program) : null;
-            await trust.CheckBinaryAsync(
-                hash ?? throw new PhaseException($"{program} is not a readable file"),
-                cancellationToken
-            );
+            if (hash is null)
+            {
+                throw new PhaseException($"{program} is not a readable file");
+            }
+
+            await context.Readiness.ReadAsync(stop => trust.CheckBinaryAsync(hash, stop), cancellationToken);
             await HandOverAsync(context.Directory, program, arguments, cancellationToken);
         }
 
         var own = new MachinePrograms(context.Directory).This;
-        var order = (await new UpgradeOrders(context.Admin()).ReadAsync(cancellationToken)).Order;
+        var orders = new UpgradeOrders(context.Admin());
+        var order = (await context.Readiness.ReadAsync(orders.ReadAsync, cancellationToken)).Order;
         var payload = new UpgradePayload(order?.TargetWith(own) ?? new(own), new ProgramShelf(context.Directory));
         using var staging = new UpgradeStaging(context.Directory);
         if (parsed.GetValue(Release) is not { } path)
