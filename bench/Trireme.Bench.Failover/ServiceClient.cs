@@ -9,6 +9,8 @@ namespace Trireme.Bench.Failover;
 /// <remarks>HttpClient would hand a stuck request the next request's connection, and so hide the failure.</remarks>
 internal sealed class ServiceClient(IReadOnlyList<LabMachine> nodes)
 {
+    private const int MaxExtraRounds = 60;
+
     // Shorter than TCP's first retransmission, which may reach another pod.
     private static readonly TimeSpan s_timeout = TimeSpan.FromMilliseconds(900);
     private static readonly byte[] s_request = "GET / HTTP/1.0\r\n\r\n"u8.ToArray();
@@ -34,19 +36,32 @@ internal sealed class ServiceClient(IReadOnlyList<LabMachine> nodes)
     }
 
     /// <summary>Sends 50 requests a second until the task ends, and returns when the last failed one began.</summary>
+    /// <remarks>An outage that outlasts the task is followed to its end; the result is infinity without one.</remarks>
     public async Task<double> LastFailureAsync(Workload workload, Stopwatch stopwatch, Task until)
     {
-        List<(double Start, Task<bool> Answered)> requests = [];
-        using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!until.IsCompleted && await timer.WaitForNextTickAsync())
+        List<(double Start, bool Answered)> requests = [.. await SendWhileAsync(_ => !until.IsCompleted)];
+        for (var round = 0; round < MaxExtraRounds && double.IsInfinity(FailoverChecks.OutageEnd(requests)); round++)
         {
-            requests.Add((stopwatch.Elapsed.TotalSeconds, AnswersAsync(workload)));
+            requests.AddRange(await SendWhileAsync(sent => sent < FailoverChecks.RecoveryRequests));
         }
 
-        var answered = await Task.WhenAll(requests.Select(request => request.Answered));
-        var failures = requests.Where((_, index) => !answered[index]).Select(request => request.Start).ToList();
+        var failures = requests.Where(request => !request.Answered).Select(request => request.Start);
         var histogram = failures.CountBy(start => (int)start).Select(second => $"{second.Value} at {second.Key} s");
         Console.Error.WriteLine($"  failed requests: {string.Join(", ", histogram)}");
-        return failures.LastOrDefault();
+        return FailoverChecks.OutageEnd(requests);
+
+        async Task<(double, bool)[]> SendWhileAsync(Func<int, bool> needsMore)
+        {
+            List<Task<(double, bool)>> pending = [];
+            using var timer = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
+            while (needsMore(pending.Count) && await timer.WaitForNextTickAsync())
+            {
+                pending.Add(SendAsync());
+            }
+
+            return await Task.WhenAll(pending);
+        }
+
+        async Task<(double, bool)> SendAsync() => (stopwatch.Elapsed.TotalSeconds, await AnswersAsync(workload));
     }
 }

@@ -62,7 +62,7 @@ internal sealed class StabilityRun(BenchLab lab)
 
         List<string> findings =
         [
-            .. before.Except(await ContainersAsync(cancellationToken)).Select(pod => $"replaced or restarted: {pod}"),
+            .. FailoverChecks.Replaced(before, await ContainersAsync(cancellationToken)),
             .. LogLines("proxy", "is unreachable"),
             .. LogLines("controller-manager", "has failed: "),
             .. LogLines("controller-manager", "stopped sending heartbeats"),
@@ -118,8 +118,7 @@ internal sealed class StabilityRun(BenchLab lab)
     // Logs, because a component's counters start again with it.
     private IEnumerable<string> LogLines(string component, string text) =>
         from machine in _machines
-        from file in Directory.EnumerateFiles(Path.Combine(lab.DataOf(machine), "logs"), $"{component}.log*")
-        from line in File.ReadLines(file)
-        where line.Contains(text, StringComparison.Ordinal)
+        where machine.Server || s_nodeComponents.Contains(component)
+        from line in FailoverChecks.LogLines(Path.Combine(lab.DataOf(machine), "logs"), component, text)
         select $"{machine.Name}: {line}";
 }

@@ -83,7 +83,7 @@ internal sealed class FaultRun(StorageLab storage)
             );
             await toService.AwaitMoreAsync(20, cancellationToken);
             CheckSingleWriter();
-            if (scenario.Fault == Fault.Partition && OldCommitsAfter(injected) == 0)
+            if (scenario.Fault == Fault.Partition && !OldCommits().Any(commit => commit.Sent > injected))
             {
                 throw new LabException("the old writer committed nothing in the partition, so fencing was not tested");
             }
@@ -109,16 +109,9 @@ internal sealed class FaultRun(StorageLab storage)
 
         Commit? Takeover() => toService.Commits.FirstOrDefault(commit => commit.Server != oldServer);
 
-        int OldCommitsAfter(TimeSpan moment) =>
-            toOldPod.Commits.Count(commit => commit.Server == oldServer && commit.Sent > moment);
+        IEnumerable<Commit> OldCommits() => toOldPod.Commits.Where(commit => commit.Server == oldServer);
 
-        void CheckSingleWriter()
-        {
-            if (OldCommitsAfter(Takeover()!.Acknowledged) is > 0 and var count)
-            {
-                throw new LabException($"two writers: {node} acknowledged {count} transactions after the takeover");
-            }
-        }
+        void CheckSingleWriter() => CommitChecks.SingleWriter(node, OldCommits(), Takeover()!);
     }
 
     private async Task VerifyAsync(CancellationToken cancellationToken)
@@ -129,11 +122,8 @@ internal sealed class FaultRun(StorageLab storage)
                 $"select array(select id from {writers.Key.Table})",
                 cancellationToken
             );
-            var acknowledged = writers.SelectMany(writer => writer.Commits).Select(commit => commit.Id);
-            if (acknowledged.Except((Guid[])stored!).Count() is > 0 and var lost)
-            {
-                throw new LabException($"{writers.Key.Name} lost {lost} acknowledged transactions");
-            }
+            var acknowledged = writers.SelectMany(writer => writer.Commits).ToList();
+            CommitChecks.AllStored(writers.Key.Name, acknowledged, (Guid[])stored!);
         }
     }
 

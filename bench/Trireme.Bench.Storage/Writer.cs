@@ -4,9 +4,6 @@ using Npgsql;
 
 namespace Trireme.Bench.Storage;
 
-/// <summary>An acknowledged transaction. The server is identified by its start time.</summary>
-internal sealed record Commit(Guid Id, DateTime Server, TimeSpan Sent, TimeSpan Acknowledged);
-
 /// <summary>Inserts rows, one in each transaction, until it is disposed.</summary>
 internal sealed class Writer : IAsyncDisposable
 {

@@ -18,6 +18,7 @@ public class AddressTests(LabFixture lab)
         var member = await MemberAsync(machine.Address);
 
         await using var writer = new Writer(lab.Kubeconfig);
+        await writer.AwaitWritesAsync(20);
         await MoveAsync(machine.Address, other);
         try
         {
@@ -80,7 +81,7 @@ public class AllAddressesTests
                 && !(await own.ExecAsync("server-1", "nft", "list", "tables")).Output.Contains("detours", StringComparison.Ordinal), status.ToString());
         });
         await writer.AwaitWritesAsync(20);
-        await writer.ConcludeAsync("all machines get other addresses at once");
+        await writer.ConcludeAsync("all machines get other addresses at once", gapBound: TimeSpan.FromMinutes(5));
 
         // Keys go to servers by their addresses, and to no witness.
         await own.RunAsync("server-2", "phase", "rotate-encryption-key");

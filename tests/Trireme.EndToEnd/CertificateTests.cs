@@ -19,8 +19,8 @@ public class CertificateTests(LabFixture lab)
             await lab.AskAsync(["apply", "-f", "-"], """
                 {"apiVersion":"v1","kind":"Secret","type":"kubernetes.io/service-account-token","metadata":{"name":"robot","annotations":{"kubernetes.io/service-account.name":"default"}}}
                 """);
-            await lab.KubectlAsync("wait", "pod/holder", "--for=condition=Ready", "--timeout=120s");
-            await lab.KubectlAsync("wait", "secret/robot", "--for=jsonpath={.data.token}");
+            await lab.AskAsync(["wait", "pod/holder", "--for=condition=Ready", "--timeout=120s"]);
+            await lab.AskAsync(["wait", "secret/robot", "--for=jsonpath={.data.token}"]);
             var stolen = await TokensAsync();
 
             // It knows the former authority only, as pods do that read it when they started.
@@ -53,6 +53,7 @@ public class CertificateTests(LabFixture lab)
             foreach (var machine in await LabMachineFiles.AllAsync())
             {
                 using var report = JsonDocument.Parse(await LabFixture.TriremeAsync("certs", "check", "-o", "json", "--data-dir", machine.DataDirectory));
+                Assert.NotEqual(0, report.RootElement.GetProperty("certificates").GetArrayLength());
                 Assert.All(report.RootElement.GetProperty("certificates").EnumerateArray(), c => Assert.Contains('@', c.GetProperty("issuer").GetString()!));
             }
 

@@ -27,7 +27,7 @@ public class ClientLibraryTests(LabFixture lab)
             },
         };
         await client.AppsV1.CreateNamespacedDeploymentAsync(deployment, "default", cancellationToken: stop);
-        await LabFixture.EventuallyAsync("deployment is available", TimeSpan.FromMinutes(2), async () =>
+        await LabFixture.EventuallyAsync("deployment is available", LabFaults.Deadline, async () =>
         {
             var read = await client.AppsV1.ReadNamespacedDeploymentAsync("library", "default", cancellationToken: stop);
             return (read.Status.AvailableReplicas == 2, $"{read.Status.AvailableReplicas} available");
@@ -35,25 +35,27 @@ public class ClientLibraryTests(LabFixture lab)
 
         var patch = new V1Patch("""{"spec":{"replicas":1}}""", V1Patch.PatchType.MergePatch);
         await client.AppsV1.PatchNamespacedDeploymentScaleAsync(patch, "library", "default", cancellationToken: stop);
-        await LabFixture.EventuallyAsync("one replica is left", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("one replica is left", LabFaults.Deadline, async () =>
         {
             var pods = await client.CoreV1.ListNamespacedPodAsync("default", labelSelector: "app=library", cancellationToken: stop);
             return (pods.Items.Count == 1, $"{pods.Items.Count} pods");
         });
 
         var pod = (await client.CoreV1.ListNamespacedPodAsync("default", labelSelector: "app=library", cancellationToken: stop)).Items[0];
-        using (var log = new StreamReader(await client.CoreV1.ReadNamespacedPodLogAsync(pod.Metadata.Name, "default", cancellationToken: stop)))
+        await LabFixture.EventuallyAsync("the pod listens", LabFaults.Deadline, async () =>
         {
-            Assert.Contains("listening", await log.ReadToEndAsync(stop), StringComparison.Ordinal);
-        }
+            using var reader = new StreamReader(await client.CoreV1.ReadNamespacedPodLogAsync(pod.Metadata.Name, "default", cancellationToken: stop));
+            var log = await reader.ReadToEndAsync(stop);
+            return (log.Contains("listening", StringComparison.Ordinal), log);
+        });
 
         var output = "";
         await client.NamespacedPodExecAsync(
             pod.Metadata.Name, "default", "c", ["/usr/local/bin/trireme", "--version"], false, async (_, stdout, _) => output = await new StreamReader(stdout).ReadToEndAsync(stop), stop);
-        Assert.Contains("0.1.0", output, StringComparison.Ordinal);
+        Assert.Equal(await Shell.RunAsync(Repository.Executable, ["--version"]), output);
 
         await client.AppsV1.DeleteNamespacedDeploymentAsync("library", "default", propagationPolicy: "Foreground", cancellationToken: stop);
-        await LabFixture.EventuallyAsync("everything of it is gone", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("everything of it is gone", LabFaults.Deadline, async () =>
         {
             var sets = await client.AppsV1.ListNamespacedReplicaSetAsync("default", labelSelector: "app=library", cancellationToken: stop);
             var pods = await client.CoreV1.ListNamespacedPodAsync("default", labelSelector: "app=library", cancellationToken: stop);

@@ -27,7 +27,7 @@ public class DatabaseTests(LabFixture lab, ITestOutputHelper output)
         await KubectlAsync("wait", "gateways.gateway.networking.k8s.io/shop", "--for=condition=Programmed");
         var address = IPAddress.Parse(await KubectlAsync("get", "gateways.gateway.networking.k8s.io/shop", "-o", "jsonpath={.status.addresses[0].value}"));
 
-        await using (var buyer = new Buyer(address, certificate))
+        await using (var buyer = new Buyer(new IPEndPoint(address, 443), certificate))
         {
             await buyer.AwaitOrdersAsync(20);
             foreach (var server in LabFaults.Servers)

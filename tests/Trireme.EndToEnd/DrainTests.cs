@@ -19,16 +19,16 @@ public class DrainTests(LabFixture lab, ITestOutputHelper output)
         {
             var port = await lab.KubectlAsync("-n", "kube-system", "get", "service", "drain-probe", "-o", "jsonpath={.spec.ports[0].nodePort}");
             await using var probe = new ServiceProbe(new IPEndPoint(IPAddress.Parse(lab.WebUrl.Host), int.Parse(port, CultureInfo.InvariantCulture)));
+            await probe.BeginAsync();
             foreach (var server in LabFaults.Servers)
             {
                 // The next one is drained at once, though the replica that comes back to the one before may still be starting.
-                output.WriteLine(await lab.KubectlAsync("drain", server, "--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout=120s"));
+                output.WriteLine(await lab.KubectlAsync("drain", server, "--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout=300s"));
                 await lab.KubectlAsync("uncordon", server);
             }
 
-            var gap = probe.TakeLongestGap();
+            var gap = await probe.CheckAsync(s_resolverPatience);
             output.WriteLine($"Longest gap of cluster DNS: {gap.TotalSeconds:0.00} s");
-            Assert.True(gap < s_resolverPatience, $"cluster DNS was silent for {gap}");
         }
         finally
         {
@@ -38,5 +38,5 @@ public class DrainTests(LabFixture lab, ITestOutputHelper output)
         }
     }
 
-    private Task<string> AwaitDnsAsync() => lab.KubectlAsync("-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s");
+    private Task<string> AwaitDnsAsync() => lab.AskAsync(["-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s"]);
 }

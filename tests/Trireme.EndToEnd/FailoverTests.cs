@@ -35,15 +35,10 @@ public class FailoverTests(LabFixture lab)
 
         await LabFixture.LabAsync("cut", _victim);
 
-        await LabFixture.EventuallyAsync("the fenced pod is replaced", s_timeout, async () =>
-        {
-            var processes = await ProcessesAsync(FencedPort);
-            Assert.True(processes.Count <= 1, "the fenced pod runs twice");
-            return (processes is [var process] && process != fenced, string.Join(' ', processes));
-        });
+        await AwaitReplacedAsync(FencedPort, fenced);
         await AwaitRunningAsync("fenced", $"!={_victim}");
         await AwaitRunningAsync("stateless", $"!={_victim}");
-        Assert.Equal([unfenced], await ProcessesAsync(UnfencedPort));
+        await LabFaults.AssertContainersStayAsync([unfenced], $"demo --port {UnfencedPort}");
         const string NodesAndDeletions = "jsonpath={.items[*].spec.nodeName}{.items[*].metadata.deletionTimestamp}";
         var others = await lab.AskAsync([
             "-n",
@@ -62,6 +57,14 @@ public class FailoverTests(LabFixture lab)
         Assert.Single(await ProcessesAsync(FencedPort));
         await lab.AskAsync(["delete", "namespace", Namespace, "--ignore-not-found"]);
     }
+
+    internal static Task AwaitReplacedAsync(int port, string oldProcess) =>
+        LabFixture.EventuallyAsync("the fenced pod is replaced", s_timeout, async () =>
+        {
+            var processes = await ProcessesAsync(port);
+            Assert.True(processes.Count <= 1, "the fenced pod runs twice");
+            return (processes is [var process] && process != oldProcess, string.Join(' ', processes));
+        });
 
     private static Task<List<string>> ProcessesAsync(int port) => LabFaults.ContainersAsync($"demo --port {port}");
 

@@ -11,6 +11,7 @@ public class HaltTests(LabFixture lab)
     [InlineData("supervisor")]
     public async Task Clients_go_round_a_hung_component_and_it_stays_halted_until_told_to_go_on(string component)
     {
+        await LabFaults.WholeAsync();
         await using var writer = new Writer(lab.Kubeconfig);
         await writer.AwaitWritesAsync(20);
         var machine = component == "etcd" ? await LabFaults.EtcdLeaderAsync() : await LabFaults.VirtualAddressHolderAsync();
@@ -31,22 +32,17 @@ public class HaltTests(LabFixture lab)
         }
 
         await LabFaults.WholeAsync();
-        var gap = await writer.ConcludeAsync($"hung {component}");
-        Assert.True(gap < LabFaults.GapBound, $"hung {component}: writes stood still for {gap}");
+        await writer.ConcludeAsync($"hung {component}", LabFaults.GapBound);
     }
 
     [Fact]
     public async Task A_killed_supervisor_comes_back_and_restarts_nothing()
     {
+        await LabFaults.WholeAsync();
         var before = await LabFaults.ProcessesAsync("server-3");
 
-        await LabFixture.LabAsync("kill", "server-3", "supervisor");
+        await LabFaults.RestartAsync("server-3", "supervisor");
 
-        await LabFixture.EventuallyAsync("a new supervisor runs", TimeSpan.FromMinutes(1), async () =>
-        {
-            var now = await LabFaults.ProcessesAsync("server-3");
-            return (now.TryGetValue("supervisor", out var id) && id != before["supervisor"], string.Join(' ', now));
-        });
         await LabFaults.WholeAsync();
         var after = await LabFaults.ProcessesAsync("server-3");
         before.Remove("supervisor");
@@ -57,29 +53,22 @@ public class HaltTests(LabFixture lab)
     [Fact]
     public async Task Containers_run_on_when_containerd_kubelet_and_proxy_are_killed()
     {
-        await lab.KubectlAsync("-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s");
-        var containers = await ContainersAsync();
-        Assert.NotEmpty(containers);
+        await lab.AskAsync(["-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s"]);
+
+        // Cluster DNS has a replica on each machine, but may still be spreading after an earlier fault.
+        List<string> containers = [];
+        await LabFixture.EventuallyAsync("each server runs one DNS replica", LabFaults.Deadline, async () =>
+        {
+            var nodes = await lab.AskAsync(["-n", "kube-system", "get", "pods", "-l", "k8s-app=kube-dns", "--field-selector=status.phase=Running", "-o", "jsonpath={.items[*].spec.nodeName}"]);
+            containers = await LabFaults.ContainersAsync("dns");
+            return (nodes.Trim().Split(' ').Order().SequenceEqual(LabFaults.Servers) && containers.Count == LabFaults.Servers.Count, $"{nodes}; {containers.Count} processes");
+        });
         foreach (var component in new[] { "containerd", "kubelet", "proxy" })
         {
-            var before = (await LabFaults.ProcessesAsync("server-2"))[component];
-            await LabFixture.LabAsync("kill", "server-2", component);
-            await LabFixture.EventuallyAsync($"{component} runs again", TimeSpan.FromMinutes(1), async () =>
-            {
-                var now = await LabFaults.ProcessesAsync("server-2");
-                return (now.TryGetValue(component, out var id) && id != before, string.Join(' ', now));
-            });
+            await LabFaults.RestartAsync("server-2", component);
         }
 
         await LabFaults.WholeAsync();
-        Assert.Equal(containers, await ContainersAsync());
-    }
-
-    // Cluster DNS has a replica on each machine; its process on the host is the container's first.
-    private static async Task<List<string>> ContainersAsync()
-    {
-        var found = await LabFaults.ContainersAsync("dns");
-        Assert.NotEmpty(found);
-        return found;
+        await LabFaults.AssertContainersStayAsync(containers, "dns");
     }
 }

@@ -33,8 +33,8 @@ public class IngressTests(LabFixture lab)
             metadata: {name: door}
             spec: {parentRefs: [{name: door}], rules: [{matches: [{path: {type: RegularExpression, value: '/.*'}}], backendRefs: [{name: door, port: 80}]}]}
             """);
-        await lab.KubectlAsync("wait", "gateways.gateway.networking.k8s.io/door", "--for=condition=Programmed", "--timeout=120s");
-        await lab.KubectlAsync("wait", "ingress/door", "--for=jsonpath={.status.loadBalancer.ingress[0].ip}", "--timeout=120s");
+        await lab.AskAsync(["wait", "gateways.gateway.networking.k8s.io/door", "--for=condition=Programmed", "--timeout=120s"]);
+        await lab.AskAsync(["wait", "ingress/door", "--for=jsonpath={.status.loadBalancer.ingress[0].ip}", "--timeout=120s"]);
         Uri[] doors =
         [
             new($"https://{await lab.KubectlAsync("get", "gateways.gateway.networking.k8s.io/door", "-o", "jsonpath={.status.addresses[0].value}")}/"),
@@ -43,13 +43,13 @@ public class IngressTests(LabFixture lab)
         using var http = new HttpClient(new SocketsHttpHandler
         {
             UseProxy = false,
-            ConnectTimeout = TimeSpan.FromSeconds(5),
+            ConnectTimeout = TimeSpan.FromSeconds(30),
             SslOptions = { RemoteCertificateValidationCallback = (_, shown, _, _) => shown?.GetCertHashString() == certificate.Thumbprint },
         });
         foreach (var door in doors)
         {
             var seen = new HashSet<string>();
-            await LabFixture.EventuallyAsync($"both pods answer at {door}", TimeSpan.FromMinutes(2), async () =>
+            await LabFixture.EventuallyAsync($"both pods answer at {door}", LabFaults.Deadline, async () =>
             {
                 var asking = http.GetStringAsync(door);
                 await ((Task)asking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -91,7 +91,7 @@ public class IpFamilyTests
                 .Succeeded($"ip route {verb}");
 
         Task AwaitFileAsync(string path, Func<string, bool> holds) =>
-            LabFixture.EventuallyAsync($"{path} shows the state of {worker}", TimeSpan.FromMinutes(1), async () =>
+            LabFixture.EventuallyAsync($"{path} shows the state of {worker}", LabFaults.Deadline, async () =>
             {
                 var result = await lab.ExecAsync("server-1", "cat", path);
                 return (holds(result.Output.Trim()), result.ToString());
@@ -114,7 +114,7 @@ public class IpFamilyTests
 
     private static List<IPAddress> Addresses(IEnumerable<JsonElement> texts) => [.. texts.Select(text => IPAddress.Parse(text.GetString()!))];
 
-    private static Task ExpectAsync(OwnLab lab, string script, Func<string, bool> holds) => LabFixture.EventuallyAsync(script, TimeSpan.FromMinutes(1), async () =>
+    private static Task ExpectAsync(OwnLab lab, string script, Func<string, bool> holds) => LabFixture.EventuallyAsync(script, LabFaults.Deadline, async () =>
     {
         var result = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "exec", "client", "--", "sh", "-c", script]);
         return (holds(result.Output), result.ToString());

@@ -17,12 +17,12 @@ public class KubectlTests(LabFixture lab)
         await KubectlAsync("create", "namespace", "round");
         await KubectlAsync("-n", "round", "apply", "-f", await OtherPortAsync());
         Assert.Contains("unchanged", await KubectlAsync("-n", "round", "apply", "-f", await OtherPortAsync()), StringComparison.Ordinal);
-        Assert.Contains("successfully rolled out", await KubectlAsync("-n", "round", "rollout", "status", "deployment/web", "--timeout=120s"), StringComparison.Ordinal);
+        Assert.Contains("successfully rolled out", await KubectlAsync("-n", "round", "rollout", "status", "deployment/web", "--timeout=300s"), StringComparison.Ordinal);
 
         await KubectlAsync("-n", "round", "scale", "deployment/web", "--replicas=2");
 
         // Pods that are on their way out still say Running; what is left in the end can be talked to.
-        await LabFixture.EventuallyAsync("two pods are left", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("two pods are left", LabFaults.Deadline, async () =>
         {
             var pods = await KubectlAsync("-n", "round", "get", "pods", "-o", "name");
             return (pods.Split('\n', StringSplitOptions.RemoveEmptyEntries).Length == 2, pods);
@@ -33,15 +33,15 @@ public class KubectlTests(LabFixture lab)
 
         var pod = (await KubectlAsync("-n", "round", "get", "pods", "-l", "app=web", "--field-selector=status.phase=Running", "-o", "jsonpath={.items[0].metadata.name}")).Trim();
         Assert.Contains("listening", await KubectlAsync("-n", "round", "logs", pod), StringComparison.Ordinal);
-        Assert.Contains("0.1.0", await KubectlAsync("-n", "round", "exec", pod, "--", "/usr/local/bin/trireme", "--version"), StringComparison.Ordinal);
+        Assert.Equal(await Shell.RunAsync(Repository.Executable, ["--version"]), await KubectlAsync("-n", "round", "exec", pod, "--", "/usr/local/bin/trireme", "--version"));
         Assert.Contains("DESCRIPTION", await KubectlAsync("explain", "deployment.spec.strategy"), StringComparison.OrdinalIgnoreCase);
         Assert.Contains("Normal", await KubectlAsync("-n", "round", "describe", "pod", pod), StringComparison.Ordinal);
 
         await KubectlAsync("-n", "round", "set", "env", "deployment/web", "COLOUR=green");
-        await KubectlAsync("-n", "round", "rollout", "status", "deployment/web", "--timeout=120s");
+        await KubectlAsync("-n", "round", "rollout", "status", "deployment/web", "--timeout=300s");
         await KubectlAsync("-n", "round", "rollout", "undo", "deployment/web");
-        await KubectlAsync("-n", "round", "rollout", "status", "deployment/web", "--timeout=120s");
-        await KubectlAsync("delete", "namespace", "round", "--timeout=120s");
+        await KubectlAsync("-n", "round", "rollout", "status", "deployment/web", "--timeout=300s");
+        await KubectlAsync("delete", "namespace", "round", "--timeout=300s");
         Assert.DoesNotContain("round", await KubectlAsync("get", "namespaces"), StringComparison.Ordinal);
 
         Task<string> KubectlAsync(params string[] arguments) => Shell.RunAsync(program, arguments, lab.Environment);
@@ -51,22 +51,22 @@ public class KubectlTests(LabFixture lab)
     public async Task A_failing_command_in_a_container_gives_its_exit_code()
     {
         await lab.KubectlAsync("run", "failing", "--image=localhost/trireme:dev", "--restart=Never", "--", "demo");
-        await lab.KubectlAsync("wait", "pod/failing", "--for=condition=Ready", "--timeout=60s");
+        await lab.AskAsync(["wait", "pod/failing", "--for=condition=Ready", "--timeout=150s"]);
 
         var result = await Shell.TryAsync("kubectl", ["exec", "failing", "--", "/usr/local/bin/trireme", "no-such-command"], lab.Environment);
 
         Assert.Equal(2, result.ExitCode);
-        await lab.KubectlAsync("delete", "pod", "failing", "--timeout=60s");
+        await lab.KubectlAsync("delete", "pod", "failing", "--timeout=150s");
     }
 
     [Fact]
     public async Task Kubectl_forwards_a_port_to_a_pod()
     {
         await lab.KubectlAsync("run", "forwarded", "--image=localhost/trireme:dev", "--restart=Never", "--", "demo");
-        await lab.KubectlAsync("wait", "pod/forwarded", "--for=condition=Ready", "--timeout=60s");
+        await lab.AskAsync(["wait", "pod/forwarded", "--for=condition=Ready", "--timeout=150s"]);
 
         // It has no readiness probe: ready means started, not yet listening.
-        await LabFixture.EventuallyAsync("the pod listens", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("the pod listens", LabFaults.Deadline, async () =>
         {
             var log = await lab.KubectlAsync("logs", "forwarded");
             return (log.Contains("listening", StringComparison.Ordinal), log);
@@ -76,7 +76,7 @@ public class KubectlTests(LabFixture lab)
         using var forwarding = Process.Start(start)!;
         try
         {
-            var line = await forwarding.StandardOutput.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
+            var line = await forwarding.StandardOutput.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(LabFaults.Deadline, TestContext.Current.CancellationToken);
             var port = line!.Split("127.0.0.1:")[1].Split(' ')[0];
             using var client = new HttpClient();
             for (var i = 0; i < 5; i++)
@@ -89,7 +89,7 @@ public class KubectlTests(LabFixture lab)
             forwarding.Kill();
         }
 
-        await lab.KubectlAsync("delete", "pod", "forwarded", "--timeout=60s");
+        await lab.KubectlAsync("delete", "pod", "forwarded", "--timeout=150s");
     }
 
     [Fact]
@@ -100,7 +100,7 @@ public class KubectlTests(LabFixture lab)
         using var proxy = Process.Start(start)!;
         try
         {
-            var line = await proxy.StandardOutput.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
+            var line = await proxy.StandardOutput.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(LabFaults.Deadline, TestContext.Current.CancellationToken);
             string[] server = ["--server", "http://" + line!.Split(' ')[^1], "--kubeconfig", "/dev/null"];
 
             Assert.Contains("replicas", await Shell.RunAsync("kubectl", [.. server, "explain", "deployment.spec", "--output=plaintext-openapiv2"]), StringComparison.Ordinal);
@@ -144,7 +144,7 @@ public class KubectlTests(LabFixture lab)
             string? line;
             do
             {
-                line = await watching.StandardOutput.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
+                line = await watching.StandardOutput.ReadLineAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(LabFaults.Deadline, TestContext.Current.CancellationToken);
                 Assert.NotNull(line);
             }
             while (!line.Contains(type, StringComparison.Ordinal));

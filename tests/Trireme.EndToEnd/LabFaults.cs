@@ -8,12 +8,25 @@ internal static class LabFaults
     /// <summary>Far above what is measured (docs/performance.md): a gap beyond it means that fail-over did not happen, not that it was slow.</summary>
     public static TimeSpan GapBound { get; } = TimeSpan.FromSeconds(30);
 
+    /// <summary>For scenarios that start many processes at once, which can starve the clients on a slow host.</summary>
+    public static TimeSpan MaintenanceGapBound { get; } = TimeSpan.FromMinutes(2);
+
+    /// <summary>For waits that promise no time. Below the five minutes after which default tolerations would hide a missing failover.</summary>
+    public static TimeSpan Deadline { get; } = TimeSpan.FromMinutes(4);
+
     public static IReadOnlyList<string> Servers { get; } = ["server-1", "server-2", "server-3"];
 
     public static async Task<string> EtcdLeaderAsync() => (await LabFixture.MemberAsync("leads", m => m.GetProperty("leader").GetBoolean())).GetProperty("machine").GetString()!;
 
     /// <summary>The machine whose network interface has the virtual address.</summary>
     public static async Task<string> VirtualAddressHolderAsync()
+    {
+        string? holder = null;
+        await LabFixture.EventuallyAsync("a machine holds the virtual IP", Deadline, async () => ((holder = await FindVirtualAddressHolderAsync()) is not null, "none does"));
+        return holder!;
+    }
+
+    private static async Task<string?> FindVirtualAddressHolderAsync()
     {
         using var lab = await LabFixture.DescribeAsync();
         var address = lab.RootElement.GetProperty("virtualIP").GetString()!;
@@ -27,7 +40,7 @@ internal static class LabFaults
             }
         }
 
-        throw new InvalidOperationException($"No machine holds {address}");
+        return null;
     }
 
     /// <summary>Processes of a machine's components by name; those that do not run are left out.</summary>
@@ -46,6 +59,26 @@ internal static class LabFaults
             .Output.Split('\n', StringSplitOptions.RemoveEmptyEntries),
     ];
 
+    /// <summary>Fails unless <see cref="ContainersAsync"/> finds the same processes as before, and at least one.</summary>
+    public static async Task AssertContainersStayAsync(IReadOnlyList<string> before, string arguments)
+    {
+        Assert.NotEmpty(before);
+        var after = await ContainersAsync(arguments);
+        Assert.True(before.SequenceEqual(after), $"containers did not stay: {string.Join(' ', before)}, now {string.Join(' ', after)}");
+    }
+
+    /// <summary>Kills a component, and waits for its next process.</summary>
+    public static async Task RestartAsync(string machine, string component)
+    {
+        var before = (await ProcessesAsync(machine))[component];
+        await LabFixture.LabAsync("kill", machine, component);
+        await LabFixture.EventuallyAsync($"{component} runs again", Deadline, async () =>
+        {
+            var now = await ProcessesAsync(machine);
+            return (now.TryGetValue(component, out var id) && id != before, string.Join(' ', now));
+        });
+    }
+
     /// <summary>Runs the program as on a machine itself; it must succeed.</summary>
     public static Task<string> RunOnAsync(string machine, params string[] arguments) => RunProgramOnAsync(machine, Repository.Program, arguments);
 
@@ -62,7 +95,7 @@ internal static class LabFaults
     }
 
     /// <summary>Waits until every member votes, every API server is ready and every node is Ready.</summary>
-    public static Task WholeAsync() => LabFixture.EventuallyAsync("the lab is whole again", TimeSpan.FromMinutes(3), async () =>
+    public static Task WholeAsync(TimeSpan? within = null) => LabFixture.EventuallyAsync("the lab is whole again", within ?? Deadline, async () =>
     {
         var status = await Shell.TryAsync(Repository.Program, ["status", "--name", LabFixture.Name, "-o", "json"]);
         if (status.ExitCode != 0)
@@ -79,7 +112,7 @@ internal static class LabFaults
 
         using var json = JsonDocument.Parse(status.Output);
         var root = json.RootElement;
-        return (root.GetProperty("quorum").GetProperty("healthy").GetInt32() == 3
+        return (root.GetProperty("quorum") is { ValueKind: JsonValueKind.Object } quorum && quorum.GetProperty("healthy").GetInt32() == 3
             && root.GetProperty("apiServers").EnumerateArray().Count(s => s.GetProperty("ready").GetBoolean()) == 3
             && root.GetProperty("nodes").EnumerateArray().Count(n => n.GetProperty("ready").GetBoolean()) == 3, status.Output);
     });

@@ -34,6 +34,7 @@ public class LeakTests(LabFixture lab)
             }
 
             await lab.KubectlAsync("get", "--raw", "/healthz");
+            Assert.False(tcpdump.HasExited, "tcpdump has ended, so an empty capture proves nothing");
         }
         finally
         {

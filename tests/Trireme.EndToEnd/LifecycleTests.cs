@@ -57,6 +57,7 @@ public class LifecycleTests(LabFixture shared)
         {
         }
 
+        Assert.False(up.HasExited, "up ended before it could be killed");
         up.Kill();
         await up.WaitForExitAsync(TestContext.Current.CancellationToken);
 

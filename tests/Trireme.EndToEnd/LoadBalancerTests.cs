@@ -11,11 +11,12 @@ public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
     [Fact]
     public async Task The_address_of_a_load_balancer_leaves_a_machine_that_hangs_or_is_cut_off_and_is_held_once_afterwards()
     {
+        await LabFaults.WholeAsync();
         await lab.AskAsync(["apply", "-f", "-"], """
             {"apiVersion":"apps/v1","kind":"DaemonSet","metadata":{"name":"front"},"spec":{"selector":{"matchLabels":{"app":"front"}},"template":{"metadata":{"labels":{"app":"front"}},
             "spec":{"terminationGracePeriodSeconds":1,"containers":[{"name":"c","image":"localhost/trireme:dev","args":["demo","--port","8080"]}]}}}}
             """);
-        await lab.KubectlAsync("rollout", "status", "daemonset/front", "--timeout=120s");
+        await lab.AskAsync(["rollout", "status", "daemonset/front", "--timeout=120s"]);
 
         // The last of the pool: the machines' logs say nothing of it yet.
         var address = new IPAddress([.. IPAddress.Parse(lab.WebUrl.Host).GetAddressBytes()[..3], 249]);
@@ -23,7 +24,7 @@ public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
             {"apiVersion":"v1","kind":"Service","metadata":{"name":"front"},"spec":{"type":"LoadBalancer","loadBalancerIP":"{{{address}}}","externalTrafficPolicy":"Local",
             "selector":{"app":"front"},"ports":[{"port":80,"targetPort":8080}]}}
             """);
-        await lab.KubectlAsync("wait", "service/front", "--for=condition=trireme.dev/AddressAssigned", "--timeout=60s");
+        await lab.AskAsync(["wait", "service/front", "--for=condition=trireme.dev/AddressAssigned", "--timeout=60s"]);
         using var http = new HttpClient(new SocketsHttpHandler { PooledConnectionLifetime = TimeSpan.Zero, UseProxy = false }) { Timeout = TimeSpan.FromSeconds(2) };
         await ServedAsync();
 
@@ -39,7 +40,7 @@ public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
             output.WriteLine($"{fault} {holder} {string.Concat(component)}: another machine had the address after {clock.Elapsed.TotalSeconds:0.00} s");
             await ServedAsync();
             await LabFixture.LabAsync([mend, holder, .. component]);
-            await LabFixture.EventuallyAsync("one machine holds the address, the one that the client knows", TimeSpan.FromMinutes(1), async () =>
+            await LabFixture.EventuallyAsync("one machine holds the address, the one that the client knows", LabFaults.Deadline, async () =>
             {
                 var holders = (await Attacks.LabMachineFiles.AllAsync()).Where(Holds).Select(m => m.Name).ToList();
                 return (holders.SequenceEqual([Holder()]), $"{string.Join(' ', holders)}; the client knows {Holder()}");
@@ -56,7 +57,7 @@ public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
         bool Holds(Attacks.LabMachineFiles machine) => File.ReadLines(machine["logs/proxy.log"]).LastOrDefault(line => line.Contains("Addresses announced on", StringComparison.Ordinal))
             ?.Contains($"{address}", StringComparison.Ordinal) == true;
 
-        Task ServedAsync() => LabFixture.EventuallyAsync("the Service answers", TimeSpan.FromMinutes(1), async () =>
+        Task ServedAsync() => LabFixture.EventuallyAsync("the Service answers", LabFaults.Deadline, async () =>
         {
             var asking = http.GetStringAsync(new Uri($"http://{address}/"));
             await ((Task)asking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

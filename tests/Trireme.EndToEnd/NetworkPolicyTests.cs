@@ -30,7 +30,7 @@ public class NetworkPolicyTests(LabFixture lab)
         try
         {
             await lab.AskAsync(["apply", "-f", "-"], string.Join("\n---\n", s_pods.Select(Manifest).Prepend(Policy)));
-            await lab.KubectlAsync("wait", "pods", "-l", "test=fence", "--for=condition=Ready", "--timeout=120s");
+            await lab.AskAsync(["wait", "pods", "-l", "test=fence", "--for=condition=Ready", "--timeout=120s"]);
             using var fenced = await FindAsync(0);
             using var friend = await FindAsync(1);
             using var neighbour = await FindAsync(2);
@@ -38,7 +38,10 @@ public class NetworkPolicyTests(LabFixture lab)
             await UntilAsync("the friend comes in", () => friend.ReachesAsync(fenced));
             await UntilAsync("others reach each other", () => neighbour.ReachesAsync(friend));
             await UntilAsync("the node's DNS server answers", fenced.ResolvesAsync);
-            await UntilAsync("nothing else passes", async () => !(await Task.WhenAll(neighbour.ReachesAsync(fenced), fenced.ReachesAsync(friend), fenced.ReachesAsync(neighbour))).Contains(true));
+
+            // The friend is the control: on a stalled host, every connection times out.
+            await UntilAsync("nothing else passes", async () =>
+                await Task.WhenAll(friend.ReachesAsync(fenced), neighbour.ReachesAsync(fenced), fenced.ReachesAsync(friend), fenced.ReachesAsync(neighbour)) is [true, false, false, false]);
             await UntilAsync("the pod is held to its address", async () => (await TablesAsync("server-1", "ruleset", "bridge")).Contains($"\" . {fenced.Address.Address}", StringComparison.Ordinal));
 
             await lab.AskAsync(["delete", "networkpolicy", "fence", "--ignore-not-found"]);
@@ -72,7 +75,7 @@ public class NetworkPolicyTests(LabFixture lab)
 
     private static Task<string> TablesAsync(string machine, params string[] what) => Shell.RunAsync("ip", ["netns", "exec", $"trireme-{LabFixture.Name}-{machine}", "nft", "list", .. what]);
 
-    private static Task UntilAsync(string what, Func<Task<bool>> holds) => LabFixture.EventuallyAsync(what, TimeSpan.FromMinutes(1), async () => (await holds(), "it is not so"));
+    private static Task UntilAsync(string what, Func<Task<bool>> holds) => LabFixture.EventuallyAsync(what, LabFaults.Deadline, async () => (await holds(), "it is not so"));
 
     private async Task<Inside> FindAsync(int pod)
     {

@@ -16,7 +16,7 @@ public class OtherStoreTests
         var embedded = lab.PathOn("server-1", "../embedded");
         var server = lab.ExecAsync("server-1", Repository.Program, "server", "--data-dir", embedded, "--bind-address", lab.AddressOf("server-1"));
         lab.Kubeconfig = Path.Combine(embedded, "admin.conf");
-        await LabFixture.EventuallyAsync("the embedded server works", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("the embedded server works", LabFaults.Deadline, async () =>
             ((await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "get", "serviceaccount", "default"])).ExitCode == 0, ""));
         await lab.KubectlAsync("create", "secret", "generic", "kept", "--from-literal=word=still sailing");
         await lab.KubectlAsync("create", "deployment", "web", "--image=localhost/trireme:dev", "--", "/usr/local/bin/trireme", "demo");
@@ -72,7 +72,7 @@ public class OtherStoreTests
         _ = lab.ExecAsync(
             "server-1", etcd, "--data-dir", $"{tls}/data", "--listen-client-urls", url, "--advertise-client-urls", url,
             "--cert-file", $"{tls}/server.crt", "--key-file", $"{tls}/server.key", "--trusted-ca-file", $"{tls}/ca.crt", "--client-cert-auth");
-        await LabFixture.EventuallyAsync("etcd has begun", TimeSpan.FromMinutes(1), () => Task.FromResult((Directory.Exists($"{tls}/data/member/wal"), "")));
+        await LabFixture.EventuallyAsync("etcd has begun", LabFaults.Deadline, () => Task.FromResult((Directory.Exists($"{tls}/data/member/wal"), "")));
 
         var join = OwnLab.JoinIn(await lab.RunAsync("worker-1", init));
         await lab.RefusedAsync("already holds a cluster", "worker-2", [.. init, "--virtual-ip", $"{host}01"]);

@@ -10,6 +10,7 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
     [Fact]
     public async Task The_majority_goes_on_when_the_leading_machine_is_cut_off()
     {
+        await LabFaults.WholeAsync();
         await using var writer = new Writer(lab.Kubeconfig);
         await writer.AwaitWritesAsync(20);
         var leader = await LabFaults.EtcdLeaderAsync();
@@ -24,6 +25,7 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
     [Fact]
     public async Task A_machine_that_is_cut_off_takes_no_clients_from_the_one_that_holds_the_address()
     {
+        await LabFaults.WholeAsync();
         await using var writer = new Writer(lab.Kubeconfig);
         await writer.AwaitWritesAsync(20);
         var holder = await LabFaults.VirtualAddressHolderAsync();
@@ -40,21 +42,26 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         try
         {
             await Task.WhenAll(gone.Select(m => LabFixture.LabAsync("poweroff", m)));
-            await LabFixture.EventuallyAsync("status tells that there is no quorum", TimeSpan.FromMinutes(1), async () =>
+            await LabFixture.EventuallyAsync("status tells that there is no quorum", LabFaults.Deadline, async () =>
             {
                 var status = await Shell.TryAsync(Repository.Program, ["status", "--name", LabFixture.Name, "-o", "json"]);
+                if (status.Output.Length == 0)
+                {
+                    return (false, status.Errors);
+                }
+
                 using var json = JsonDocument.Parse(status.Output);
                 var margin = json.RootElement.GetProperty("quorum") is { ValueKind: JsonValueKind.Object } quorum ? quorum.GetProperty("margin").GetInt32() : 0;
                 return (status.ExitCode == 1 && margin < 0 && status.Errors.Contains("no quorum", StringComparison.Ordinal), status.Output + status.Errors);
             });
-            await LabFixture.EventuallyAsync("reads are answered from caches", TimeSpan.FromMinutes(1), async () =>
+            await LabFixture.EventuallyAsync("reads are answered from caches", LabFaults.Deadline, async () =>
             {
                 var read = await Shell.TryAsync("kubectl", ["get", "nodes", "--request-timeout=10s"], lab.Environment);
                 return (read.ExitCode == 0 && read.Errors.Contains("served from cache", StringComparison.Ordinal), read.Output + read.Errors);
             });
 
             // The machine gives the virtual address up meanwhile, and a connection with it.
-            await LabFixture.EventuallyAsync("a write fails in words", TimeSpan.FromMinutes(1), async () =>
+            await LabFixture.EventuallyAsync("a write fails in words", LabFaults.Deadline, async () =>
             {
                 var write = await Shell.TryAsync("kubectl", ["create", "configmap", "no-quorum"], lab.Environment);
                 Assert.Equal(1, write.ExitCode);
@@ -73,8 +80,8 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
     public async Task Workloads_are_restarted_and_served_while_every_API_server_hangs_and_all_comes_back_from_power_off()
     {
         await lab.KubectlAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "Manifests", "web.yaml"));
-        await lab.RolloutAsync("web", TimeSpan.FromMinutes(2));
-        await LabFixture.EventuallyAsync("exactly the six replicas run", TimeSpan.FromMinutes(2), async () =>
+        await lab.AskAsync(["rollout", "status", "deployment/web", "--timeout=120s"]);
+        await LabFixture.EventuallyAsync("exactly the six replicas run", LabFaults.Deadline, async () =>
         {
             var pods = await lab.AskAsync(["get", "pods", "-l", "app=web", "-o", "name"]);
             var processes = await WebProcessesAsync();
@@ -85,21 +92,20 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
             await Task.WhenAll(LabFaults.Servers.Select(s => LabFixture.LabAsync("stop", s, "apiserver")));
             var container = (await WebProcessesAsync())[0];
             await Shell.RunAsync("kill", ["-KILL", container]);
-            await LabFixture.EventuallyAsync("the container is started again", TimeSpan.FromMinutes(1), async () =>
+            await LabFixture.EventuallyAsync("the container is started again", LabFaults.Deadline, async () =>
             {
                 var now = await WebProcessesAsync();
                 return (now.Count == 6 && !now.Contains(container), string.Join(' ', now));
             });
             var before = await WebProcessesAsync();
-            await LabFixture.LabAsync("kill", "server-2", "kubelet");
-            await LabFixture.EventuallyAsync("the service answers at the virtual address", TimeSpan.FromMinutes(1), async () =>
+            await LabFaults.RestartAsync("server-2", "kubelet");
+            await LabFixture.EventuallyAsync("the service answers at the virtual address", LabFaults.Deadline, async () =>
             {
                 var answer = await Shell.TryAsync("curl", ["-sS", "--max-time", "2", lab.WebUrl.ToString()]);
                 return (answer.Output.StartsWith("Hello", StringComparison.Ordinal), answer.Errors);
             });
             Assert.Equal(1, (await Shell.TryAsync(Repository.Program, ["status", "--name", LabFixture.Name])).ExitCode);
-            var after = await WebProcessesAsync();
-            Assert.True(before.SequenceEqual(after), $"containers did not stay: {string.Join(' ', before)}, now {string.Join(' ', after)}");
+            await LabFaults.AssertContainersStayAsync(before, "demo --port 8080");
         }
         finally
         {
@@ -115,7 +121,7 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         await LabFixture.TriremeAsync("up", "--name", LabFixture.Name);
 
         await LabFaults.WholeAsync();
-        await lab.RolloutAsync("web", TimeSpan.FromMinutes(2));
+        await lab.AskAsync(["rollout", "status", "deployment/web", "--timeout=120s"]);
         await lab.KubectlAsync("delete", "deployment,service", "web");
     }
 
@@ -131,19 +137,18 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
                 "volumes":[{"name":"all","projected":{"sources":[{"secret":{"name":"cold"}},{"configMap":{"name":"cold"}}]}}],
                 "containers":[{"name":"c","image":"localhost/trireme:dev","args":["demo","--port","8099"],"volumeMounts":[{"name":"all","mountPath":"/all"}]}]}}]}
             """);
-        await lab.KubectlAsync("wait", "pod/cold", "--for=condition=Ready", "--timeout=120s");
+        await lab.AskAsync(["wait", "pod/cold", "--for=condition=Ready", "--timeout=120s"]);
         var before = await FilesAsync();
         await Task.WhenAll(LabFaults.Servers.Select(s => LabFixture.LabAsync("poweroff", s)));
         try
         {
             var machine = (await Attacks.LabMachineFiles.AllAsync()).Single(m => m.Name == "server-2");
-            var found = await Shell.TryAsync("grep", ["-rlF", "-e", Password, "-e", Convert.ToBase64String(Encoding.UTF8.GetBytes(Password)), "-e", before![^1], machine["kubelet"]]);
-            Assert.Equal("", found.Output);
+            await AssertNotOnDiskAsync(machine["kubelet"], Password, Convert.ToBase64String(Encoding.UTF8.GetBytes(Password)), before![^1]);
             Assert.Null(await FilesAsync());
 
             await LabFixture.LabAsync("poweron", "server-2");
 
-            await LabFixture.EventuallyAsync("the pod runs", TimeSpan.FromMinutes(2), async () => (await FilesAsync() is not null, ""));
+            await LabFixture.EventuallyAsync("the pod runs", LabFaults.Deadline, async () => (await FilesAsync() is not null, ""));
             Assert.Equal([Password, "red", before[^1]], (await FilesAsync())!);
         }
         finally
@@ -157,6 +162,13 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         static async Task<string[]?> FilesAsync() => (await Shell.TryAsync("pgrep", ["-f", "^/usr/local/bin/trireme demo --port 8099"])).Output.Trim() is { Length: > 0 } process
             ? await Task.WhenAll(((string[])["all/password", "all/colour", "var/run/secrets/kubernetes.io/serviceaccount/token"]).Select(f => File.ReadAllTextAsync($"/proc/{process}/root/{f}")))
             : null;
+    }
+
+    internal static async Task AssertNotOnDiskAsync(string directory, params string[] secrets)
+    {
+        const int NoMatch = 1;
+        var search = await Shell.TryAsync("grep", ["-rlF", .. secrets.Select(secret => $"--regexp={secret}"), directory]);
+        Assert.True(search.ExitCode == NoMatch, $"a secret is on disk, or the search failed: {search}");
     }
 
     private async Task MeasureAsync(string fault, Writer writer, IReadOnlyList<string[]> cuts)
@@ -177,9 +189,8 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         }
 
         await LabFaults.WholeAsync();
-        var gap = await writer.ConcludeAsync("a machine is cut off, in five ways");
+        var gap = await writer.ConcludeAsync("a machine is cut off, in five ways", LabFaults.GapBound);
         output.WriteLine($"{fault}: longest gap {gap.TotalSeconds:0.00} s for a writing client");
-        Assert.True(gap < LabFaults.GapBound, $"{fault}: writes stood still for {gap}");
     }
 
     private static Task<List<string>> WebProcessesAsync() => LabFaults.ContainersAsync("demo --port 8080");

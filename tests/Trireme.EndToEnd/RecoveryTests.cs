@@ -14,7 +14,8 @@ public class RecoveryTests(LabFixture lab)
         await KnowsAsync("server-1", "known-to-all");
         var revision = (await lab.AskAsync(["get", "configmap", "known-to-all", "-o", "jsonpath={.metadata.resourceVersion}"])).Trim();
         await lab.AskAsync(["-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s"]);
-        var pods = await PodsAsync("server-1");
+        var pods = "";
+        await LabFixture.EventuallyAsync("server-1 runs a container", LabFaults.Deadline, async () => ((pods = await PodsAsync("server-1")).Contains("containerd://", StringComparison.Ordinal), pods));
         await LabFixture.LabAsync("poweroff", "server-2");
         await LabFixture.LabAsync("poweroff", "server-3");
 
@@ -52,7 +53,8 @@ public class RecoveryTests(LabFixture lab)
             "the snapshot is known", status => status.TryGetProperty("snapshot", out var last) && last.ValueKind == JsonValueKind.Object && last.GetProperty("machine").GetString() == "server-1");
 
         // Without the word for it a store that lives is left alone.
-        await Assert.ThrowsAnyAsync<Exception>(() => LabFaults.RunOnAsync("server-1", "restore"));
+        var refused = await LabFaults.TryOnAsync("server-1", Repository.Program, "restore");
+        Assert.True(refused.ExitCode == 1 && refused.Errors.Contains("--replace", StringComparison.Ordinal), refused.ToString());
         await LabFaults.RunOnAsync("server-1", "restore", "--replace");
         await LabFaults.RunOnAsync("server-2", "phase", "etcd-join");
         await LabFaults.RunOnAsync("server-3", "phase", "etcd-join");
@@ -105,7 +107,7 @@ public class RecoveryTests(LabFixture lab)
     private async Task EnsureHistoryIsGoneAsync(string revision)
     {
         var path = $"/api/v1/namespaces/default/configmaps?watch=true&timeoutSeconds=5&resourceVersion={revision}";
-        await LabFixture.EventuallyAsync("a watch from before is told to list anew", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("a watch from before is told to list anew", LabFaults.Deadline, async () =>
         {
             var watch = await Shell.TryAsync("kubectl", ["get", "--raw", path], lab.Environment);
             return ((watch.Output + watch.Errors).Contains("Expired", StringComparison.Ordinal), watch.Output + watch.Errors);

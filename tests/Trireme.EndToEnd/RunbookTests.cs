@@ -118,7 +118,7 @@ public class RunbookTests
         await lab.RunAsync(Server, "certs", "super-admin");
         await lab.KubectlAsync(
             "patch", "clusterrolebinding", "trireme:cluster-admins", "-p", """{"metadata":{"annotations":{"rbac.authorization.kubernetes.io/autoupdate":"false"}},"subjects":[]}""");
-        await LabFixture.EventuallyAsync("admin.conf opens nothing", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("admin.conf opens nothing", LabFaults.Deadline, async () =>
         {
             var read = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "get", "secrets"]);
             return (read.Errors.Contains("Forbidden", StringComparison.Ordinal), read.ToString());
@@ -135,7 +135,7 @@ public class RunbookTests
         var before = files.Select(f => File.ReadAllText(lab.PathOn(Server, f)).Trim()).ToList();
         await lab.LabAsync("stop", Worker);
         var rotation = lab.TryAsync(Server, "certs", "rotate-ca", "--authority", "cluster");
-        await LabFixture.EventuallyAsync("it waits for the machine that hangs", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("it waits for the machine that hangs", LabFaults.Deadline, async () =>
         {
             var status = await lab.TryAsync(Server, "certs", "rotate-ca", "--status");
             return (status.Output.Contains(Worker, StringComparison.Ordinal) && File.ReadAllText(lab.PathOn(Server, files[0])).Trim() != before[0], status.ToString());
@@ -263,7 +263,7 @@ public class RunbookTests
     private static async Task AwakeAsync(OwnLab lab)
     {
         await lab.AwaitAsync(voters: 1, servers: 1);
-        await LabFixture.EventuallyAsync("the virtual address answers", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("the virtual address answers", LabFaults.Deadline, async () =>
         {
             var ready = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, "get", "--raw", "/readyz", "--request-timeout=3s"]);
             return (ready.ExitCode == 0, ready.Errors);

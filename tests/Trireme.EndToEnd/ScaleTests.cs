@@ -25,6 +25,7 @@ public class ScaleTests
         var secrets = (await lab.RunAsync("server-1", "phase", "upload-certs")).Trim().Split('\n')[^1].Split(' ');
         string[] join = ["join", "--control-plane", "--no-service", "--no-install", .. ways, .. secrets];
         await using var writer = new Writer(lab.Kubeconfig);
+        await writer.AwaitWritesAsync(20);
 
         await lab.RefusedAsync("Cannot demote", "server-1", "demote");
         await lab.RefusedAsync("certificate key cannot decrypt", "worker-1", [.. join[..^1], new string('0', 64)]);

@@ -7,14 +7,14 @@ public class ScrapeTests(LabFixture lab)
     public async Task A_service_account_reads_the_metrics_of_a_node_and_nothing_else_there()
     {
         var machine = (await Attacks.LabMachineFiles.AllAsync())[0];
-        await lab.KubectlAsync("-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s");
+        await lab.AskAsync(["-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s"]);
         await lab.KubectlAsync("create", "serviceaccount", "scraper");
         await lab.KubectlAsync("create", "clusterrole", "scraper", "--verb=get", "--resource=nodes/metrics");
         await lab.KubectlAsync("create", "clusterrolebinding", "scraper", "--clusterrole=scraper", "--serviceaccount=default:scraper");
         var token = (await lab.KubectlAsync("create", "token", "scraper")).Trim();
 
         var page = "";
-        await LabFixture.EventuallyAsync("the node tells of its containers", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("the node tells of its containers", LabFaults.Deadline, async () =>
             ((page = await GetAsync("/metrics/cadvisor", token)).Contains("container_memory_cache{container=", StringComparison.Ordinal), page));
         Assert.Distinct((await GetAsync("/metrics/resource", token)).Split('\n').Where(l => !l.StartsWith('#')).Select(l => l.Split(' ')[0]));
         Assert.StartsWith("Forbidden (user=system:serviceaccount:default:scraper", await GetAsync("/pods", token), StringComparison.Ordinal);

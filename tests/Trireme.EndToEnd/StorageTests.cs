@@ -37,9 +37,9 @@ public class StorageTests(LabFixture lab)
             await lab.AskAsync(["apply", "-n", "default", "-f", "-"], Objects);
 
             // In place of the driver's attacher.
-            await lab.KubectlAsync("wait", attachment, "--for=create", "--timeout=120s");
+            await lab.AskAsync(["wait", attachment, "--for=create", "--timeout=120s"]);
             await lab.AskAsync(["patch", attachment, "--subresource=status", "--type=merge", "-p", """{"status":{"attached":true,"attachmentMetadata":{"lun":"7"}}}"""]);
-            await lab.KubectlAsync("wait", "-n", "default", "pod/csi", "--for=condition=Ready", "--timeout=120s");
+            await lab.AskAsync(["wait", "-n", "default", "pod/csi", "--for=condition=Ready", "--timeout=120s"]);
 
             var uid = await lab.KubectlAsync("get", "-n", "default", "pod/csi", "-o", "jsonpath={.metadata.uid}");
             var mounts = await Shell.RunAsync(
@@ -48,19 +48,19 @@ public class StorageTests(LabFixture lab)
 
             var stage = driver.Last<Kubelet.Volumes.Csi.V1.NodeStageVolumeRequest>();
             Assert.Equal(("7", "open"), (stage.PublishContext["lun"], stage.Secrets["key"]));
-            await lab.KubectlAsync("wait", "csinode/" + Machine, "--for=create", "--timeout=120s");
+            await lab.AskAsync(["wait", "csinode/" + Machine, "--for=create", "--timeout=120s"]);
             Assert.Contains(Machine, await lab.AskAsync(PageCommand.Of("docs/storage.md", "kubectl get csinodes").Arguments));
             Assert.Contains(driver.Name, await lab.AskAsync(PageCommand.Of("docs/storage.md", "kubectl get volumeattachments").Arguments));
             Assert.Contains("ClaimName:", await lab.AskAsync([.. PageCommand.Of("docs/storage.md", "kubectl describe").With("NAME", "csi").Arguments, "-n", "default"]));
             await lab.KubectlAsync("delete", "-n", "default", "pod/csi", "--timeout=120s");
             Assert.Empty(driver.Mounts);
-            await lab.KubectlAsync("wait", attachment, "--for=delete", "--timeout=120s");
+            await lab.AskAsync(["wait", attachment, "--for=delete", "--timeout=120s"]);
         }
         finally
         {
             await Shell.TryAsync("kubectl", ["delete", "-n", "default", "--ignore-not-found", "--timeout=120s", "-f", "-"], lab.Environment, Objects);
             await driver.StopAsync();
-            await LabFixture.EventuallyAsync("the driver is withdrawn", TimeSpan.FromMinutes(1), async () =>
+            await LabFixture.EventuallyAsync("the driver is withdrawn", LabFaults.Deadline, async () =>
             {
                 var seen = await lab.AskAsync(["get", "csinodes", "-o", "jsonpath={.items[*].spec.drivers[*].name}"]);
                 return (seen.Trim().Length == 0, seen);

@@ -18,7 +18,7 @@ public class StoreLossTests(LabFixture lab)
         Directory.Delete(machine["etcd/member"], recursive: true);
         await LabFixture.LabAsync("poweron", machine.Name);
 
-        await LabFixture.EventuallyAsync("the machine says what is wrong", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("the machine says what is wrong", LabFaults.Deadline, async () =>
         {
             var log = (await File.ReadAllTextAsync(machine["logs/supervisor.log"]))[earlier..];
             return (log.Contains("trireme etcd join", StringComparison.Ordinal), log[^Math.Min(log.Length, 1000)..]);
@@ -63,6 +63,7 @@ public class StoreLossTests(LabFixture lab)
         await LabFaults.WholeAsync();
         var before = await MemberAsync();
         await using var writer = new Writer(lab.Kubeconfig);
+        await writer.AwaitWritesAsync(20);
 
         // As soon as it has noted that it is at it.
         const string Killed = """

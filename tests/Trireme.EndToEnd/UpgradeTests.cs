@@ -48,9 +48,7 @@ public sealed class UpgradeTests(LabFixture lab, ITestOutputHelper output) : IDi
         // A machine without a processor for seconds gives the virtual address up, and with it the connections of all who use it. That is no matter of upgrades, and they do not move it themselves.
         var moved = await MovesAsync() - moves;
         output.WriteLine($"{writer.Writes} writes, {writer.Failures.Count} requests failed, the virtual address moved {moved} times");
-
-        // All machines share the processors here, and a stall can cost a connection.
-        Assert.True(moved > 0 || writer.Failures.Count <= writer.Writes / 1000, string.Join('\n', writer.Failures));
+        writer.CheckFailures(moved);
     }
 
     [Fact]
@@ -149,13 +147,15 @@ public sealed class UpgradeTests(LabFixture lab, ITestOutputHelper output) : IDi
     }
 
     // Not what machines say of themselves, but what the kernel says that they run.
-    private static async Task AssertRunsAsync(string hash)
+    internal static async Task AssertRunsAsync(string hash)
     {
         foreach (var server in LabFaults.Servers)
         {
             var processes = await LabFaults.ProcessesAsync(server);
-            Assert.All(
-                ["supervisor", "apiserver", "controller-manager", "scheduler", "kubelet", "proxy", "ingress"], name => Assert.Equal((server, name, hash), (server, name, Hash($"/proc/{processes[name]}/exe"))));
+            foreach (var name in (string[])["supervisor", "apiserver", "controller-manager", "scheduler", "kubelet", "proxy", "ingress"])
+            {
+                Assert.True(Hash($"/proc/{processes[name]}/exe") == hash, $"{name} on {server} runs another binary");
+            }
         }
     }
 }

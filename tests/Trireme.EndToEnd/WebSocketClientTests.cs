@@ -15,6 +15,11 @@ public class WebSocketClientTests(LabFixture lab)
         try
         {
             await lab.KubectlAsync("wait", "--for=condition=Ready", "pod/talker", "--timeout=120s");
+            await LabFixture.EventuallyAsync("the pod listens", LabFaults.Deadline, async () =>
+            {
+                var printed = await lab.KubectlAsync("logs", "talker");
+                return (printed.Contains("listening", StringComparison.Ordinal), printed);
+            });
 
             // A command that succeeds says nothing on the channel of errors, and one that fails says it in words.
             var done = await ReadAsync("exec", "stdout=1&stderr=1&command=/usr/local/bin/trireme&command=--version", "channel.k8s.io");

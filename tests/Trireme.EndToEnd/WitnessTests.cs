@@ -22,6 +22,7 @@ public class WitnessTests
             Directory.GetFiles(pki, "*", SearchOption.AllDirectories).Select(f => Path.GetRelativePath(pki, f)).Order(StringComparer.Ordinal));
 
         await using var writer = new Writer(lab.Kubeconfig);
+        await writer.AwaitWritesAsync(20);
         await SettingsSteps.RunAsync(lab, writer);
 
         // The switch of the other machine is in this test's hand: the program asks for it, and waits.
@@ -48,7 +49,7 @@ public class WitnessTests
         var other = lab.PathOn("server-1", "other");
         File.Copy(Repository.Executable, other);
         await File.AppendAllTextAsync(other, "another");
-        await LabFixture.EventuallyAsync("the witness says what it runs", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("the witness says what it runs", LabFaults.Deadline, async () =>
         {
             var plan = await lab.TryAsync("server-1", "upgrade", "plan");
             return (plan.ExitCode == 0 && !plan.Output.Contains("manually", StringComparison.Ordinal), plan.ToString());

@@ -14,7 +14,7 @@ public class WorkloadTests(LabFixture lab)
             await lab.KubectlAsync("set", "resources", "deployment", "busy", "--requests=cpu=1m"); // less than it takes to do nothing
             await lab.RolloutAsync("busy", TimeSpan.FromMinutes(2));
             await lab.KubectlAsync("autoscale", "deployment", "busy", "--min=1", "--max=2", "--cpu-percent=50");
-            await LabFixture.EventuallyAsync("kubectl top shows the pod at work", TimeSpan.FromMinutes(2), async () =>
+            await LabFixture.EventuallyAsync("kubectl top shows the pod at work", LabFaults.Deadline, async () =>
             {
                 var top = await Shell.TryAsync("kubectl", ["top", "pod", "-l", "app=busy", "--no-headers"], lab.Environment);
                 return (top.Output.Split(' ', StringSplitOptions.RemoveEmptyEntries) is [_, _, var memory, ..] && !memory.StartsWith('0'), top.Output + top.Errors);
@@ -41,7 +41,7 @@ public class WorkloadTests(LabFixture lab)
             await lab.AskAsync(["apply", "-n", $"brief-{n}", "-f", "-"], CrowdedWorkloadTests.Job(n));
 
             // Every second one only when its pods have a node, and so in the middle of their start.
-            await LabFixture.EventuallyAsync("the pods have nodes", TimeSpan.FromMinutes(1), async () =>
+            await LabFixture.EventuallyAsync("the pods have nodes", LabFaults.Deadline, async () =>
             {
                 var nodes = n % 2 == 0 ? "any" : await lab.AskAsync(["get", "pods", "-n", $"brief-{n}", "-o", "jsonpath={.items[*].spec.nodeName}"]);
                 return (nodes.Length > 0, nodes);
@@ -108,6 +108,7 @@ public class CrowdedWorkloadTests(LabFixture lab, ITestOutputHelper output)
             }
 
             using var jobs = JsonDocument.Parse(await lab.AskAsync(["get", "jobs", "-n", "crowd", "-o", "json"]));
+            Assert.Equal(Jobs, jobs.RootElement.GetProperty("items").GetArrayLength());
             Assert.All(jobs.RootElement.GetProperty("items").EnumerateArray(), job =>
             {
                 var status = job.GetProperty("status");

@@ -52,7 +52,7 @@ public class ClientTests(LabFixture lab)
         await read;
 
         await DoAsync("wait pod/web --for=condition=Ready --timeout=2m");
-        await LabFixture.EventuallyAsync("the pod has said something", TimeSpan.FromMinutes(1), async () =>
+        await LabFixture.EventuallyAsync("the pod has said something", LabFaults.Deadline, async () =>
         {
             var log = await DoAsync("logs web");
             return (log.Contains("web is listening", StringComparison.Ordinal), log);

@@ -59,7 +59,7 @@ public class ChartTests(LabFixture lab)
         async Task IsInForceAsync(string edition, int width)
         {
             Assert.Equal($"main {width}", await GetAsync("gates", "{.items[*].metadata.name} {.items[*].spec.width}"));
-            await Task.WhenAll(servers.Select(server => LabFixture.EventuallyAsync($"the {edition} webhooks are called by {server}", TimeSpan.FromMinutes(1), async () =>
+            await Task.WhenAll(servers.Select(server => LabFixture.EventuallyAsync($"the {edition} webhooks are called by {server}", LabFaults.Deadline, async () =>
             {
                 var stamped = await TryGateAsync(server, 3);
                 var wide = await TryGateAsync(server, 10);

@@ -77,7 +77,7 @@ public sealed class PagesWithoutMachinesTests : IDisposable
 
             await DefineAsync(stored: "v1");
             await KubectlAsync(["wait", "crd/things.ex.com", "--for=condition=Established", "--timeout=120s"]);
-            await LabFixture.EventuallyAsync("a thing is made", TimeSpan.FromMinutes(1), async () =>
+            await LabFixture.EventuallyAsync("a thing is made", LabFaults.Deadline, async () =>
             {
                 var made = await Shell.TryAsync("kubectl", ["--kubeconfig", kubeconfig, "apply", "-f", "-"], input: """{"apiVersion":"ex.com/v1","kind":"Thing","metadata":{"name":"one"}}""");
                 return (made.ExitCode == 0, made.Errors);

@@ -19,7 +19,7 @@ internal sealed class Buyer : IAsyncDisposable
 
     /// <param name="gateway">The Gateway's address.</param>
     /// <param name="certificate">The only one that it trusts.</param>
-    public Buyer(IPAddress gateway, X509Certificate2 certificate)
+    public Buyer(IPEndPoint gateway, X509Certificate2 certificate)
     {
         // It pings: a machine that dies while it owes an answer says nothing.
         var handler = new SocketsHttpHandler { UseProxy = false, KeepAlivePingDelay = TimeSpan.FromSeconds(1), KeepAlivePingTimeout = TimeSpan.FromSeconds(15) };
@@ -50,7 +50,9 @@ internal sealed class Buyer : IAsyncDisposable
     public async Task<int> VerifyAsync()
     {
         var confirmed = _confirmed.Select(c => c.Order).ToList();
-        Assert.Empty(confirmed.Except((await _http.GetFromJsonAsync<int[]>("orders"))!));
+        Assert.NotEmpty(confirmed);
+        var lost = confirmed.Except((await _http.GetFromJsonAsync<int[]>("orders"))!).ToList();
+        Assert.True(lost.Count == 0, $"confirmed orders are lost: {string.Join(", ", lost)}");
         return confirmed.Count;
     }
 

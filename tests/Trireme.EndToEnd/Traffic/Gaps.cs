@@ -1,17 +1,19 @@
 namespace Trireme.EndToEnd.Traffic;
 
 /// <summary>The longest time between two successes. Thread-safe.</summary>
-internal sealed class Gaps
+internal sealed class Gaps(TimeProvider time)
 {
     private readonly Lock _lock = new();
-    private long _last = TimeProvider.System.GetTimestamp();
+    private long _last = time.GetTimestamp();
     private TimeSpan _longest;
+    private int _successes;
 
     public void Succeeded()
     {
         lock (_lock)
         {
-            (_longest, _last) = (Longest(), TimeProvider.System.GetTimestamp());
+            (_longest, _last) = (Longest(), time.GetTimestamp());
+            _successes++;
         }
     }
 
@@ -25,5 +27,26 @@ internal sealed class Gaps
         }
     }
 
-    private TimeSpan Longest() => TimeProvider.System.GetElapsedTime(_last) is var open && open > _longest ? open : _longest;
+    /// <summary>As <see cref="Take"/>, but follows an open gap to its end, and fails if the longest reaches the bound.</summary>
+    /// <param name="what">Names the requests in a failure.</param>
+    /// <param name="bound">The shortest gap that fails.</param>
+    /// <param name="client">The loop that reports successes. Its own failure is rethrown.</param>
+    public async Task<TimeSpan> CheckAsync(string what, TimeSpan bound, Task client)
+    {
+        // The next success may be the answer to an earlier request.
+        var target = Volatile.Read(ref _successes) + 2;
+        await LabFixture.EventuallyAsync(what, bound + LabFaults.Deadline, async () =>
+        {
+            await (client.IsFaulted ? client : Task.CompletedTask);
+            lock (_lock)
+            {
+                return (_successes >= target || Longest() >= bound, "no success");
+            }
+        });
+        var longest = Take();
+        Assert.True(longest < bound, $"{what}: no success for {longest}");
+        return longest;
+    }
+
+    private TimeSpan Longest() => time.GetElapsedTime(_last) is var open && open > _longest ? open : _longest;
 }

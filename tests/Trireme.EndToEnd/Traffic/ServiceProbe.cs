@@ -6,20 +6,17 @@ namespace Trireme.EndToEnd.Traffic;
 /// <summary>A user of a service: asks it again and again, a new connection each time, and remembers the longest silence.</summary>
 internal sealed class ServiceProbe : IAsyncDisposable
 {
-    // Who is kubernetes.default.svc.cluster.local? An A question with the id 7 that wishes recursion.
-    private static readonly byte[] s_question =
-        [0, 7, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, .. "\u000akubernetes\u0007default\u0003svc\u0007cluster\u0005local\0"u8, 0, 1, 0, 1];
-
     private readonly HttpClient _client =
         new(new SocketsHttpHandler { PooledConnectionLifetime = TimeSpan.Zero, UseProxy = false, ConnectTimeout = TimeSpan.FromSeconds(1) }) { Timeout = TimeSpan.FromSeconds(2) };
     private readonly CancellationTokenSource _stop = new();
     private readonly Func<Task> _ask;
     private readonly Task _loop;
-    private readonly Gaps _gaps = new();
+    private readonly Gaps _gaps;
 
     /// <summary>Asks the web service of Manifests/web.yaml.</summary>
-    public ServiceProbe(Uri url)
+    public ServiceProbe(Uri url, TimeProvider? time = null)
     {
+        _gaps = new Gaps(time ?? TimeProvider.System);
         _ask = async () => Assert.StartsWith("Hello", await _client.GetStringAsync(url, _stop.Token), StringComparison.Ordinal);
         _loop = Task.Run(RunAsync);
     }
@@ -27,12 +24,17 @@ internal sealed class ServiceProbe : IAsyncDisposable
     /// <summary>Asks cluster DNS for a name of the cluster.</summary>
     public ServiceProbe(IPEndPoint dns)
     {
+        _gaps = new Gaps(TimeProvider.System);
         _ask = () => ResolveAsync(dns);
         _loop = Task.Run(RunAsync);
     }
 
-    /// <summary>Longest time between two answers since the last call; starts the next measurement.</summary>
-    public TimeSpan TakeLongestGap() => _gaps.Take();
+    /// <summary>Waits until the service answers. The time before that does not count.</summary>
+    public Task BeginAsync() => CheckAsync(LabFaults.Deadline);
+
+    /// <summary>Fails after a wrong answer, or a silence as long as the bound; starts the next measurement.</summary>
+    /// <returns>The longest time between two answers since the last call.</returns>
+    public Task<TimeSpan> CheckAsync(TimeSpan bound) => _gaps.CheckAsync("requests to the service", bound, _loop);
 
     public async ValueTask DisposeAsync()
     {
@@ -51,7 +53,7 @@ internal sealed class ServiceProbe : IAsyncDisposable
                 await _ask();
                 _gaps.Succeeded();
             }
-            catch (Exception e) when (e is HttpRequestException or SocketException or OperationCanceledException)
+            catch (Exception e) when (e is HttpRequestException or IOException or SocketException or OperationCanceledException)
             {
                 // Counted by the gap until the next answer.
             }
@@ -59,16 +61,10 @@ internal sealed class ServiceProbe : IAsyncDisposable
             await Task.Delay(20, CancellationToken.None);
         }
     }
-    private async Task ResolveAsync(IPEndPoint dns)
-    {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
-        timeout.CancelAfter(TimeSpan.FromSeconds(1));
-        using var socket = new UdpClient(dns.AddressFamily);
-        await socket.Client.ConnectAsync(dns, timeout.Token);
-        await socket.SendAsync(s_question, timeout.Token);
-        var answer = (await socket.ReceiveAsync(timeout.Token)).Buffer;
 
-        // The id again, no error, one address.
-        Assert.Equal((7, 0, 1), (answer[1], answer[3] & 15, answer[7]));
+    private static async Task ResolveAsync(IPEndPoint dns)
+    {
+        using var socket = DnsLookup.CreateSocket();
+        await DnsLookup.CheckAsync(socket, dns, TimeSpan.FromSeconds(1));
     }
 }
