@@ -1,7 +1,5 @@
 using System.Diagnostics;
-using System.Formats.Tar;
 using System.Globalization;
-using System.IO.Compression;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
@@ -111,6 +109,7 @@ public sealed class ReleasedDataTests : IDisposable
     {
         Unpack(release, "machine");
         var written = File.ReadAllText(Machine.Config);
+        var state = File.Exists(Machine.State) ? File.ReadAllText(Machine.State) : null;
         var keys = PkiDirectory
             .SharedFiles.Select(Pki.PathOf)
             .Where(File.Exists)
@@ -122,7 +121,18 @@ public sealed class ReleasedDataTests : IDisposable
         var config = MachineConfig.TryLoad(Machine)!;
         Pki.EnsureAuthorities();
 
-        Assert.Equal(written, config.ToYaml());
+        if (state is null)
+        {
+            Assert.Equal(written, config.ToYaml());
+        }
+        else
+        {
+            var printed = File.ReadLines(_folder["config-print.yaml"]).Where(line => !line.StartsWith('#')).ToList();
+            Assert.NotEmpty(printed);
+            Assert.Empty(printed.Except(config.ToExplainedYaml().Split('\n')));
+            Assert.Equal(state, File.ReadAllText(Machine.State));
+        }
+
         Assert.Equal($"server-1-{File.ReadAllText(Machine.MachineId)[..12]}", config.EtcdMember);
         Assert.Equal(config.AdvertiseAddress, Assert.Single(KnownEndpoints.Load(Machine).ApiServerAddresses()).Address);
         Assert.All(keys, key => Assert.Equal(key.Value, File.ReadAllText(key.Key)));
@@ -234,12 +244,7 @@ public sealed class ReleasedDataTests : IDisposable
         return ApiNode.Parse(text).AsObject()!;
     }
 
-    private void Unpack(string release, string archive)
-    {
-        var path = Path.Combine(AppContext.BaseDirectory, "Released", release, $"{archive}.tar.gz");
-        using var content = new GZipStream(File.OpenRead(path), CompressionMode.Decompress);
-        TarFile.ExtractToDirectory(content, _folder.Path, overwriteFiles: true);
-    }
+    private void Unpack(string release, string archive) => ReleasedArchive.Unpack(release, archive, _folder.Path);
 
     private async Task<ApiClient> StartServerAsync()
     {

@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.Api;
 using Trireme.Cluster;
 using Trireme.TestKit;
 
@@ -9,7 +10,7 @@ public sealed class ReleasedInterfaceTests
 {
     private static readonly string[] s_current = [.. PublicInterface.Describe()];
 
-    public static TheoryData<string> Releases() => ["b074c2c3"];
+    public static TheoryData<string> Releases() => ["0.2.0", "0.3.0"];
 
     [Theory]
     [MemberData(nameof(Releases))]
@@ -55,6 +56,16 @@ public sealed class ReleasedInterfaceTests
 
             Assert.Empty(written.Select(key => $"setting {key}").Except(Recorded(release)));
         }
+    }
+
+    /// <summary>Released binaries conduct the upgrade to this one, and parse its version with this pattern.</summary>
+    [Fact]
+    public void The_version_is_that_of_the_packages_in_a_form_that_releases_parse()
+    {
+        var packaged = typeof(ReleasedInterfaceTests).Assembly.GetName().Version!.ToString(3);
+
+        Assert.Equal(packaged, ProductVersion.Trireme);
+        Assert.Matches(@"\Av[0-9]{1,5}(\.[0-9]{1,5}){2}\+trireme(\.[0-9]{1,5}){3}\z", ProductVersion.Full);
     }
 
     private static bool IsRequirement(string line) => line.StartsWith("required ", StringComparison.Ordinal);

@@ -16,7 +16,7 @@ using Trireme.Volumes.Tests.Controllers;
 namespace Trireme.Volumes.Tests.Backups;
 
 /// <summary>From real Ceph to S3 and back. One class, because a Ceph cluster restores one volume at a time.</summary>
-public sealed class VolumeBackupTests : IAsyncLifetime, IEventRecorder
+public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
 {
     private static readonly SnapshotRetention s_keepOne = new(TimeSpan.FromHours(6), 1, TimeSpan.Zero);
 

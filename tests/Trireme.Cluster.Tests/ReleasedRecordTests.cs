@@ -1,0 +1,127 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Cluster.Apply;
+using Trireme.Cluster.Settings;
+using Trireme.Cluster.Turns;
+using Trireme.TestKit;
+using Trireme.TestKit.Client;
+using Trireme.Tests.Released;
+
+namespace Trireme.Cluster.Tests;
+
+/// <summary>The settings, rollouts and cluster files of released binaries are read without loss.</summary>
+public sealed class ReleasedRecordTests : IDisposable
+{
+    private readonly TempDirectory _folder = new();
+
+    public static TheoryData<string> Releases() => ["0.3.0"];
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [MemberData(nameof(Releases))]
+    public async Task Cluster_settings_keep_every_field_and_need_no_new_rollout(string release)
+    {
+        ReleasedArchive.Unpack(release, "machine", _folder.Path);
+        await using var api = new TestApi();
+        var ofServers = api.Seed(ModelJson.Read<Secret>(Recorded("secrets", "trireme-settings")));
+        var ofNodes = api.Seed(ModelJson.Read<Secret>(Recorded("secrets", "trireme-node-settings")));
+        var local = new LocalSettings(new MachineDirectory(_folder["data"]));
+
+        var settings = (await SettingsSecret.OfServers(api).ReadAsync(Token))!;
+        var nodeSettings = (await SettingsSecret.OfNodes(api).ReadAsync(Token))!;
+
+        Assert.Equal(("77", "66"), (settings.Current.Values["maxPods"], settings.Previous!.Values["maxPods"]));
+        AssertKept(Encoding.UTF8.GetString(ofServers.Data!["settings.json"]), settings.ToJson());
+        AssertKept(Encoding.UTF8.GetString(ofNodes.Data!["settings.json"]), nodeSettings.ToJson());
+        AssertKept(
+            Text("data/settings.json"),
+            JsonSerializer.Serialize(local.Load(), SettingsJson.Default.AppliedSettings)
+        );
+        Assert.Empty(local.Plan(settings.Current).Changed);
+        Assert.Equal("66", local.Plan(settings.Previous).Config.ValueOf("maxPods"));
+    }
+
+    [Theory]
+    [MemberData(nameof(Releases))]
+    public async Task A_rollout_and_a_machines_turn_keep_every_field(string release)
+    {
+        ReleasedArchive.Unpack(release, "machine", _folder.Path);
+        await using var api = new TestApi();
+        var map = api.Seed(ModelJson.Read<ConfigMap>(Recorded("configmaps", "trireme-rollout")));
+        var node = ModelJson.Read<Node>(Recorded("nodes", "server-1"));
+
+        var rollouts = (await new RolloutStore(api).LoadAsync(Token)).Record;
+        var turn = TurnJson.TryRead(Text("data/turn.json"), TurnJson.Default.LocalTurn)!;
+
+        Assert.Equal(RolloutState.Done, rollouts.Latest!.State);
+        AssertKept(map.Data!["rollouts"], rollouts.ToJson());
+        AssertKept(Text("data/turn.json"), JsonSerializer.Serialize(turn, TurnJson.Default.LocalTurn));
+        AssertKept(
+            node.Metadata.Annotations!["trireme.dev/turn"],
+            JsonSerializer.Serialize(TurnReport.Of(node)!, TurnJson.Default.TurnReport)
+        );
+    }
+
+    [Theory]
+    [MemberData(nameof(Releases))]
+    public void A_cluster_file_keeps_its_meaning(string release)
+    {
+        ReleasedArchive.Unpack(release, "cluster", _folder.Path);
+        string[] hosts =
+        [
+            "server-1 Server root@192.0.2.11: Present Deb /var/lib/trireme zone=a",
+            "server-2 Server admin@192.0.2.12:2222 Present Rpm /var/lib/trireme zone=b",
+            "witness Witness office-pi: Present Tarball /srv/trireme zone=c",
+            "worker-1 Worker 192.0.2.21: Present  /var/lib/trireme advertiseAddress=192.0.2.21,maxPods=200",
+            "worker-2 Worker 192.0.2.22: Absent  /var/lib/trireme ",
+            "worker-3 Worker 192.0.2.23: Lost  /var/lib/trireme ",
+        ];
+
+        var cluster = ClusterFileReader.Read(Text("cluster.yaml"), "cluster.yaml", _folder.Path);
+
+        Assert.Equal(("shop", _folder["releases/current"]), (cluster.Name, cluster.Release));
+        Assert.Equal(_folder["release.pub"], cluster.PublicKey);
+        Assert.Equal(
+            $"auditPolicy={Text("policy.yaml")},maxPods=60,snapshotTarget=,virtualIP=192.0.2.10",
+            DescribeSettings(cluster.Settings)
+        );
+        Assert.Equal(hosts, cluster.Hosts.Select(DescribeHost));
+        Assert.All(cluster.Hosts, host => Assert.Equal(_folder["ssh-config"], host.Ssh.ConfigFile));
+    }
+
+    public void Dispose() => _folder.Dispose();
+
+    private static string DescribeHost(HostSpec host) =>
+        $"{host.Name} {host.Role} {host.Ssh}:{host.Ssh.Port} {host.Presence} {host.Format} {host.DataDirectory} "
+        + DescribeSettings(host.Settings);
+
+    private static string DescribeSettings(IReadOnlyDictionary<string, string> settings) =>
+        string.Join(',', settings.Select(setting => $"{setting.Key}={setting.Value}").Order(StringComparer.Ordinal));
+
+    // A later version may add fields.
+    private static void AssertKept(string recorded, string rewritten) =>
+        Assert.Empty(Values(JsonNode.Parse(recorded)).Except(Values(JsonNode.Parse(rewritten))));
+
+    private static IEnumerable<string> Values(JsonNode? node) =>
+        node switch
+        {
+            null => [],
+            JsonObject properties => properties.SelectMany(property => Values(property.Value)),
+            JsonArray items => items.SelectMany(Values),
+            _ => [$"{node.GetPath()}={node.ToJsonString()}"],
+        };
+
+    private string Text(string path) => File.ReadAllText(_folder[path]);
+
+    private byte[] Recorded(string resource, string name)
+    {
+        var items = JsonNode.Parse(Text("objects.json"))![$"/api/v1/{resource}"]!.AsArray();
+        var found = items.Single(item => (string?)item!["metadata"]!["name"] == name)!;
+        found["metadata"]!.AsObject().Remove("resourceVersion");
+        return Encoding.UTF8.GetBytes(found.ToJsonString());
+    }
+}
