@@ -14,6 +14,12 @@ public sealed class ReleaseFixture : IAsyncLifetime
 
     internal static Dictionary<string, string> Date { get; } = new() { ["SOURCE_DATE_EPOCH"] = "1767312000" };
 
+    /// <summary>The NativeAOT binary that is packaged.</summary>
+    internal static string Binary { get; } = Path.Combine(Repository.Root, "artifacts", "native", "trireme");
+
+    /// <summary>The version in the names of the files.</summary>
+    internal string Version => Path.GetFileName(this["trireme_*_*.deb"]).Split('_')[1];
+
     internal TempDirectory Folder { get; } = s_folder;
 
     /// <summary>The one file of the release with such a name.</summary>
@@ -76,7 +82,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
             mkdir "$0/checkout" "$0/tmp"
             umask 077
             cp -r --parents eng docs examples/monitoring ./*.md "$0/checkout/"
-            cp -r artifacts/trireme "$0/program"
+            cp -r artifacts/native "$0/program"
             cp -r artifacts/trireme-engines "$0/"
             cd "$0"
             openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out key
@@ -94,7 +100,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
     public async Task The_package_brings_the_program_and_refuses_to_go_while_the_machine_is_in_a_cluster()
     {
         var dpkg = await InstallAsync();
-        Assert.Equal(await Shell.RunAsync(Repository.Program, ["--version"]), await Shell.RunAsync(_scratch["usr/bin/trireme"], ["--version"]));
+        Assert.Equal(await Shell.RunAsync(ReleaseFixture.Binary, ["--version"]), await Shell.RunAsync(_scratch["usr/bin/trireme"], ["--version"]));
         Assert.Contains("ExecStart=\"/usr/lib/trireme/trireme\" \"supervisor\"", await ScriptAsync("cat \"$0/usr/lib/systemd/system/trireme.service\""), StringComparison.Ordinal);
         await AssertEnginesAsync(_scratch["usr"]);
 
@@ -149,7 +155,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         await ScriptAsync("cp --parents /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') \"$0\"");
         string[] rpm = ["--root", _scratch.Path, "--nodeps", "--noplugins"];
         await Shell.RunAsync("rpm", [.. rpm, "--install", release["*.rpm"]]);
-        Assert.Equal(await Shell.RunAsync(Repository.Program, ["--version"]), await Shell.RunAsync(_scratch["usr/bin/trireme"], ["--version"]));
+        Assert.Equal(await Shell.RunAsync(ReleaseFixture.Binary, ["--version"]), await Shell.RunAsync(_scratch["usr/bin/trireme"], ["--version"]));
         await AssertEnginesAsync(_scratch["usr"]);
 
         await ScriptAsync("install -D /dev/null \"$0/var/lib/trireme/config.yaml\"");
@@ -159,6 +165,22 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         File.Delete(_scratch["var/lib/trireme/config.yaml"]);
         await Shell.RunAsync("rpm", [.. rpm, "--erase", "trireme"]);
         Assert.False(Directory.Exists(_scratch["usr/lib/trireme-engines"]));
+    }
+
+    [Fact]
+    public async Task The_packages_and_the_binary_have_one_version_with_a_build_number()
+    {
+        var versions = await ScriptAsync("""
+            dpkg-deb --field "$1" Version
+            rpm --query --package --dbpath "$0" --queryformat '%{VERSION}\n' "$2"
+            "$3" version -o json | jq -r .version
+            """, release["trireme_*_*.deb"], release["*.rpm"], ReleaseFixture.Binary);
+        var checkout = Version.Parse(await ScriptAsync("eng/version"));
+
+        Assert.Equal(Enumerable.Repeat(release.Version, 3), versions.Trim().Split('\n'));
+
+        // With --fast the binary may be of an earlier commit with the same sources. A shallow clone has no number.
+        Assert.Equal(checkout.Build > 0, Version.Parse(release.Version).Build > 0);
     }
 
     [Fact]
@@ -204,9 +226,9 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         var script = $"""
             cd "$0"
             {PageCommand.Of("docs/install.md", "podman load").Text}
-            {PageCommand.Of("docs/install.md", "podman run --rm").Text} || [ $? = 5 ]
+            {PageCommand.Of("docs/install.md", "podman run --rm").With("VERSION", release.Version).Text} || [ $? = 5 ]
             {PageCommand.Of("docs/install.md", "mkdir").Text}
-            {PageCommand.Of("docs/install.md", "podman run -d").Text}
+            {PageCommand.Of("docs/install.md", "podman run -d").With("VERSION", release.Version).Text}
             until {PageCommand.Of("docs/install.md", "kubectl").Text} | grep kube-system; do sleep 0.5; done
             """;
 

@@ -134,14 +134,6 @@ public partial class SourceRulesTests
     public void There_is_one_way_to_log() =>
         Assert.Empty(Checkout.Sources("src").Where(f => File.ReadAllText(f).Contains("LoggerMessage", StringComparison.Ordinal)).Select(Checkout.Relative));
 
-    [Fact]
-    public void The_program_says_the_version_of_its_packages()
-    {
-        var packages = File.ReadAllText(Path.Combine(Checkout.Root, "Directory.Build.props")).Split("<Version>")[1].Split('<')[0];
-
-        Assert.Contains($"Trireme = \"{packages}\"", File.ReadAllText(Path.Combine(Checkout.Root, "src/Trireme.Api/ProductVersion.cs")), StringComparison.Ordinal);
-    }
-
     /// <summary>No analyzer holds this one. Long texts stay in one piece, so that a message can be searched for.</summary>
     [Fact]
     public void No_line_is_longer_than_the_editor_is_told()

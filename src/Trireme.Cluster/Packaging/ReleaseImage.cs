@@ -10,7 +10,7 @@ namespace Trireme.Cluster.Packaging;
 public static class ReleaseImage
 {
     /// <summary>Its name.</summary>
-    public const string Reference = "localhost/trireme:" + ProductVersion.Trireme;
+    public static string Reference { get; } = "localhost/trireme:" + ProductVersion.Trireme;
 
     private const string TimeZones = "tzdata";
     private const string ZoneFolder = "/usr/share/zoneinfo/";

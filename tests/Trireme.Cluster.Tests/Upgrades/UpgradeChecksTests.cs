@@ -72,6 +72,33 @@ public sealed class UpgradeChecksTests
     }
 
     [Theory]
+    [InlineData("0.1.0", "0.4.0", false)]
+    [InlineData("0.4.999", "0.4.1000", false)]
+    [InlineData("0.4.1000", "0.4.1000", false)]
+    [InlineData("0.4.1000", "0.4.999", true)]
+    [InlineData("0.10.0", "0.9.2000", true)]
+    public void The_plan_notes_a_downgrade(string running, string target, bool isDowngrade)
+    {
+        var checks = UpgradeChecks.Of(
+            new()
+            {
+                Program = Build(target),
+                Machines = [new("worker", false, new ProgramReport { Node = Build(running) })],
+                Members = [],
+                Now = DateTimeOffset.UnixEpoch,
+            }
+        );
+
+        Assert.Equal(isDowngrade, checks.Any(check => check is { Name: "downgrade", Result: CheckResult.Noted }));
+
+        static ProgramId Build(string version)
+        {
+            Assert.True(ProgramVersion.TryParse($"v1.30.0+trireme.{version}", out var parsed));
+            return new(TestPrograms.Program(30).Hash, parsed);
+        }
+    }
+
+    [Theory]
     [InlineData(32, CheckResult.Refused)]
     [InlineData(30, CheckResult.Noted)]
     public void A_ca_rotation_or_a_pause_stops_an_upgrade_but_not_a_rollback(int target, CheckResult result)
