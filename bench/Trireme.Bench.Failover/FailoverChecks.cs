@@ -15,6 +15,10 @@ internal static class FailoverChecks
         return hasEnded ? requests.LastOrDefault(request => !request.Answered).Start : double.PositiveInfinity;
     }
 
+    /// <summary>Whether each replica is ready on a node of its own, given the nodes of the ready pods.</summary>
+    public static bool IsSpread(IReadOnlyCollection<string> nodes, int replicas) =>
+        nodes.Count == replicas && nodes.Distinct().Count() == replicas;
+
     /// <summary>One finding for each container that no longer runs.</summary>
     public static IEnumerable<string> Replaced(IReadOnlyList<string> before, IReadOnlyList<string> after) =>
         before.Count > 0

@@ -42,7 +42,7 @@ internal sealed record Workload(string Name, int NodePort)
     public async Task<bool> IsSpreadAsync(BenchLab lab, CancellationToken cancellationToken)
     {
         var nodes = await ReadyNodesAsync(lab, cancellationToken);
-        return nodes.Count == Replicas && nodes.Distinct().Count() == Replicas;
+        return FailoverChecks.IsSpread(nodes, Replicas);
     }
 
     private string Manifest()

@@ -66,13 +66,16 @@ public class DatabaseTests(LabFixture lab, ITestOutputHelper output)
             {
                 var (gap, failures) = await buyer.AwaitOrdersAsync(orders);
                 output.WriteLine($"{after}: longest gap {gap.TotalSeconds:0.00} s between orders, {failures.Count} failed {string.Join("; ", failures.Distinct())}");
-                Assert.InRange(failures.Count, 0, InFlight);
+                AssertOnlyInFlightFailed(failures);
             }
         }
 
         await lab.AskAsync(["delete", "namespace", Space, "--ignore-not-found"]);
         await Gateways.RemoveAsync(lab);
     }
+
+    internal static void AssertOnlyInFlightFailed(IReadOnlyList<string> failures) =>
+        Assert.True(failures.Count <= InFlight, $"{failures.Count} orders failed: {string.Join("; ", failures)}");
 
     private Task<string> KubectlAsync(params string[] arguments) => lab.AskAsync(["-n", Space, .. arguments]);
 

@@ -1,3 +1,5 @@
+using Trireme.EndToEnd.Checks;
+
 namespace Trireme.EndToEnd;
 
 /// <summary>Applications fail over from a partitioned node. bench/failover measures how fast.</summary>
@@ -38,6 +40,7 @@ public class FailoverTests(LabFixture lab)
         await AwaitReplacedAsync(FencedPort, fenced);
         await AwaitRunningAsync("fenced", $"!={_victim}");
         await AwaitRunningAsync("stateless", $"!={_victim}");
+        await Violation.IsFoundAsync("tolerant runs on a node", () => AwaitRunningAsync("tolerant", $"!={_victim}", TimeSpan.Zero));
         await LabFaults.AssertContainersStayAsync([unfenced], $"demo --port {UnfencedPort}");
         const string NodesAndDeletions = "jsonpath={.items[*].spec.nodeName}{.items[*].metadata.deletionTimestamp}";
         var others = await lab.AskAsync([
@@ -92,8 +95,8 @@ public class FailoverTests(LabFixture lab)
         await AwaitRunningAsync(name, $"={_victim}");
     }
 
-    private Task AwaitRunningAsync(string name, string node) =>
-        LabFixture.EventuallyAsync($"{name} runs on a node {node}", s_timeout, async () =>
+    private Task AwaitRunningAsync(string name, string node, TimeSpan? within = null) =>
+        LabFixture.EventuallyAsync($"{name} runs on a node {node}", within ?? s_timeout, async () =>
         {
             var pods = await lab.AskAsync([
                 "-n",

@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.EndToEnd.Checks;
 using Trireme.TestKit.Containerd;
 using Trireme.TestKit.Network;
 
@@ -28,14 +29,11 @@ public class ImageMirrorTests(LabFixture lab)
             var third = LabFaults.Servers.Except([source, holder]).Single();
 
             registry.Stop();
+            await PlantMissingCopyAsync($"{registry.Endpoint}/uncopied:latest", source);
             await LabFixture.LabAsync("stop", source, "kubelet");
             await AllowOnlyAsync(third);
             await lab.KubectlAsync("delete", "pods", "-l", $"app={App}", "--force");
-            await LabFixture.EventuallyAsync("the pod is replaced", s_timeout, async () =>
-            {
-                var phase = await lab.KubectlAsync("get", "pods", "-l", $"app={App}", "-o", "jsonpath={..phase}");
-                return (phase.Trim() == "Running", phase);
-            });
+            await AwaitRunningAsync(App, s_timeout);
 
             var running = await lab.KubectlAsync(
                 "get",
@@ -103,6 +101,35 @@ public class ImageMirrorTests(LabFixture lab)
         {
             await CleanUpAsync();
         }
+    }
+
+    private Task AwaitRunningAsync(string app, TimeSpan within) =>
+        LabFixture.EventuallyAsync($"the pod of {app} runs", within, async () =>
+        {
+            var phase = await lab.KubectlAsync("get", "pods", "-l", $"app={app}", "-o", "jsonpath={..phase}");
+            return (phase.Trim() == "Running", phase);
+        });
+
+    private async Task PlantMissingCopyAsync(string image, string node)
+    {
+        const string Pod = "uncopied";
+        var manifest = $$"""
+            apiVersion: v1
+            kind: Pod
+            metadata: { name: {{Pod}}, labels: { app: {{Pod}} } }
+            spec:
+              nodeName: {{node}}
+              containers: [{ name: main, image: "{{image}}" }]
+            """;
+        await lab.AskAsync(["apply", "-f", "-"], manifest);
+        await LabFixture.EventuallyAsync("the pull fails", LabFaults.Deadline, async () =>
+        {
+            var reason = await lab.AskAsync(["get", "pod", Pod, "-o", "jsonpath={.status.containerStatuses[*].state.waiting.reason}"]);
+            return (reason.Trim() is "ErrImagePull" or "ImagePullBackOff", reason);
+        });
+
+        await Violation.IsFoundAsync("last seen: Pending", () => AwaitRunningAsync(Pod, TimeSpan.Zero));
+        await lab.AskAsync(["delete", "pod", Pod, "--force", "--ignore-not-found"]);
     }
 
     private RegistryProcess CreateRegistry()

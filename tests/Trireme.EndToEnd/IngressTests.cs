@@ -61,7 +61,7 @@ public class IngressTests(LabFixture lab)
         var deleting = lab.AskAsync(["delete", "pod/door-1", "--ignore-not-found"]);
         do
         {
-            Assert.All(await Task.WhenAll(doors.Select(door => http.GetStringAsync(door))), answer => Assert.StartsWith("Hello from door-", answer, StringComparison.Ordinal));
+            await AssertServedAsync(http, doors);
         }
         while (!deleting.IsCompleted);
 
@@ -69,4 +69,7 @@ public class IngressTests(LabFixture lab)
         await lab.AskAsync(["delete", "--ignore-not-found", "-f", "-"], shop);
         await Gateways.RemoveAsync(lab);
     }
+
+    internal static async Task AssertServedAsync(HttpClient http, params Uri[] doors) =>
+        Assert.All(await Task.WhenAll(doors.Select(door => http.GetStringAsync(door))), answer => Assert.StartsWith("Hello from door-", answer, StringComparison.Ordinal));
 }

@@ -8,6 +8,8 @@ namespace Trireme.EndToEnd;
 /// <summary>The host is a client on the lab's link: its table of neighbours says which machine holds an address.</summary>
 public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
 {
+    private const string ArpTable = "/proc/net/arp";
+
     [Fact]
     public async Task The_address_of_a_load_balancer_leaves_a_machine_that_hangs_or_is_cut_off_and_is_held_once_afterwards()
     {
@@ -36,7 +38,7 @@ public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
             var holder = Holder()!;
             await LabFixture.LabAsync([fault, holder, .. component]);
             var clock = Stopwatch.StartNew();
-            await TestKit.Eventually.HoldsAsync(() => Holder() is { } now && now != holder, "another machine holds the address");
+            await TestKit.Eventually.HoldsAsync(() => HasMoved(File.ReadLines(ArpTable), address, holder), "another machine holds the address");
             output.WriteLine($"{fault} {holder} {string.Concat(component)}: another machine had the address after {clock.Elapsed.TotalSeconds:0.00} s");
             await ServedAsync();
             await LabFixture.LabAsync([mend, holder, .. component]);
@@ -50,18 +52,25 @@ public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
         await lab.AskAsync(["delete", "daemonset/front", "service/front", "--ignore-not-found"]);
         await LabFaults.WholeAsync();
 
-        // The last byte of a lab machine's hardware address is its number.
-        string? Holder() => File.ReadLines("/proc/net/arp").Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries)).FirstOrDefault(row => row[0] == $"{address}")
-            is [_, _, not "0x0", var hardware, ..] ? $"server-{int.Parse(hardware[^2..], NumberStyles.HexNumber, CultureInfo.InvariantCulture)}" : null;
+        string? Holder() => HolderIn(File.ReadLines(ArpTable), address);
 
         bool Holds(Attacks.LabMachineFiles machine) => File.ReadLines(machine["logs/proxy.log"]).LastOrDefault(line => line.Contains("Addresses announced on", StringComparison.Ordinal))
             ?.Contains($"{address}", StringComparison.Ordinal) == true;
 
-        Task ServedAsync() => LabFixture.EventuallyAsync("the Service answers", LabFaults.Deadline, async () =>
-        {
-            var asking = http.GetStringAsync(new Uri($"http://{address}/"));
-            await ((Task)asking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            return (asking.IsCompletedSuccessfully, asking.Exception?.Message ?? "no answer");
-        });
+        Task ServedAsync() => AwaitServedAsync(http, new Uri($"http://{address}/"), LabFaults.Deadline);
     }
+
+    internal static bool HasMoved(IEnumerable<string> arpTable, IPAddress address, string from) => HolderIn(arpTable, address) is { } now && now != from;
+
+    internal static Task AwaitServedAsync(HttpClient http, Uri url, TimeSpan within) => LabFixture.EventuallyAsync("the Service answers", within, async () =>
+    {
+        var asking = http.GetStringAsync(url);
+        await ((Task)asking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return (asking.IsCompletedSuccessfully, asking.Exception?.Message ?? "no answer");
+    });
+
+    // The last byte of a lab machine's hardware address is its number.
+    private static string? HolderIn(IEnumerable<string> arpTable, IPAddress address) =>
+        arpTable.Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries)).FirstOrDefault(row => row[0] == $"{address}")
+            is [_, _, not "0x0", var hardware, ..] ? $"server-{int.Parse(hardware[^2..], NumberStyles.HexNumber, CultureInfo.InvariantCulture)}" : null;
 }

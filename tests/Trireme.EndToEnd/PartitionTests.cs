@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using Trireme.EndToEnd.Checks;
 using Trireme.EndToEnd.Traffic;
 
 namespace Trireme.EndToEnd;
@@ -57,15 +58,14 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
             await LabFixture.EventuallyAsync("reads are answered from caches", LabFaults.Deadline, async () =>
             {
                 var read = await Shell.TryAsync("kubectl", ["get", "nodes", "--request-timeout=10s"], lab.Environment);
-                return (read.ExitCode == 0 && read.Errors.Contains("served from cache", StringComparison.Ordinal), read.Output + read.Errors);
+                return (IsCachedRead(read), read.Output + read.Errors);
             });
 
             // The machine gives the virtual address up meanwhile, and a connection with it.
             await LabFixture.EventuallyAsync("a write fails in words", LabFaults.Deadline, async () =>
             {
                 var write = await Shell.TryAsync("kubectl", ["create", "configmap", "no-quorum"], lab.Environment);
-                Assert.Equal(1, write.ExitCode);
-                return (write.Errors.Contains("store", StringComparison.Ordinal), write.Errors);
+                return (IsRefusedByStore(write), write.Errors);
             });
         }
         finally
@@ -144,11 +144,11 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         {
             var machine = (await Attacks.LabMachineFiles.AllAsync()).Single(m => m.Name == "server-2");
             await AssertNotOnDiskAsync(machine["kubelet"], Password, Convert.ToBase64String(Encoding.UTF8.GetBytes(Password)), before![^1]);
-            Assert.Null(await FilesAsync());
+            await Violation.IsFoundAsync("the pod runs", () => AwaitPodAsync(TimeSpan.Zero));
 
             await LabFixture.LabAsync("poweron", "server-2");
 
-            await LabFixture.EventuallyAsync("the pod runs", LabFaults.Deadline, async () => (await FilesAsync() is not null, ""));
+            await AwaitPodAsync(LabFaults.Deadline);
             Assert.Equal([Password, "red", before[^1]], (await FilesAsync())!);
         }
         finally
@@ -159,9 +159,20 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         await LabFaults.WholeAsync();
         await lab.AskAsync(["delete", "--ignore-not-found", "pod/cold", "secret/cold", "configmap/cold"]);
 
+        static Task AwaitPodAsync(TimeSpan within) => LabFixture.EventuallyAsync("the pod runs", within, async () => (await FilesAsync() is not null, ""));
+
         static async Task<string[]?> FilesAsync() => (await Shell.TryAsync("pgrep", ["-f", "^/usr/local/bin/trireme demo --port 8099"])).Output.Trim() is { Length: > 0 } process
             ? await Task.WhenAll(((string[])["all/password", "all/colour", "var/run/secrets/kubernetes.io/serviceaccount/token"]).Select(f => File.ReadAllTextAsync($"/proc/{process}/root/{f}")))
             : null;
+    }
+
+    internal static bool IsCachedRead(ShellResult read) => read.ExitCode == 0 && read.Errors.Contains("served from cache", StringComparison.Ordinal);
+
+    /// <summary>A write that was accepted or hung fails the test; another error only calls for a retry.</summary>
+    internal static bool IsRefusedByStore(ShellResult write)
+    {
+        Assert.True(write.ExitCode == 1, $"a write without a quorum was not refused: {write}");
+        return write.Errors.Contains("store", StringComparison.Ordinal);
     }
 
     internal static async Task AssertNotOnDiskAsync(string directory, params string[] secrets)

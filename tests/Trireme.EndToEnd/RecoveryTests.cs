@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Trireme.EndToEnd.Checks;
 using Trireme.EndToEnd.Pages;
 using Trireme.TestKit;
 
@@ -23,7 +24,8 @@ public class RecoveryTests(LabFixture lab)
 
         // Writes go on, nothing is lost, and whoever watched from before has to list anew.
         await SaveAsync("after-recovery");
-        await lab.AskAsync(["get", "configmap", "known-to-all"]);
+        await AwaitStoredAsync("known-to-all", LabFaults.Deadline);
+        await Violation.IsFoundAsync("never-saved is stored", () => AwaitStoredAsync("never-saved", TimeSpan.Zero));
         await EnsureHistoryIsGoneAsync(revision);
         Assert.Equal(pods, await PodsAsync("server-1"));
 
@@ -55,14 +57,16 @@ public class RecoveryTests(LabFixture lab)
         // Without the word for it a store that lives is left alone.
         var refused = await LabFaults.TryOnAsync("server-1", Repository.Program, "restore");
         Assert.True(refused.ExitCode == 1 && refused.Errors.Contains("--replace", StringComparison.Ordinal), refused.ToString());
+        await Violation.IsFoundAsync("not the snapshot's state", AssertRestoredAsync);
+
+        // A watch from revision 0 never expires, whatever has been compacted.
+        await Violation.IsFoundAsync("a watch from before", () => EnsureHistoryIsGoneAsync("0", TimeSpan.Zero));
         await LabFaults.RunOnAsync("server-1", "restore", "--replace");
         await LabFaults.RunOnAsync("server-2", "phase", "etcd-join");
         await LabFaults.RunOnAsync("server-3", "phase", "etcd-join");
         await LabFaults.WholeAsync();
 
-        var names = await lab.AskAsync(["get", "configmaps", "-o", "name"]);
-        Assert.Contains("precious", names, StringComparison.Ordinal);
-        Assert.DoesNotContain("too-late", names, StringComparison.Ordinal);
+        await AssertRestoredAsync();
         await EnsureHistoryIsGoneAsync(revision);
         await lab.AskAsync(["delete", "--ignore-not-found", "configmap", "precious"]);
     }
@@ -104,10 +108,23 @@ public class RecoveryTests(LabFixture lab)
 
     private Task SaveAsync(string name) => lab.AskAsync(["apply", "-f", "-"], $$$"""{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"{{{name}}}"}}""");
 
-    private async Task EnsureHistoryIsGoneAsync(string revision)
+    private Task AwaitStoredAsync(string name, TimeSpan within) => LabFixture.EventuallyAsync($"{name} is stored", within, async () =>
+    {
+        var found = await lab.AskAsync(["get", "configmap", name, "--ignore-not-found", "-o", "name"]);
+        return (found.Trim() == $"configmap/{name}", found);
+    });
+
+    private async Task AssertRestoredAsync()
+    {
+        var names = await lab.AskAsync(["get", "configmaps", "-o", "name"]);
+        var isRestored = names.Contains("precious", StringComparison.Ordinal) && !names.Contains("too-late", StringComparison.Ordinal);
+        Assert.True(isRestored, $"not the snapshot's state: {names}");
+    }
+
+    private async Task EnsureHistoryIsGoneAsync(string revision, TimeSpan? within = null)
     {
         var path = $"/api/v1/namespaces/default/configmaps?watch=true&timeoutSeconds=5&resourceVersion={revision}";
-        await LabFixture.EventuallyAsync("a watch from before is told to list anew", LabFaults.Deadline, async () =>
+        await LabFixture.EventuallyAsync("a watch from before is told to list anew", within ?? LabFaults.Deadline, async () =>
         {
             var watch = await Shell.TryAsync("kubectl", ["get", "--raw", path], lab.Environment);
             return ((watch.Output + watch.Errors).Contains("Expired", StringComparison.Ordinal), watch.Output + watch.Errors);

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Trireme.EndToEnd.Checks;
 
 namespace Trireme.EndToEnd;
 
@@ -9,6 +10,7 @@ public class RoutingTests
     private const string Router = "witness-1";
     private const string Pool = "198.51.100.10";
 
+    private static readonly TimeSpan s_timeout = TimeSpan.FromMinutes(2);
     private static readonly string[] s_servers = ["server-1", "server-2"];
 
     [Fact]
@@ -53,12 +55,18 @@ public class RoutingTests
         await ApiIsAtAsync("server-1");
         await ServiceIsAtAsync("server-1");
 
+        // A static route keeps the lost server, as one that is never withdrawn would.
+        const string Stale = "198.51.100.11";
+        var (alive, lost) = (lab.AddressOf("server-1"), lab.AddressOf("server-2"));
+        (await lab.ExecAsync(Router, "ip", "route", "add", Stale, "nexthop", "via", alive, "nexthop", "via", lost)).Succeeded("ip route add");
+        await Violation.IsFoundAsync($"via {lost}", () => LeadsToAsync(Stale, ["server-1"], TimeSpan.Zero, "true"));
+
         Task ApiIsAtAsync(params string[] servers) => LeadsToAsync(
-            address, servers, "kubectl", "--kubeconfig", lab.Kubeconfig, "--request-timeout=3s", "annotate", "namespace", "default", $"by={string.Join(',', servers)}", "--overwrite");
+            address, servers, s_timeout, "kubectl", "--kubeconfig", lab.Kubeconfig, "--request-timeout=3s", "annotate", "namespace", "default", $"by={string.Join(',', servers)}", "--overwrite");
 
-        Task ServiceIsAtAsync(params string[] servers) => LeadsToAsync(Pool, servers, "timeout", "1", "bash", "-c", $"< /dev/tcp/{Pool}/53");
+        Task ServiceIsAtAsync(params string[] servers) => LeadsToAsync(Pool, servers, s_timeout, "timeout", "1", "bash", "-c", $"< /dev/tcp/{Pool}/53");
 
-        Task LeadsToAsync(string target, string[] servers, params string[] use) => LabFixture.EventuallyAsync($"{target} is at {string.Join(" and ", servers)}", TimeSpan.FromMinutes(2), async () =>
+        Task LeadsToAsync(string target, string[] servers, TimeSpan within, params string[] use) => LabFixture.EventuallyAsync($"{target} is at {string.Join(" and ", servers)}", within, async () =>
         {
             var route = (await lab.ExecAsync(Router, "ip", "route", "show", target)).Output;
             if (!Regex.Matches(route, @"via (\S+)").Select(m => m.Groups[1].Value).Order().SequenceEqual(servers.Select(lab.AddressOf)))

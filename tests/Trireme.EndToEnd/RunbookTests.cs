@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Trireme.EndToEnd.Checks;
 using Trireme.EndToEnd.Pages;
 using Trireme.Lab;
 
@@ -41,8 +42,9 @@ public class RunbookTests
         // No namespace may take more than an eighth.
         string[] greedy = [.. Enumerable.Range(0, 12).Select(i => $"greedy-{i}")], modest = ["modest-0", "modest-1", "modest-2"];
         await Task.WhenAll(greedy.Concat(modest).Select(space => lab.KubectlAsync("create", "namespace", space)));
-        (await CreateAsync(lab, """{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"held","finalizers":["example.org/slow"]}}""")).Succeeded("an object with a finalizer");
-        ShellResult written;
+        var written = await CreateAsync(lab, """{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"held","finalizers":["example.org/slow"]}}""");
+        written.Succeeded("an object with a finalizer");
+        Violation.IsFound("not refused", () => AssertRefusedAsFull(written));
         var count = 0;
         do
         {
@@ -50,7 +52,7 @@ public class RunbookTests
         }
         while (count < 120 && !written.Errors.Contains("reserved for deletes and leases", StringComparison.Ordinal)); // an answer that is lost on the way is no refusal
 
-        Assert.Contains("reserved for deletes and leases", written.Errors);
+        AssertRefusedAsFull(written);
         (await CreateAsync(lab, """{"apiVersion":"coordination.k8s.io/v1","kind":"Lease","metadata":{"name":"operator"}}""")).Succeeded("a lease");
         await lab.KubectlAsync("delete", "configmap", "held", "--wait=false");
         await lab.KubectlAsync("patch", "configmap", "held", "-p", """{"metadata":{"finalizers":null}}""");
@@ -70,6 +72,9 @@ public class RunbookTests
             return (written.ExitCode == 0 && ++count == 15, written.Errors);
         });
 
+        static void AssertRefusedAsFull(ShellResult write) =>
+            Assert.True(write.ExitCode != 0 && write.Errors.Contains("reserved for deletes and leases", StringComparison.Ordinal), $"not refused for lack of room: {write}");
+
         static string Large(string space) => $$$"""{"apiVersion":"v1","kind":"ConfigMap","metadata":{"generateName":"large-","namespace":"{{{space}}}"},"data":{"x":"{{{new string('x', 1_000_000)}}}"}}""";
     }
 
@@ -84,16 +89,18 @@ public class RunbookTests
         Age(lab, Worker);
         await Task.WhenAll(lab.LabAsync("poweron", Server), lab.LabAsync("poweron", Worker));
         await AwakeAsync(lab);
-        await lab.RunAsync(Server, "certs", "check");
-        Assert.Equal(1, (await lab.TryAsync(Worker, "certs", "check")).ExitCode);
+        await CheckCertificatesAsync(Server);
+        await Violation.IsFoundAsync($"{Worker}: exit code 1\n", () => CheckCertificatesAsync(Worker));
 
         var token = (await lab.RunAsync(Server, "token", "create")).Trim();
         await lab.RunAsync(Worker, "certs", "renew", "--token", token);
         await lab.RunAsync(Server, "token", "delete", token);
         Assert.DoesNotContain(token.Split('.')[0], await lab.RunAsync(Server, "token", "list"));
-        await lab.RunAsync(Worker, "certs", "check");
+        await CheckCertificatesAsync(Worker);
         await lab.KubectlAsync("run", "awake", "--image=localhost/trireme:dev", $$$"""--overrides={"spec":{"nodeName":"{{{Worker}}}"}}""", "--", "demo");
         await lab.KubectlAsync("wait", "pod/awake", "--for=condition=Ready", "--timeout=180s");
+
+        Task CheckCertificatesAsync(string machine) => lab.RunAsync(machine, "certs", "check");
     }
 
     /// <summary>Makes of each certificate of a machine the same one, a year later.</summary>

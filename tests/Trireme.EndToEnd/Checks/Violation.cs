@@ -10,4 +10,8 @@ internal static class Violation
         var failure = await Assert.ThrowsAnyAsync<XunitException>(check);
         Assert.Contains(reason, failure.Message, StringComparison.Ordinal);
     }
+
+    /// <inheritdoc cref="IsFoundAsync"/>
+    public static void IsFound(string reason, Action check) =>
+        Assert.Contains(reason, Assert.ThrowsAny<XunitException>(check).Message, StringComparison.Ordinal);
 }

@@ -2,12 +2,13 @@ using System.Globalization;
 
 namespace Trireme.EndToEnd.Traffic;
 
-/// <summary>docs/ha-guarantees.md with the figures of this run, as <c>artifacts/ha-guarantees.md</c>. Of several for one row it shows the worst.</summary>
+/// <summary>docs/ha-guarantees.md with the latest figures, as <c>artifacts/ha-guarantees.md</c>. Of several for one row in a shard it shows the worst.</summary>
 internal static class GuaranteesPage
 {
     private const string Name = "ha-guarantees.md";
 
-    private static readonly string[] s_lines = File.ReadAllLines(Path.Combine(Repository.Root, "docs", Name));
+    private static readonly string s_source = Path.Combine(Repository.Root, "docs", Name);
+    private static readonly string s_copy = Path.Combine(Repository.Root, "artifacts", Name);
     private static readonly Dictionary<string, double[]> s_worst = [];
 
     /// <param name="scenario">First cell of its row.</param>
@@ -16,13 +17,16 @@ internal static class GuaranteesPage
     {
         lock (s_worst)
         {
-            var row = Array.FindIndex(s_lines, l => l.StartsWith($"| {scenario} |", StringComparison.Ordinal));
+            // Each shard is its own process, and adds to what earlier ones wrote. A missing file counts as very old.
+            var isCopyNewer = File.GetLastWriteTimeUtc(s_copy) > File.GetLastWriteTimeUtc(s_source);
+            var lines = File.ReadAllLines(isCopyNewer ? s_copy : s_source);
+            var row = Array.FindIndex(lines, l => l.StartsWith($"| {scenario} |", StringComparison.Ordinal));
             Assert.True(row >= 0, $"docs/{Name} has no row \"{scenario}\"");
             var worst = s_worst[scenario] = [.. figures.Zip(s_worst.GetValueOrDefault(scenario, figures), Math.Max)];
-            var cells = s_lines[row].Split('|');
+            var cells = lines[row].Split('|');
             worst.Select(f => string.Create(CultureInfo.InvariantCulture, $" {f:0.#} ")).ToList().CopyTo(cells, 2);
-            s_lines[row] = string.Join('|', cells);
-            File.WriteAllLines(Path.Combine(Repository.Root, "artifacts", Name), s_lines);
+            lines[row] = string.Join('|', cells);
+            File.WriteAllLines(s_copy, lines);
         }
     }
 }
