@@ -26,13 +26,20 @@ internal sealed class CopyStore
         (_files, _blobs, _spareBytes, _time) = (files, blobs, spareBytes, time);
         foreach (var name in files.List(Folder))
         {
-            if (Parse(files.Load(Path.Combine(Folder, name))) is { } held && held.Record.Key == name)
+            var path = Path.Combine(Folder, name);
+            if (files.Load(path) is not { } json || Parse(json) is not { } held)
             {
-                _held[name] = held;
+                files.Delete(path);
+                continue;
             }
-            else
+
+            _held[held.Record.Key] = held;
+
+            // Before its upgrade, this node stored the records of upgraded nodes under a key without the revision.
+            if (held.Record.Key != name)
             {
-                files.Delete(Path.Combine(Folder, name));
+                files.Save(Path.Combine(Folder, held.Record.Key), json);
+                files.Delete(path);
             }
         }
 

@@ -62,6 +62,17 @@ public sealed class CopyStoreTests : IDisposable
         Assert.Single(Open().Find(_ => true));
     }
 
+    [Fact]
+    public async Task A_copy_that_an_earlier_version_stored_under_another_key_is_kept()
+    {
+        await AddAsync(Open(), "aaaa");
+        var file = Assert.Single(Directory.GetFiles(_directory["held"]));
+        File.Move(file, Path.Combine(_directory["held"], ImageRecord.Hash("earlier key")));
+
+        Assert.Single(Open().Find(_ => true));
+        Assert.Equal([file], Directory.GetFiles(_directory["held"]));
+    }
+
     [Theory]
     [InlineData("")]
     [InlineData("null")]
