@@ -16,8 +16,11 @@ internal static class LabBuild
         var file = Path.Combine(lab.Store.FolderOf(lab.Spec.Name), "build");
         var current = $"{ProgramHash.Of(lab.Program)}";
 
-        // A lab without the file is new, or belongs to an installed binary.
-        if (File.Exists(file) && await File.ReadAllTextAsync(file, cancellationToken) != current)
+        // A lab without the file is new, unless an earlier version or an installed binary has started it.
+        var isOutdated = File.Exists(file)
+            ? await File.ReadAllTextAsync(file, cancellationToken) != current
+            : lab.Spec.Machines.Any(lab.IsOn);
+        if (isOutdated)
         {
             report("", "restarting the lab with the new build");
             await (

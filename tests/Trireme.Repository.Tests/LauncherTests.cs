@@ -120,6 +120,30 @@ public sealed class LauncherTests : IDisposable
         Assert.Empty(Calls());
     }
 
+    [Fact]
+    public void A_deleted_source_outdates_the_build()
+    {
+        File.SetLastWriteTimeUtc(Path.Combine(_root, "artifacts/trireme/trireme"), DateTime.UnixEpoch);
+        File.SetLastWriteTimeUtc(Path.Combine(_root, "Directory.Build.props"), DateTime.UnixEpoch);
+        File.SetLastWriteTimeUtc(Path.Combine(_root, "Directory.Packages.props"), DateTime.UnixEpoch);
+        File.Delete(Path.Combine(_root, "src/Program.cs"));
+
+        Assert.Equal(0, Run("eng/outdated", ""));
+    }
+
+    [Fact]
+    public void A_service_that_an_earlier_checkout_set_up_keeps_a_native_build()
+    {
+        Write("units/trireme.service", $"ExecStart={_root}/artifacts/trireme/trireme supervisor");
+        Assert.Equal(1, Run("eng/publish", ""));
+
+        Script("built/trireme", "echo \"native $*\" >> calls");
+        Script("tools/dotnet", "cp -r built artifacts/native.new");
+        Assert.Equal(0, Run("./trireme", "status", build: ""));
+        Assert.Equal(0, Run("artifacts/trireme/trireme", "supervisor"));
+        Assert.Equal(["native status", "native supervisor"], Calls());
+    }
+
     public void Dispose() => Directory.Delete(_root, recursive: true);
 
     private string[] Calls() => File.Exists(Path.Combine(_root, "calls")) ? File.ReadAllLines(Path.Combine(_root, "calls")) : [];
@@ -129,6 +153,7 @@ public sealed class LauncherTests : IDisposable
         var start = new ProcessStartInfo(Path.Combine(_root, script), words.Split(' ', StringSplitOptions.RemoveEmptyEntries)) { WorkingDirectory = _root, RedirectStandardError = true };
         start.Environment["PATH"] = $"{Path.Combine(_root, "tools")}:{Environment.GetEnvironmentVariable("PATH")}";
         start.Environment["TRIREME_BUILD"] = build;
+        start.Environment["TRIREME_UNIT_DIRECTORY"] = Path.Combine(_root, "units");
         using var process = Process.Start(start)!;
         process.StandardError.ReadToEnd();
         process.WaitForExit();
