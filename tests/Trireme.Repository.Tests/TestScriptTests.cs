@@ -100,7 +100,7 @@ public sealed class TestScriptTests : IDisposable
         var arguments = Run("./test --shard long && cat artifacts/test-results/shard-long.log");
 
         Assert.Contains("-method Trireme.EndToEnd.LongTests*", arguments);
-        Assert.Equal(isSerial, arguments.Contains("-parallel none", StringComparison.Ordinal));
+        Assert.Equal(isSerial, arguments.Contains("-parallelMode none", StringComparison.Ordinal));
     }
 
     [Theory]
