@@ -40,7 +40,9 @@ public class FailoverTests(LabFixture lab)
         await AwaitReplacedAsync(FencedPort, fenced);
         await AwaitRunningAsync("fenced", $"!={_victim}");
         await AwaitRunningAsync("stateless", $"!={_victim}");
-        await Violation.IsFoundAsync("tolerant runs on a node", () => AwaitRunningAsync("tolerant", $"!={_victim}", TimeSpan.Zero));
+        await Violation.IsFoundAsync("tolerant runs on a node", () =>
+            AwaitRunningAsync("tolerant", $"!={_victim}", TimeSpan.Zero)
+        );
         await LabFaults.AssertContainersStayAsync([unfenced], $"demo --port {UnfencedPort}");
         const string NodesAndDeletions = "jsonpath={.items[*].spec.nodeName}{.items[*].metadata.deletionTimestamp}";
         var others = await lab.AskAsync([

@@ -124,7 +124,13 @@ public class ImageMirrorTests(LabFixture lab)
         await lab.AskAsync(["apply", "-f", "-"], manifest);
         await LabFixture.EventuallyAsync("the pull fails", LabFaults.Deadline, async () =>
         {
-            var reason = await lab.AskAsync(["get", "pod", Pod, "-o", "jsonpath={.status.containerStatuses[*].state.waiting.reason}"]);
+            var reason = await lab.AskAsync([
+                "get",
+                "pod",
+                Pod,
+                "-o",
+                "jsonpath={.status.containerStatuses[*].state.waiting.reason}",
+            ]);
             return (reason.Trim() is "ErrImagePull" or "ImagePullBackOff", reason);
         });
 

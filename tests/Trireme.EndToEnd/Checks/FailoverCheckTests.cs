@@ -33,7 +33,9 @@ public class FailoverCheckTests
         _status = StatusCodes.Status502BadGateway;
 
         await Violation.IsFoundAsync("502", () => LoadBalancerTests.AwaitServedAsync(http, server.Url, TimeSpan.Zero));
-        var failure = await Assert.ThrowsAsync<HttpRequestException>(() => IngressTests.AssertServedAsync(http, server.Url));
+        var failure = await Assert.ThrowsAsync<HttpRequestException>(() =>
+            IngressTests.AssertServedAsync(http, server.Url)
+        );
         Assert.Equal(HttpStatusCode.BadGateway, failure.StatusCode);
     }
 
