@@ -36,7 +36,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
     /// <summary>The built-in parts that a new cluster starts without.</summary>
     public BuiltIn Disabled { get; init; }
 
-    /// <summary>Whether to restart what runs another build than this one, as a checkout does after a change.</summary>
+    /// <summary>Whether this is the binary of a checkout, which restarts its own labs after a change.</summary>
     public bool ReplacesBuild { get; init; }
 
     /// <summary>Builds what is missing and waits until the cluster serves.</summary>

@@ -6,7 +6,7 @@ namespace Trireme.Lab;
 /// <summary>Moves the lab of a checkout to the checkout's current build.</summary>
 internal static class LabBuild
 {
-    /// <summary>Stops the lab if another build started it. Its data stays, and the caller starts it again.</summary>
+    /// <summary>Stops the lab if another build of this checkout started it. The caller starts it again.</summary>
     public static async Task StopIfOutdatedAsync(
         LabHost lab,
         Action<string, string> report,
@@ -14,13 +14,18 @@ internal static class LabBuild
     )
     {
         var file = Path.Combine(lab.Store.FolderOf(lab.Spec.Name), "build");
-        var current = $"{ProgramHash.Of(lab.Program)}";
+        var checkout = Path.GetFullPath("../..", lab.Program) + "\n";
+        var current = $"{checkout}{ProgramHash.Of(lab.Program)}";
+        var recorded = File.Exists(file) ? await File.ReadAllTextAsync(file, cancellationToken) : "";
+        var isOurs = recorded.StartsWith(checkout, StringComparison.Ordinal);
+        if (!isOurs && lab.Spec.Machines.Any(lab.IsOn))
+        {
+            // The lab may belong to an installed binary, or run a newer version.
+            report("", "this checkout has no record of starting the lab: running machines keep their binary");
+            return;
+        }
 
-        // A lab without the file is new, unless an earlier version or an installed binary has started it.
-        var isOutdated = File.Exists(file)
-            ? await File.ReadAllTextAsync(file, cancellationToken) != current
-            : lab.Spec.Machines.Any(lab.IsOn);
-        if (isOutdated)
+        if (isOurs && recorded != current)
         {
             report("", "restarting the lab with the new build");
             await (
