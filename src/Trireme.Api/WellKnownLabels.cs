@@ -42,4 +42,7 @@ public static class WellKnownLabels
 
     /// <summary>With the value <c>true</c>, of a node that only says that its pods run.</summary>
     public const string Simulated = "trireme.dev/simulated";
+
+    /// <summary>The revision of the StatefulSet or DaemonSet that a pod was created from.</summary>
+    public const string ControllerRevisionHash = "controller-revision-hash";
 }

@@ -65,7 +65,7 @@ public static class TriremeImages
 
     private static async Task<string> KeyOfAsync(string program, CancellationToken cancellationToken)
     {
-        // Built without ahead-of-time compilation the program is a small starter that never changes, and what counts lies beside it.
+        // The libraries beside the binary go into the image too.
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (var file in Beside(program).Prepend(program))
         {

@@ -17,7 +17,7 @@ namespace Trireme.Controllers.Revisions;
 internal sealed class RevisionHistory
 {
     /// <summary>Label of a pod: the revision that it was made from.</summary>
-    public const string PodLabel = "controller-revision-hash";
+    public const string PodLabel = Api.WellKnownLabels.ControllerRevisionHash;
 
     // The longest name there may be, less the hash and its dash.
     private const int MaxPrefix = 223;

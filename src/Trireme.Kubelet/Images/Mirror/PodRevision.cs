@@ -21,7 +21,7 @@ internal static class PodRevision
         }
 
         // A Deployment has one ReplicaSet for each template. StatefulSets and DaemonSets label their pods.
-        var hash = pod.Metadata.Labels?.GetValueOrDefault("controller-revision-hash");
+        var hash = pod.Metadata.Labels?.GetValueOrDefault(Api.WellKnownLabels.ControllerRevisionHash);
         return owner.Kind == "ReplicaSet" || hash is not null ? $"{owner.Uid}/{hash}" : Any;
     }
 
