@@ -38,7 +38,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         ["nft", "delete", "table", "ip", "trireme-proxy"], ["nft", "delete", "table", "arp", NeighbourRules.Table], ["nft", "delete", "table", "ip", StorePortRules.Table],
         ["nft", "delete", "table", "ip", PeerDetours.Table], ["nft", "delete", "table", "ip", "trireme-dns"], ["ip", "route", "del", "local", $"{ClusterDefaults.NodeLocalDns}", "dev", "lo"],
         ["nft", "delete", "table", "inet", LoadBalancers.FilterTable], ["ip", "route", "flush", "table", LoadBalancers.RouteTable], ["ip", "-6", "route", "flush", "table", LoadBalancers.RouteTable],
-        ["nft", "delete", "table", "inet", "trireme-policy"], ["nft", "delete", "table", "bridge", "trireme-policy"],
+        ["nft", "delete", "table", "inet", "trireme-policy"], ["nft", "delete", "table", "bridge", "trireme-policy"], ["nft", "delete", "table", "inet", "trireme-repair"],
         ["ip", "link", "delete", "cni0"], ["ip", "route", "flush", "proto", "84"],
         ["nft", "delete", "table", "ip6", "trireme-proxy"], ["nft", "delete", "table", "ip6", StorePortRules.Table], ["nft", "delete", "table", "ip6", "trireme-dns"],
         ["ip", "route", "del", "local", $"{ClusterDefaults.NodeLocalDnsIPv6}", "dev", "lo"], ["ip", "-6", "route", "flush", "proto", "84"],
