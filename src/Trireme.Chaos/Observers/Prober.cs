@@ -13,12 +13,12 @@ namespace Trireme.Chaos.Observers;
 /// <param name="clock">The run's.</param>
 internal sealed class Prober(Answers way, Func<CancellationToken, Task<bool>> ask, RunClock clock)
 {
-    private static readonly TimeSpan s_period = TimeSpan.FromMilliseconds(400);
+    private readonly ConcurrentQueue<Sample> _samples = [];
+
+    public TimeSpan Period { get; init; } = TimeSpan.FromMilliseconds(400);
 
     // Less than the second after which TCP tries again, and might find another backend.
-    private static readonly TimeSpan s_patience = TimeSpan.FromMilliseconds(950);
-
-    private readonly ConcurrentQueue<Sample> _samples = [];
+    public TimeSpan Timeout { get; init; } = TimeSpan.FromMilliseconds(950);
 
     public Answers Answers => way with { Samples = [.. _samples] };
 
@@ -38,7 +38,7 @@ internal sealed class Prober(Answers way, Func<CancellationToken, Task<bool>> as
     /// <summary>One request that is not recorded.</summary>
     public async Task<bool> AnswersAsync()
     {
-        using var late = new CancellationTokenSource(s_patience, clock.Time);
+        using var late = new CancellationTokenSource(Timeout, clock.Time);
         var answered = false;
         await Attempt.OfAsync(async () => answered = await ask(late.Token));
         return answered;
@@ -48,7 +48,7 @@ internal sealed class Prober(Answers way, Func<CancellationToken, Task<bool>> as
     public async Task RunAsync(CancellationToken stop)
     {
         var open = new List<Task>();
-        await Loops.EveryAsync(s_period, clock.Time, _ =>
+        await Loops.EveryAsync(Period, clock.Time, _ =>
         {
             open.RemoveAll(t => t.IsCompletedSuccessfully);
             open.Add(RecordAsync());

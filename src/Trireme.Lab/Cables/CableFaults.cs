@@ -18,7 +18,7 @@ public sealed class CableFaults(LabSpec lab)
     public Task DropAsync(IEnumerable<Way> ways, Frames frames, CancellationToken cancellationToken)
     {
         var pairs = string.Join(", ", ways.Select(w => $"\"{PortOf(w.From)}\" . \"{PortOf(w.To)}\""));
-        return FilterAsync(Switch, Chain(SwitchTable, "forward", frames.Matches.Select(match => $"iifname . oifname {{ {pairs} }} {match} drop")), cancellationToken);
+        return FilterAsync(Switch, Chain(SwitchTable, "forward", frames.Matches.Select(match => $"iifname . oifname {{ {pairs} }} {match} counter drop")), cancellationToken);
     }
 
     /// <summary>Leads all that a machine sends through this process, until <see cref="PassAsync"/>. Without the relay the machine is mute until then.</summary>
@@ -32,7 +32,7 @@ public sealed class CableFaults(LabSpec lab)
         try
         {
             // The switch takes what the relay sends for its own, and would flood it to the sender too.
-            var rules = Chain(SwitchTable, "forward", [$"iifname \"{port}\" drop"]) + Chain(SwitchTable, "output", [$"oifname \"{port}\" meta mark {mark} drop"]);
+            var rules = Chain(SwitchTable, "forward", [$"iifname \"{port}\" counter drop"]) + Chain(SwitchTable, "output", [$"oifname \"{port}\" meta mark {mark} drop"]);
             await FilterAsync(Switch, rules, cancellationToken);
             return relay;
         }
@@ -61,6 +61,23 @@ public sealed class CableFaults(LabSpec lab)
     /// <exception cref="LabException">The lab has no such machine, or it is off.</exception>
     public Task BlockAsync(string machine, int port, CancellationToken cancellationToken) => FilterAsync(
         FileOf(PortOf(machine)), Chain(MachineTable, "output", [$"tcp dport {port} drop"]) + Chain(MachineTable, "input", [$"tcp sport {port} drop"]), cancellationToken);
+
+    /// <summary>Drops or rejects a share of the packets for a UDP port of the machine itself.</summary>
+    /// <exception cref="LabException">The lab has no such machine, or it is off.</exception>
+    public Task FilterUdpAsync(string machine, int port, int percent, bool reject, CancellationToken cancellationToken)
+    {
+        var rule = $"udp dport {port} numgen random mod 100 <= {percent - 1} counter {(reject ? "reject" : "drop")}";
+        return FilterAsync(FileOf(PortOf(machine)), Chain(MachineTable, "input", [rule]), cancellationToken);
+    }
+
+    /// <summary>Whether <see cref="FilterUdpAsync"/> has hit a packet; without a machine, whether the switch has.</summary>
+    /// <exception cref="LabException">There is no such fault.</exception>
+    public async Task<bool> HasMatchedAsync(string? machine, CancellationToken cancellationToken)
+    {
+        var (space, table) = machine is null ? (Switch, SwitchTable) : (FileOf(PortOf(machine)), MachineTable);
+        var rules = await FilterAsync(space, $"list table {table}\n", cancellationToken);
+        return rules.Split("counter packets ").Skip(1).Any(count => !count.StartsWith('0'));
+    }
 
     /// <summary>Takes back everything. Does nothing where nothing is.</summary>
     /// <exception cref="LabException">The lab has no switch.</exception>

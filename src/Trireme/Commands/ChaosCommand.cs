@@ -11,6 +11,7 @@ using Trireme.Chaos.Evidence;
 using Trireme.Chaos.Faults;
 using Trireme.Chaos.Faults.Situations;
 using Trireme.Chaos.Histories;
+using Trireme.Chaos.Matrix;
 using Trireme.Chaos.Observers;
 using Trireme.Chaos.Planning;
 using Trireme.Chaos.Reporting;
@@ -21,6 +22,7 @@ using Trireme.Cluster;
 using Trireme.Lab;
 using Trireme.Lab.Remote;
 using Trireme.Output;
+using Trireme.Primitives;
 
 namespace Trireme.Commands;
 
@@ -42,7 +44,7 @@ internal static class ChaosCommand
     private static readonly Option<ushort> s_port = new("--port") { Description = "Port that the workload image listens on", DefaultValueFactory = _ => 80, HelpName = "PORT" };
     private static readonly Option<bool> s_ingress = new("--ingress") { Description = "Expose the workload through the default IngressClass; in a cloud this is public and may cost money" };
 
-    public static Command Create() => new("chaos", "Inject faults under load and check what clients see") { Faults(), Plan(), Run(), Verify(), Backend() };
+    public static Command Create() => new("chaos", "Inject faults under load and check what clients see") { Faults(), Plan(), Run(), Matrix(), Verify(), Backend() };
 
     private static Command Faults()
     {
@@ -79,19 +81,10 @@ internal static class ChaosCommand
         {
             using var arena = await Arena.OpenAsync(parsed, cancellationToken);
             var plan = Interruption.ReadInput(() => PlanOf(parsed, arena));
-            var kept = parsed.GetValue(folder) is "" ? throw new UsageException("--report needs a directory")
-                : Path.GetFullPath(parsed.GetValue(folder) ?? $"trireme-chaos-{TimeProvider.System.GetUtcNow():yyyyMMdd-HHmmss}");
+            var kept = ReportDirectory(parsed.GetValue(folder));
             using var guard = await ClaimAsync(arena, plan.IsDrawn && parsed.GetValue(s_seed) is null, parsed.GetValue(consent), cancellationToken);
-
-            // A connection that breaks must not leave a fault in force.
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
-            {
-                signal.Cancel = true;
-                Console.SetOut(TextWriter.Null);
-                Console.SetError(TextWriter.Null);
-                _ = stop.CancelAsync();
-            });
+            using var hangUp = CancelOnHangUp(stop);
             var subject = arena.Lab is { } lab
                 ? Subjects.Of(lab, arena.Options, arena.Client, TimeProvider.System)
                 : await Subjects.OfAsync(arena.Name, arena.Target.Lab is null ? arena.Target.Directory : null, arena.Options, arena.Client, TimeProvider.System, cancellationToken);
@@ -103,6 +96,64 @@ internal static class ChaosCommand
             return report.Failure is { } failure ? CommandFailure.Report(failure) : ExitCode.Done;
         });
     }
+
+    private static Command Matrix()
+    {
+        var name = LabOptions.Name();
+        var output = ScriptOutput.Flag();
+        var cells = new Argument<string>("CELLS")
+        {
+            Description = "Comma-separated cell names with * wildcards, such as disk-failing or *-hung",
+            DefaultValueFactory = _ => "*",
+        };
+        var folder = new Option<string?>("--report")
+        {
+            Description = "Directory for matrix.json and matrix.md; by default a new one in the current directory",
+            HelpName = "DIR",
+        };
+        const string Description = "Make each part of a lab node hang, slow down, fail and flap; exits with 1 unless each is recovered or reported";
+        return new Command("matrix", Description) { cells, name, folder, output }.Runs(RunAsync);
+
+        async Task<ExitCode> RunAsync(ParseResult parsed, CancellationToken cancellationToken)
+        {
+            var time = TimeProvider.System;
+            var kept = ReportDirectory(parsed.GetValue(folder));
+            var lab = LabHost.OpenReal(parsed.GetRequiredValue(name), time);
+
+            // Tools may have written other clusters into the kubeconfig that the user was given.
+            var server = new MachineDirectory(lab.Machine(lab.Spec.Machines[0].Name).DataDirectory);
+            var kubeconfig = Kubeconfig.Load(server.AdminKubeconfig);
+            using var client = ApiClient.Create(kubeconfig, NullLoggerFactory.Instance, time, ProductVersion.UserAgent("chaos"));
+            var run = new MatrixRun(lab, client, ChaosRun.NewNamespace(), time, line => Console.Error.WriteLine(TerminalText.Escape(line)));
+            var patterns = parsed.GetRequiredValue(cells).Split(',', StringSplitOptions.TrimEntries);
+            if (Array.Find(patterns, pattern => run.Find(pattern).Count == 0) is { } unknown)
+            {
+                throw new UsageException($"No cell matches '{unknown}': choose from {string.Join(", ", run.Find("*"))}");
+            }
+
+            using var guard = await lab.Store.LockLabAsync(lab.Spec.Name, cancellationToken);
+            using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            using var hangUp = CancelOnHangUp(stop);
+            var report = await run.RunAsync([.. patterns.SelectMany(run.Find).Distinct()], kept, stop.Token);
+            Write(parsed.GetRequiredValue(output), () => Console.WriteLine(report.ToMarkdown()), report.ToJson);
+            Console.Error.WriteLine($"Report: {kept}");
+            return report.Passed ? ExitCode.Done : CommandFailure.Report(report.Summary);
+        }
+    }
+
+    private static string ReportDirectory(string? given) => given is ""
+        ? throw new UsageException("--report needs a directory")
+        : Path.GetFullPath(given ?? $"trireme-chaos-{TimeProvider.System.GetUtcNow():yyyyMMdd-HHmmss}");
+
+    // A connection that breaks must not leave a fault in force.
+    private static PosixSignalRegistration CancelOnHangUp(CancellationTokenSource stop) =>
+        PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
+        {
+            signal.Cancel = true;
+            Console.SetOut(TextWriter.Null);
+            Console.SetError(TextWriter.Null);
+            _ = stop.CancelAsync();
+        });
 
     private static List<IObserver> ObserversOf(Stage stage, Arena arena, Plan plan)
     {
@@ -128,12 +179,18 @@ internal static class ChaosCommand
     }
 
     // Runs in the pods that some faults create.
-    private static Command Backend() =>
-        new Command("backend", "Serve uploads and admission reviews for a chaos run") { Hidden = true }.Runs(async (_, cancellationToken) =>
+    private static Command Backend()
+    {
+        var shop = new Option<string?>("--shop") { Description = "Serve as this part of the matrix's shop instead", HelpName = "ROLE" };
+        var command = new Command("backend", "Serve uploads and admission reviews for a chaos run") { Hidden = true, Options = { shop } };
+        return command.Runs(async (parsed, cancellationToken) =>
         {
-            await BackendServer.RunAsync(cancellationToken);
+            await (parsed.GetValue(shop) is { } role
+                ? new ShopServer(role, TimeProvider.System).RunAsync(cancellationToken)
+                : BackendServer.RunAsync(cancellationToken));
             return ExitCode.Done;
         });
+    }
 
     // A lab is locked, and any other cluster has to be named.
     private static async Task<IDisposable?> ClaimAsync(Arena arena, bool isUnforeseen, string? consent, CancellationToken cancellationToken)

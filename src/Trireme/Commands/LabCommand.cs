@@ -16,7 +16,7 @@ internal static class LabCommand
         Exec(),
         Load(),
         Signal("kill", "Kill a component with SIGKILL (its supervisor restarts it), or without COMPONENT the whole machine", ComponentSignal.Kill),
-        Signal("stop", "Suspend a component or a whole machine with SIGSTOP, until 'cont'", ComponentSignal.Stop),
+        Signal("stop", "Suspend a component or a whole machine with SIGSTOP, until 'cont' or the supervisor restarts the component", ComponentSignal.Stop),
         Signal("cont", "Resume a suspended component or machine", ComponentSignal.Continue),
         Signal("start", "Start a powered-off machine or a stopped component", ComponentSignal.Start),
         Partition("cut", "Partition a machine from another, or from the whole network", (lab, a, b, stop) => lab.Network.CutAsync(a, b, stop)),
