@@ -105,8 +105,9 @@ public static class DnsHost
         var plugins = new PluginTable(options, upstreams(), store, () => controller.IsReady, metrics, new Random(), time, logger);
         var settings = new SettingsController(plugins.Settings, informers, null, options.CacheDirectory, time, logger);
         var address = new IPEndPoint(ClusterDefaults.NodeLocalDnsFor(options.ServiceCidr.First), DnsOptions.Port);
-        var follow = (CancellationToken stop) => FollowAsync(plugins.Forward, plugins.Loop, upstreams, time, logger, stop);
-        await Loops.RunTogetherAsync(cancellationToken, controller.RunAsync, settings.RunAsync, plugins.Forward.ProbeAsync, follow, async stop =>
+        var follow = (CancellationToken stop) => FollowAsync(plugins.Forward, plugins.Loop, upstreams, time, logger, stop, Report);
+        var publish = (CancellationToken stop) => options.Problems?.RunAsync(stop) ?? Task.CompletedTask;
+        await Loops.RunTogetherAsync(cancellationToken, controller.RunAsync, settings.RunAsync, plugins.Forward.ProbeAsync, follow, publish, async stop =>
         {
             var pauses = new Backoff(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(10));
             for (string? said = null; ;)
@@ -124,10 +125,23 @@ public static class DnsHost
                 }
             }
         });
+
+        void Report()
+        {
+            if (plugins.FindProblem() is { } problem)
+            {
+                options.Problems?.Report(problem);
+            }
+            else
+            {
+                options.Problems?.Clear(NodeProblems.Dns);
+            }
+        }
     }
 
     /// <summary>Keeps the upstream servers current until cancelled, and checks each new list for loops.</summary>
-    internal static async Task FollowAsync(ForwardPlugin forward, LoopPlugin loop, Func<List<IUpstream>> read, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
+    internal static async Task FollowAsync(
+        ForwardPlugin forward, LoopPlugin loop, Func<List<IUpstream>> read, TimeProvider time, ILogger logger, CancellationToken cancellationToken, Action? onTick = null)
     {
         await loop.ProbeAsync(cancellationToken);
         await Loops.EveryAsync(HostResolver.PollInterval, time, UpdateAsync, cancellationToken);
@@ -135,6 +149,7 @@ public static class DnsHost
         // An empty file is being rewritten, or waits for a lease: the last servers are better than none.
         async Task UpdateAsync(CancellationToken stop)
         {
+            onTick?.Invoke();
             if (read() is { Count: > 0 } servers && !servers.Select(s => s.Server).SequenceEqual(forward.States.Select(s => s.Upstream.Server)))
             {
                 logger.LogInformation("Upstream servers are now {Servers}", string.Join(", ", servers.Select(s => s.Server)));

@@ -1,5 +1,6 @@
 using System.Net;
 using Trireme.Api;
+using Trireme.Client;
 using Trireme.Component.Reachability;
 using Trireme.Primitives;
 
@@ -36,6 +37,9 @@ public sealed record DnsOptions
 
     /// <summary>Where the node's proxy shares its failure detector's verdicts.</summary>
     public string VerdictPath { get; init; } = VerdictFile.DefaultPath;
+
+    /// <summary>Where node-local DNS reports failing queries. The server runs it; null reports nothing.</summary>
+    public NodeProblemReporter? Problems { get; init; }
 
     /// <summary>Seconds for which clients may keep answers about the cluster. Short, since answers come from memory and endpoints come and go.</summary>
     public int Ttl { get; init; } = 5;

@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
@@ -75,6 +76,9 @@ public sealed class Proxier(
 
     /// <summary>The addresses to avoid. Call <see cref="Wake"/> when they change.</summary>
     internal Func<AddressVerdicts> Verdicts { get; init; } = () => AddressVerdicts.None;
+
+    /// <summary>Changes the routes over broken links. The result is not saved.</summary>
+    internal Func<IReadOnlyDictionary<IPNetwork, IPAddress>, IReadOnlyDictionary<IPNetwork, IPAddress>> WithRelays { get; init; } = routes => routes;
 
     /// <summary>Raised after <see cref="Rules"/> were brought up to date.</summary>
     internal event Action? Synced;
@@ -267,7 +271,7 @@ public sealed class Proxier(
         }
 
         // (3), (4), (5)
-        var ofRoutes = await _routes.SyncAsync(routes, cancellationToken);
+        var ofRoutes = await _routes.SyncAsync(WithRelays(routes), cancellationToken);
         var ofNetwork = ranges.Own is { } own ? WriteNetworkConfig(own) : null;
         var ofRules = await ApplyAsync(wanted, rules.Count, cancellationToken);
 

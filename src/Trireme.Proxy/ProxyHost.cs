@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
@@ -10,6 +11,7 @@ using Trireme.Component.Metrics;
 using Trireme.Primitives;
 using Trireme.Proxy.Balancers;
 using Trireme.Proxy.Detection;
+using Trireme.Proxy.Health;
 using Trireme.Proxy.LoadBalancing;
 using Trireme.Proxy.Overlay;
 using Trireme.Proxy.PodNetwork;
@@ -48,20 +50,39 @@ public static class ProxyHost
         var conntrack = new ConntrackSize(options.ConntrackMax, Environment.ProcessorCount);
         var overlay = new OverlayKeeper(options, asNode, time, loggers.CreateLogger<OverlayKeeper>()) { Kernel = kernel };
         using var detection = new DetectorHost(options, informers, asNode, time, loggers.CreateLogger<FailureDetector>());
-        var proxier = new Proxier(options, informers, host, events, time, loggers.CreateLogger<Proxier>()) { Overlay = overlay, Kernel = kernel, Verdicts = detection.Verdicts };
+        var proxier = new Proxier(options, informers, host, events, time, loggers.CreateLogger<Proxier>())
+        {
+            Overlay = overlay,
+            Kernel = kernel,
+            Verdicts = detection.Verdicts,
+            WithRelays = routes => detection.Detector.View.WithRelays(routes),
+        };
         var stranded = new UnreachableFlows(() => proxier.Rules, detection.Verdicts, new HostConnections(time), time, loggers.CreateLogger<UnreachableFlows>());
         detection.Detector.Changed += proxier.Wake;
         proxier.Synced += stranded.Wake;
         var (nodes, slices) = (informers.For<Node>(), new ServiceSlices(informers));
+        var policies = new PolicyEnforcer(options, client, informers, HostTools.RunAsync, events, loggers, time) { Kernel = kernel };
+        var problems = new NodeProblemReporter(options.NodeName, asNode, time, loggers.CreateLogger<NodeProblemReporter>());
+        var network = new NetworkHealth(options, detection.Detector, detection.Pod, new PathRepairs(host, kernel), problems, time, loggers.CreateLogger<NetworkHealth>())
+        {
+            FindNode = name => nodes.Indexer.Get(null, name),
+            AreProbesAdmitted = () => policies.AdmitsProbes,
+        };
+        proxier.Synced += network.Wake;
+        network.LargePacketsLost += overlay.RequestMeasurement;
+        if (!options.NodeLocalDns)
+        {
+            problems.Clear(NodeProblems.Dns);
+        }
+
         var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, new HostConnections(time), time, loggers.CreateLogger<ConnectionResetter>());
-        var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing, events, time, loggers.CreateLogger<BalancerChecks>());
+        var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing && network.Forwards, events, time, loggers.CreateLogger<BalancerChecks>());
         using var local = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromMilliseconds(600) };
         var speaker = new Speaker(options, informers, host, () => proxier.HasRules, stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>())
         {
             Kernel = kernel,
-            IsIsolated = detection.IsIsolated,
+            IsIsolated = () => detection.IsIsolated() || network.IsAtFault,
         };
-        var policies = new PolicyEnforcer(options, client, informers, HostTools.RunAsync, events, loggers, time) { Kernel = kernel };
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);
         await using var health = await HealthServer.StartAsync(
@@ -76,7 +97,7 @@ public static class ProxyHost
             cancellationToken, stop => beside(informers, metrics, stop), informers.RunAsync, events.RunAsync, policies.RunAsync, ProxyAsync, speaker.RunAsync,
             If(options.PodNetwork, stop => overlay.RunAsync(nodes, stop)), If(options.PodNetwork, podNetwork.RunAsync),
             If(options.ServiceProxy, resets.RunAsync), If(options.ServiceProxy, checks.RunAsync),
-            stop => detection.RunAsync(metrics, stop), stranded.RunAsync,
+            stop => detection.RunAsync(metrics, stop), stranded.RunAsync, network.RunAsync, problems.RunAsync,
             stop => conntrack.RunAsync(options.ReconcileNetwork, time, loggers.CreateLogger<ConntrackSize>(), stop));
 
         static Func<CancellationToken, Task> If(bool isOn, Func<CancellationToken, Task> loop) =>

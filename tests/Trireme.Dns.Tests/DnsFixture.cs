@@ -31,10 +31,12 @@ internal sealed class DnsFixture
 
     public DnsFixture(DnsOptions options, params FakeUpstream[] upstreams)
     {
-        var plugins = new PluginTable(options, upstreams, Store, () => IsReady, new MetricsRegistry(), new Random(1), Time, NullLogger.Instance);
+        var plugins = Plugins = new PluginTable(options, upstreams, Store, () => IsReady, new MetricsRegistry(), new Random(1), Time, NullLogger.Instance);
         (Forward, Loop, Handler, Settings) = (plugins.Forward, plugins.Loop, plugins.Handler, plugins.Settings);
         Store.Replace("namespace:default", [], [DnsName.Parse("default.svc.cluster.local")]);
     }
+
+    public PluginTable Plugins { get; }
 
     public FakeTimeProvider Time { get; } = new();
 

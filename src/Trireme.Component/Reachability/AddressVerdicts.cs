@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Reachability;
 
@@ -13,6 +14,12 @@ public sealed class AddressVerdicts(IEnumerable<(IPNetwork Network, Verdict Verd
     public static AddressVerdicts None { get; } = new([]);
 
     public bool IsEmpty => _entries.Length == 0;
+
+    /// <summary>The unreachable addresses of nodes, without pod CIDRs.</summary>
+    public IEnumerable<IPAddress> UnreachableHosts =>
+        _entries
+            .Where(entry => entry.Verdict == Verdict.Unreachable && entry.Network.LastOffset() == 0)
+            .Select(entry => entry.Network.BaseAddress);
 
     /// <summary>Reads the output of <see cref="ToString"/>. Entries that it does not understand are ignored.</summary>
     public static AddressVerdicts Parse(string text)

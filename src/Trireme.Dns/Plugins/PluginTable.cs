@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Component.Metrics;
 using Trireme.Component.Reachability;
 using Trireme.Dns.Plugins.Cache;
@@ -40,4 +41,16 @@ internal sealed class PluginTable
     public SettingsPlugin Settings { get; }
 
     public LoopPlugin Loop { get; }
+
+    /// <summary>Names the first group of upstream servers that keeps failing; null if none does.</summary>
+    public NodeProblem? FindProblem()
+    {
+        if (Settings.Forwarders.Prepend(Forward).FirstOrDefault(forward => forward.IsFailing) is not { } failing)
+        {
+            return null;
+        }
+
+        var servers = string.Join(", ", failing.States.Select(state => state.Upstream.Server));
+        return new(NodeProblems.Dns, NodeProblems.DependencyFailing, $"Queries to the upstream DNS servers ({servers}) fail. Check them and the route to them");
+    }
 }

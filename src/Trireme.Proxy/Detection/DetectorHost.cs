@@ -51,11 +51,14 @@ internal sealed class DetectorHost : IDisposable
         detector.VerdictChanged += (peer, verdict) => _verdicts.Writer.TryWrite(new(peer, verdict, null));
         detector.PathVerdictChanged += (peer, path) => _verdicts.Writer.TryWrite(new(peer, path.Verdict, path.Network));
         Detector = new DetectorThread(detector, _sockets, time);
+        Pod = new ProbePod(options, _sockets);
         _reporter = new PeerReporter(options.NodeName, asNode, _nodes, () => Detector.View.Reported, time, logger);
         Detector.Changed += _reporter.Wake;
     }
 
     public DetectorThread Detector { get; }
+
+    public ProbePod Pod { get; }
 
     public AddressVerdicts Verdicts() => Detector.View.Addresses;
 
@@ -72,7 +75,11 @@ internal sealed class DetectorHost : IDisposable
             stop => RecordVerdictsAsync(metrics, stop)
         );
 
-    public void Dispose() => _sockets.Dispose();
+    public void Dispose()
+    {
+        _sockets.Dispose();
+        Pod.Dispose();
+    }
 
     private static string StateOf(PeerStatus status) =>
         status switch

@@ -1,3 +1,4 @@
+using System.Net;
 using Trireme.Component.Reachability;
 
 namespace Trireme.Proxy.Detection;
@@ -14,6 +15,29 @@ internal sealed record DetectorView(IReadOnlyList<PeerStatus> Peers, IReadOnlyLi
                 (status, network) => (network, status.TrafficVerdict(network))
             )
         );
+
+    public IEnumerable<IPNetwork> NetworksWith(PathHealth health) =>
+        Peers.SelectMany(status => status.Paths).Where(path => path.Health == health).Select(path => path.Network);
+
+    /// <summary>Leads the routes over a broken link through its relay, if that has a direct route too.</summary>
+    /// <param name="direct">The gateway of each pod CIDR that no tunnel carries.</param>
+    public IReadOnlyDictionary<IPNetwork, IPAddress> WithRelays(IReadOnlyDictionary<IPNetwork, IPAddress> direct)
+    {
+        var routes = direct.ToDictionary();
+        var detours =
+            from status in Peers
+            from relayRange in status.Relay?.Networks ?? []
+            from range in status.Peer.Networks
+            where direct.ContainsKey(range) && direct.ContainsKey(relayRange)
+            where direct[range].AddressFamily == direct[relayRange].AddressFamily
+            select (range, direct[relayRange]);
+        foreach (var (range, gateway) in detours)
+        {
+            routes[range] = gateway;
+        }
+
+        return routes;
+    }
 
     /// <summary>Whether this node seems to be the one that is cut off.</summary>
     /// <param name="isReady">Whether a node is Ready. The silence of any other is that node's own fault.</param>

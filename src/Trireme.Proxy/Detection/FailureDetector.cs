@@ -21,6 +21,9 @@ internal sealed class FailureDetector
     private const int MaxRounds = 64;
     private const int QueuedProbesPerStep = 16;
 
+    // More lost peers than this are a partition or an outage, which no relay mends.
+    private const int MaxRelayed = 8;
+
     private readonly ulong _ownId;
     private readonly IProbeNetwork _network;
     private readonly HashSet<PeerTracker> _rounds = [];
@@ -66,6 +69,11 @@ internal sealed class FailureDetector
             RecheckAvoided();
         }
 
+        if (_now % RelaySearch.Interval == 0 && _inAvoided.Count > 0)
+        {
+            SeekRelays();
+        }
+
         for (var i = 0; i < QueuedProbesPerStep && _rounds.Count < MaxRounds && _queue.TryDequeue(out var next); i++)
         {
             _queued.Remove(next);
@@ -78,7 +86,11 @@ internal sealed class FailureDetector
     {
         if (packet.Kind == PacketKind.Probe && packet.Subject == _ownId)
         {
-            return packet with { Kind = AreOwnEndpointsCurrent ? PacketKind.Reply : PacketKind.StartingReply };
+            return packet with
+            {
+                Kind = AreOwnEndpointsCurrent ? PacketKind.Reply : PacketKind.StartingReply,
+                PodMtu = _network.PodMtu,
+            };
         }
 
         if (!_byId.TryGetValue(packet.Subject, out var tracker))
@@ -90,7 +102,12 @@ internal sealed class FailureDetector
         {
             Enqueue(tracker);
         }
-        else if (packet.Kind is PacketKind.Reply or PacketKind.StartingReply)
+        else if (packet.Kind == PacketKind.RelayRequest)
+        {
+            Enqueue(tracker);
+            return tracker.CanRelayTo(_now) ? packet with { Kind = PacketKind.RelayOffer } : null;
+        }
+        else if (packet.Kind is PacketKind.Reply or PacketKind.StartingReply or PacketKind.RelayOffer)
         {
             var before = tracker.Status;
             tracker.OnReply(packet, _now);
@@ -211,6 +228,20 @@ internal sealed class FailureDetector
             _inAvoided.Remove(tracker);
             Enqueue(tracker);
             RememberIfAvoided(tracker);
+        }
+    }
+
+    private void SeekRelays()
+    {
+        var lost = _inAvoided.Where(tracker => tracker.Verdict != Verdict.Reachable).ToList();
+        var healthy = _ring
+            .Where(tracker => !_inAvoided.Contains(tracker) && tracker.Status.AnswersProbes)
+            .Select(tracker => tracker.Peer);
+        foreach (var tracker in lost)
+        {
+            var before = tracker.Status;
+            tracker.SeekRelay(_ownId, lost.Count <= MaxRelayed ? healthy : []);
+            NoteChange(tracker, before);
         }
     }
 

@@ -8,6 +8,9 @@ internal static class HoldDown
     private const int Max = 16_000;
     private const int FlapMemory = 60_000;
 
+    /// <summary>True from the fourth failure in a series until the series ends.</summary>
+    public static bool IsFlapping(int holdDown, long sinceReturn) => holdDown >= 8 * Min && sinceReturn < FlapMemory;
+
     public static int AfterFailure(int previous, long sinceReturn) =>
         sinceReturn < FlapMemory ? Math.Min(previous * 2, Max) : Min;
 }

@@ -24,7 +24,13 @@ internal enum Opinion
 /// <summary>The detector's outputs and randomness. No method blocks or calls back into the detector.</summary>
 internal interface IProbeNetwork
 {
+    /// <summary>The MTU of this node's probe pod; 0 while it has none.</summary>
+    int PodMtu { get; }
+
     void Send(Peer peer, ProbePacket packet);
+
+    /// <summary>Sends in a recent flow. A null source is the probe pod, or the node if it has none.</summary>
+    void SendToPod(IPAddress? source, IPAddress target, ProbePacket packet);
 
     /// <summary>False if the source is not local or there is no route. A null source is left to the kernel.</summary>
     bool TrySend(IPAddress? source, IPAddress target, ProbePacket packet);

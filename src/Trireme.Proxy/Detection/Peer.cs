@@ -80,7 +80,7 @@ internal sealed record Peer(string Name, IPAddress Address, IReadOnlyList<IPNetw
         || before.Spec?.PodCIDR != after.Spec?.PodCIDR
         || !InternalAddresses(before).SequenceEqual(InternalAddresses(after));
 
-    private static bool IsHost(IPNetwork network) => network.PrefixLength == network.Family().Bits();
+    public static bool IsHost(IPNetwork network) => network.PrefixLength == network.Family().Bits();
 
     private static IEnumerable<IPAddress> InternalAddresses(Node node) =>
         (node.Status?.Addresses ?? [])

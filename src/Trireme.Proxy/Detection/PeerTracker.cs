@@ -42,6 +42,9 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
     private bool _kernelAccepted;
     private long _repliedAt;
     private bool _isPathHintDue;
+    private int _podMtu;
+    private bool _isFlapping;
+    private RelaySearch? _relaySearch;
     private PathTracker[] _paths = initial.Peer.Networks.Count == 0 ? [] : TrackPaths(initial, [], network);
     private IReadOnlyList<PathStatus> _pathStatuses = initial.Paths;
 
@@ -51,7 +54,13 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
 
     public bool IsInRound { get; private set; }
 
-    public PeerStatus Status => new(Peer, Verdict, IsCovered, AnswersProbes) { Paths = _pathStatuses };
+    public PeerStatus Status =>
+        new(Peer, Verdict, IsCovered, AnswersProbes)
+        {
+            Paths = _pathStatuses,
+            Relay = _relaySearch?.Relay,
+            IsFlapping = _isFlapping,
+        };
 
     /// <summary>Whether more rounds are needed to judge a path.</summary>
     public bool IsCheckingPaths =>
@@ -64,6 +73,18 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
     private bool IsExpectedToAnswer => IsCovered && Verdict != Verdict.Unreachable;
 
     public bool IsResponsive(long now) => IsExpectedToAnswer && !IsSilentFor(SuspectAfter, now);
+
+    /// <summary>Whether this node can pass on other nodes' traffic to the peer.</summary>
+    public bool CanRelayTo(long now) =>
+        IsResponsive(now) && AnswersProbes && now - _repliedAt < Timeout && !Status.IsAvoided;
+
+    /// <summary>A relay stays during the hold-down, so that a flapping link interrupts traffic less often.</summary>
+    public void SeekRelay(ulong ownId, IEnumerable<Peer> healthy)
+    {
+        var isNeeded = Verdict == Verdict.Unreachable || _relaySearch?.Relay is not null;
+        _relaySearch = isNeeded ? _relaySearch ?? new RelaySearch(ownId, Peer.Id, network) : null;
+        _relaySearch?.Ask(healthy);
+    }
 
     /// <summary>Takes a newer description of the same peer.</summary>
     public void Update(Peer peer)
@@ -82,6 +103,7 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
         }
 
         ProbePaths(now);
+        _isFlapping = HoldDown.IsFlapping(_holdDown, now - _returnedAt);
         (_probedAt, _kernelAccepted, IsInRound) = (now, false, IsExpectedToAnswer);
         SendProbe();
         if (!IsInRound || !AnswersProbes)
@@ -132,6 +154,12 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
 
     public void OnReply(ProbePacket reply, long now)
     {
+        if (reply.Kind == PacketKind.RelayOffer)
+        {
+            _relaySearch?.OnOffer(reply);
+            return;
+        }
+
         if (_nonce == 0 || reply.Nonce != _nonce)
         {
             foreach (var path in _paths)
@@ -143,7 +171,7 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
             return;
         }
 
-        (_nonce, _proxyMisses, _repliedAt) = (0, 0, now);
+        (_nonce, _proxyMisses, _repliedAt, _podMtu) = (0, 0, now, reply.PodMtu);
         _podsCurrentAt = reply.Kind == PacketKind.Reply ? now : Never;
         OnAlive(now);
 
@@ -198,11 +226,11 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
         {
             if (wasLastProbeAnswered)
             {
-                _isPathHintDue |= path.Probe(Peer, now);
+                _isPathHintDue |= path.Probe(Peer, _podMtu, now);
             }
             else if (!AnswersProbes && now - _repliedAt >= PathVerdictLifetime)
             {
-                path.Withdraw();
+                path.Withdraw(now);
             }
         }
 
@@ -249,7 +277,7 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
         }
         else if (now - _returnedAt >= _holdDown && now >= _podsCurrentAt)
         {
-            Verdict = Verdict.Reachable;
+            (Verdict, _relaySearch) = (Verdict.Reachable, null);
         }
     }
 

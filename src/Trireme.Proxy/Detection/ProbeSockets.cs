@@ -26,7 +26,13 @@ internal sealed class ProbeSockets(
     private static readonly TimeSpan s_bindInterval = TimeSpan.FromSeconds(5);
 
     private readonly List<SecondOpinion> _opinions = [];
-    private readonly byte[] _buffer = new byte[512];
+    private readonly byte[] _buffer = new byte[ProbePacket.MaxMtu];
+    private readonly List<Socket> _readable = [];
+    private volatile Socket[] _podSockets = [];
+    private volatile RotatingSender? _fromPod;
+    private volatile int _podMtu;
+    private Socket[] _nodeSockets = [];
+    private RotatingSender? _fromNode;
     private Socket? _socket;
     private long _boundAt;
 
@@ -34,6 +40,26 @@ internal sealed class ProbeSockets(
     public string? ListenError { get; private set; }
 
     public IPEndPoint LocalEndPoint => (IPEndPoint)_socket!.LocalEndPoint!;
+
+    /// <summary>Another thread may set it, after <see cref="ListenIn"/>.</summary>
+    public int PodMtu
+    {
+        get => _podMtu;
+        set => _podMtu = value;
+    }
+
+    private IPEndPoint AnyPort => new(listen.Address, 0);
+
+    /// <summary>Opens the probe pod's sockets, unless they are open. Another thread may call it.</summary>
+    public void ListenIn(ProbeNamespace pod)
+    {
+        while (_podSockets.Length < 3)
+        {
+            _podSockets = [.. _podSockets, Bind(_podSockets.Length == 0 ? listen : AnyPort, pod)];
+        }
+
+        _fromPod ??= new RotatingSender(_podSockets[1], _podSockets[2], time);
+    }
 
     /// <summary>Binds the port. While another program has it, probes are sent from any port.</summary>
     public void EnsureListening()
@@ -44,6 +70,12 @@ internal sealed class ProbeSockets(
         }
 
         _boundAt = time.GetTimestamp();
+        if (_fromNode is null)
+        {
+            _nodeSockets = [Bind(AnyPort), Bind(AnyPort)];
+            _fromNode = new RotatingSender(_nodeSockets[0], _nodeSockets[1], time);
+        }
+
         try
         {
             var bound = Bind(listen);
@@ -53,11 +85,19 @@ internal sealed class ProbeSockets(
         catch (SocketException e)
         {
             ListenError = e.Message;
-            _socket ??= Bind(new IPEndPoint(listen.Address, 0));
+            _socket ??= Bind(AnyPort);
         }
     }
 
-    public void Send(Peer peer, ProbePacket packet) => SendTo(locate(peer).Probes, packet);
+    public void Send(Peer peer, ProbePacket packet) => SendTo(_socket!, locate(peer).Probes, packet);
+
+    // Linux sets DF unless ICMP has reported a smaller MTU. So a narrow path passes if it would for a pod's TCP.
+    public void SendToPod(IPAddress? source, IPAddress target, ProbePacket packet) =>
+        (source is null && PodMtu > 0 ? _fromPod : _fromNode)?.Send(
+            source,
+            new IPEndPoint(target, listen.Port),
+            packet
+        );
 
     public bool TrySend(IPAddress? source, IPAddress target, ProbePacket packet) =>
         SourcedDatagram.TrySend(_socket!, source, new IPEndPoint(target, listen.Port), packet.ToBytes());
@@ -74,24 +114,21 @@ internal sealed class ProbeSockets(
     /// <summary>Waits for a datagram, then delivers and answers all that have arrived.</summary>
     public void DeliverDatagrams(FailureDetector detector, TimeSpan timeout)
     {
-        for (
-            var i = 0;
-            i < MaxDatagramsPerCall && _socket!.Poll(i == 0 ? timeout : TimeSpan.Zero, SelectMode.SelectRead);
-            i++
-        )
+        for (var count = 0; count < MaxDatagramsPerCall; count += _readable.Count)
         {
-            try
+            _readable.Clear();
+            _readable.AddRange(_podSockets);
+            _readable.AddRange(_nodeSockets);
+            _readable.Add(_socket!);
+            Socket.Select(_readable, null, null, count == 0 ? timeout : TimeSpan.Zero);
+            if (_readable.Count == 0)
             {
-                EndPoint sender = listen;
-                var length = _socket.ReceiveFrom(_buffer, ref sender);
-                if (ProbePacket.Parse(_buffer.AsSpan(0, length)) is { } packet && detector.Receive(packet) is { } reply)
-                {
-                    SendTo(sender, reply);
-                }
+                return;
             }
-            catch (SocketException)
+
+            foreach (var socket in _readable)
             {
-                // A datagram with a bad checksum is dropped only when it is read.
+                Deliver(socket, detector);
             }
         }
     }
@@ -112,14 +149,17 @@ internal sealed class ProbeSockets(
     public void Dispose()
     {
         _socket?.Dispose();
+        Array.ForEach([.. _podSockets, .. _nodeSockets], socket => socket.Dispose());
         _opinions.ForEach(opinion => opinion.Dispose());
     }
 
-    private static Socket Bind(IPEndPoint address)
+    private static Socket Bind(IPEndPoint address, ProbeNamespace? pod = null)
     {
-        var socket = new Socket(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp) { Blocking = false };
+        var socket = pod?.OpenUdpSocket(address.AddressFamily)
+            ?? new Socket(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
         try
         {
+            socket.Blocking = false;
             if (address.Address.Equals(IPAddress.IPv6Any))
             {
                 socket.DualMode = true;
@@ -151,11 +191,28 @@ internal sealed class ProbeSockets(
         }
     }
 
-    private void SendTo(EndPoint receiver, ProbePacket packet)
+    private void Deliver(Socket socket, FailureDetector detector)
     {
         try
         {
-            _socket!.SendTo(packet.ToBytes(), receiver);
+            EndPoint sender = listen;
+            var length = socket.ReceiveFrom(_buffer, ref sender);
+            if (ProbePacket.Parse(_buffer.AsSpan(0, length)) is { } packet && detector.Receive(packet) is { } reply)
+            {
+                SendTo(socket, sender, reply);
+            }
+        }
+        catch (SocketException)
+        {
+            // A datagram with a bad checksum is dropped only when it is read.
+        }
+    }
+
+    private static void SendTo(Socket socket, EndPoint receiver, ProbePacket packet)
+    {
+        try
+        {
+            socket.SendTo(packet.ToBytes(), receiver);
         }
         catch (SocketException)
         {

@@ -13,13 +13,19 @@ internal static class SavedPeers
             peers.Select(status =>
                 $"{status.Peer.Name} {status.Peer.Address} {status.Verdict} {status.IsCovered} "
                 + $"{status.AnswersProbes} {string.Join(',', status.Peer.Networks)} "
-                + $"{string.Join(',', status.Paths.Select(path => $"{path.Network}={path.Verdict}={path.Source}"))}\n"
+                + $"{string.Join(',', FormatPaths(status))}\n"
             )
         );
 
     /// <summary>Skips damaged lines, and a last one without its end: those peers are learned again.</summary>
     public static List<PeerStatus> Parse(string text) =>
         [.. text.Split('\n').SkipLast(1).Select(ParseLine).OfType<PeerStatus>()];
+
+    // A saved path counts as one that has answered.
+    private static IEnumerable<string> FormatPaths(PeerStatus status) =>
+        status
+            .Paths.Where(path => path.Health != PathHealth.NeverAnswered)
+            .Select(path => $"{path.Network}={path.Verdict}={path.Source}");
 
     private static PeerStatus? ParseLine(string line)
     {

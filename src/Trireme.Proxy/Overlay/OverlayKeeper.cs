@@ -75,6 +75,9 @@ public sealed class OverlayKeeper
     /// <summary>Whether a range of pods is reached through a tunnel, and must have no plain route.</summary>
     public bool Carries(IPNetwork range) => _carried.Contains(range);
 
+    /// <summary>Has the next round measure the path MTU of the tunnels again.</summary>
+    internal void RequestMeasurement() => _probe.RequestMeasurement();
+
     /// <summary>Does rounds until cancelled. The tunnels stay then.</summary>
     public async Task RunAsync(ISharedInformer<Node> nodes, CancellationToken cancellationToken)
     {

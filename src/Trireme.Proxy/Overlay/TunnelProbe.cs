@@ -20,6 +20,10 @@ internal sealed class TunnelProbe(TimeSpan patience, TimeProvider time)
 
     private Dictionary<object, int> _misses = [];
     private long _measuredAt = time.GetTimestamp();
+    private bool _isRequested;
+
+    /// <summary>Has the next round measure all paths. For any thread.</summary>
+    public void RequestMeasurement() => Volatile.Write(ref _isRequested, true);
 
     /// <summary>One round: the plan with what was found.</summary>
     public async Task<OverlayPlan> TryAsync(OverlayPlan plan, CancellationToken cancellationToken)
@@ -30,7 +34,7 @@ internal sealed class TunnelProbe(TimeSpan patience, TimeProvider time)
         var machines = await AskAsync(works[false].Where(p => p.PathMtu > 0).Select(p => (p.Address, Echo.Small)), cancellationToken);
         _misses = works[false].Where(p => machines.Contains((p.Address, Echo.Small))).ToDictionary(p => (object)p.Identity, p => _misses.GetValueOrDefault(p.Identity) + 1);
 
-        var isDue = time.GetElapsedTime(_measuredAt) >= s_measurePeriod;
+        var isDue = Interlocked.Exchange(ref _isRequested, false) || time.GetElapsedTime(_measuredAt) >= s_measurePeriod;
         _measuredAt = isDue ? time.GetTimestamp() : _measuredAt;
         var measured = works[true].Where(p => p.PathMtu == 0 || isDue).ToHashSet();
         var sizes = await MeasureAsync(plan, [.. measured.Select(p => p.Address).Distinct()], cancellationToken);

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Net;
 using System.Text.Json;
 using Trireme.Primitives;
 
@@ -16,6 +17,12 @@ public static class CniConfig
 
     /// <summary>Name of the bridge.</summary>
     public const string Bridge = "cni0";
+
+    // A smaller range has no address to spare.
+    private const int MinSizeForProbes = 16;
+
+    /// <summary>The last usable address of a node's range, which is kept for the failure detector's probe pod.</summary>
+    public static IPAddress ProbeAddress(IPNetwork range) => range.At(UInt128.Max(range.LastOffset(), 1) - 1);
 
     /// <summary>The configuration for a node.</summary>
     /// <param name="podCidr">The node's ranges of pod addresses: a pod gets one of each.</param>
@@ -51,6 +58,11 @@ public static class CniConfig
                 json.WriteStartArray();
                 json.WriteStartObject();
                 json.WriteString("subnet", range.ToString());
+                if (range.LastOffset() >= MinSizeForProbes - 1)
+                {
+                    json.WriteString("rangeEnd", range.At(range.LastOffset() - 2).ToString());
+                }
+
                 json.WriteEndObject();
                 json.WriteEndArray();
             }

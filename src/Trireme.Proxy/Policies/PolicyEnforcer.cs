@@ -27,6 +27,7 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
     private HashSet<(string? Uid, string Message)> _refusals = [];
     private volatile PolicyPlan? _plan;
     private bool _unsaved;
+    private volatile bool _admitsProbes = !options.NetworkPolicy;
     private int _stale;
     private int _check;
 
@@ -35,6 +36,9 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
     /// any other only until those from disk are in force.
     /// </summary>
     public Task Prepared => _prepared.Task;
+
+    /// <summary>Whether the rules in force exempt the probe pod. Those that an older version left do not.</summary>
+    public bool AdmitsProbes => _admitsProbes;
 
     /// <summary>Reports what other programs change.</summary>
     public KernelMonitor Kernel { get; init; } = KernelMonitor.Disabled;
@@ -126,6 +130,7 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
         var present = none ? [] : await sandboxes.ReadAsync(check, cancellationToken);
         var ofGuard = await Guard.ApplyAsync(none ? NftTable.None(SourceGuard.Family) : SourceGuard.Of(present), cancellationToken);
         var ofRules = await Rules.ApplyAsync(NftTable.Of(plan, present), cancellationToken);
+        _admitsProbes |= ofRules is null && (none || plan.Chains.Keys.Any(name => name.EndsWith(PolicyPlanner.ProbeChainSuffix, StringComparison.Ordinal)));
 
         // (4)
         var ofDisk = _unsaved && ofRules is null ? _saved.Save(plan) : null;

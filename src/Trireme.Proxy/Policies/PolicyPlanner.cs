@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Networking.V1;
 using Trireme.Api.Selectors;
@@ -25,6 +26,9 @@ internal sealed class PolicyPlanner
 
     /// <summary>Texts that may be compared to find their peers, and as many to find the pods that its policies are about.</summary>
     public const long MaxComparisons = 5_000_000;
+
+    /// <summary>Ends the names of the chains for addresses on the bridge that are no known pod's. Only probes pass them.</summary>
+    public const string ProbeChainSuffix = "-probes";
 
     private const string Bridge = $"\"{CniConfig.Bridge}\"";
 
@@ -107,12 +111,16 @@ internal sealed class PolicyPlanner
         AddSet("map", $"isolated-{direction.Name}", "@ : verdict", []);
         _plan.Chains[direction.ChainOf(Tier.Admin)] = [];
         _plan.Chains[direction.ChainOf(Tier.Baseline)] = [];
+        _plan.Chains[direction.Name + ProbeChainSuffix] =
+        [
+            .. _world.ProbeAddresses.Select(a => $"{a.AddressFamily.ForNft()} {direction.Own} {a.ForNft()} udp dport {Ports.PeerProbes} accept"), "drop",
+        ];
         _plan.Chains[direction.Name] =
         [
             "ct state established,related accept",
             "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } ip6 hoplimit 255 accept",
             .. first,
-            .. ForFamilies((ip, f) => $"{ip} {direction.Own} != @local{f} drop"),
+            .. ForFamilies((ip, f) => $"{ip} {direction.Own} != @local{f} goto {direction.Name}{ProbeChainSuffix}"),
             .. ForFamilies((ip, f) => $"iifname {Bridge} {ip} saddr . {ip} daddr @self{f} accept"),
             $"jump {direction.ChainOf(Tier.Admin)}",
             .. ForFamilies((ip, f) => $"{ip} {direction.Own} vmap @isolated-{direction.Name}{f}"),

@@ -1,3 +1,4 @@
+using System.Net;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
@@ -31,7 +32,9 @@ internal sealed class PolicyWorld
     /// <param name="nodes">Nodes.</param>
     public PolicyWorld(ProxyOptions options, IEnumerable<PolicyPod> pods, IEnumerable<Namespace> namespaces, IReadOnlyCollection<Node> nodes)
     {
-        var refused = PodRanges.Of(nodes, options.NodeName, options.ClusterCidr).Refusals.Select(r => r.About).ToHashSet();
+        var podRanges = PodRanges.Of(nodes, options.NodeName, options.ClusterCidr);
+        ProbeAddresses = [.. podRanges.Own?.All.Select(CniConfig.ProbeAddress) ?? []];
+        var refused = podRanges.Refusals.Select(r => r.About).ToHashSet();
         var ranges = new Dictionary<string, AddressRange[]>(StringComparer.Ordinal);
         foreach (var node in nodes)
         {
@@ -81,6 +84,9 @@ internal sealed class PolicyWorld
 
     /// <summary>All addresses that a pod may have.</summary>
     public AddressSet PodAddresses { get; }
+
+    /// <summary>Those of this node's probe pod.</summary>
+    public IReadOnlyList<IPAddress> ProbeAddresses { get; }
 
     /// <summary>The pods of this node.</summary>
     public IEnumerable<Member> Local => _spaces.Values.SelectMany(s => s.Local);

@@ -8,6 +8,8 @@ namespace Trireme.Proxy.Services;
 /// <remarks>
 /// Its address is one more of the Service <c>kube-dns</c>. A packet for which the kernel finds the server's socket is kept from connection tracking, and so from translation.
 /// That is decided packet by packet: nobody has to notice that the server has ended, or was killed.
+/// A server that hangs keeps its socket, so the rules also watch its answers. It is <c>silent</c> once a query has outlasted its
+/// <c>grace</c> and nothing was <c>answered</c> lately. It then gets only a trial query now and then, until it answers any.
 /// </remarks>
 public static class NodeLocalDns
 {
@@ -34,13 +36,28 @@ public static class NodeLocalDns
             table {{ip}} {{Table}}
             delete table {{ip}} {{Table}}
             table {{ip}} {{Table}} {
+            set asked { type inet_service; size 16; flags dynamic,timeout; timeout 6s; }
+            set grace { type inet_service; size 16; flags dynamic,timeout; timeout 1s; }
+            set answered { type inet_service; size 16; flags dynamic,timeout; timeout 6s; }
+            set silent { type inet_service; size 16; flags dynamic,timeout; timeout 1m; }
+            chain bypass {
+            update @silent { udp dport }
+            limit rate 2/minute burst 1 packets notrack
+            }
+            chain query {
+            udp dport @answered notrack accept
+            udp dport @silent goto bypass
+            udp dport != @asked update @grace { udp dport } update @asked { udp dport }
+            udp dport @asked udp dport != @grace goto bypass
+            notrack
+            }
             chain prerouting {
             type filter hook prerouting priority -300
-            {{ip}} daddr {{address}} {{ip}} saddr {{pods.Of(address.AddressFamily)}} udp dport 53 socket wildcard 0 notrack
+            {{ip}} daddr {{address}} {{ip}} saddr {{pods.Of(address.AddressFamily)}} udp dport 53 socket wildcard 0 goto query
             }
             chain output {
             type filter hook output priority -300
-            {{ip}} saddr {{address}} udp sport 53 notrack
+            {{ip}} saddr {{address}} udp sport 53 notrack update @answered { udp sport } delete @silent { udp sport }
             }
             }
 

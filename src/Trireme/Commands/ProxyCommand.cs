@@ -95,10 +95,17 @@ internal static class ProxyCommand
                 HealthAddress = parsed.GetRequiredValue(healthAddress),
                 HealthPort = parsed.GetValue(healthPort),
             };
-            var dns = new DnsOptions { ClusterDomain = parsed.GetValue(localDns) ?? "", ClusterCidr = options.ClusterCidr, ServiceCidr = options.ServiceCidr, CacheDirectory = options.StateFolder };
             using var nodeClient = parsed.GetValue(asNode) is { Length: > 0 } file && Kubeconfig.Load(file).ToOptions() is { } identity
                 ? ApiClient.Create(identity, process.Loggers, process.Time, ProductVersion.UserAgent("proxy"))
                 : null;
+            var dns = new DnsOptions
+            {
+                ClusterDomain = parsed.GetValue(localDns) ?? "",
+                ClusterCidr = options.ClusterCidr,
+                ServiceCidr = options.ServiceCidr,
+                CacheDirectory = options.StateFolder,
+                Problems = new NodeProblemReporter(options.NodeName, nodeClient ?? process.Client, process.Time, process.Loggers.CreateLogger("Trireme.Dns")),
+            };
             await ProxyHost.RunAsync(
                 options,
                 process.Client,

@@ -114,6 +114,15 @@ internal sealed class SimulatedCluster
         /// <summary>The machine loses the packets from and to these addresses.</summary>
         public HashSet<IPAddress?> Blocked { get; } = [];
 
+        public int PodMtu { get; set; }
+
+        public bool Forwards { get; set; } = true;
+
+        /// <summary>Whether the machine loses a packet that it sends to another.</summary>
+        public Func<Machine, ProbePacket, bool> Loses { get; set; } = (_, _) => false;
+
+        public Machine? CutFrom { get; set; }
+
         public void PowerOff() => (Side, Proxy, Kubelet) = (-1, Daemon.Stopped, Daemon.Stopped);
 
         public void RestartProxy() => Detector = Start(SavedPeers.Parse(SavedPeers.Format(Detector.View.Peers)));
@@ -125,7 +134,7 @@ internal sealed class SimulatedCluster
         {
             Sent++;
             var to = _cluster._byId[peer.Id];
-            if (to.Side == Side && to.Proxy == Daemon.Running && _cluster.Passes())
+            if (Reaches(to) && !Loses(to, packet) && to.Proxy == Daemon.Running && _cluster.Passes())
             {
                 _cluster._packets.Enqueue((this, to, packet));
             }
@@ -148,11 +157,21 @@ internal sealed class SimulatedCluster
             return true;
         }
 
+        public void SendToPod(IPAddress? source, IPAddress target, ProbePacket packet)
+        {
+            var to = _cluster._byId[packet.Subject];
+            var leaves = Forwards || source is not null || PodMtu == 0;
+            if (leaves && to is { Forwards: true, PodMtu: > 0 })
+            {
+                TrySend(HasBridge ? Gateway : null, to.Gateway, packet);
+            }
+        }
+
         public void AskSecondOpinion(Peer peer)
         {
             Sent++;
             var to = _cluster._byId[peer.Id];
-            if (to.Side == Side)
+            if (Reaches(to))
             {
                 foreach (var opinion in to.Answer())
                 {
@@ -162,6 +181,8 @@ internal sealed class SimulatedCluster
         }
 
         public ulong NewNonce() => (ulong)_cluster._random.NextInt64();
+
+        private bool Reaches(Machine to) => to.Side == Side && CutFrom != to && to.CutFrom != this;
 
         private IEnumerable<Opinion> Answer()
         {

@@ -14,6 +14,7 @@ internal sealed class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProv
 
     private static readonly TimeSpan s_probeInterval = TimeSpan.FromSeconds(1);
 
+    private readonly ForwardResults _results = new(time);
     private volatile UpstreamState[] _states = [.. upstreams.Select(u => new UpstreamState(u))];
     private int _preferred;
 
@@ -27,6 +28,9 @@ internal sealed class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProv
 
     /// <summary>Whether none of those that are asked has answered lately; a probe finds out when one does again.</summary>
     public bool AllAreDown => _states.Length > 0 && Array.TrueForAll(_states, s => s.Loops || s.IsDown);
+
+    /// <summary>Whether clients' queries have kept failing on all servers.</summary>
+    public bool IsFailing => _results.IsFailing(AllAreDown);
 
     /// <summary>Asks these servers from now on. What is known of one that stays is kept.</summary>
     public void Replace(IEnumerable<IUpstream> servers)
@@ -60,6 +64,7 @@ internal sealed class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProv
             }
         }
 
+        _results.Failed(DnsName.FromWire(exchange.Request.Name).ToString());
         exchange.Fail(Rcode.ServerFailure);
     }
 
@@ -172,6 +177,7 @@ internal sealed class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProv
                 logger.LogInformation("Upstream {Server} is up again", state.Upstream.Server);
             }
 
+            _results.Answered();
             Volatile.Write(ref _preferred, Math.Max(0, Array.IndexOf(_states, state)));
             return answer;
         }

@@ -22,6 +22,10 @@ internal sealed class SettingsPlugin(
 ) : IDnsPlugin
 {
     private volatile (DnsName Zone, Chain Chain)[] _zones = [];
+    private volatile IReadOnlyList<ForwardPlugin> _forwarders = [];
+
+    /// <summary>Those of the configured servers.</summary>
+    public IReadOnlyList<ForwardPlugin> Forwarders => _forwarders;
 
     public Func<IPEndPoint, IUpstream> Connect { get; set; } = server => new Upstream(server);
 
@@ -43,6 +47,7 @@ internal sealed class SettingsPlugin(
     public Func<CancellationToken, Task> Apply(IEnumerable<ServerBlock> blocks)
     {
         var probes = new List<Func<CancellationToken, Task>>();
+        _forwarders = [];
         _zones =
         [
             .. blocks
@@ -97,6 +102,7 @@ internal sealed class SettingsPlugin(
             logger,
             DnsName.Parse(rule.Zone.Length > blockZone.Length ? rule.Zone : blockZone)
         );
+        _forwarders = [.. _forwarders, forward];
         probes.AddRange(forward.ProbeAsync, loop.ProbeAsync);
         return new Chain([loop, new CachePlugin(cache, () => forward.AllAreDown), forward]);
     }

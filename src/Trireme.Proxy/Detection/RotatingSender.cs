@@ -1,0 +1,32 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Runtime.InteropServices;
+
+namespace Trireme.Proxy.Detection;
+
+/// <summary>Sends from a port that keeps changing, because many firewalls drop only new connections.</summary>
+/// <remarks>Two sockets, both bound to port 0, take turns, so that late replies still arrive.</remarks>
+internal sealed partial class RotatingSender(Socket first, Socket second, TimeProvider time)
+{
+    private static readonly TimeSpan s_portLifetime = TimeSpan.FromSeconds(2);
+
+    private long _rotatedAt = time.GetTimestamp();
+
+    public void Send(IPAddress? source, IPEndPoint target, ProbePacket packet)
+    {
+        if (time.GetElapsedTime(_rotatedAt) >= s_portLifetime)
+        {
+            (first, second, _rotatedAt) = (second, first, time.GetTimestamp());
+
+            // Connecting to AF_UNSPEC releases a port that the kernel chose. The next datagram gets another.
+            ReadOnlySpan<byte> unspecified = [0, 0];
+            _ = Connect(first.SafeHandle, unspecified, unspecified.Length);
+        }
+
+        _ = SourcedDatagram.TrySend(first, source, target, packet.ToBytes());
+    }
+
+    [LibraryImport("libc", EntryPoint = "connect")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int Connect(SafeHandle socket, ReadOnlySpan<byte> address, int length);
+}

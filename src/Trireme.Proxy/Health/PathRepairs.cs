@@ -1,0 +1,101 @@
+using System.Net;
+using Trireme.Component.Kernel;
+using Trireme.Primitives;
+using Trireme.Proxy.Detection;
+using Trireme.Proxy.Nftables;
+using Trireme.Proxy.PodNetwork;
+
+namespace Trireme.Proxy.Health;
+
+/// <summary>Keeps a damaged path usable for the traffic that has no other endpoint.</summary>
+/// <remarks>Probes are UDP and gain nothing from smaller TCP segments, so they still show when a fault ends.</remarks>
+internal sealed class PathRepairs(IHostTools host, KernelMonitor kernel)
+{
+    private const string Table = "trireme-repair";
+    private const string Removal = $"table inet {Table}\ndelete table inet {Table}\n";
+    private const string MtuProbing = "/proc/sys/net/ipv4/tcp_mtu_probing";
+
+    // The size that passes is unknown. This one fits the 576 bytes that every IPv4 host must accept.
+    private const string Clamp = "tcp flags & (syn | rst) == syn tcp option maxseg size set 536";
+
+    private readonly DriftWatch _table = kernel.WatchTable(Table);
+    private bool _hasEnabledMtuProbing;
+
+    /// <summary>Returns null on success, else the error.</summary>
+    /// <param name="narrow">The pod CIDRs to which large packets are lost.</param>
+    /// <param name="view">The detector's view, for its relays.</param>
+    /// <param name="cancellationToken">Stops.</param>
+    public async Task<string?> SyncAsync(
+        IReadOnlyList<IPNetwork> narrow,
+        DetectorView view,
+        CancellationToken cancellationToken
+    )
+    {
+        var sysctlError = SetMtuProbing(narrow.Count > 0);
+        return await _table.EnsureAsync(Script(narrow, view), script => host.ApplyRulesAsync(script, cancellationToken))
+            ?? sysctlError;
+    }
+
+    private static string Match(string field, IPNetwork range) => $"{range.Family().ForNft()} {field} {range.ForNft()}";
+
+    private static string Script(IReadOnlyList<IPNetwork> narrow, DetectorView view)
+    {
+        var relayed = view.Peers.Where(status => status.Relay is not null).SelectMany(SourceRules).ToList();
+        if (narrow.Count + relayed.Count == 0)
+        {
+            return Removal;
+        }
+
+        return $$"""
+            {{Removal}}table inet {{Table}} {
+            chain clamp-in {
+            type filter hook prerouting priority -150
+            {{string.Join('\n', narrow.Select(range => $"{Match("saddr", range)} {Clamp}"))}}
+            }
+            chain clamp-out {
+            type filter hook postrouting priority -150
+            {{string.Join('\n', narrow.Select(range => $"{Match("daddr", range)} {Clamp}"))}}
+            }
+            chain relay {
+            type nat hook postrouting priority 98
+            {{string.Join('\n', relayed)}}
+            }
+            }
+
+            """;
+    }
+
+    // Only pod CIDRs are relayed, so a reply to the node's own address would take the broken link.
+    private static IEnumerable<string> SourceRules(PeerStatus status)
+    {
+        foreach (var range in status.Peer.Networks)
+        {
+            if (status.Peer.SourceFor(range) is { } gateway)
+            {
+                var translate = $"snat {range.Family().ForNft()} to {gateway.ForNft()} fully-random";
+                yield return $"{Match("daddr", range)} fib saddr type local {translate}";
+                yield return $"{Match("daddr", range)} meta mark and {ServiceChains.MasqueradeMark} != 0 {translate}";
+            }
+        }
+    }
+
+    // It rescues the node's own connections, open ones too: those to the API server, etcd and Ceph.
+    private string? SetMtuProbing(bool isNeeded)
+    {
+        if (isNeeded == _hasEnabledMtuProbing || (isNeeded && Sysctl.Read(MtuProbing) != "0"))
+        {
+            return null;
+        }
+
+        try
+        {
+            File.WriteAllText(MtuProbing, isNeeded ? "1" : "0");
+            _hasEnabledMtuProbing = isNeeded;
+            return null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return e.Message;
+        }
+    }
+}
