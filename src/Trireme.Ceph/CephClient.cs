@@ -26,6 +26,10 @@ public sealed partial class CephClient(CephCredentials credentials) : IDisposabl
     public async Task<JsonElement> QueryAsync(CephCommand command, CancellationToken cancellationToken) =>
         Parse(await RunAsync(command, cancellationToken), command.Prefix);
 
+    /// <summary>Runs a command on one OSD. Returns false if the OSD is down, refuses it or does not answer.</summary>
+    public Task<bool> TryTellAsync(int osd, CephCommand command, CancellationToken cancellationToken) =>
+        CallAsync(connection => connection.TryTell(osd, command), cancellationToken);
+
     /// <summary>Runs the rbd program for up to a minute, and returns its output.</summary>
     public Task<string> RbdAsync(string[] arguments, CancellationToken cancellationToken) =>
         RbdAsync(arguments, TimeSpan.FromMinutes(1), cancellationToken);
@@ -95,7 +99,8 @@ public sealed partial class CephClient(CephCredentials credentials) : IDisposabl
     private static Task<T> OnOwnThreadAsync<T>(Func<T> call) =>
         Task.Factory.StartNew(call, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
-    private static JsonElement Parse(string output, string command)
+    /// <summary>Reads the JSON output of a command.</summary>
+    public static JsonElement Parse(string output, string command)
     {
         try
         {

@@ -37,6 +37,20 @@ internal static partial class Librados
         out nuint statusLength
     );
 
+    [LibraryImport(Library, EntryPoint = "rados_osd_command", StringMarshalling = StringMarshalling.Utf8)]
+    public static partial int OsdCommand(
+        RadosConnection cluster,
+        int osd,
+        string[] commands,
+        nuint commandCount,
+        byte[] input,
+        nuint inputLength,
+        out nint output,
+        out nuint outputLength,
+        out nint status,
+        out nuint statusLength
+    );
+
     [LibraryImport(Library, EntryPoint = "rados_buffer_free")]
     public static partial void FreeBuffer(nint buffer);
 

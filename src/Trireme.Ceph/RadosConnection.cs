@@ -63,6 +63,25 @@ internal sealed class RadosConnection() : SafeHandle(0, ownsHandle: true)
         return text;
     }
 
+    public bool TryTell(int osd, CephCommand command)
+    {
+        var result = Librados.OsdCommand(
+            this,
+            osd,
+            [command.ToJson()],
+            1,
+            [],
+            0,
+            out var output,
+            out _,
+            out var status,
+            out _
+        );
+        Librados.FreeBuffer(output);
+        Librados.FreeBuffer(status);
+        return result >= 0;
+    }
+
     public T InPool<T>(string name, Func<RadosPool, T> action)
     {
         var isReferenced = false;

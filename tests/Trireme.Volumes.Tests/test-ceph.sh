@@ -75,6 +75,8 @@ chdir = /
 public_addr = 127.0.0.1
 cluster_addr = 127.0.0.1
 osd_data = $directory/osd
+# Without it an OSD answers no commands.
+admin_socket = $directory/osd.asok
 osd_objectstore = memstore
 memstore_device_bytes = 17179869184
 osd_op_queue = wpq

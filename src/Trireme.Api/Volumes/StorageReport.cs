@@ -11,7 +11,7 @@ public enum StorageState
     Unknown,
     Healthy,
 
-    /// <summary>Volumes work, but copies, disks or monitors are missing.</summary>
+    /// <summary>Copies, disks or monitors are missing, or Ceph works badly.</summary>
     Degraded,
 
     /// <summary>Writes to some or all volumes block.</summary>
@@ -68,6 +68,7 @@ public sealed record StorageReport(DateTimeOffset Time)
             _ when CopySets.Any(set => !set.Active) => StorageState.Unavailable,
             _ when CopySets.Any(set => set.Nodes.Count < set.Wanted) => StorageState.Degraded,
             _ when Monitors.Any(monitor => !monitor.InQuorum) || Disks.Any(disk => !disk.Up) => StorageState.Degraded,
+            { Problems.Count: > 0 } => StorageState.Degraded,
             _ => StorageState.Healthy,
         };
 
@@ -92,7 +93,8 @@ public sealed record StorageReport(DateTimeOffset Time)
             _ => $"{State.ToString().ToLowerInvariant()}: {Copies} of {CopySets.Max(set => set.Wanted)} copies "
                 + $"(can lose {Math.Max(CopiesCanLose ?? 0, 0)}), "
                 + $"{Monitors.Count(monitor => monitor.InQuorum)} of {Monitors.Count} monitors "
-                + $"(can lose {MonitorsCanLose})",
+                + $"(can lose {MonitorsCanLose})"
+                + string.Concat(Problems.Select(problem => $"; {problem}")),
         };
 
     /// <summary>Nodes with a disk or a monitor, any one of which may stop now.</summary>
@@ -107,6 +109,9 @@ public sealed record StorageReport(DateTimeOffset Time)
     public IReadOnlyList<StorageCopySet> CopySets { get; set; } = [];
 
     public IReadOnlyList<OrphanedVolume> Orphans { get; set; } = [];
+
+    /// <summary>What impairs volumes apart from missing parts, such as slow requests.</summary>
+    public IReadOnlyList<string> Problems { get; set; } = [];
 
     /// <summary>What an operator should act on.</summary>
     public IReadOnlyList<string> Warnings { get; set; } = [];
@@ -128,6 +133,7 @@ public sealed record StorageReport(DateTimeOffset Time)
             {
                 Error = $"the last report is from {report.Time:u}",
                 Warnings = [],
+                Problems = [],
             },
             var report => report,
         };
@@ -176,6 +182,7 @@ public sealed record StorageReport(DateTimeOffset Time)
                 .. report.CopySets,
                 .. report.Orphans,
                 .. report.Warnings,
+                .. report.Problems,
             ];
             return Array.Exists(items, item => item is null) ? null : report;
         }

@@ -33,6 +33,13 @@ public sealed partial record ClientDirectory(string Root, VolumeHandle Volume)
         set => Mark("block", value);
     }
 
+    /// <summary>Whether its file system was mounted for writing.</summary>
+    public bool IsWritable
+    {
+        get => Has("writable");
+        set => Mark("writable", value);
+    }
+
     public bool UsesKernel
     {
         get => Has("kernel");
@@ -108,6 +115,18 @@ public sealed partial record ClientDirectory(string Root, VolumeHandle Volume)
                 .Where(process => Path.GetFileName(process).All(char.IsAsciiDigit) && IsOwnProcess(process))
                 .Select(process => int.Parse(Path.GetFileName(process), CultureInfo.InvariantCulture)),
         ];
+
+    /// <summary>A value that changes whenever the userspace client runs; null if it is runnable or absent.</summary>
+    public string? ReadActivity()
+    {
+        var lines = FindProcesses()
+            .SelectMany(pid => Subdirectories($"/proc/{pid}/task", "*"))
+            .SelectMany(thread => Read($"{thread}/status").Split('\n'))
+            .ToList();
+        return lines.Count == 0 || lines.Contains("State:\tR (running)")
+            ? null
+            : string.Concat(lines.Where(line => line.Contains("ctxt_switches", StringComparison.Ordinal)));
+    }
 
     /// <summary>Removes the directory of a closed client. It never descends into the volume.</summary>
     public void Delete()

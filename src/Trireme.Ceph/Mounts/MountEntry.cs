@@ -11,11 +11,17 @@ public sealed record MountEntry(string Device, string Root, string Path, string 
 {
     private static readonly TimeSpan s_unmountTimeout = TimeSpan.FromSeconds(30);
 
+    /// <summary>How it was mounted. An error that makes the file system read-only does not change this.</summary>
+    public bool IsWritable { get; init; }
+
     public static List<MountEntry> All() =>
         [
             .. File.ReadLines("/proc/self/mountinfo")
                 .Select(line => line.Split(' '))
-                .Select(f => new MountEntry(f[2], f[3], Regex.Unescape(f[4]), f[Array.IndexOf(f, "-") + 1])),
+                .Select(f => new MountEntry(f[2], f[3], Regex.Unescape(f[4]), f[Array.IndexOf(f, "-") + 1])
+                {
+                    IsWritable = f[5].StartsWith("rw", StringComparison.Ordinal),
+                }),
         ];
 
     public static MountEntry? At(string path) => All().FindLast(mount => mount.Path == path);

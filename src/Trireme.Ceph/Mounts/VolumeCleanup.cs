@@ -48,7 +48,10 @@ public static partial class VolumeCleanup
             return false;
         }
 
-        string[] command = client.IsRawBlock ? ["sync", path] : ["sync", "--file-system", path];
+        // With uutils, 'sync FILE' flushes the whole machine and reports no error.
+        string[] command = client.IsRawBlock
+            ? ["dd", "if=/dev/null", $"of={path}", "conv=nocreat,notrunc,fsync"]
+            : ["sync", "--file-system", path];
         if (!(await HostTool.Create(command, timeout).RunAsync(cancellationToken)).Succeeded)
         {
             return false;

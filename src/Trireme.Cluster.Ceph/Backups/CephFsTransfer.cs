@@ -1,4 +1,5 @@
 using Trireme.Ceph;
+using Trireme.Ceph.Mounts;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Backups;
@@ -124,8 +125,7 @@ internal sealed class CephFsTransfer(CephClient ceph, TemporaryMount mount, Time
             );
 
             // On FUSE only fsync reports a failed write; syncfs and unmounting do not.
-            string[] flush = [mountPoint, "-type", "f,d", "-exec", "sync", "{}", "+"];
-            return await new ChildProcess("find", flush, TimeSpan.FromDays(1)).RunAsync(cancellationToken);
+            return await TreeSync.RunAsync(mountPoint, cancellationToken);
         }
     }
 

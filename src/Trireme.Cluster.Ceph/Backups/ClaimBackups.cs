@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Cluster.Snapshots;
 using Trireme.Primitives;
@@ -21,7 +22,7 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
     public const string LastAnnotation = "trireme.dev/last-backup";
 
     /// <summary>Why a backup failed or is overdue; absent otherwise.</summary>
-    public const string ProblemAnnotation = "trireme.dev/backup-problem";
+    public const string ProblemAnnotation = ReplicatedStorage.BackupProblemAnnotation;
 
     public async Task<List<ClaimedVolume>> ListAsync(CancellationToken cancellationToken)
     {

@@ -10,6 +10,10 @@ internal static class CephConfig
     /// <summary>The default of Ceph's configuration database, where an operator can raise it.</summary>
     public const long OsdMemoryTarget = 896L << 20;
 
+    /// <summary>The ports of all daemons but monitors.</summary>
+    public const int FirstPort = 6800;
+    public const int LastPort = 7300;
+
     private const string Tuning = """
         auth_allow_insecure_global_id_reclaim = false
         ms_bind_msgr1 = false
@@ -46,7 +50,10 @@ internal static class CephConfig
         mds_beacon_interval = 1
         mds_beacon_grace = 5
         mds_tick_interval = 1
-        mds_reconnect_timeout = 10
+        osd_op_complaint_time = 10
+
+        # This replaces mds_beacon_grace while a monitor is down, and every MDS shares its machine with one.
+        mds_beacon_mon_down_grace = 8
 
         # This test must finish within mon_lease, which a busy machine cannot do.
         mon_osd_crush_smoke_test = false
@@ -108,7 +115,7 @@ internal static class CephConfig
             [mds]
             mds_data = {directory.DataOf(CephDaemon.Mds, "$id")}
             keyring = $mds_data/keyring
-            admin_socket = $run_dir/ceph-mds.asok
+            admin_socket = {directory.MdsSocket}
 
             [osd]
             osd_data = {directory.DataOf(CephDaemon.Osd, "$id")}

@@ -22,6 +22,15 @@ internal sealed record CephState(
         CephNames.FileSystemMetadataPool,
     ];
 
+    // These stall volumes or mounts although every copy is present.
+    private static readonly Dictionary<string, string> s_problems = new()
+    {
+        ["MON_CLOCK_SKEW"] = "the monitors' clocks differ",
+        ["SLOW_OPS"] = "requests are slow or blocked",
+        ["PG_AVAILABILITY"] = "some data is not being served",
+        ["FS_DEGRADED"] = "CephFS is waiting for a metadata server",
+    };
+
     private JsonElement Checks => Health.GetProperty("checks");
 
     public static async Task<CephState> ReadAsync(CephClient ceph, CancellationToken cancellationToken)
@@ -61,6 +70,7 @@ internal sealed record CephState(
             Disks = disks,
             CopySets = disks.Count == 0 ? [] : [.. sets],
             Usage = UsageOf(disks),
+            Problems = [.. ProblemsOf(groups.Select(g => g.Group))],
             Warnings =
             [
                 .. Checks
@@ -86,6 +96,13 @@ internal sealed record CephState(
             needed,
             Active: states.Contains("active") && serving >= needed
         );
+    }
+
+    private IEnumerable<string> ProblemsOf(IEnumerable<JsonElement> groups)
+    {
+        var problems = s_problems.Where(pair => Checks.TryGetProperty(pair.Key, out _)).Select(pair => pair.Value);
+        var isLaggy = groups.Any(group => Text(group, "state").Split('+').Contains("laggy"));
+        return isLaggy ? problems.Append("disks do not answer each other in time") : problems;
     }
 
     private List<StorageDisk> Disks() =>

@@ -163,7 +163,7 @@ public sealed class HealthReporter(
             },
             cancellationToken
         );
-        return report ?? previous with { Time = time.GetUtcNow(), Error = failure, Warnings = [] };
+        return report ?? previous with { Time = time.GetUtcNow(), Error = failure, Warnings = [], Problems = [] };
     }
 
     /// <returns>Why it failed, or null.</returns>

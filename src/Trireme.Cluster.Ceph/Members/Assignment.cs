@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Cluster.Daemons;
 
 namespace Trireme.Cluster.Members;
@@ -29,6 +30,12 @@ internal sealed record Assignment(
 
     /// <summary>An outdated daemon that may restart now.</summary>
     public DaemonReport? Restart { get; init; }
+
+    /// <summary>The fault that the node is to report.</summary>
+    public NodeProblem? Problem { get; init; }
+
+    /// <summary>The node's OSDs that the leader keeps down.</summary>
+    public int[]? SuspendedOsds { get; init; }
 }
 
 /// <summary>A disk request and, once the node has accepted it, the number of its OSD.</summary>

@@ -11,6 +11,11 @@ internal sealed record OsdEntry(int Id, Guid Uuid, string? Host, string? ZoneBuc
     /// <summary>The epoch of its last start; 0 if it has never run.</summary>
     public long UpFrom { get; init; }
 
+    /// <summary>Whether a flag keeps it from coming up.</summary>
+    public bool IsKeptDown { get; init; }
+
+    public Suspension? Suspension { get; init; }
+
     public string Name => $"osd.{Id}";
 }
 
@@ -38,8 +43,7 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
         var quorum = await ceph.QueryAsync(new("quorum_status"), cancellationToken);
         var osds = await ceph.QueryAsync(new("osd dump"), cancellationToken);
         var tree = Items(await ceph.QueryAsync(new("osd tree"), cancellationToken), "nodes");
-        var removed = await ceph.QueryAsync(new("config-key dump") { ["key"] = RemovedPrefix }, cancellationToken);
-        var fileSystems = await ceph.QueryAsync(new("fs ls"), cancellationToken);
+        var keys = await ceph.QueryAsync(new("config-key dump") { ["key"] = "trireme/" }, cancellationToken);
         var monitors = quorum.GetProperty("monmap");
         var release = Text(monitors, "min_mon_release_name");
         var parents = tree.SelectMany(bucket => Items(bucket, "children").Select(child => (child, bucket)))
@@ -48,18 +52,24 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
             monitors.GetProperty("epoch").GetInt64(),
             [.. Items(monitors, "mons").Select(MonitorOf).OrderBy(m => m.Name, StringComparer.Ordinal)],
             [.. Items(quorum, "quorum_names").Select(name => name.GetString()!)],
-            [.. Items(osds, "osds").Select(osd => OsdOf(osd, tree, parents))]
+            [.. OsdsOf(osds).Select(osd => Locate(osd, tree, parents) with { Suspension = SuspensionOf(osd, keys) })]
         )
         {
             Pools = [.. Items(osds, "pools").Select(PoolOf)],
             RemovedDisks =
             [
-                .. removed.EnumerateObject().Select(key => Guid.Parse(key.Name.AsSpan(RemovedPrefix.Length))),
+                .. keys.EnumerateObject()
+                    .Where(key => key.Name.StartsWith(RemovedPrefix, StringComparison.Ordinal))
+                    .Select(key => Guid.Parse(key.Name.AsSpan(RemovedPrefix.Length))),
             ],
             PendingRelease = release == Text(osds, "require_osd_release") ? null : release,
-            HasFileSystem = fileSystems.GetArrayLength() > 0,
+            HasFileSystem = Items(osds, "pools")
+                .Any(pool => pool.GetProperty("application_metadata").TryGetProperty("cephfs", out _)),
         };
     }
+
+    /// <summary>The OSDs of <c>osd dump</c>, without their places.</summary>
+    public static OsdEntry[] OsdsOf(JsonElement map) => Array.ConvertAll(Items(map, "osds"), OsdOf);
 
     /// <summary>The elements of an array, which Ceph may leave out when it is empty.</summary>
     public static JsonElement[] Items(JsonElement parent, string name) =>
@@ -82,20 +92,25 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
             pool.GetProperty("application_metadata").GetPropertyCount() > 0
         );
 
-    private static OsdEntry OsdOf(JsonElement osd, JsonElement[] tree, ILookup<int, JsonElement> parents)
-    {
-        var id = Number(osd, "osd");
-        var zones = parents[id].SelectMany(host => parents[Number(host, "id")]);
-        return new OsdEntry(
-            id,
-            osd.GetProperty("uuid").GetGuid(),
-            parents[id].Select(host => Text(host, "name")).FirstOrDefault(),
-            zones.Select(zone => Text(zone, "name")).FirstOrDefault(),
-            Number(osd, "up") == 1,
-            tree.Where(item => Number(item, "id") == id).Sum(item => item.GetProperty("crush_weight").GetDouble())
-        )
+    private static OsdEntry OsdOf(JsonElement osd) =>
+        new(Number(osd, "osd"), osd.GetProperty("uuid").GetGuid(), null, null, Number(osd, "up") == 1, 0)
         {
             UpFrom = osd.GetProperty("up_from").GetInt64(),
+            IsKeptDown = Items(osd, "state").Any(state => state.ValueEquals(Suspension.Flag)),
+        };
+
+    private static Suspension? SuspensionOf(OsdEntry osd, JsonElement keys) =>
+        keys.TryGetProperty($"{Suspension.KeyPrefix}{osd.Uuid}", out var json) ? Suspension.Parse($"{json}") : null;
+
+    private static OsdEntry Locate(OsdEntry osd, JsonElement[] tree, ILookup<int, JsonElement> parents)
+    {
+        var zones = parents[osd.Id].SelectMany(host => parents[Number(host, "id")]);
+        return osd with
+        {
+            Host = parents[osd.Id].Select(host => Text(host, "name")).FirstOrDefault(),
+            ZoneBucket = zones.Select(zone => Text(zone, "name")).FirstOrDefault(),
+            Weight = tree.Where(item => Number(item, "id") == osd.Id)
+                .Sum(item => item.GetProperty("crush_weight").GetDouble()),
         };
     }
 }

@@ -13,4 +13,5 @@ namespace Trireme.Cluster.Members;
 [JsonSerializable(typeof(NodeReport))]
 [JsonSerializable(typeof(NodeState))]
 [JsonSerializable(typeof(Assignment))]
+[JsonSerializable(typeof(Suspension))]
 internal sealed partial class MembersJson : JsonSerializerContext;

@@ -96,6 +96,7 @@ internal sealed partial class MembershipLeader(
         var plan = MonitorPlanner.Plan(maps, round.Nodes, round.Settings.Removals, FailedMonitors(round, maps));
         await _keys.RevokeUnusedAsync(round.Nodes, cancellationToken);
         var assignments = await AssignAsync(round, cluster, maps, plan, cancellationToken);
+        var faulty = await JudgeOsdsAsync(round, maps, assignments, cancellationToken);
         await PublishAsync(round, assignments, cancellationToken);
         var waiting = await RemoveMonitorAsync(round, maps, plan, cancellationToken);
 
@@ -115,6 +116,11 @@ internal sealed partial class MembershipLeader(
         _isBusy |=
             remover.HasPurged
             || await _placement.ReconcileAsync(maps, round.Nodes, remover.Draining, cancellationToken);
+        if (faulty is var (osd, fault))
+        {
+            return await SuspendAsync(osd, fault, cancellationToken) ?? waiting;
+        }
+
         return waiting ?? await RestartOutdatedAsync(round, maps, assignments, cancellationToken);
     }
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Ceph;
@@ -35,6 +36,12 @@ internal sealed class NodeAgent(
     private readonly CephPrograms _programs = new();
     private readonly long _memory = MachineResources.Capacity().MemoryBytes;
     private string? _lastError;
+
+    /// <summary>Publishes the leader's findings about this node.</summary>
+    public NodeProblemReporter Problems { get; } = new(machine.Name, client, time, logger);
+
+    /// <inheritdoc cref="Assignment.SuspendedOsds"/>
+    public int[]? SuspendedOsds { get; private set; }
 
     private MonitorStore Store => new(_directory, machine.Name, _daemons);
 
@@ -170,6 +177,7 @@ internal sealed class NodeAgent(
     private async Task ApplyAsync(CancellationToken cancellationToken)
     {
         var state = NodeState.Load(_directory);
+        SuspendedOsds ??= state.SuspendedOsds;
         var secret = await StorageSecrets.FindAsync(
             client,
             ReplicatedStorage.NodeSecretPrefix + machine.Name,
@@ -185,7 +193,12 @@ internal sealed class NodeAgent(
             return;
         }
 
-        (state with { Sequence = assignment.Sequence }).Save(_directory);
+        if (assignment.HasQuorum)
+        {
+            AcceptFindings(assignment);
+        }
+
+        (state with { Sequence = assignment.Sequence, SuspendedOsds = SuspendedOsds }).Save(_directory);
         var entity = CephDirectory.ClientEntity(machine.Name);
         if (assignment.Keys.TryGetValue(entity, out var key))
         {
@@ -211,6 +224,19 @@ internal sealed class NodeAgent(
         if (CephDaemon.Enabled(_directory).Find(d => Describe(d) == assignment.Restart) is { } outdated)
         {
             await supervisor.RestartAsync(outdated, cancellationToken);
+        }
+    }
+
+    private void AcceptFindings(Assignment assignment)
+    {
+        SuspendedOsds = assignment.SuspendedOsds;
+        if (assignment.Problem is { } problem)
+        {
+            Problems.Report(problem);
+        }
+        else
+        {
+            Problems.Clear(NodeProblems.Storage);
         }
     }
 

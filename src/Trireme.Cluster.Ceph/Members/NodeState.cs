@@ -11,6 +11,9 @@ namespace Trireme.Cluster.Members;
 /// <param name="Disks">The outcome of every disk request.</param>
 internal sealed record NodeState(Guid Id, long Sequence, DiskReport[] Disks)
 {
+    /// <inheritdoc cref="Assignment.SuspendedOsds"/>
+    public int[]? SuspendedOsds { get; init; }
+
     /// <summary>Reads the state, which is created at the first call.</summary>
     /// <exception cref="ConfigurationException">The file is damaged.</exception>
     public static NodeState Load(CephDirectory directory) =>

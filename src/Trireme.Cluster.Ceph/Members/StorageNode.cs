@@ -11,6 +11,9 @@ internal sealed record StorageNode(string Name, string? Zone, bool IsReady, Node
 
     public bool IsCordoned { get; init; }
 
+    /// <summary>The nodes that it cannot reach directly.</summary>
+    public string[] Unreachable { get; init; } = [];
+
     /// <summary>The report, if the node is alive to keep it current.</summary>
     public NodeReport? LiveReport => IsReady ? Report : null;
 
@@ -24,6 +27,8 @@ internal sealed record StorageNode(string Name, string? Zone, bool IsReady, Node
             StorageRecords.ReportOf(node)
         )
         {
+            Unreachable = node.Metadata.Annotations?.GetValueOrDefault(FailoverAnnotations.UnreachablePeers)?.Split(',')
+                ?? [],
             IsCordoned = node.Spec?.Unschedulable == true,
             IsServer = node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true,
         };

@@ -5,9 +5,11 @@ using Trireme.Client.LeaderElection;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Disruptions;
+using Trireme.Cluster.Links;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Fencing;
+using Trireme.Component.Reachability;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
@@ -55,8 +57,18 @@ public sealed class StorageAgentHost(
             time,
             _logger
         );
+        var verdicts = new VerdictFile(VerdictFile.DefaultPath, time);
+        var links = new LinkWatch(_ceph, machine.Address, () => verdicts.Current.UnreachableHosts, time, _logger);
+        var guard = new SuspensionGuard(_ceph, ceph, _logger);
         await Task.WhenAll(
             KeepAsync(NodePart, node, ceph, cancellationToken),
+            _loops.KeepAsync("links", links.RunAsync, cancellationToken),
+            _loops.KeepAsync("node conditions", agent.Problems.RunAsync, cancellationToken),
+            _loops.KeepAsync(
+                "suspended disks",
+                stop => RepeatAsync(token => guard.RoundAsync(agent.SuspendedOsds ?? [], token), stop),
+                cancellationToken
+            ),
             _loops.KeepAsync(
                 "metrics server",
                 stop => LoopbackMetrics.ServeAsync(Api.Ports.StorageMetrics, new(), loggers, time, stop),

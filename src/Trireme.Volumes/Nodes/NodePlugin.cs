@@ -24,11 +24,17 @@ public sealed record NodePluginOptions
 
     public required string CephKeyring { get; init; }
 
+    /// <summary>A program, with its arguments, that runs <see cref="ProbeWorker"/> on its standard streams.</summary>
+    public required IReadOnlyList<string> ProbeCommand { get; init; }
+
     /// <summary>Whether to prefer the kernel's RBD and CephFS clients where they exist.</summary>
     public bool UseKernelClients { get; init; } = true;
 
     /// <summary>How often each volume is checked.</summary>
     public TimeSpan ProbePeriod { get; init; } = TimeSpan.FromSeconds(3);
+
+    /// <summary>How long the userspace client of a stalled volume may go without running at all.</summary>
+    public TimeSpan FrozenAfter { get; init; } = TimeSpan.FromSeconds(15);
 }
 
 /// <summary>The CSI node plugin of replicated volumes. It needs no API, and mounted volumes outlive it.</summary>
@@ -49,7 +55,9 @@ public static class NodePlugin
         await NodeTools.WaitAsync(options, time, logger, cancellationToken);
         using var ceph = new CephClient(new(options.CephConfig, $"client.{options.CephUser}", options.CephKeyring));
         var locks = new VolumeLocks();
-        var volumes = new NodeVolumes(options, ceph, time, logger);
+        var probeProcess = new ProbeProcess(options.ProbeCommand, logger);
+        var probe = new VolumeProbe(probeProcess, time);
+        var volumes = new NodeVolumes(options, ceph, probe, time, logger);
 
         var registry = Directory.CreateDirectory(Path.Combine(options.KubeletRoot, "plugins_registry")).FullName;
         var socket = Path.Combine(registry, SocketName);
@@ -61,7 +69,7 @@ public static class NodePlugin
         );
         builder.Services.AddGrpc();
         builder.Services.AddSingleton(new RegistrationService(socket, logger));
-        builder.Services.AddSingleton(new NodeService(options, volumes, locks, cancellationToken));
+        builder.Services.AddSingleton(new NodeService(options, volumes, probe, locks, cancellationToken));
         await using var server = builder.Build();
         server.MapGrpcService<RegistrationService>();
         server.MapGrpcService<NodeService>();
@@ -69,7 +77,8 @@ public static class NodePlugin
         try
         {
             File.SetUnixFileMode(socket, UnixFileMode.UserRead | UnixFileMode.UserWrite);
-            await new VolumeMonitor(options, volumes, locks, time, logger).RunAsync(cancellationToken);
+            var monitor = new VolumeMonitor(options, volumes, probe, locks, time, logger);
+            await Loops.RunTogetherAsync(cancellationToken, probeProcess.RunAsync, monitor.RunAsync);
         }
         finally
         {

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Grpc.Core;
 using Trireme.Ceph;
-using Trireme.Ceph.Mounts;
 using Trireme.Kubelet.Volumes.Csi.V1;
 using Trireme.Primitives;
 
@@ -11,6 +10,7 @@ namespace Trireme.Volumes.Nodes;
 internal sealed class NodeService(
     NodePluginOptions options,
     NodeVolumes volumes,
+    VolumeProbe probe,
     VolumeLocks locks,
     CancellationToken stopping
 ) : Node.NodeBase
@@ -82,7 +82,7 @@ internal sealed class NodeService(
             ?? throw new RpcException(new Status(StatusCode.NotFound, $"volume {request.VolumeId} is not staged"));
         if (volumes.Stalled.ContainsKey(client))
         {
-            return Abnormal("I/O is waiting for Ceph: run 'trireme storage status'");
+            return Abnormal("I/O is waiting for Ceph, or the file system is frozen: run 'trireme storage status'");
         }
 
         if (client.IsRawBlock)
@@ -99,8 +99,12 @@ internal sealed class NodeService(
         }
 
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping, context.CancellationToken);
-        var result = await HostTool.TryAsync(["stat", "-f", "-c", "%S %b %f %a %c %d", client.Mount], stop.Token);
-        return result.Error is { } error ? Abnormal(error) : Usage(result.Output);
+        return await probe.ReadUsageAsync(client, stop.Token) switch
+        {
+            { Errno: 0 } result => Usage(result.Output),
+            { Failure: { } failure } => Abnormal(failure),
+            _ => throw new RpcException(new Status(StatusCode.Unavailable, "the volume could not be probed")),
+        };
     }
 
     private static NodeGetVolumeStatsResponse Abnormal(string message) =>
@@ -116,7 +120,7 @@ internal sealed class NodeService(
         );
         if (numbers is not [var unit, var blocks, var free, var available, var inodes, var freeInodes])
         {
-            return Abnormal($"unexpected output from stat: {output}");
+            return Abnormal($"unexpected output from the probe: {output}");
         }
 
         var response = new NodeGetVolumeStatsResponse();

@@ -8,7 +8,13 @@ namespace Trireme.Volumes.Nodes;
 
 /// <summary>The life cycle of a node's Ceph clients: open, register, mount, close, release.</summary>
 /// <remarks>Callers hold the volume's lock for every change. Any step may be interrupted.</remarks>
-internal sealed class NodeVolumes(NodePluginOptions options, CephClient ceph, TimeProvider time, ILogger logger)
+internal sealed class NodeVolumes(
+    NodePluginOptions options,
+    CephClient ceph,
+    VolumeProbe probe,
+    TimeProvider time,
+    ILogger logger
+)
 {
     private readonly VolumeAccess _access = new(ceph);
     private readonly KernelClients _kernel = new(options, ceph);
@@ -32,7 +38,7 @@ internal sealed class NodeVolumes(NodePluginOptions options, CephClient ceph, Ti
         {
             var failure = await IsFencedAsync(existing, cancellationToken)
                 ? "its client was fenced"
-                : await VolumeProbe.FindFailureAsync(existing, time, cancellationToken);
+                : await probe.FindFailureAsync(existing, cancellationToken);
             if (failure is null)
             {
                 return existing.IsRawBlock == spec.IsBlock
@@ -159,6 +165,7 @@ internal sealed class NodeVolumes(NodePluginOptions options, CephClient ceph, Ti
             }
 
             client.IsRawBlock = spec.IsBlock;
+            client.IsWritable = MountEntry.At(client.Mount) is { IsWritable: true };
             client.IsReady = true;
             var kind = client.UsesKernel ? "kernel" : "userspace";
             logger.LogInformation("Staged volume {Volume} with {Kind} client {Address}", spec.Handle, kind, address);

@@ -1,7 +1,5 @@
-using System.Buffers.Binary;
 using System.Net;
 using System.Net.NetworkInformation;
-using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging;
@@ -14,7 +12,7 @@ namespace Trireme.Volumes.Nodes;
 /// <summary>Opens volumes through FUSE, with one daemon each that is independent of this process.</summary>
 internal sealed partial class UserspaceClients(NodePluginOptions options, CephClient ceph, ILogger logger)
 {
-    private const string AdminSocket = "admin.sock";
+    private const string SocketName = "admin.sock";
     private const int SetIoFlusher = 57;
     private const int CommandNotFound = 127;
 
@@ -43,17 +41,8 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
 
     private static async Task<string> ReadAddressAsync(ClientDirectory client, CancellationToken cancellationToken)
     {
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        deadline.CancelAfter(s_startTimeout);
-        using var path = new SocketPath(Path.Combine(client.Root, AdminSocket));
-        using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
-        await socket.ConnectAsync(new UnixDomainSocketEndPoint(path.Value), deadline.Token);
-        await using var stream = new NetworkStream(socket);
-        await stream.WriteAsync("{\"prefix\":\"status\",\"format\":\"json\"}\0"u8.ToArray(), deadline.Token);
-        var length = new byte[4];
-        await stream.ReadExactlyAsync(length, deadline.Token);
-        var status = new byte[BinaryPrimitives.ReadInt32BigEndian(length)];
-        await stream.ReadExactlyAsync(status, deadline.Token);
+        var socket = Path.Combine(client.Root, SocketName);
+        var status = await AdminSocket.RunAsync(socket, new("status"), s_startTimeout, cancellationToken);
         return ClientDirectory.FindAddress((string?)JsonNode.Parse(status)?["addr_str"] ?? "")
             ?? throw new IOException("ceph-fuse did not report its address");
     }
@@ -123,7 +112,7 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
             .. ceph.Credentials.Arguments,
             $"--client_fs={CephNames.FileSystem}",
             $"--client_mountpoint={spec.CephFsPath}",
-            $"--admin_socket={AdminSocket}",
+            $"--admin_socket={SocketName}",
             "--client_oc_size=33554432",
             "--client_oc_max_dirty=16777216",
             // It trims the kernel's cache by remounting through a shell, and by default aborts if that fails.

@@ -6,10 +6,11 @@ using Trireme.Primitives;
 
 namespace Trireme.Volumes.Nodes;
 
-/// <summary>Retires clients that died or were blocklisted, and those that a crash or reboot left behind.</summary>
+/// <summary>Retires clients that failed, froze or were fenced, and those that a crash or reboot left behind.</summary>
 internal sealed class VolumeMonitor(
     NodePluginOptions options,
     NodeVolumes volumes,
+    VolumeProbe probe,
     VolumeLocks locks,
     TimeProvider time,
     ILogger logger
@@ -43,10 +44,13 @@ internal sealed class VolumeMonitor(
         try
         {
             var check = CheckAsync(client, cancellationToken);
-            while (!await CompletesAsync(check))
+            if (!await CompletesAsync(check, PeriodsUntilStalled))
             {
                 volumes.Stalled[client] = true;
-                await AbortIfFencedAsync(client, cancellationToken);
+                await Task.WhenAll(
+                    WatchFencingAsync(client, check, cancellationToken),
+                    AbortIfFrozenAsync(client, check)
+                );
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -80,20 +84,48 @@ internal sealed class VolumeMonitor(
         }
 
         async Task<string?> FindFailureAsync() =>
-            client.IsReady ? await VolumeProbe.FindFailureAsync(client, time, cancellationToken) : "it is not in use";
+            client.IsReady ? await probe.FindFailureAsync(client, cancellationToken) : "it is not in use";
     }
 
-    private async Task<bool> CompletesAsync(Task check)
+    private async Task<bool> CompletesAsync(Task check, int periods)
     {
         try
         {
-            await check.WaitAsync(options.ProbePeriod * PeriodsUntilStalled, time);
+            await check.WaitAsync(options.ProbePeriod * periods, time);
             return true;
         }
         catch (TimeoutException) when (!check.IsFaulted)
         {
             return false;
         }
+    }
+
+    // A client that is only slow, or waits for Ceph, still runs its timers. Periods are counted, not timed, so that a
+    // pause of the whole machine is no evidence.
+    private async Task AbortIfFrozenAsync(ClientDirectory client, Task check)
+    {
+        string? previous = null;
+        var idlePeriods = 0;
+        do
+        {
+            var activity = client.IsReady ? client.ReadActivity() : null;
+            idlePeriods = activity is not null && activity == previous ? idlePeriods + 1 : 0;
+            previous = activity;
+            if (options.ProbePeriod * idlePeriods >= options.FrozenAfter)
+            {
+                logger.LogWarning("Killing the frozen Ceph client of volume {Volume}", client.Volume);
+                VolumeCleanup.Abort(client);
+                return;
+            }
+        } while (!await CompletesAsync(check, periods: 1));
+    }
+
+    private async Task WatchFencingAsync(ClientDirectory client, Task check, CancellationToken cancellationToken)
+    {
+        do
+        {
+            await AbortIfFencedAsync(client, cancellationToken);
+        } while (!await CompletesAsync(check, PeriodsUntilStalled));
     }
 
     // A hung client never learns that it is blocklisted, and whoever holds the lock may be waiting for its I/O.

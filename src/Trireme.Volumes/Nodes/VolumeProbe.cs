@@ -3,19 +3,15 @@ using Trireme.Ceph.Mounts;
 
 namespace Trireme.Volumes.Nodes;
 
-/// <summary>Reads from a volume. Ceph clients wait through an outage, and fail only when they are broken.</summary>
-internal static class VolumeProbe
+/// <summary>Uses a volume. Ceph clients wait through an outage, and fail only when they are broken.</summary>
+internal sealed class VolumeProbe(ProbeProcess process, TimeProvider time)
 {
-    private const int BlocksPerObject = 1024;
+    private const long ObjectBytes = 4 << 20;
     private const int MaxBlockedReads = 6;
     private static readonly TimeSpan s_mapRefreshPeriod = TimeSpan.FromSeconds(1);
 
     /// <summary>Returns why a client is unusable, or null. It waits for as long as the volume stalls.</summary>
-    public static async Task<string?> FindFailureAsync(
-        ClientDirectory client,
-        TimeProvider time,
-        CancellationToken cancellationToken
-    )
+    public async Task<string?> FindFailureAsync(ClientDirectory client, CancellationToken cancellationToken)
     {
         if (client.Volume.Kind == VolumeKind.Rbd)
         {
@@ -27,7 +23,7 @@ internal static class VolumeProbe
             var read = ReadAsync(device, objectNumber: 0, cancellationToken);
             if (client.UsesKernel)
             {
-                await RefreshOsdMapAsync(device, read, time, cancellationToken);
+                await RefreshOsdMapAsync(device, read, cancellationToken);
             }
 
             if (await read is { } error)
@@ -41,19 +37,23 @@ internal static class VolumeProbe
             return null;
         }
 
-        return MountEntry.At(client.Mount) is null
-            ? "its mount is gone"
-            : await ErrorOfAsync(["stat", "-c", "%s", client.Mount], cancellationToken);
+        if (MountEntry.At(client.Mount) is not { } mount)
+        {
+            return "its mount is gone";
+        }
+
+        // Earlier versions did not record how they mounted a volume.
+        var checksWrites = client.Volume.Kind == VolumeKind.Rbd && (client.IsWritable || mount.IsWritable);
+        var call = checksWrites ? ProbeCall.Write : ProbeCall.Stat;
+        return (await process.CallAsync(call, client.Mount, 0, cancellationToken)).Failure;
     }
+
+    public Task<ProbeResult> ReadUsageAsync(ClientDirectory client, CancellationToken cancellationToken) =>
+        process.CallAsync(ProbeCall.Usage, client.Mount, 0, cancellationToken);
 
     // The kernel takes 30 s to give up on a dead monitor, and meanwhile waits for the OSDs that died with it.
     // Any live OSD sends the new map with its answer, so this reads other objects until the stalled read completes.
-    private static async Task RefreshOsdMapAsync(
-        string device,
-        Task stalled,
-        TimeProvider time,
-        CancellationToken cancellationToken
-    )
+    private async Task RefreshOsdMapAsync(string device, Task stalled, CancellationToken cancellationToken)
     {
         List<Task> reads = [];
         var objectNumber = 1;
@@ -76,20 +76,6 @@ internal static class VolumeProbe
         await Task.WhenAll(reads);
     }
 
-    private static Task<string?> ReadAsync(string device, int objectNumber, CancellationToken cancellationToken)
-    {
-        var skip = $"skip={objectNumber * BlocksPerObject}";
-        return ErrorOfAsync(
-            ["dd", $"if={device}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1", skip],
-            cancellationToken
-        );
-    }
-
-    // A probe that could not start, was killed or ran out of memory says nothing about the volume.
-    private static async Task<string?> ErrorOfAsync(string[] command, CancellationToken cancellationToken)
-    {
-        var result = await HostTool.TryAsync(command, cancellationToken);
-        var lacksMemory = result.FirstErrorLine?.EndsWith("allocate memory", StringComparison.Ordinal) == true;
-        return result.ExitCode == 1 && !lacksMemory ? result.FirstErrorLine : null;
-    }
+    private async Task<string?> ReadAsync(string device, int objectNumber, CancellationToken cancellationToken) =>
+        (await process.CallAsync(ProbeCall.Read, device, objectNumber * ObjectBytes, cancellationToken)).Failure;
 }

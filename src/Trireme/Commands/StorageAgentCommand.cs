@@ -2,6 +2,7 @@ using System.CommandLine;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster;
 using Trireme.Cluster.Backups;
+using Trireme.Cluster.Engines;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
@@ -15,18 +16,29 @@ namespace Trireme.Commands;
 /// <summary><c>trireme storage-agent</c>: started by the supervisor where replicated storage is enabled.</summary>
 internal static class StorageAgentCommand
 {
+    private const string ProbeFlag = "--probe-volumes";
+
     public static Command Create()
     {
         var dataDirectory = MachineOptions.DataDirectory();
         var verbosity = ComponentFlags.Verbosity();
+        var probe = new Option<bool>(ProbeFlag) { Description = "Serve the agent's volume probes", Hidden = true };
         var command = new Command(CephComponents.Agent, "Run this node's agent for replicated storage")
         {
             dataDirectory,
             verbosity,
+            probe,
         };
         return command.Runs(
             async (parsed, cancellationToken) =>
             {
+                if (parsed.GetValue(probe))
+                {
+                    var serving = Task.Run(() => ProbeWorker.Serve(Console.In, Console.Out), cancellationToken);
+                    await serving.WaitAsync(cancellationToken);
+                    return ExitCode.Done;
+                }
+
                 using var loggers = ComponentFlags.CreateLoggers(parsed, verbosity, MachineClock.Time);
                 var directory = MachineOptions.Directory(parsed, dataDirectory);
                 await CreateHost(directory, loggers, MachineClock.Time).RunAsync(cancellationToken);
@@ -50,6 +62,7 @@ internal static class StorageAgentCommand
                     CephConfig = ceph.Credentials.ConfigFile,
                     CephUser = ceph.Credentials.User["client.".Length..],
                     CephKeyring = ceph.Credentials.KeyringFile,
+                    ProbeCommand = [.. Programs.This(), CephComponents.Agent, ProbeFlag],
                 };
                 return NodePlugin.RunAsync(options, time, loggers, stop);
             }), LeaderParts = [new("volume controllers", (api, ceph, stop) => VolumeControllers.RunAsync(new(api, ceph, time, new Random(), loggers), stop)), new("volume backups", (api, _, stop) => VolumeBackupHost.RunAsync(directory, api, time, loggers, stop)), new("health report", (api, ceph, stop) => HealthReporter.RunAsync(api, ceph, time, loggers.CreateLogger("Health"), stop))] };

@@ -1,6 +1,11 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Ceph;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
+using Trireme.Component.Lifetime;
+using Trireme.TestKit;
 
 namespace Trireme.Volumes.Tests.Members;
 
@@ -120,6 +125,46 @@ public sealed class MembershipSoakTests : IAsyncLifetime
         await AddDisksAsync("a", "b", "c");
         await UntilHealthyAsync("a", "b", "c");
         Assert.NotEqual(lost, _cluster.ReportOf("a")!.Fsid);
+    }
+
+    [Fact]
+    public async Task A_flapping_disk_is_kept_down_and_returns_without_a_leader_when_it_is_needed()
+    {
+        var machine = _cluster.Machines["c"];
+        var agent = machine.Agent!;
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Token);
+        var reporting = Loops.RunTogetherAsync(stop.Token, agent.Problems.RunAsync);
+        for (var flap = 0; flap < 3; flap++)
+        {
+            var before = await OsdAsync();
+            await _cluster.Ceph.RunAsync(new("osd down") { ["ids"] = CephCommand.List($"{before.Id}") }, Token);
+            await Eventually.HoldsAsync(async () => (await OsdAsync()).UpFrom > before.UpFrom, "it returns");
+            await _cluster.UntilAsync("the leader has seen that", () => true);
+        }
+
+        await _cluster.UntilAsync("it is suspended", () => agent.SuspendedOsds is [_] && Reasons() is ["OsdFlapping"]);
+        using var ceph = new CephClient(
+            new(machine.Ceph.Config, CephDirectory.ClientEntity("c"), machine.Ceph.ClientKeyring)
+        );
+        var guard = new SuspensionGuard(machine.Ceph, ceph, NullLogger.Instance);
+        await guard.RoundAsync(agent.SuspendedOsds!, Token);
+        Assert.True(await OsdAsync() is { IsUp: false, IsKeptDown: true });
+        await ReadAsync();
+
+        _cluster.Lose("b");
+        await Eventually.HoldsAsync(
+            async () => await guard.RoundAsync(agent.SuspendedOsds!, Token) && (await OsdAsync()).IsUp,
+            "its node readmits it"
+        );
+        await ReadAsync();
+        await _cluster.UntilAsync("the condition ends", () => Reasons() is []);
+        await stop.CancelAsync();
+        await reporting;
+
+        async Task<OsdEntry> OsdAsync() =>
+            (await CephMaps.ReadAsync(_cluster.Ceph, Token)).Osds.Single(osd => osd.Host == "c");
+
+        string[] Reasons() => [.. _cluster.Api.PeekAll<Node>().SelectMany(NodeProblems.Of).Select(p => p.Reason)];
     }
 
     private async Task AddDisksAsync(params string[] nodes)

@@ -51,6 +51,55 @@ public sealed class NodeRecoveryTests
         await Assert.ThrowsAsync<IOException>(() => WriteAsync($"{path}/file", "changed"));
     }
 
+    [Theory]
+    [InlineData("16M", "mount -o remount,ro $0")]
+    [InlineData("16M", "xfs_io -x -c shutdown $0")]
+    [InlineData("320M", "xfs_io -x -c shutdown $0")]
+    [InlineData("16M", "kill -STOP $1")]
+    public async Task A_volume_that_its_pod_cannot_write_gets_a_new_mount(string size, string fault)
+    {
+        using var volume = await TestVolume.CreateImageAsync(size);
+
+        // The timers of the test cluster's clients run every 5 s.
+        await using var node = new TestNode("a", "kubelet") { FrozenAfter = TimeSpan.FromSeconds(6) };
+        await node.RestartAsync();
+        var path = await node.MountAsync(volume);
+        var client = Assert.Single(node.Clients);
+        await WriteAsync($"{path}/file", "acknowledged");
+
+        await RunAsync("sh", "-c", fault, client.Mount, $"{Assert.Single(client.FindProcesses())}");
+        await Eventually.HoldsAsync(() => MountEntry.At(path) is null, "the volume is unmounted");
+        await node.MountAsync(volume);
+
+        Assert.Equal("acknowledged", await ReadAsync($"{path}/file"));
+        await WriteAsync($"{path}/file", "later");
+    }
+
+    [Fact]
+    public async Task A_file_system_that_is_frozen_for_a_backup_is_only_reported()
+    {
+        using var volume = await TestVolume.CreateImageAsync();
+        await using var node = await TestNode.CreateAsync();
+        var path = await node.MountAsync(volume);
+        var client = Assert.Single(node.Clients);
+
+        // By device, so that nothing else can be frozen if the mount is missing.
+        var mount = await RunAsync("findmnt", "-fno", "TARGET", "--source", client.FindDevice()!);
+        await RunAsync("fsfreeze", "--freeze", mount);
+        try
+        {
+            await Eventually.HoldsAsync(() => node.IsAbnormalAsync(volume), "the stall is reported");
+        }
+        finally
+        {
+            await HostTool.RunAsync(["fsfreeze", "--unfreeze", mount], CancellationToken.None);
+        }
+
+        await Eventually.HoldsAsync(async () => !await node.IsAbnormalAsync(volume), "the report ends");
+        await WriteAsync($"{path}/file", "later");
+        Assert.Equal(client, Assert.Single(node.Clients));
+    }
+
     [Fact]
     public async Task A_hung_and_fenced_raw_device_is_replaced_but_keeps_its_number_and_never_looks_blank()
     {

@@ -18,6 +18,8 @@ internal sealed class TestNode(string name, string folder) : IAsyncDisposable
 
     public string Root => _directory[folder];
 
+    public TimeSpan FrozenAfter { get; init; } = TimeSpan.FromDays(1);
+
     public Driver Driver { get; private set; } = null!;
 
     public List<ClientDirectory> Clients => ClientDirectory.List(Root);
@@ -44,6 +46,8 @@ internal sealed class TestNode(string name, string folder) : IAsyncDisposable
             CephUser = "admin",
             CephKeyring = ceph.AdminKeyring,
             UseKernelClients = false,
+            ProbeCommand = TestProbeWorker.Command,
+            FrozenAfter = FrozenAfter,
             ProbePeriod = monitors ? TimeSpan.FromMilliseconds(200) : TimeSpan.FromDays(1),
         };
         var time = TimeProvider.System;
@@ -129,6 +133,15 @@ internal sealed class TestNode(string name, string folder) : IAsyncDisposable
                 ),
             Token
         );
+
+    public async ValueTask<bool> IsAbnormalAsync(TestVolume volume)
+    {
+        var stats = await Driver.CallAsync(
+            (node, call) => node.NodeGetVolumeStatsAsync(new() { VolumeId = volume.Handle.ToString() }, call),
+            Token
+        );
+        return stats.VolumeCondition is { Abnormal: true };
+    }
 
     public async Task<long> CapacityAsync(TestVolume volume)
     {

@@ -18,6 +18,7 @@ public sealed class CephStateTests
     [InlineData("active+clean", "012", "", "012", "12", "Degraded 1 0 n0")]
     [InlineData("active+undersized", "01", "", "01", "12", "Degraded 0 0 ")]
     [InlineData("undersized+degraded+peered", "0", "0", "0", "012", "Unavailable -1 1 n1,n2")]
+    [InlineData("active+clean+laggy", "012", "", "012", "012", "Degraded 1 1 n0,n1,n2")]
     [InlineData("unknown", "", "", "012", "012", "Unknown   ")]
     public void Only_complete_reachable_copies_count(
         string state,
@@ -60,13 +61,34 @@ public sealed class CephStateTests
     public void A_damaged_report_is_unknown(string json) =>
         Assert.Equal("unknown: the report is unreadable", StorageReport.Of(Map(json), s_now).Summary);
 
+    [Theory]
+    [InlineData("MON_CLOCK_SKEW", StorageState.Degraded, "clocks differ")]
+    [InlineData("SLOW_OPS", StorageState.Degraded, "slow or blocked")]
+    [InlineData("PG_AVAILABILITY", StorageState.Degraded, "not being served")]
+    [InlineData("RECENT_CRASH", StorageState.Healthy, "(can lose 1)")]
+    public void A_warning_that_affects_volumes_is_named(string check, StorageState state, string summary)
+    {
+        var checks = $$""" "{{check}}": {"summary": {"message": "text"} }""";
+        var report = StorageReport.Of(Map(Report("active+clean", "012", "", "012", "012", checks).ToJson()), s_now);
+
+        Assert.Equal(state, report.State);
+        Assert.EndsWith(summary, report.Summary, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void An_overflowed_estimate_counts_as_no_space() =>
         Assert.Equal(new StorageUsage(5, 0, 12, 90), Report("active+clean", "012", "", "012", "012").Usage);
 
     private static ConfigMap Map(string json) => new() { Data = new() { [StorageReport.Key] = json } };
 
-    private static StorageReport Report(string state, string acting, string complete, string up, string quorum)
+    private static StorageReport Report(
+        string state,
+        string acting,
+        string complete,
+        string up,
+        string quorum,
+        string checks = ""
+    )
     {
         var monitors = Each("012", """{"name": "n#"}""");
         var osds = Each("012", """{"osd": #, "in": 1, "up": UP}""");
@@ -85,7 +107,7 @@ public sealed class CephStateTests
                 $$"""{"pg_ready": true, "pg_stats": [{"pgid": "1.a", "state": "{{state}}", {{members}} }]}"""
             ),
             JsonElement.Parse($$"""{"pools": [{"name": "volumes", "stats": {{Overflowed}} }]}"""),
-            JsonElement.Parse("""{"checks": {}}""")
+            JsonElement.Parse($$"""{"checks": { {{checks}} } }""")
         ).ToReport(s_now);
 
         string Each(string ids, string template) =>

@@ -1,10 +1,10 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 
-namespace Trireme.Volumes.Nodes;
+namespace Trireme.Ceph;
 
 /// <summary>An alias for a path that may exceed the 108 bytes of a socket address. Valid until disposed.</summary>
-internal sealed partial class SocketPath : IDisposable
+public sealed partial class SocketPath : IDisposable
 {
     private const int PathOnlyCloseOnExec = 0x280000;
     private readonly SafeFileHandle _directory;

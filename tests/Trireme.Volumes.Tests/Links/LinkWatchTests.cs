@@ -1,0 +1,124 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Cluster;
+using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Links;
+using Trireme.Cluster.Members;
+using Trireme.TestKit;
+using Trireme.TestKit.Network;
+
+namespace Trireme.Volumes.Tests.Links;
+
+public sealed class LinkWatchTests
+{
+    [Theory]
+    [InlineData("192.0.2.", 24, "ipv4/ip_forward")]
+    [InlineData("2001:db8::", 64, "ipv6/conf/all/forwarding")]
+    public async Task An_open_connection_continues_around_a_cut_link(string prefix, int length, string forwarding)
+    {
+        using var stop = Eventually.Deadline();
+        using var root = new TempDirectory();
+        using NetworkNamespace hub = new(),
+            first = new(),
+            second = new(),
+            third = new();
+        NetworkNamespace[] nodes = [first, second, third];
+        var addresses = Enumerable.Range(1, 3).Select(i => IPAddress.Parse($"{prefix}{i}")).ToList();
+        hub.Ip("link add br0 up type bridge mcast_snooping 0");
+        foreach (var (i, node) in nodes.Index())
+        {
+            node.Inside("tee", $"/proc/sys/net/{forwarding}", "1").Succeeded();
+            hub.Ip($"link add port{i} up master br0 type veth peer name eth0 netns {node.Name}");
+            node.Ip($"address add {addresses[i]}/{length} dev eth0 nodad");
+            node.Ip("link set eth0 up");
+        }
+
+        var directory = new CephDirectory(new MachineDirectory(root.Path));
+        NodeState.SaveCluster(
+            directory,
+            new(Guid.NewGuid(), 1, [.. addresses.Select(a => new CephMonitor($"{a}", $"{a}"))])
+        );
+        using var listener = second.Within(NewSocket);
+        using var client = first.Within(NewSocket);
+        listener.Bind(new IPEndPoint(addresses[1], CephConfig.FirstPort));
+        listener.Listen();
+        await client.ConnectAsync(listener.LocalEndPoint!, stop.Token);
+        using var server = await listener.AcceptAsync(stop.Token);
+
+        hub.Ip("link set port0 type bridge_slave isolated on");
+        hub.Ip("link set port1 type bridge_slave isolated on");
+        await client.SendAsync(new byte[1], stop.Token);
+        await server.SendAsync(new byte[1], stop.Token);
+        await StartAgentAsync(0, addresses[1]);
+        await StartAgentAsync(1, addresses[0]);
+
+        Assert.Equal(1, await server.ReceiveAsync(new byte[1], stop.Token));
+        Assert.Equal(1, await client.ReceiveAsync(new byte[1], stop.Token));
+        Assert.True(IsRelayed(3300));
+        Assert.False(IsRelayed(2380));
+
+        await StartAgentAsync(0);
+        Assert.False(IsRelayed(3300));
+
+        Socket NewSocket() => new(addresses[0].AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+
+        bool IsRelayed(int port) =>
+            first
+                .Inside("ip", $"route get {addresses[1]} ipproto 6 dport {port}")
+                .Succeeded()
+                .Contains("via", StringComparison.Ordinal);
+
+        Task StartAgentAsync(int node, params IPAddress[] unreachable)
+        {
+            var watch = new LinkWatch(
+                directory,
+                addresses[node],
+                () => unreachable,
+                TimeProvider.System,
+                NullLogger.Instance
+            );
+            return nodes[node].RunWithinAsync(() => watch.RoundAsync(stop.Token));
+        }
+    }
+
+    [Fact]
+    public void A_detour_outlasts_a_flapping_link_only_while_it_works()
+    {
+        var working = After(new(), 2, isUnreachable: true, hasAnswered: true);
+        var booted = After(new(), 1, isUnreachable: true, hasAnswered: false);
+
+        Assert.NotNull(After(working, Detour.HoldRounds, isUnreachable: false, hasAnswered: true));
+        Assert.Null(After(working, Detour.HoldRounds + 1, isUnreachable: false, hasAnswered: true));
+        Assert.Null(After(working, 1, isUnreachable: false, hasAnswered: false));
+        Assert.Null(After(booted, 1, isUnreachable: false, hasAnswered: true));
+    }
+
+    [Theory]
+    [InlineData(true, 0)]
+    [InlineData(false, 1)]
+    public void A_silent_relay_is_replaced(bool hasAnswered, int expected)
+    {
+        IPAddress[] relays = [IPAddress.Parse("192.0.2.1"), IPAddress.Parse("192.0.2.2")];
+
+        Assert.Equal(relays[expected], After(new(), 4, isUnreachable: true, hasAnswered)!.RelayAmong(relays));
+    }
+
+    [Fact]
+    public void Only_clients_of_dead_machines_that_hold_up_a_takeover_are_evicted()
+    {
+        IPAddress[] dead = [IPAddress.Parse("192.0.2.1"), IPAddress.Parse("2001:db8::1")];
+        const string Sessions = """
+            [{"id": 1, "reconnecting": true, "inst": "client.1 192.0.2.1:0/77"},
+             {"id": 2, "reconnecting": false, "inst": "client.2 192.0.2.1:0/78"},
+             {"id": 3, "reconnecting": true, "inst": "client.3 192.0.2.11:0/79"},
+             {"id": 4, "reconnecting": true, "inst": "client.4 v2:[2001:db8::1]:0/80"}]
+            """;
+
+        Assert.Equal([1L, 4L], MdsSessions.AwaitedOn(dead, Sessions));
+        Assert.Empty(MdsSessions.AwaitedOn(dead, "ERROR: (38) Function not implemented"));
+    }
+
+    private static Detour? After(Detour? detour, int rounds, bool isUnreachable, bool hasAnswered) =>
+        Enumerable.Range(0, rounds).Aggregate(detour, (state, _) => state?.Next(isUnreachable, hasAnswered));
+}
