@@ -20,4 +20,7 @@ public static class FailoverAnnotations
 
     /// <summary>On a Node, written by that node: the monitored peers that it cannot reach, comma-separated.</summary>
     public const string UnreachablePeers = "trireme.dev/unreachable-peers";
+
+    /// <summary>On a Node that Trireme has cordoned for its turn in a reboot.</summary>
+    public const string CordonedFor = "trireme.dev/cordoned-for";
 }

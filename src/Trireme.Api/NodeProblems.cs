@@ -44,11 +44,21 @@ public static class NodeProblems
     /// <summary>A reason of any type: the cause may lie outside this node, so it is only reported.</summary>
     public const string DependencyFailing = "DependencyFailing";
 
-    /// <summary>The key of the NoSchedule taint of a node with a problem.</summary>
+    /// <summary>A reason of <see cref="Disk"/> that load cannot cause: the file system is read-only.</summary>
+    public const string ReadOnly = "ReadOnly";
+
+    /// <summary>The only reason of <see cref="Storage"/> with which the node's own volumes do not work.</summary>
+    public const string LinkBroken = "LinkBroken";
+
+    /// <summary>The key of the NoSchedule taint of a node with a problem. Its value is the problem's type.</summary>
     public const string Taint = "trireme.dev/unhealthy";
 
     /// <summary>All types. An earlier one can be the cause of a later one.</summary>
     public static IReadOnlyList<string> Types { get; } = [Disk, Network, Runtime, Component, Storage, Volume, Dns];
+
+    /// <summary>The node's <see cref="Taint"/>, or null.</summary>
+    public static Taint? TaintOf(Node node) =>
+        node.Spec?.Taints?.Find(taint => taint.Key == Taint && taint.Effect == TaintEffect.NoSchedule);
 
     /// <summary>The node's current problems, the likeliest cause first.</summary>
     public static IReadOnlyList<NodeProblem> Of(Node node) =>

@@ -16,4 +16,7 @@ public static class ReplicatedStorage
 
     /// <summary>With a node's name, the Secret in kube-system that holds its Ceph keys and instructions.</summary>
     public const string NodeSecretPrefix = "trireme-storage-node-";
+
+    /// <summary>On a PersistentVolume: why its backup failed or is overdue.</summary>
+    public const string BackupProblemAnnotation = "trireme.dev/backup-problem";
 }

@@ -84,7 +84,8 @@ internal static class RecoveryWrites
             ("", "nodes" or "pods" or "services", "status") => true,
             ("", "nodes" or "endpoints", "") => isCreateOrUpdate,
             ("", "pods", "") => CompletesDeletion(request),
-            ("", "configmaps", "") => isCreateOrUpdate && request.Name == "kube-root-ca.crt",
+            ("", "configmaps", "") => isCreateOrUpdate
+                && request is { Name: "kube-root-ca.crt" } or { Namespace: "kube-system", Name: OutageReport.Name },
             ("discovery.k8s.io", "endpointslices", "") => obj?.Metadata.GetLabel(SliceManager)
                 == "endpointslice-controller.k8s.io",
             ("certificates.k8s.io", "certificatesigningrequests", "approval" or "status") => obj?.Spec?.GetString(

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 
@@ -8,7 +9,7 @@ namespace Trireme.Cluster.Drains;
 /// <summary>Cordons and marks a node in one write, so that an operator's cordon is never removed.</summary>
 internal static class Cordon
 {
-    public const string Annotation = "trireme.dev/cordoned-for";
+    public const string Annotation = FailoverAnnotations.CordonedFor;
 
     public static bool IsOurs(Node node) => node.Spec?.Unschedulable == true && IsMarked(node);
 

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Client;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Drains;
@@ -143,6 +144,14 @@ internal sealed class TurnRunner(
         if (gate is not null && await gate.IsPausedAsync(cancellationToken))
         {
             return DisruptionPolicy.PausedMessage;
+        }
+
+        var evacuating = machines.FirstOrDefault(other =>
+            other.Name != turn.Machine && other.Node is { } node && NodeEvacuation.IsInProgress(node, time.GetUtcNow())
+        );
+        if (evacuating is not null)
+        {
+            return $"pods are moving off unhealthy node {evacuating.Name}";
         }
 
         return turn.IsInProgress ? null : await new RolloutStore(client).FindMaintenanceAsync(cancellationToken);

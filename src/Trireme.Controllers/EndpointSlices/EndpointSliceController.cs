@@ -21,6 +21,7 @@ internal sealed class EndpointSliceController : Controller
     private readonly ISharedInformer<Node> _nodes;
     private readonly ISharedInformer<EndpointSlice> _slices;
     private readonly ServicePods _servicePods;
+    private readonly UnhealthyEndpoints _unhealthy;
     private readonly Func<IReadOnlyCollection<Service>> _sharedOut;
     private readonly SliceWriter _writer;
     private readonly IEventRecorder _events;
@@ -36,6 +37,7 @@ internal sealed class EndpointSliceController : Controller
         _nodes = context.Informers.For<Node>();
         _slices = context.Informers.For<EndpointSlice>();
         _servicePods = new ServicePods(_services.Indexer, _pods.Indexer);
+        _unhealthy = new UnhealthyEndpoints(context.Informers, pod => _servicePods.Enqueue(pod, Queue));
         _sharedOut = Indices.Subset(_services.Indexer, "shared-out", TopologyHints.IsAuto);
         NodeLifecycleController.AddNodeIndex(_pods);
         _slices.Indexer.AddIndex(ByService, static slice => ServiceOf(slice) is { } key ? [key.ToString()] : []);
@@ -69,7 +71,8 @@ internal sealed class EndpointSliceController : Controller
             return ReconcileResult.After(TimeSpan.FromSeconds(1));
         }
 
-        var plan = SlicePlan.Of(service, [.. _servicePods.Of(service)], existing, ZoneOf, () => _nodes.Indexer.List());
+        var pods = _servicePods.Of(service).ToList();
+        var plan = SlicePlan.Of(service, pods, existing, ZoneOf, () => _nodes.Indexer.List(), _unhealthy.Among(service, pods));
         await _writer.ApplyAsync(key, plan.Create, plan.Update, plan.Delete, cancellationToken);
         TellOfHints(key, service, plan.WhyNoHints);
         return ReconcileResult.Done;

@@ -28,7 +28,9 @@ internal sealed record SlicePlan(List<EndpointSlice> Create, List<EndpointSlice>
     /// <param name="existing">The slices that this controller made for it.</param>
     /// <param name="zoneOf">Zone of a node, or null.</param>
     /// <param name="nodes">All nodes, asked for only where endpoints are shared out among zones.</param>
-    public static SlicePlan Of(Service service, IEnumerable<Pod> pods, IReadOnlyCollection<EndpointSlice> existing, Func<string, string?> zoneOf, Func<IEnumerable<Node>>? nodes = null)
+    /// <param name="avoided">The pods that get no traffic although they may be ready.</param>
+    public static SlicePlan Of(
+        Service service, IEnumerable<Pod> pods, IReadOnlyCollection<EndpointSlice> existing, Func<string, string?> zoneOf, Func<IEnumerable<Node>>? nodes = null, HashSet<Pod>? avoided = null)
     {
         var plan = new SlicePlan([], [], []);
         var wanted = new Dictionary<string, (string Family, List<EndpointPort> Ports, Dictionary<string, Endpoint> Endpoints)>(StringComparer.Ordinal);
@@ -76,7 +78,7 @@ internal sealed record SlicePlan(List<EndpointSlice> Create, List<EndpointSlice>
                 wanted[key] = group = (family, ports, []);
             }
 
-            group.Endpoints.TryAdd(pod.Metadata.Uid ?? pod.Metadata.Name!, ToEndpoint(service, pod, addresses, zoneOf));
+            group.Endpoints.TryAdd(pod.Metadata.Uid ?? pod.Metadata.Name!, ToEndpoint(service, pod, addresses, zoneOf, avoided?.Contains(pod) == true));
         }
     }
 
@@ -206,10 +208,10 @@ internal sealed record SlicePlan(List<EndpointSlice> Create, List<EndpointSlice>
         return ports;
     }
 
-    private static Endpoint ToEndpoint(Service service, Pod pod, List<string> addresses, Func<string, string?> zoneOf)
+    private static Endpoint ToEndpoint(Service service, Pod pod, List<string> addresses, Func<string, string?> zoneOf, bool isAvoided)
     {
         var terminating = pod.Metadata.DeletionTimestamp is not null;
-        var serving = pod.IsReady();
+        var serving = pod.IsReady() && !isAvoided;
         var node = string.IsNullOrEmpty(pod.Spec?.NodeName) ? null : pod.Spec.NodeName;
         var named = !string.IsNullOrEmpty(pod.Spec?.Hostname) && pod.Spec.Subdomain == service.Metadata.Name;
         return new Endpoint

@@ -22,6 +22,7 @@ internal sealed class EndpointsController : Controller
 
     private readonly ISharedInformer<Service> _services;
     private readonly ServicePods _pods;
+    private readonly UnhealthyEndpoints _unhealthy;
     private readonly ISharedInformer<EndpointsObject> _endpoints;
 
     public EndpointsController(ControllerContext context)
@@ -29,6 +30,7 @@ internal sealed class EndpointsController : Controller
     {
         _services = context.Informers.For<Service>();
         _pods = new ServicePods(_services.Indexer, context.Informers.For<Pod>().Indexer);
+        _unhealthy = new UnhealthyEndpoints(context.Informers, pod => _pods.Enqueue(pod, Queue));
         _endpoints = context.Informers.For<EndpointsObject>();
         _services.AddEventHandler(new ResourceEventHandler<Service>(Enqueue, (_, now) => Enqueue(now), Enqueue));
         context.Informers.For<Pod>().AddEventHandler(_pods.Handler(Queue));
@@ -86,14 +88,16 @@ internal sealed class EndpointsController : Controller
 
         var count = 0;
         var groups = new SortedDictionary<string, EndpointSubset>(StringComparer.Ordinal);
-        foreach (var pod in _pods.Of(service).OrderBy(p => p.Metadata.Name, StringComparer.Ordinal))
+        var pods = _pods.Of(service).OrderBy(p => p.Metadata.Name, StringComparer.Ordinal).ToList();
+        var avoided = _unhealthy.Among(service, pods);
+        foreach (var pod in pods)
         {
             // Unlike a slice, Endpoints knows no terminating address.
             var tolerant = service.Spec!.PublishNotReadyAddresses;
             var address = ServicePods.Addresses(pod, ServicePods.Families(service)[0]).FirstOrDefault();
             if (address is not null && (pod.Metadata.DeletionTimestamp is null || tolerant) && ++count <= MaxAddresses)
             {
-                Add(groups, service, pod, address, tolerant || pod.IsReady());
+                Add(groups, service, pod, address, tolerant || (pod.IsReady() && !avoided.Contains(pod)));
             }
         }
 

@@ -34,24 +34,30 @@ internal sealed class FastEviction(ControllerContext context)
             return false;
         }
 
-        var template = OwnerReferences.OwnerOf(pod, _statefulSets)?.Spec?.Template?.Spec
-            ?? OwnerReferences.OwnerOf(pod, _replicaSets)?.Spec?.Template?.Spec
-            ?? OwnerReferences.OwnerOf(pod, _replicationControllers)?.Spec?.Template?.Spec
-            ?? OwnerReferences.OwnerOf(pod, _jobs)?.Spec?.Template?.Spec
-            ?? new PodSpec();
+        var template = TemplateOf(pod);
         return !PodFailover.HasOwnToleration(template, pod.Spec) && CanRunElsewhere(pod.Spec!, template);
     }
 
+    /// <summary>The template of the pod's controller; empty if that is of an unknown kind.</summary>
+    public PodSpec TemplateOf(Pod pod) =>
+        OwnerReferences.OwnerOf(pod, _statefulSets)?.Spec?.Template?.Spec
+        ?? OwnerReferences.OwnerOf(pod, _replicaSets)?.Spec?.Template?.Spec
+        ?? OwnerReferences.OwnerOf(pod, _replicationControllers)?.Spec?.Template?.Spec
+        ?? OwnerReferences.OwnerOf(pod, _jobs)?.Spec?.Template?.Spec
+        ?? new PodSpec();
+
     /// <summary>Whether the pod is stateless, has no toleration of its own, and could run on another node.</summary>
-    public async Task<bool> AppliesToAsync(Pod pod, CancellationToken cancellationToken)
+    public async Task<bool> AppliesToAsync(Pod pod, CancellationToken cancellationToken) =>
+        IsReplaceable(pod) && await IsStatelessAsync(pod, cancellationToken);
+
+    /// <summary>Whether the pod's replacement may run beside it.</summary>
+    public async Task<bool> IsStatelessAsync(Pod pod, CancellationToken cancellationToken)
     {
         var (owner, template) = WorkloadOf(pod);
         if (
             template?.Spec is not { } spec
             || _namespaces.Get(null, pod.Metadata.Namespace!)?.Metadata is not { } podNamespace
             || PodFailover.Classify(template.Metadata, spec, owner, podNamespace) != FailoverClass.Stateless
-            || PodFailover.HasOwnToleration(spec, pod.Spec)
-            || !CanRunElsewhere(pod.Spec!, spec)
         )
         {
             return false;

@@ -26,6 +26,7 @@ internal sealed class NodeDisruption
     private const int SmallCluster = 50;
 
     private volatile NodeVerdicts? _verdicts;
+    private volatile HashSet<string> _broken = [];
     private volatile bool _hasJudge;
     private long _calmSince;
 
@@ -50,6 +51,11 @@ internal sealed class NodeDisruption
 
     /// <summary>Somebody will judge: until then nothing is done. Without a judge every taint is taken for what it says.</summary>
     internal void AwaitJudge() => _hasJudge = true;
+
+    internal void SetBroken(IEnumerable<string> nodes) => _broken = [.. nodes];
+
+    /// <summary>Whether the node's problem has outlasted its time to repair itself, while most nodes are healthy.</summary>
+    internal bool IsBroken(Node node) => _broken.Contains(node.Metadata.Name!) && ProblemResponse.ProblemOf(node) is not null;
 
     internal void AnnounceFailure(Node node) => NodeFailed?.Invoke(node);
 

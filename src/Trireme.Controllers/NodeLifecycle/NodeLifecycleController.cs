@@ -15,6 +15,7 @@ namespace Trireme.Controllers.NodeLifecycle;
 /// Every few seconds: 1. look at all signs of life (<see cref="NodeHealth"/>). 2. A silent node's conditions turn Unknown. For a node, as
 /// soon as its conditions change: 3. set the taints that they call for (<see cref="NodeTaints"/>); NoExecute at a limited rate, and only if its pods may be
 /// evicted (<see cref="NodeDisruption"/>). 4. Mark its pods not ready, unless no node is well. Evicting is <see cref="TaintEvictionController"/>'s.
+/// Nodes that answer but report problems are handled by <see cref="ProblemResponder"/>.
 /// </remarks>
 internal sealed class NodeLifecycleController : Controller
 {
@@ -31,6 +32,7 @@ internal sealed class NodeLifecycleController : Controller
     private readonly NodeHealth _health;
     private readonly NodeDisruption _disruption;
     private readonly NodeFailureMonitor _failures;
+    private readonly ProblemResponder _responder;
     private readonly RateLimiter _evictionRate;
     private readonly RateLimiter _slowEvictionRate;
 
@@ -51,9 +53,13 @@ internal sealed class NodeLifecycleController : Controller
         // A watch of their own: heartbeats must not wait behind what anybody writes to other Leases.
         _leases = context.Informers.Filtered<Lease>(LeaseNamespace, new ListOptions());
         _failures = disruption.Failures = new NodeFailureMonitor(context, _leases, OnSuspect);
+        _responder = new ProblemResponder(context, disruption, Logger);
         AddNodeIndex(_pods);
         _nodes.AddEventHandler(new ResourceEventHandler<Node>(Enqueue, OnNodeUpdated));
     }
+
+    /// <summary>The key of the responder's step. It runs in a worker, so that evictions never delay the check of heartbeats.</summary>
+    internal static NamespacedName Problems { get; } = new("cluster", "problems");
 
     /// <summary>The Leases of nodes, as far as it has heard of them.</summary>
     internal IIndexer<Lease> Leases => _leases.Indexer;
@@ -66,6 +72,12 @@ internal sealed class NodeLifecycleController : Controller
 
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
     {
+        if (key == Problems)
+        {
+            await _responder.StepAsync(cancellationToken);
+            return ReconcileResult.Done;
+        }
+
         if (_nodes.Indexer.Get(null, key.Name) is not { Metadata.DeletionTimestamp: null } node)
         {
             return ReconcileResult.Done;
@@ -99,8 +111,8 @@ internal sealed class NodeLifecycleController : Controller
             _disruption.AnnounceFailure(node);
         }
 
-        // 4.
-        if (measures >= PodMeasures.MarkNotReady)
+        // 4. A running kubelet would write its own status back. Services avoid its pods by the node's taint instead.
+        if (measures >= PodMeasures.MarkNotReady && !ProblemResponse.ExplainsNotReady(node))
         {
             await MarkPodsNotReadyAsync(node, cancellationToken);
         }
@@ -109,7 +121,7 @@ internal sealed class NodeLifecycleController : Controller
     }
 
     // What this process did not see as leader it does not hold against a node.
-    protected override void OnTermStarted() => _health.Clear();
+    protected override void OnTermStarted() => ForgetObservations();
 
     protected override async Task RunBackgroundAsync(CancellationToken cancellationToken)
     {
@@ -128,7 +140,7 @@ internal sealed class NodeLifecycleController : Controller
                 {
                     // A process that stood still saw nothing; what did not reach it is no silence of the nodes'.
                     halts = now;
-                    _health.Clear();
+                    ForgetObservations();
                 }
 
                 await MonitorAsync(stop);
@@ -137,6 +149,7 @@ internal sealed class NodeLifecycleController : Controller
 
         // What held in this term says nothing about the beginning of the next.
         _disruption.Update(null, Time.GetTimestamp());
+        _responder.Reset();
     }
 
     /// <summary>One look at all nodes.</summary>
@@ -158,6 +171,17 @@ internal sealed class NodeLifecycleController : Controller
                 : "Nodes are responding again");
         }
 
+        if (verdicts.IsMassFailure)
+        {
+            // Nodes that cannot reach the API cannot report a recovery either.
+            _responder.Reset();
+        }
+
+        if (_responder.HasWork)
+        {
+            Queue.Add(Problems);
+        }
+
         // 2.
         var lost = new List<Node>();
         foreach (var node in nodes)
@@ -175,6 +199,12 @@ internal sealed class NodeLifecycleController : Controller
         }
 
         await Batches.ForEachAsync(lost, node => SetUnknownAsync(node, cancellationToken));
+    }
+
+    private void ForgetObservations()
+    {
+        _health.Clear();
+        _responder.Reset();
     }
 
     private void OnSuspect(string name)
@@ -286,7 +316,7 @@ internal sealed class NodeLifecycleController : Controller
 
     private static bool HasNoExecute(Node node) => node.Spec?.Taints?.Exists(t => t.Effect == "NoExecute" && NodeTaints.IsHealth(t)) == true;
 
-    private static Patch TaintsPatch(Node node, List<Taint> taints) => Patch.Merge(GuardedPatch.Of(node.Metadata, thisVersionOnly: true, beside: writer =>
+    internal static Patch TaintsPatch(Node node, List<Taint> taints) => Patch.Merge(GuardedPatch.Of(node.Metadata, thisVersionOnly: true, beside: writer =>
     {
         writer.WriteStartObject("spec"u8);
         writer.WriteStartArray("taints"u8);

@@ -11,6 +11,8 @@ namespace Trireme.Controllers.NodeLifecycle;
 /// <remarks>Detaching fences the node's Ceph client, so a wrong verdict costs a restart and no data.</remarks>
 internal sealed class VolumeFailover(ControllerContext context, NodeDisruption disruption)
 {
+    private static readonly TimeSpan s_unmountTime = TimeSpan.FromSeconds(5);
+
     private readonly IIndexer<Node> _nodes = context.Informers.For<Node>().Indexer;
     private readonly IIndexer<Namespace> _namespaces = context.Informers.For<Namespace>().Indexer;
     private readonly IIndexer<PersistentVolumeClaim> _claims = context.Informers.For<PersistentVolumeClaim>().Indexer;
@@ -18,12 +20,24 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
 
     public static TimeSpan RecheckInterval { get; } = TimeSpan.FromSeconds(1);
 
-    public static bool IsSilent(Node? node) => node?.Readiness() == "Unknown";
+    /// <summary>Whether a verdict may yet allow the node's volumes to be fenced.</summary>
+    public static bool IsSuspect(Node? node) =>
+        node is not null && (node.Readiness() == "Unknown" || NodeProblems.TaintOf(node) is not null);
+
+    /// <summary>Whether the node's kubelet cannot be relied on to release any volume.</summary>
+    public bool CannotRelease(Node? node) =>
+        IsLost(node) || (node is not null && IsBroken(node) && !ProblemResponse.CanStopPods(node));
+
+    /// <summary>Whether a terminating pod's volumes may be fenced. A ready kubelet gets its time first.</summary>
+    public bool IsAbandoned(Pod pod) =>
+        pod.Metadata.DeletionTimestamp is { } deadline
+        && NodeOf(pod) is { } node
+        && (CannotRelease(node) || (IsBroken(node) && context.TimeProvider.GetUtcNow() - deadline >= s_unmountTime));
 
     /// <summary>Whether the node is silent while others reach the API, and automation may act on that.</summary>
     public bool IsLost(Node? node) =>
         node is { Spec.Taints: { } taints }
-        && IsSilent(node)
+        && node.Readiness() == "Unknown"
         && taints.Exists(taint => taint is { Key: WellKnownTaints.Unreachable, Effect: TaintEffect.NoExecute })
         && disruption.MeasuresFor(node) >= PodMeasures.EvictSlowly
         && !context.Options.IsAutomationPaused();
@@ -47,11 +61,15 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
     }
 
     /// <summary>Whether the pod's node is lost, and all of its state is on replicated volumes.</summary>
+    public async Task<bool> CanMoveAsync(Pod pod, CancellationToken cancellationToken) =>
+        IsLost(NodeOf(pod)) && await HasOnlyReplicatedStateAsync(pod, cancellationToken) && IsLost(NodeOf(pod));
+
+    /// <summary>Whether fencing its volumes is enough to replace the pod safely.</summary>
     /// <remarks>A pod that opted in to self-fencing must also have stopped, so that mechanism moves it.</remarks>
-    public async Task<bool> CanMoveAsync(Pod pod, CancellationToken cancellationToken)
+    public async Task<bool> HasOnlyReplicatedStateAsync(Pod pod, CancellationToken cancellationToken)
     {
         var podNamespace = _namespaces.Get(null, pod.Metadata.Namespace!)?.Metadata;
-        if (podNamespace is null || !IsOnLostNode(pod) || VolumesOf(pod).Count == 0)
+        if (podNamespace is null || VolumesOf(pod).Count == 0)
         {
             return false;
         }
@@ -72,14 +90,13 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
             Volumes = spec.Volumes?.FindAll(volume => VolumeClaims.NameOf(stored, volume) is null),
         };
         var anyOwner = new FailoverOwner("apps/v1", "ReplicaSet");
-        return PodFailover.Classify(stored.Metadata, withoutClaims, anyOwner, podNamespace) == FailoverClass.Stateless
-            && IsOnLostNode(pod);
+        return PodFailover.Classify(stored.Metadata, withoutClaims, anyOwner, podNamespace) == FailoverClass.Stateless;
     }
 
     /// <summary>Whether the pod can move, and its volumes have been detached from its node.</summary>
     public async Task<bool> IsFencedAsync(Pod pod, CancellationToken cancellationToken)
     {
-        if (!IsOnLostNode(pod))
+        if (!IsAbandoned(pod))
         {
             return false;
         }
@@ -93,8 +110,10 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
             }
         }
 
-        return await CanMoveAsync(pod, cancellationToken);
+        return await HasOnlyReplicatedStateAsync(pod, cancellationToken) && IsAbandoned(pod);
     }
 
-    private bool IsOnLostNode(Pod pod) => IsLost(_nodes.Get(null, pod.Spec?.NodeName ?? ""));
+    private bool IsBroken(Node node) => disruption.IsBroken(node) && !context.Options.IsAutomationPaused();
+
+    private Node? NodeOf(Pod pod) => _nodes.Get(null, pod.Spec?.NodeName ?? "");
 }

@@ -92,8 +92,8 @@ internal sealed class AttachDetachController : Controller
             }
         }
 
-        // No event announces the verdict on a silent node, or the end of a pause.
-        if (id.Driver == ReplicatedStorage.Driver && nodes.Exists(n => VolumeFailover.IsSilent(_nodes.Get(null, n))))
+        // No event announces the verdict on a silent or unhealthy node, or the end of a pause.
+        if (id.Driver == ReplicatedStorage.Driver && nodes.Exists(n => VolumeFailover.IsSuspect(_nodes.Get(null, n))))
         {
             return ReconcileResult.After(VolumeFailover.RecheckInterval);
         }
@@ -108,14 +108,23 @@ internal sealed class AttachDetachController : Controller
     private static bool IsFenced(Node? node) => node?.Spec?.Taints?.Exists(t => t.Key == WellKnownTaints.OutOfService) == true && !node.IsReady();
 
     private bool MayForceDetach(Node? node, string? driver) =>
-        IsFenced(node) || (driver == ReplicatedStorage.Driver && _failover.IsLost(node));
+        IsFenced(node) || (driver == ReplicatedStorage.Driver && _failover.CannotRelease(node));
 
-    private bool Holds(Node? node, CsiVolumeId id) => node?.Status?.VolumesInUse?.Contains(id.UniqueName) == true && !MayForceDetach(node, id.Driver);
+    private bool Holds(Node? node, CsiVolumeId id) =>
+        node?.Status?.VolumesInUse?.Contains(id.UniqueName) == true
+        && !MayForceDetach(node, id.Driver)
+        && !_volumes.ByIndex(Index, id.UniqueName).SelectMany(PodsOf).Any(u => u.Node == node.Metadata.Name && IsAbandoned(u));
+
+    private bool IsAbandoned(User user) =>
+        user.Pod.Metadata.DeletionTimestamp is not null
+        && (IsFenced(_nodes.Get(null, user.Node)) || (user.Volume.Spec!.Csi?.Driver == ReplicatedStorage.Driver && _failover.IsAbandoned(user.Pod)));
 
     private static string LabelOf(CsiVolumeId id) => CsiVolumeId.Digest(id.UniqueName)[..32];
 
     /// <summary>The pods that have, or are going to have, a volume on their node.</summary>
-    private IEnumerable<User> UsersOf(PersistentVolume volume)
+    private IEnumerable<User> UsersOf(PersistentVolume volume) => PodsOf(volume).Where(u => !u.Pod.IsTerminal() && !IsAbandoned(u));
+
+    private IEnumerable<User> PodsOf(PersistentVolume volume)
     {
         if (volume.Spec?.ClaimRef is not { Name: { } name } reference || _claims.Get(reference.Namespace, name) is not { } claim
             || claim.Metadata.Uid != reference.Uid || claim.Spec?.VolumeName != volume.Metadata.Name)
@@ -124,7 +133,6 @@ internal sealed class AttachDetachController : Controller
         }
 
         return _pods.ByIndex(Index, $"{reference.Namespace}/{name}")
-            .Where(p => !p.IsTerminal() && !(p.Metadata.DeletionTimestamp is not null && MayForceDetach(_nodes.Get(null, p.Spec!.NodeName!), volume.Spec.Csi?.Driver)))
             .Where(p => p.Spec!.Volumes!.Exists(v => VolumeClaims.NameOf(p, v) == name && (v.Ephemeral is null || VolumeClaims.IsMadeFor(claim, p))))
             .Select(p => new User(p, p.Spec!.NodeName!, volume));
     }
@@ -197,7 +205,7 @@ internal sealed class AttachDetachController : Controller
         await Client.DeleteAsync<VolumeAttachment>(null, attachment.Metadata.Name!, new DeleteRequest(PreconditionUid: attachment.Metadata.Uid), cancellationToken);
         if (node?.Status?.VolumesInUse?.Contains(id.UniqueName) == true)
         {
-            Logger.LogWarning("Force detaching volume {Volume} from {State} node {Node}", attachment.Spec.Source?.PersistentVolumeName, IsFenced(node) ? "out-of-service" : "unreachable", name);
+            Logger.LogWarning("Force detaching volume {Volume} from {State} node {Node}", attachment.Spec.Source?.PersistentVolumeName, IsFenced(node) ? "out-of-service" : "failed", name);
         }
     }
 
@@ -255,7 +263,7 @@ internal sealed class AttachDetachController : Controller
             OnLostNode();
         }
 
-        if (VolumeFailover.IsSilent(now) && !VolumeFailover.IsSilent(old))
+        if (VolumeFailover.IsSuspect(now) && !VolumeFailover.IsSuspect(old))
         {
             EnqueueChanged([], Attached(now).Concat(now.Status?.VolumesInUse ?? []));
         }

@@ -32,7 +32,7 @@ internal sealed class PodGcController : Controller
         _pods.AddEventHandler(new ResourceEventHandler<Pod>(OnPod, (_, now) => OnPod(now)));
     }
 
-    /// <summary>Removes a terminating pod of a lost node once its replicated volumes are fenced.</summary>
+    /// <summary>Removes a terminating pod of a lost or broken node once its replicated volumes are fenced.</summary>
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
     {
         if (_pods.Indexer.Get(key.Namespace, key.Name) is not { } pod || !AwaitsKubelet(pod)
@@ -44,7 +44,7 @@ internal sealed class PodGcController : Controller
         if (await _volumeFailover.IsFencedAsync(pod, cancellationToken))
         {
             var condition = NodeIsGone();
-            condition.Message = "PodGC: node is unreachable and the pod's volumes are fenced";
+            condition.Message = "PodGC: node has failed and the pod's volumes are fenced";
             await MarkFailedAsync(pod, condition, cancellationToken);
             await DeleteAsync(pod, $"its volumes are fenced on node {pod.Spec!.NodeName}", cancellationToken);
         }

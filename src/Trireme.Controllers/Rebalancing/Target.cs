@@ -9,8 +9,28 @@ internal sealed class Target(Node node, Func<IEnumerable<Pod>> pods)
     private static readonly string[] s_resources = ["cpu", "memory", "pods"];
 
     private readonly Dictionary<string, decimal> _used = [];
+    private readonly List<Pod> _reserved = [];
 
     public Node Node => node;
+
+    /// <summary>The pods that take up room on it, including those with a reservation.</summary>
+    public IEnumerable<Pod> Pods => pods().Where(pod => !pod.IsTerminal()).Concat(_reserved);
+
+    public void Reserve(Pod pod)
+    {
+        _reserved.Add(pod);
+        _used.Clear();
+    }
+
+    /// <summary>Whether it has enough of the extended resources that the pod requests.</summary>
+    public bool HasDevicesFor(Pod pod) =>
+        (pod.Spec?.Containers ?? [])
+            .SelectMany(container => container.Resources?.Requests ?? [])
+            .Select(request => request.Key)
+            .Where(name => name.Contains('/', StringComparison.Ordinal))
+            .All(name =>
+                Used(name) + Requested(pod, name) <= (PodResources.Amount(node.Status?.Allocatable, name) ?? 0)
+            );
 
     public bool HasRoomFor(Pod pod) =>
         s_resources.All(resource =>
@@ -27,7 +47,7 @@ internal sealed class Target(Node node, Func<IEnumerable<Pod>> pods)
     {
         if (!_used.TryGetValue(resource, out var used))
         {
-            _used[resource] = used = pods().Where(pod => !pod.IsTerminal()).Sum(pod => Requested(pod, resource));
+            _used[resource] = used = Pods.Sum(pod => Requested(pod, resource));
         }
 
         return used;

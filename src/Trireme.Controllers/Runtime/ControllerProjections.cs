@@ -11,6 +11,8 @@ internal static class ControllerProjections
     private const string Metadata =
         "name generateName namespace uid resourceVersion generation creationTimestamp deletionTimestamp deletionGracePeriodSeconds labels ownerReferences finalizers";
 
+    private const string ContainerState = "{waiting{reason} terminated{reason exitCode finishedAt}}";
+
     public static IReadOnlyDictionary<Type, Projection> All { get; } = new Dictionary<Type, Projection>
     {
         [typeof(Pod)] = Projection.Parse($$$$"""
@@ -32,8 +34,8 @@ internal static class ControllerProjections
             }
             status{
               phase podIP podIPs startTime conditions resourceClaimStatuses extendedResourceClaimStatus
-              containerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
-              initContainerStatuses[]{name restartCount state{terminated{exitCode finishedAt}}}
+              containerStatuses[]{name restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
+              initContainerStatuses[]{name restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
             }
             """).Then<Pod>(DropOfPod),
 

@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Policy.V1;
@@ -96,6 +97,33 @@ public sealed class RolloutTests : IAsyncDisposable
 
         await StartAsync(Reboot("server-2") with { AllowsDowntime = true });
         await AssertRebootsAsync("server-2");
+    }
+
+    [Fact]
+    public async Task A_reboot_waits_for_the_evacuation_of_another_node()
+    {
+        var evacuation = new NodeEvacuation(_cluster.Time.GetUtcNow(), 1, "DiskProblem/ReadOnly");
+        _cluster.ChangeNode("server-2", node =>
+        {
+            node.Spec = new()
+            {
+                Taints =
+                [
+                    new()
+                    {
+                        Key = NodeProblems.Taint,
+                        Effect = "NoSchedule",
+                        TimeAdded = evacuation.At,
+                    },
+                ],
+            };
+            (node.Metadata.Annotations ??= [])[NodeEvacuation.Annotation] = evacuation.ToString();
+        });
+        await StartAsync(Reboot(Worker));
+        await AssertWaitsAsync("pods are moving off unhealthy node server-2");
+
+        _cluster.Time.Advance(NodeEvacuation.Turn);
+        await AssertRebootsAsync(Worker);
     }
 
     [Fact]

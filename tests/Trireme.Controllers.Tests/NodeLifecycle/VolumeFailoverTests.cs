@@ -14,15 +14,15 @@ using Trireme.TestKit;
 
 namespace Trireme.Controllers.Tests.NodeLifecycle;
 
-/// <summary>Fast failover is off. The controllers are stepped by hand, and the test plays the attacher.</summary>
-public sealed class VolumeFailoverTests : IAsyncDisposable
+/// <summary>Fast failover starts off. The test steps the controllers, and plays the attacher.</summary>
+public sealed partial class VolumeFailoverTests : IAsyncDisposable
 {
     private readonly ControllerHarness _harness;
-    private readonly NodeLifecycleController _lifecycle;
     private readonly TaintEvictionController _eviction;
     private readonly AttachDetachController _attachments;
     private readonly PodGcController _collector;
     private readonly List<CsiVolumeId> _volumes = [];
+    private NodeLifecycleController _lifecycle;
     private bool _isPaused;
 
     public VolumeFailoverTests()
