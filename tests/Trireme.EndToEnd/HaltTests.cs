@@ -12,6 +12,7 @@ public class HaltTests(LabFixture lab)
     public async Task Clients_go_round_a_hung_component_and_it_stays_halted_until_told_to_go_on(string component)
     {
         await LabFaults.WholeAsync();
+        await using var pause = component == "apiserver" ? await AutomationPause.BeginAsync() : null;
         await using var writer = new Writer(lab.Kubeconfig);
         await writer.AwaitWritesAsync(20);
         var machine = component == "etcd" ? await LabFaults.EtcdLeaderAsync() : await LabFaults.VirtualAddressHolderAsync();

@@ -21,6 +21,7 @@ public class ImageMirrorTests(LabFixture lab)
         var digest = await registry.PushAsync(App, "latest");
         var (image, source) = ($"{registry.Endpoint}/{App}:latest", LabFaults.Servers[0]);
         registry.ConfigureLabs();
+        await using var pause = await AutomationPause.BeginAsync();
         try
         {
             await AllowOnlyAsync(source);

@@ -87,6 +87,7 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
             var processes = await WebProcessesAsync();
             return (pods.Trim().Split('\n').Length == 6 && processes.Count == 6, $"{pods} {string.Join(' ', processes)}");
         });
+        var pause = await AutomationPause.BeginAsync();
         try
         {
             await Task.WhenAll(LabFaults.Servers.Select(s => LabFixture.LabAsync("stop", s, "apiserver")));
@@ -110,6 +111,7 @@ public class PartitionTests(LabFixture lab, ITestOutputHelper output)
         finally
         {
             await Task.WhenAll(LabFaults.Servers.Select(s => LabFixture.LabAsync("cont", s, "apiserver")));
+            await pause.DisposeAsync();
         }
 
         await LabFaults.WholeAsync();

@@ -54,6 +54,7 @@ public class PlantedViolationTests(LabFixture lab)
     public async Task A_server_that_does_not_recover_is_found()
     {
         await LabFaults.WholeAsync();
+        await using var pause = await AutomationPause.BeginAsync();
         await LabFixture.LabAsync("stop", "server-3", "apiserver");
         try
         {

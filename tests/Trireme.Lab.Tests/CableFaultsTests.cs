@@ -65,6 +65,24 @@ public sealed class CableFaultsTests(SmallLab small) : IClassFixture<SmallLab>, 
         Assert.InRange((await MendAndReadAsync(line)).Count, 1, 99);
     }
 
+    [Theory]
+    [InlineData(null)]
+    [InlineData(Two)]
+    public async Task A_fault_tells_whether_it_has_hit_a_packet(string? machine)
+    {
+        var line = await LineAsync(One, Two);
+        var port = ((IPEndPoint)line.Receiver.LocalEndPoint!).Port;
+        await (machine is null
+            ? _cables.DropAsync([new(One, Two)], Frames.LongerThan(1000), Cancelled)
+            : _cables.FilterUdpAsync(machine, port, percent: 100, reject: false, Cancelled));
+        Assert.False(await _cables.HasMatchedAsync(machine, Cancelled));
+
+        line.Send(1, bytes: 1200);
+
+        await Eventually.HoldsAsync(async () => await _cables.HasMatchedAsync(machine, Cancelled), "it is counted");
+        Assert.Empty(await MendAndReadAsync(line));
+    }
+
     [Fact]
     public async Task A_small_mtu_takes_large_packets_only()
     {

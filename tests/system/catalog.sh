@@ -10,6 +10,8 @@ arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | 
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
 failover           90 lab dotnet | Applications recover from each fault of each kind of machine
 failover-stability 90 lab dotnet | CPU load, packet loss, restarts and an upgrade cause no failover
+false-alarms       75 lab curl python3 ceph-osd | Rollouts and reboots send no notification, and saturation moves no pod
+fault-matrix      240 lab ceph-osd | Each hung, slow, failing or flapping part of a node is recovered or reported
 fencing-seeds     180 lab | A fenced pod runs twice with a planted bug, and never in 50 seeds
 firewall           30 binary root mmdebstrap | Preflight's commands fix ufw, firewalld, iptables and NetworkManager
 import             20 binary root etcd jq kubectl helm kubeadm kube-apiserver kube-controller-manager | 'import' from Kubernetes
@@ -63,6 +65,18 @@ run_storage-faults() { bench/storage faults --binary "$binary"; }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
 run_upgrade-older() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
 run_watchdog() { download_kernel; "$system/watchdog-test" "$work"/linux-image-*.deb; }
+
+run_false-alarms() {
+  trireme up --no-egress --storage
+  "$system/false-alarms" "$binary" "$lab"
+}
+
+run_fault-matrix() {
+  out=artifacts/fault-matrix/$(date +%Y%m%d-%H%M%S)
+  trireme up --no-egress --storage --disk 16Gi
+  trap 'save_lab_logs "$out/logs"' EXIT
+  trireme chaos matrix "${CELLS:-*}" --report "$out"
+}
 
 run_kernel-volumes() {
   download_kernel kmod nfs-common nfs-kernel-server rpcbind libevent-core-2.1-7 libnfsidmap1 libwrap0
