@@ -47,7 +47,8 @@ public sealed class NodeProblemReporter(string nodeName, IApiClient client, Time
         }
     }
 
-    private void Set(string type, NodeProblem? problem)
+    /// <summary>Reports a problem, or clears its type if it is null.</summary>
+    public void Set(string type, NodeProblem? problem)
     {
         if (_findings.TryGetValue(type, out var previous) && previous == problem)
         {

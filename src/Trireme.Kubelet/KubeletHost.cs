@@ -18,6 +18,7 @@ using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Devices;
 using Trireme.Kubelet.Eviction;
 using Trireme.Kubelet.Fencing;
+using Trireme.Kubelet.HealthChecks;
 using Trireme.Kubelet.Images;
 using Trireme.Kubelet.Images.Mirror;
 using Trireme.Kubelet.Images.Providers;
@@ -98,7 +99,8 @@ public static class KubeletHost
 
         // What the machine is, and what pods may use of it.
         var machine = new Machine(paths.Root);
-        var store = new CheckpointStore(paths.Checkpoints);
+        var disk = new DiskHealth(paths.Root, time);
+        var store = new CheckpointStore(paths.Checkpoints) { WriteFailed = disk.OnWriteFailed };
         var checkpoints = new PodCheckpoints(store, loggers.CreateLogger<PodCheckpoints>());
         var hugePages = new HugePages();
         var cgroups = new CgroupManager(options.CgroupRoot, loggers.CreateLogger<CgroupManager>(), options.PodMaxPids) { HugePages = hugePages };
@@ -162,11 +164,13 @@ public static class KubeletHost
             Fencing = fenced,
         };
         await using var csi = new CsiHost(options.NodeName, paths, plugins, client, objects, events, time, loggers);
+        var volumeHealth = new VolumeHealth(events, time) { Abnormal = () => csi.Upkeep.Abnormal };
         var volumes = new VolumeManager(
             paths, new VolumePayload(objects, () => allocatable) { Certificates = podCertificates, TrustBundles = trustBundles },
             persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())
         {
             Drivers = csi.Volumes,
+            Health = volumeHealth,
             Local = new LocalVolumeMounts(paths, events),
         };
         var localVolumes = new LocalVolumeProvisioner(
@@ -192,6 +196,7 @@ public static class KubeletHost
         resizes.Changed = workers.Wake;
         devices.WakePod = workers.Wake;
         csi.Volumes.Wake = workers.Wake;
+        volumeHealth.Wake = workers.Wake;
         admission.Preempt = (pod, reason) =>
         {
             events.Event(pod, "Warning", reason.Reason, reason.Message);
@@ -203,8 +208,9 @@ public static class KubeletHost
             ? new StaticPods(manifests, options.NodeName, problem => events.OfNode(options.NodeName, "Warning", "InvalidManifest", problem), loggers.CreateLogger<StaticPods>())
             : null;
         var bound = informers.Filtered<Api.Models.Core.V1.Pod>(null, new ListOptions { FieldSelector = $"spec.nodeName={options.NodeName}" });
+        var testPod = new TestPod(cri, cgroups.AllPods.Name, options.SandboxImage);
         var pods = new PodManager(
-            options.NodeName, client, bound, staticPods, checkpoints, workers, statuses, new PodTraces(cri, paths, cgroups), time,
+            options.NodeName, client, bound, staticPods, checkpoints, workers, statuses, new PodTraces(cri, paths, cgroups) { TestPodUid = () => testPod.Uid }, time,
             loggers.CreateLogger<PodManager>());
         statuses.MirrorOf = pods.MirrorOf;
         admission.Pods = () => pods.Lasting;
@@ -254,14 +260,15 @@ public static class KubeletHost
         IReadOnlyList<Api.Models.Core.V1.Pod> Running() => [.. pods.Pods.Where(p => workers.StateOf(p.Uid()) == PodWorkState.Syncing)];
 
         // The node itself.
-        NodeProblems Problems() => new(
+        KubeletConditions Problems() => new(
             Join(monitor.RuntimeProblem is { } r ? $"container runtime not ready: {r}" : null,
                 monitor.NetworkProblem is { } n ? $"container runtime network not ready: {n}" : null,
                 pleg.Unhealthy,
                 shutdown.Problem),
             eviction.MemoryPressure,
             eviction.DiskPressure,
-            eviction.PidPressure);
+            eviction.PidPressure,
+            disk.Failure);
         var nodeStatus = new NodeStatusManager(
             options, client, informers, cri, monitor, node, Problems, time, loggers.CreateLogger<NodeStatusManager>())
         {
@@ -273,6 +280,13 @@ public static class KubeletHost
         eviction.Changed = nodeStatus.Wake;
         shutdown.Changed = nodeStatus.Wake;
         admission.Node = () => nodeStatus.Node;
+        var nodeHealth = new NodeHealth(
+            disk, new RuntimeHealth(ownRuntime?.Starts ?? new(time), testPod.RunAsync, time, log), volumeHealth, statuses, cgroups,
+            new NodeProblemReporter(options.NodeName, client, time, log), time, log)
+        {
+            IsRuntimeSilent = () => monitor.IsSilent || pleg.Unhealthy is not null,
+            DiskChanged = nodeStatus.Wake,
+        };
         var lease = new NodeLease(
             client, options.NodeName, options.NodeLeaseRenewInterval, options.NodeLeaseDuration, time, loggers.CreateLogger<NodeLease>());
 
@@ -325,6 +339,7 @@ public static class KubeletHost
             pleg.RunAsync,
             nodeStatus.RunAsync,
             nodeStatus.ReconcileLabelsAsync,
+            nodeHealth.RunAsync,
             lease.RunAsync,
             containerCollector.RunAsync,
             imageCollector.RunAsync,

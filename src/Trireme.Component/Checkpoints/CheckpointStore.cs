@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+
 namespace Trireme.Component.Checkpoints;
 
 /// <summary>
@@ -7,8 +9,12 @@ namespace Trireme.Component.Checkpoints;
 /// <param name="key">Encrypts their contents; null leaves them plain.</param>
 public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
 {
+    private const int SyncUnsupported = 22; // EINVAL
     private const UnixFileMode FileMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode DirectoryMode = FileMode | UnixFileMode.UserExecute;
+
+    /// <summary>Called when the disk has refused a write.</summary>
+    public Action? WriteFailed { get; init; }
 
     /// <summary>Writes a file and makes it durable before the old content is given up.</summary>
     /// <param name="name">Path below the store's directory.</param>
@@ -17,6 +23,19 @@ public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
     public void Save(string name, ReadOnlySpan<byte> content)
     {
         var path = PathOf(name) ?? throw new IOException($"{name} is not a valid checkpoint name");
+        try
+        {
+            Replace(path, key is null ? content : key.Seal(name, content));
+        }
+        catch (IOException)
+        {
+            WriteFailed?.Invoke();
+            throw;
+        }
+    }
+
+    private static void Replace(string path, ReadOnlySpan<byte> content)
+    {
         Directory.CreateDirectory(Path.GetDirectoryName(path)!, DirectoryMode);
         var temporary = $"{path}.{Environment.CurrentManagedThreadId}.tmp";
         using (var file = new FileStream(temporary, new FileStreamOptions
@@ -26,8 +45,12 @@ public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
             UnixCreateMode = FileMode,
         }))
         {
-            file.Write(key is null ? content : key.Seal(name, content));
-            file.Flush(flushToDisk: true);
+            file.Write(content);
+            file.Flush();
+            if (DirectorySync.Flush(file.SafeFileHandle) is not (0 or SyncUnsupported) and var errno)
+            {
+                throw new IOException($"fsync {temporary}: {Marshal.GetPInvokeErrorMessage(errno)}", errno);
+            }
         }
 
         File.Move(temporary, path, overwrite: true);

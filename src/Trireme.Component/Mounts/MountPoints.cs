@@ -5,6 +5,14 @@ public static class MountPoints
 {
     public static bool IsMountPoint(string path) => Read().Contains(path);
 
+    /// <summary>Whether the mount that holds a path has the option <c>ro</c>. An error makes only its file system read-only.</summary>
+    public static bool IsMountedReadOnly(string path) =>
+        File.ReadLines("/proc/self/mountinfo")
+            .Select(line => line.Split(' '))
+            .Where(fields => (path + "/").StartsWith(Unescape(fields[4]).TrimEnd('/') + "/", StringComparison.Ordinal))
+            .OrderBy(fields => fields[4].Length)
+            .LastOrDefault()?[5].Split(',')[0] == "ro";
+
     /// <summary>An absolute path without links, as the kernel's list has it. What does not exist of it stays as it is.</summary>
     /// <exception cref="IOException">Links lead in a circle.</exception>
     public static string RealPath(string path)

@@ -42,7 +42,7 @@ internal sealed class ContainerGarbageCollector(ICri cri, TimeProvider time, ILo
                 await cri.RemovePodSandboxAsync(sandbox.Id, cancellationToken);
             }
         }
-        catch (CriException e)
+        catch (Exception e) when (e is CriException or IOException)
         {
             logger.LogWarning("Container garbage collection failed: {Error}", e.Message);
         }

@@ -48,6 +48,7 @@ internal sealed class CriClient : ICri, IDisposable
     {
         var path = endpoint.StartsWith("unix://", StringComparison.Ordinal) ? endpoint["unix://".Length..] : endpoint;
         _time = time;
+        Starts = new StartResults(time);
         _sandboxes = new FairPlaces(2 * Environment.ProcessorCount, TimeSpan.FromSeconds(10), time);
         var handler = new SocketsHttpHandler
         {
@@ -78,6 +79,8 @@ internal sealed class CriClient : ICri, IDisposable
         _images = new ImageService.ImageServiceClient(_channel);
     }
 
+    public StartResults Starts { get; }
+
     public PullProgress CreatePullProgress() => new(_channel);
 
     public void Dispose() => _channel.Dispose();
@@ -92,7 +95,7 @@ internal sealed class CriClient : ICri, IDisposable
     {
         using var place = await _sandboxes.TakeAsync(config.Metadata.Namespace, cancellationToken);
         var request = new RunPodSandboxRequest { Config = config, RuntimeHandler = runtimeHandler };
-        return (await CallAsync(o => _runtime.RunPodSandboxAsync(request, o), s_action * 2, cancellationToken)).PodSandboxId;
+        return (await Starts.TrackSandboxAsync(config, CallAsync(o => _runtime.RunPodSandboxAsync(request, o), s_action * 2, cancellationToken))).PodSandboxId;
     }
 
     public Task StopPodSandboxAsync(string sandboxId, CancellationToken cancellationToken) =>
@@ -113,14 +116,14 @@ internal sealed class CriClient : ICri, IDisposable
 
     public async Task<string> CreateContainerAsync(
         string sandboxId, ContainerConfig config, PodSandboxConfig sandboxConfig, CancellationToken cancellationToken) =>
-        (await CallAsync(
+        (await Starts.TrackAsync(CallAsync(
             o => _runtime.CreateContainerAsync(
                 new CreateContainerRequest { PodSandboxId = sandboxId, Config = config, SandboxConfig = sandboxConfig }, o),
             s_action,
-            cancellationToken)).ContainerId;
+            cancellationToken))).ContainerId;
 
     public Task StartContainerAsync(string containerId, CancellationToken cancellationToken) =>
-        CallAsync(o => _runtime.StartContainerAsync(new StartContainerRequest { ContainerId = containerId }, o), s_action, cancellationToken);
+        Starts.TrackStartAsync(CallAsync(o => _runtime.StartContainerAsync(new StartContainerRequest { ContainerId = containerId }, o), s_action, cancellationToken));
 
     public Task StopContainerAsync(string containerId, TimeSpan timeout, CancellationToken cancellationToken) =>
         IgnoreMissingAsync(CallAsync(

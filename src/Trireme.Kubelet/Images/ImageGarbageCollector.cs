@@ -50,7 +50,7 @@ internal sealed class ImageGarbageCollector(ICri cri, double highThreshold, doub
                 await RemoveAsync(image, cancellationToken);
             }
         }
-        catch (CriException e)
+        catch (Exception e) when (e is CriException or IOException)
         {
             logger.LogWarning("Image garbage collection failed: {Error}", e.Message);
         }

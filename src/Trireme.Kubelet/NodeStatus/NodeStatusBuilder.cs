@@ -8,12 +8,13 @@ using Trireme.Primitives;
 namespace Trireme.Kubelet.NodeStatus;
 
 /// <summary>Problems that a node's conditions show; null means that there is none.</summary>
-internal readonly record struct NodeProblems(string? NotReady, string? MemoryPressure, string? DiskPressure, string? PidPressure);
+internal readonly record struct KubeletConditions(string? NotReady, string? MemoryPressure, string? DiskPressure, string? PidPressure, NodeProblem? DiskFailure = null);
 
 /// <summary>Composes what the kubelet says of its node.</summary>
 internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine, NodeAllocatable? budget = null)
 {
     private readonly NodeAddresses _addresses = new(options.NodeIP ?? Machine.DefaultIP(), options.SecondNodeIP, InterfaceAddress.All);
+    private long _diskBytes;
 
     /// <summary>The node's addresses: where servers reach it.</summary>
     public IReadOnlyList<string> HostIPs => _addresses.Known;
@@ -23,12 +24,12 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
     public DevicePluginRegistry? DevicePlugins { get; set; }
 
     public IReadOnlyDictionary<string, Quantity> Capacity() =>
-        Resources(machine.MilliCpu, machine.MemoryBytes, machine.Disk.TotalBytes).Concat(HugePages?.Capacity ?? []).ToDictionary();
+        Resources(machine.MilliCpu, machine.MemoryBytes, DiskBytes()).Concat(HugePages?.Capacity ?? []).ToDictionary();
 
     /// <summary>What pods may use: capacity without the reservation and what eviction keeps free.</summary>
     public IReadOnlyDictionary<string, Quantity> Allocatable()
     {
-        var (memory, disk) = (machine.MemoryBytes, machine.Disk.TotalBytes);
+        var (memory, disk) = (machine.MemoryBytes, DiskBytes());
         var pods = budget?.Current() ?? machine.Capacity with { MemoryBytes = Math.Max(0, memory - options.Reserved(EvictionSignal.MemoryAvailable, memory)) };
         return Resources(pods.MilliCpu, pods.MemoryBytes, Math.Max(0, disk - options.Reserved(EvictionSignal.NodeFsAvailable, disk)))
             .Concat(HugePages?.Allocatable ?? [])
@@ -63,7 +64,7 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
     /// <param name="images">Images on the machine.</param>
     /// <param name="now">Time of the heartbeat.</param>
     public Api.Models.Core.V1.NodeStatus Build(
-        Api.Models.Core.V1.NodeStatus? old, NodeProblems problems, string runtimeVersion, List<ContainerImage>? images, DateTimeOffset now)
+        Api.Models.Core.V1.NodeStatus? old, KubeletConditions problems, string runtimeVersion, List<ContainerImage>? images, DateTimeOffset now)
     {
         // Resources with a domain in their names are advertised by others: device agents, or an administrator's patch of the capacity.
         var foreign = (old?.Capacity ?? []).Where(r => r.Key.Contains('/', StringComparison.Ordinal)).ToList();
@@ -104,7 +105,7 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
             Condition(old, NodeConditionType.DiskPressure, problems.DiskPressure, now, "KubeletHasDiskPressure", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
             Condition(old, NodeConditionType.PIDPressure, problems.PidPressure, now, "KubeletHasInsufficientPID", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
             .. (old?.Conditions ?? []).Where(c => !IsOwned(c.Type)),
-            Ready(old, problems.NotReady, now),
+            Ready(old, problems, now),
         ];
         return status;
     }
@@ -127,15 +128,31 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
             .ToDictionary(r => r.Key, r => Quantity.TryParse(r.Value.ToString(), out var amount) ? new Quantity(amount.ToString("G29", CultureInfo.InvariantCulture)) : r.Value);
     }
 
+    // A failed disk keeps its last size, so that the failure can be reported.
+    private long DiskBytes()
+    {
+        try
+        {
+            return _diskBytes = machine.Disk.TotalBytes;
+        }
+        catch (IOException) when (_diskBytes > 0)
+        {
+            return _diskBytes;
+        }
+    }
+
     private static bool IsOwned(string? type) =>
         type is NodeConditionType.Ready or NodeConditionType.MemoryPressure or NodeConditionType.DiskPressure or NodeConditionType.PIDPressure;
 
-    private static NodeCondition Ready(Api.Models.Core.V1.NodeStatus? old, string? problem, DateTimeOffset now)
+    private static NodeCondition Ready(Api.Models.Core.V1.NodeStatus? old, KubeletConditions problems, DateTimeOffset now)
     {
         var condition = Condition(old, NodeConditionType.Ready, null, now, "", "KubeletReady", "kubelet is posting ready status");
-        (condition.Status, condition.Reason, condition.Message) = problem is null
-            ? (ConditionStatus.True, "KubeletReady", "kubelet is posting ready status")
-            : (ConditionStatus.False, "KubeletNotReady", problem);
+        (condition.Status, condition.Reason, condition.Message) = problems switch
+        {
+            { DiskFailure: { } disk } => (ConditionStatus.False, $"Disk{disk.Reason}", disk.Message),
+            { NotReady: { } problem } => (ConditionStatus.False, "KubeletNotReady", problem),
+            _ => (ConditionStatus.True, "KubeletReady", "kubelet is posting ready status"),
+        };
         condition.LastTransitionTime = Transition(old, condition, now);
         return condition;
     }

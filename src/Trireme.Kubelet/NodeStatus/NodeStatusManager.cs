@@ -21,12 +21,13 @@ internal sealed class NodeStatusManager(
     ICri cri,
     RuntimeMonitor runtime,
     NodeStatusBuilder builder,
-    Func<NodeProblems> problems,
+    Func<KubeletConditions> problems,
     TimeProvider time,
     ILogger<NodeStatusManager> logger)
 {
     private const int MaxImages = 50;
     private static readonly TimeSpan s_fastPeriod = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_imagesTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(1);
 
     private readonly ISharedInformer<Node> _informer =
@@ -57,7 +58,7 @@ internal sealed class NodeStatusManager(
                 period = await ReportAsync(cancellationToken) ? options.NodeStatusUpdateFrequency : s_fastPeriod;
                 failed = false;
             }
-            catch (Exception e) when (e is ApiException or ApiUnavailableException or CriException or JsonException)
+            catch (Exception e) when (e is ApiException or ApiUnavailableException or IOException or JsonException)
             {
                 if (!failed)
                 {
@@ -186,7 +187,17 @@ internal sealed class NodeStatusManager(
             return null;
         }
 
-        var images = await cri.ListImagesAsync(cancellationToken);
+        IReadOnlyList<Cri.V1.Image> images;
+        try
+        {
+            images = await cri.ListImagesAsync(cancellationToken).WaitAsync(s_imagesTimeout, time, cancellationToken);
+        }
+        catch (Exception e) when (e is CriException or TimeoutException)
+        {
+            // The conditions matter most when the runtime fails.
+            return null;
+        }
+
         return images.Count == 0 ? null : [.. images.OrderByDescending(i => i.Size).ThenBy(i => i.Id, StringComparer.Ordinal).Take(MaxImages)
             .Select(i => new ContainerImage { Names = [.. i.RepoDigests, .. i.RepoTags], SizeBytes = (long)i.Size })];
     }

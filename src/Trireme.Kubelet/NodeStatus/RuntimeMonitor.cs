@@ -43,9 +43,13 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
     /// <summary>Why pods get no network; null when they do.</summary>
     public string? NetworkProblem => _networkProblem;
 
+    /// <summary>Whether the runtime has not answered for longer than a restart or a boot explains.</summary>
+    public bool IsSilent { get; private set; }
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         long? answered = null;
+        var started = time.GetTimestamp();
         while (!cancellationToken.IsCancellationRequested)
         {
             var silent = false;
@@ -54,6 +58,7 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
             {
                 await CheckAsync(cancellationToken);
                 answered = time.GetTimestamp();
+                IsSilent = false;
             }
             catch (CriException e)
             {
@@ -61,6 +66,7 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
                 if (answered is not { } last || time.GetElapsedTime(last) >= s_patience)
                 {
                     _runtimeProblem = $"container runtime is down: {e.Message}";
+                    IsSilent = answered is not null || time.GetElapsedTime(started) >= 2 * s_patience;
                 }
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

@@ -41,6 +41,15 @@ internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoint
     /// <summary>Sets a pod's status; equal ones are not sent again.</summary>
     public void Set(Pod pod, PodStatus status)
     {
+        // That a pod has ended must survive this process: it would be run again otherwise.
+        // It is saved outside the lock, so that a hung disk does not hold up the statuses of other pods.
+        if (status.Phase is PodPhase.Failed or PodPhase.Succeeded && Get(pod.Uid())?.Phase != status.Phase && !pod.IsStatic())
+        {
+            var ended = pod.Clone();
+            ended.Status = status;
+            checkpoints.Save(ended);
+        }
+
         lock (_lock)
         {
             var entry = EntryLocked(pod);
@@ -49,19 +58,29 @@ internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoint
                 return;
             }
 
-            var endedNow = status.Phase is PodPhase.Failed or PodPhase.Succeeded && entry.Status?.Phase != status.Phase;
             entry.Status = status;
             entry.Version++;
-            if (endedNow && !pod.IsStatic())
-            {
-                // That a pod has ended must survive this process: it would be run again otherwise.
-                var ended = pod.Clone();
-                ended.Status = status;
-                checkpoints.Save(ended);
-            }
         }
 
         _dirty.Writer.TryWrite(pod.Uid());
+    }
+
+    /// <summary>Until the next call, reports the running containers that match, by pod and container ID, as dead.</summary>
+    public void MarkDead(Func<Pod, string, bool> isDead)
+    {
+        lock (_lock)
+        {
+            foreach (var (uid, entry) in _entries)
+            {
+                var ids = DeadContainers.RunningIn(entry.Status).Select(c => c.ContainerID!).Where(id => isDead(entry.Pod, id)).ToList();
+                if (!ids.SequenceEqual(entry.Dead?.Ids ?? []))
+                {
+                    entry.Dead = ids.Count == 0 ? null : new DeadContainers(ids, entry.Dead?.Since ?? time.GetUtcNow());
+                    entry.Version++;
+                    _dirty.Writer.TryWrite(uid);
+                }
+            }
+        }
     }
 
     /// <summary>Says that nothing of a deleted pod runs any more: once its last status is sent, its API object is removed.</summary>
@@ -141,7 +160,7 @@ internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoint
     /// </summary>
     private static bool HasLost(Entry entry, Pod shown)
     {
-        if (entry.Status is not { } status || entry.Deleted || IsBefore(shown, entry.Written))
+        if (entry.Reported is not { } status || entry.Deleted || IsBefore(shown, entry.Written))
         {
             return false;
         }
@@ -241,7 +260,7 @@ internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoint
         long version;
         lock (_lock)
         {
-            (status, pod, version) = (entry.Status, entry.Pod, entry.Version);
+            (status, pod, version) = (entry.Reported, entry.Pod, entry.Version);
         }
 
         var shown = pod.IsStatic() ? MirrorOf?.Invoke(pod.Uid()) : pod;
@@ -369,6 +388,10 @@ internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoint
         public required Pod Pod { get; set; }
 
         public PodStatus? Status { get; set; }
+
+        public DeadContainers? Dead { get; set; }
+
+        public PodStatus? Reported => Status is null ? null : Dead?.ApplyTo(Status) ?? Status;
 
         public long Version { get; set; }
 

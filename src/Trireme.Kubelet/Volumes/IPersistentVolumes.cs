@@ -15,6 +15,9 @@ namespace Trireme.Kubelet.Volumes;
 /// <param name="CapacityBytes">What it was made for; 0 when nobody said.</param>
 internal readonly record struct HostVolume(string Path, string? Type, bool IsManaged, long CapacityBytes = 0)
 {
+    /// <summary>The name of the PersistentVolume.</summary>
+    public string VolumeName { get; init; } = "";
+
     /// <summary>Whose it is.</summary>
     public NamespacedName Claim { get; init; }
 
@@ -103,6 +106,7 @@ internal sealed class PersistentVolumes(IApiClient client, CheckpointStore store
 
     private static HostVolume PlaceOf(PersistentVolume volume) => SourceOf(volume) with
     {
+        VolumeName = volume.Metadata.Name ?? "",
         Claim = new NamespacedName(volume.Spec?.ClaimRef?.Namespace ?? "", volume.Spec?.ClaimRef?.Name ?? ""),
         IsBlock = volume.Spec?.VolumeMode == PersistentVolumeMode.Block,
         FsType = volume.Spec?.Local?.FsType is { Length: > 0 } type ? type : null,

@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Component.Mounts;
+using Trireme.Component.Resources;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Volumes.Csi;
@@ -34,6 +35,25 @@ internal sealed class VolumeManager(
     public NfsVolumes Nfs { get; init; } = new(paths, time);
 
     public LocalVolumeMounts Local { get; init; } = new(paths);
+
+    public VolumeHealth? Health { get; init; }
+
+    /// <summary>The pod's volumes that need a new mount. Its running containers would keep the old one.</summary>
+    public List<LostVolume> LostOf(string podUid) => [.. Drivers?.Lost.Of(podUid) ?? [], .. Health?.LostOf(podUid) ?? []];
+
+    /// <summary>Lets the next <see cref="MountAsync"/> mount them again. The pod's containers must have stopped.</summary>
+    /// <exception cref="VolumeException">One is still mounted.</exception>
+    /// <exception cref="IOException">Its driver failed.</exception>
+    public async Task ReleaseLostAsync(string podUid, CancellationToken cancellationToken)
+    {
+        Health?.Suspend(podUid);
+        foreach (var lost in LostOf(podUid))
+        {
+            await lost.Release(cancellationToken);
+        }
+
+        Health?.Remove(podUid);
+    }
 
     /// <summary>Makes every volume that a container uses ready and returns where each lies on the machine.</summary>
     /// <remarks>
@@ -81,6 +101,8 @@ internal sealed class VolumeManager(
     /// <exception cref="VolumeException">A CSI, NFS or local volume had to stay; nothing was removed then.</exception>
     public async Task TearDownAsync(string podUid, bool wholePod, CancellationToken cancellationToken)
     {
+        Health?.Suspend(podUid);
+
         // First: these may show volumes that outlive the pod.
         var isUnbound = await new SubPaths(paths).ReleaseAsync(podUid);
         if (Drivers is not null)
@@ -90,6 +112,7 @@ internal sealed class VolumeManager(
 
         await Nfs.TearDownAsync(podUid, cancellationToken);
         await Local.TearDownAsync(podUid);
+        Health?.Remove(podUid);
         if (wholePod)
         {
             claims.Release(podUid);
@@ -138,12 +161,15 @@ internal sealed class VolumeManager(
 
         if (volume.Csi is { } inline && Drivers is not null)
         {
-            return await Drivers.SetUpAsync(PodVolume.Inline(pod, volume.Name!, inline), cancellationToken);
+            // It is never mounted again, because unpublishing deletes its data.
+            var path = await Drivers.SetUpAsync(PodVolume.Inline(pod, volume.Name!, inline), cancellationToken);
+            Health?.Add(new(pod, InlineName(pod, volume), path, inline.ReadOnly != true && IsWritten(pod, volume)));
+            return path;
         }
 
         if (volume.Nfs is { } nfs)
         {
-            return await Nfs.SetUpAsync(pod.Uid(), volume.Name!, NfsExport.Of(nfs), cancellationToken);
+            return await SetUpNfsAsync(pod, volume, InlineName(pod, volume), NfsExport.Of(nfs), cancellationToken);
         }
 
         if (volume.EmptyDir is { } empty)
@@ -161,22 +187,66 @@ internal sealed class VolumeManager(
         {
             var source = await claims.FindPathAsync(pod, claim, volume.Ephemeral is not null, cancellationToken);
             CheckUse(pod, volume.Name!, source.IsBlock);
+            Health?.EnsureReleased(pod.Uid(), source.VolumeName);
             if (source.OfDriver is { } driven)
             {
-                return await (Drivers ?? throw new VolumeException("no volume plugin matched")).SetUpAsync(PodVolume.Claimed(pod, claim, driven), cancellationToken);
+                return await SetUpDrivenAsync(volume, PodVolume.Claimed(pod, claim, driven), cancellationToken);
             }
 
             if (source.Nfs is { } export)
             {
                 var readOnly = export.ReadOnly || volume.PersistentVolumeClaim?.ReadOnly == true;
-                return await Nfs.SetUpAsync(pod.Uid(), volume.Name!, export with { ReadOnly = readOnly }, cancellationToken);
+                return await SetUpNfsAsync(pod, volume, source.VolumeName, export with { ReadOnly = readOnly }, cancellationToken);
             }
 
-            return await Local.SetUpAsync(pod, volume, source, cancellationToken);
+            return await SetUpLocalAsync(pod, volume, source, cancellationToken);
         }
 
         throw UnsupportedVolumes.Error(ModelJson.ToUtf8(volume));
     }
+
+    private async Task<string> SetUpDrivenAsync(Volume volume, PodVolume driven, CancellationToken cancellationToken)
+    {
+        var drivers = Drivers ?? throw new VolumeException("no volume plugin matched");
+        var path = await drivers.SetUpAsync(driven, cancellationToken);
+
+        // The storage agent probes replicated volumes itself.
+        if (!driven.IsBlock && driven.Id.Driver != ReplicatedStorage.Driver)
+        {
+            var isWritten = !driven.IsReadOnly && IsWritten(driven.Pod, volume);
+            Health?.Add(new(driven.Pod, driven.Name, path, isWritten) { Unmount = stop => drivers.TearDownAsync(driven, stop) });
+        }
+
+        return path;
+    }
+
+    private async Task<string> SetUpNfsAsync(Pod pod, Volume volume, string name, NfsExport export, CancellationToken cancellationToken)
+    {
+        var path = await Nfs.SetUpAsync(pod.Uid(), volume.Name!, export, cancellationToken);
+        var isWritten = !export.ReadOnly && IsWritten(pod, volume);
+        Health?.Add(new(pod, name, path, isWritten) { IsNfs = true, Unmount = stop => Nfs.TearDownAsync(pod.Uid(), stop) });
+        return path;
+    }
+
+    private async Task<string> SetUpLocalAsync(Pod pod, Volume volume, HostVolume source, CancellationToken cancellationToken)
+    {
+        var path = await Local.SetUpAsync(pod, volume, source, cancellationToken);
+
+        // The data disk has its own check.
+        if (!source.IsBlock && FileStatus.Cached(path)?.Device != Linux.DeviceOf(paths.Root))
+        {
+            var isMountedDevice = path != source.Path;
+            Health?.Add(new(pod, source.VolumeName, path, IsWritten(pod, volume)) { Unmount = isMountedDevice ? _ => Local.TearDownAsync(pod.Uid()) : null });
+        }
+
+        return path;
+    }
+
+    private static string InlineName(Pod pod, Volume volume) => $"{pod.Namespace()}/{pod.Name()}/{volume.Name}";
+
+    private static bool IsWritten(Pod pod, Volume volume) =>
+        volume.PersistentVolumeClaim?.ReadOnly != true
+        && pod.AllContainers().Any(c => c.VolumeMounts?.Exists(mount => mount.Name == volume.Name && !mount.ReadOnly) == true);
 
     private static bool IsUsed(Pod pod, string? name) =>
         pod.EveryContainer().Any(container =>

@@ -85,13 +85,21 @@ internal sealed class PodSyncer(
             return new SyncOutcome(IsTerminal: true);
         }
 
-        if (volumes.Drivers?.Lost.Of(pod.Uid()) is [var first, ..] lost)
+        if (volumes.LostOf(pod.Uid()) is [var first, ..])
         {
             // No grace period: nothing can be saved, and a clean exit would count as success.
-            events.Event(pod, "Warning", "VolumeFailed", $"Volume {first.Name} failed or was fenced: stopping the pod's containers to mount it again");
+            events.Event(pod, "Warning", "VolumeFailed", $"Volume {first.Name} {first.Symptom}: stopping the pod's containers to mount it again");
             await runtime.KillPodAsync(pod, current, TimeSpan.Zero, cancellationToken);
-            lost.ForEach(volumes.Drivers.Lost.BeginRecovery);
-            return new SyncOutcome(false, s_initPeriod);
+            try
+            {
+                await volumes.ReleaseLostAsync(pod.Uid(), cancellationToken);
+                return new SyncOutcome(false, s_initPeriod);
+            }
+            catch (Exception e) when (e is VolumeException or IOException)
+            {
+                events.Event(pod, "Warning", "FailedUnmount", e.Message);
+                return new SyncOutcome(false, Failed: true);
+            }
         }
 
         // 4

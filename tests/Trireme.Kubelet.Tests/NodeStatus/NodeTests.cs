@@ -43,7 +43,7 @@ public sealed class NodeTests : IAsyncDisposable
         var builder = new NodeStatusBuilder(new KubeletOptions { NodeName = "node-1", NodeIP = "10.99.0.1" }, new Machine(directory.Path));
         var old = new Api.Models.Core.V1.NodeStatus { Conditions = [new NodeCondition { Type = "NetworkUnavailable", Status = "False" }] };
 
-        var sick = builder.Build(old, new NodeProblems("runtime is down", null, "disk is full", null), "fake://1", null, Pods.Noon);
+        var sick = builder.Build(old, new KubeletConditions("runtime is down", null, "disk is full", null), "fake://1", null, Pods.Noon);
         var well = builder.Build(sick, default, "fake://1", null, Pods.Noon.AddMinutes(1));
 
         Assert.Equal(("False", "KubeletNotReady", "runtime is down"), Ready(sick));

@@ -41,6 +41,8 @@ internal sealed class CsiRig : IEventRecorder, IAsyncDisposable
 
     public TestDriver Driver { get; }
 
+    public VolumeHealth? Health { get; set; }
+
     public CsiHost Csi { get; private set; } = null!;
 
     public VolumeManager Volumes { get; private set; } = null!;
@@ -98,7 +100,7 @@ internal sealed class CsiRig : IEventRecorder, IAsyncDisposable
         Csi = new CsiHost(NodeName, Paths, watcher, Api, _objects, this, time, loggers);
         Csi.Attachments.Node = () => Node;
         var payload = new VolumePayload(_objects, () => new Dictionary<string, Trireme.Api.Quantity>());
-        Volumes = new VolumeManager(Paths, payload, new PersistentVolumes(Api, store), 1L << 30, time, NullLogger<VolumeManager>.Instance) { Drivers = Csi.Volumes };
+        Volumes = new VolumeManager(Paths, payload, new PersistentVolumes(Api, store), 1L << 30, time, NullLogger<VolumeManager>.Instance) { Drivers = Csi.Volumes, Health = Health };
         _stop = new CancellationTokenSource();
         _running = Task.WhenAll(watcher.RunAsync(_stop.Token), Csi.RunAsync(_stop.Token));
     }

@@ -39,9 +39,13 @@ internal sealed class ImageMirror : IDisposable
     )
     {
         (_options, _time, _log) = (kubelet.ImageMirror!, time, log);
-        if (Directory.Exists(_options.HostsDirectory))
+        try
         {
             Directory.Delete(_options.HostsDirectory, recursive: true);
+        }
+        catch (IOException)
+        {
+            // It does not exist, or the disk is read-only, which the kubelet must start to report.
         }
 
         var (node, root) = (kubelet.NodeName, Path.Combine(kubelet.RootDirectory, Folder));

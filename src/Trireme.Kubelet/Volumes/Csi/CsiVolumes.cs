@@ -92,6 +92,10 @@ internal sealed class CsiVolumes(
         _waiting.TryRemove(podUid, out _);
     }
 
+    /// <summary>Takes one volume away from a pod whose containers have stopped.</summary>
+    public Task TearDownAsync(PodVolume volume, CancellationToken cancellationToken) =>
+        turns.TakeAsync(volume.Id.UniqueName, stop => UndoAsync(volume.Pod.Uid(), volume.Name, stop), cancellationToken);
+
     private static void CheckMode(PodVolume volume, CSIDriverSpec spec)
     {
         var mode = volume.Persistent is null ? VolumeLifecycleMode.Ephemeral : VolumeLifecycleMode.Persistent;

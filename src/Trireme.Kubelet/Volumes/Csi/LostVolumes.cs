@@ -14,13 +14,17 @@ internal sealed class LostVolumes(Publications publications, TimeProvider time)
     public bool IsLost(Publication publication) =>
         publication.Driver == ReplicatedStorage.Driver && publications.HasLostMount(publication);
 
-    public List<Publication> Of(string podUid) => [.. publications.All.Where(p => p.PodUid == podUid && IsLost(p))];
+    public IEnumerable<LostVolume> Of(string podUid) =>
+        publications
+            .All.Where(p => p.PodUid == podUid && IsLost(p))
+            .Select(p => new LostVolume(p.Name, "failed or was fenced", _ => BeginRecoveryAsync(p)));
 
     /// <summary>Allows a new mount, once the pod's containers have stopped.</summary>
-    public void BeginRecovery(Publication publication)
+    private Task BeginRecoveryAsync(Publication publication)
     {
         _recovering[(publication.PodUid, publication.Name)] = true;
         publications.SetUnready(publication);
+        return Task.CompletedTask;
     }
 
     /// <summary>A recovery needs no API, because the driver confirms the attachment in Ceph.</summary>

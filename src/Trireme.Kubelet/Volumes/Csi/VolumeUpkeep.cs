@@ -24,6 +24,9 @@ internal sealed class VolumeUpkeep(
     public IEnumerable<(NamespacedName Claim, long[] Figures)> Usage =>
         _kept.Values.Where(k => k is { Volume.Claim: not null, Figures: not null }).Select(k => (k.Volume.Claim!.Value, k.Figures!));
 
+    /// <summary>Describes the volumes that their drivers last called abnormal.</summary>
+    public IEnumerable<string> Abnormal => _kept.Values.Select(k => k.Abnormal).OfType<string>();
+
     public void Add(PodVolume volume) => _kept.GetOrAdd((volume.Pod.Uid(), volume.Name), _ => new Kept { Volume = volume }).Volume = volume;
 
     public void Remove(string podUid)
@@ -88,9 +91,12 @@ internal sealed class VolumeUpkeep(
             var stats = await driver.CallAsync((d, o) => d.NodeGetVolumeStatsAsync(request, o), cancellationToken);
             var (bytes, files) = (stats.Usage.FirstOrDefault(u => u.Unit == UsageUnit.Bytes), stats.Usage.FirstOrDefault(u => u.Unit == UsageUnit.Inodes));
             kept.Figures = bytes is null ? null : files is null ? [bytes.Total, bytes.Used, bytes.Available] : [bytes.Total, bytes.Used, bytes.Available, files.Total, files.Used, files.Available];
-            if (driver.Abilities.Contains(Ability.VolumeCondition) && stats.VolumeCondition is { Abnormal: true } condition)
+            kept.Abnormal = driver.Abilities.Contains(Ability.VolumeCondition) && stats.VolumeCondition is { Abnormal: true } condition
+                ? $"Volume {volume.Name}: {DriverException.Shorten(condition.Message)}"
+                : null;
+            if (kept.Abnormal is { } message)
             {
-                events.Event(volume.Pod, "Warning", "VolumeConditionAbnormal", $"Volume {volume.Name}: {DriverException.Shorten(condition.Message)}");
+                events.Event(volume.Pod, "Warning", "VolumeConditionAbnormal", message);
             }
         }
     }
@@ -136,5 +142,7 @@ internal sealed class VolumeUpkeep(
         public Quantity? Size { get; set; }
 
         public long[]? Figures { get; set; }
+
+        public string? Abnormal { get; set; }
     }
 }

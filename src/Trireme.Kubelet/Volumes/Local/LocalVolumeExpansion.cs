@@ -32,7 +32,7 @@ internal sealed class LocalVolumeExpansion(
             {
                 await ExpandAsync(mount, cancellationToken).WaitAsync(cancellationToken);
             }
-            catch (Exception e) when (e is ApiException or ApiUnavailableException)
+            catch (Exception e) when (e is ApiException or ApiUnavailableException or IOException)
             {
                 logger.LogDebug("Failed to check the size of claim {Claim}: {Error}", mount.Volume.Claim, e.Message);
             }

@@ -1,0 +1,101 @@
+using Grpc.Core;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+using Trireme.Kubelet.Cri;
+using Trireme.Kubelet.HealthChecks;
+
+namespace Trireme.Kubelet.Tests.HealthChecks;
+
+public sealed class RuntimeHealthTests
+{
+    private readonly FakeTimeProvider _time = new();
+    private readonly StartResults _starts;
+    private readonly RuntimeHealth _health;
+    private Task _testResult = Task.CompletedTask;
+    private int _tests;
+    private bool _isSaturated;
+
+    public RuntimeHealthTests()
+    {
+        _starts = new(_time);
+        _health = new(_starts, RunTestAsync, _time, NullLogger.Instance) { IsSaturated = () => _isSaturated };
+    }
+
+    [Fact]
+    public void Pods_that_fail_by_their_own_fault_cause_only_rare_tests()
+    {
+        Assert.Equal([null], Rounds(20));
+        Assert.Equal(0, _tests);
+
+        Assert.Equal([null], Rounds(20, () => _starts.TrackStartAsync(Failure("executable file not found"))));
+        Assert.Equal(2, _tests);
+    }
+
+    [Fact]
+    public void A_broken_runtime_is_reported_and_recovers_without_new_pods()
+    {
+        _testResult = _starts.TrackStartAsync(Failure("runc failed"));
+        Assert.Equal([null, "StartsFailing"], Rounds(20));
+
+        _testResult = Task.CompletedTask;
+        Assert.Null(Rounds(5)[^1]);
+    }
+
+    [Theory]
+    [InlineData(false, "StartsHanging")]
+    [InlineData(true, "Slow")]
+    public void Late_starts_are_judged_by_the_load_until_a_container_starts(bool isSaturated, string reason)
+    {
+        _isSaturated = isSaturated;
+        _testResult = _starts.TrackStartAsync(new TaskCompletionSource<int>().Task);
+
+        Assert.Equal([null, reason], Rounds(12));
+        Assert.Equal([null], Rounds(12, () => _starts.TrackStartAsync(Task.FromResult(0))));
+    }
+
+    [Fact]
+    public void Silence_must_last_two_rounds()
+    {
+        Assert.Null(_health.Check(isSilent: true, CancellationToken.None));
+        Assert.Equal("Unresponsive", _health.Check(isSilent: true, CancellationToken.None)?.Reason);
+        Assert.Equal([null], Rounds(1));
+    }
+
+    [Theory]
+    [InlineData(2, null)]
+    [InlineData(3, "DependencyFailing")]
+    public void A_network_plugin_must_fail_for_several_pods(int pods, string? reason)
+    {
+        var attempt = 0;
+        var failure = Failure("failed to setup network for sandbox");
+
+        var reasons = Rounds(20, () =>
+            _starts.TrackSandboxAsync(new() { Metadata = new() { Uid = $"{attempt++ % pods}" } }, failure)
+        );
+
+        Assert.Equal(reason, reasons[^1]);
+        Assert.Null(Rounds(20)[^1]);
+    }
+
+    private static Task<int> Failure(string message) =>
+        Task.FromException<int>(new CriException(StatusCode.Unknown, message));
+
+    private Task RunTestAsync(CancellationToken cancellationToken)
+    {
+        _tests++;
+        return _testResult;
+    }
+
+    private List<string?> Rounds(int count, Func<Task>? start = null)
+    {
+        List<string?> reasons = [];
+        for (var i = 0; i < count; i++)
+        {
+            _ = start?.Invoke();
+            _time.Advance(NodeHealth.Period);
+            reasons.Add(_health.Check(isSilent: false, CancellationToken.None)?.Reason);
+        }
+
+        return [.. reasons.Distinct()];
+    }
+}

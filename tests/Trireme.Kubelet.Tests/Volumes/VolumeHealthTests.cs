@@ -1,0 +1,125 @@
+using Microsoft.Extensions.Time.Testing;
+using Trireme.Kubelet.Tests.HealthChecks;
+using Trireme.Kubelet.Tests.Workers;
+using Trireme.Kubelet.Volumes;
+using Trireme.TestKit;
+
+namespace Trireme.Kubelet.Tests.Volumes;
+
+public sealed class VolumeHealthTests : IAsyncLifetime
+{
+    private readonly FakeTimeProvider _time = new();
+    private readonly TempDirectory _directory = new();
+    private readonly CsiRig _rig = new();
+
+    private VolumeHealth Health => _rig.Health!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _rig.Health = new(_rig, _time);
+        _rig.Claim("disk");
+        await _rig.StartAsync();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _rig.DisposeAsync();
+        _directory.Dispose();
+    }
+
+    [Fact]
+    public async Task A_shared_volume_is_staged_again_after_all_its_pods_have_stopped()
+    {
+        await using var kubelet = new SyncerRig(_rig.Volumes);
+        var writer = _rig.Pod("a");
+        var reader = _rig.Pod("b", change: spec => spec.Volumes![0].PersistentVolumeClaim!.ReadOnly = true);
+        await kubelet.SyncAsync(writer);
+        await kubelet.SyncAsync(reader);
+        Assert.Null(await CheckTwiceAsync());
+
+        await MakeReadOnlyAsync();
+        Assert.Equal("ReadOnly", await CheckTwiceAsync());
+        Assert.Contains(("VolumeUnhealthy", "Volume pv-disk is read-only"), _rig.Events);
+        await kubelet.SyncAsync(writer);
+        Assert.True((await kubelet.SyncAsync(writer)).Failed);
+        await kubelet.SyncAsync(reader);
+        Assert.Empty(_rig.Driver.Mounts);
+        await kubelet.SyncAsync(writer);
+
+        Assert.Equal(1, kubelet.Statuses.Get(writer.Uid())!.ContainerStatuses![0].RestartCount);
+        Assert.Null(await CheckTwiceAsync());
+
+        // A second failure waits for the backoff.
+        await MakeReadOnlyAsync();
+        Assert.Equal("ReadOnly", await CheckTwiceAsync());
+        Assert.Empty(_rig.Volumes.LostOf(writer.Uid()));
+        _time.Advance(TimeSpan.FromSeconds(30));
+        await CheckTwiceAsync();
+        Assert.Single(_rig.Volumes.LostOf(writer.Uid()));
+        await _rig.TearDownAsync(writer);
+        Assert.Null(await CheckTwiceAsync());
+    }
+
+    [Fact]
+    public async Task A_mount_that_its_driver_made_read_only_is_left_alone()
+    {
+        await _rig.MountAsync(_rig.Pod("a"));
+        await MakeReadOnlyAsync();
+
+        Assert.Null(await CheckTwiceAsync());
+    }
+
+    [Fact]
+    public async Task A_dead_fuse_mount_is_replaced_even_if_it_never_passed_a_probe()
+    {
+        await using var kubelet = new SyncerRig(_rig.Volumes);
+        var pod = _rig.Pod("a");
+        var path = await _rig.MountAsync(pod);
+        const string Options = "fd=3,rootmode=40000,user_id=0,group_id=0";
+        await LoopDisk.RunAsync(
+            "sh",
+            "-ec",
+            $"umount -l {path}; mount -i -t fuse -o {Options} test {path} 3<>/dev/fuse"
+        );
+
+        Assert.Equal("Stale", await CheckTwiceAsync());
+        await kubelet.SyncAsync(pod);
+        await kubelet.SyncAsync(pod);
+
+        Assert.Contains("VolumeFailed", kubelet.Events);
+        Assert.Empty(Directory.GetFiles(path));
+        Assert.Null(await CheckTwiceAsync());
+    }
+
+    [Fact]
+    public async Task A_local_directory_that_hangs_or_fails_is_only_reported()
+    {
+        await using var disk = await MountedDisk.CreateAsync(_directory["disk"]);
+        _rig.Api.AddClaim("local", new() { Local = new() { Path = disk.Path } });
+        await _rig.MountAsync(_rig.Pod("a", "local"));
+        Assert.Null(await CheckTwiceAsync());
+
+        await disk.WhileFrozenAsync(() => Eventually.HoldsAsync(IsHungAsync, "the volume is hung"));
+        Assert.Null(await CheckTwiceAsync());
+        await disk.RaiseErrorAsync();
+
+        Assert.Equal("ReadOnly", await CheckTwiceAsync());
+        Assert.Empty(_rig.Volumes.LostOf("uid-a"));
+
+        async ValueTask<bool> IsHungAsync()
+        {
+            var check = Health.CheckAsync(CancellationToken.None);
+            _time.Advance(VolumeHealth.Period);
+            return (await check)?.Reason == "Hung";
+        }
+    }
+
+    private Task MakeReadOnlyAsync() =>
+        Task.WhenAll(_rig.Driver.Mounts.Select(path => LoopDisk.RunAsync("mount", "-o", "remount,bind,ro", path)));
+
+    private async Task<string?> CheckTwiceAsync()
+    {
+        await Health.CheckAsync(CancellationToken.None);
+        return (await Health.CheckAsync(CancellationToken.None))?.Reason;
+    }
+}
