@@ -51,6 +51,7 @@ public sealed class ControllerManager
             TimeProvider = time,
             NewRandom = () => new Random(random.Next()),
             Metrics = _metrics,
+            PreviousLease = () => _elector?.Previous,
         };
         _controllers = ControllerTable.Create(context);
         if (options.LeaderElect)

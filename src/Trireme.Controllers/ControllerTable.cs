@@ -16,6 +16,7 @@ using Trireme.Controllers.LoadBalancing;
 using Trireme.Controllers.Namespaces;
 using Trireme.Controllers.NodeIpam;
 using Trireme.Controllers.NodeLifecycle;
+using Trireme.Controllers.Outages;
 using Trireme.Controllers.PersistentVolumes;
 using Trireme.Controllers.PodAutoscalers;
 using Trireme.Controllers.PodGc;
@@ -27,6 +28,7 @@ using Trireme.Controllers.Runtime;
 using Trireme.Controllers.ServiceAccounts;
 using Trireme.Controllers.ServiceCidrs;
 using Trireme.Controllers.StatefulSets;
+using Trireme.Controllers.Timeline;
 using Trireme.Controllers.Unattended;
 
 namespace Trireme.Controllers;
@@ -80,6 +82,8 @@ public static class ControllerTable
         ("cluster-dns-autoscaler-controller", c => new ClusterDnsController(c)),
         ("cluster-dns-spread-controller", c => new DnsSpreadController(c)),
         ("rebalancing-controller", c => new RebalancingController(c)),
+        ("outage-controller", c => c.Options is { RecordsOutages: true, LeaderElect: true } ? new OutageController(c) : null),
+        ("timeline-controller", c => c.Options.RecordsOutages ? new TimelineController(c) : null),
         ("unattended-objects-controller", c => new UnattendedController(c)),
     ];
 

@@ -32,6 +32,22 @@ public sealed class PictureTests
         Assert.Equal((level, text), (verdict.Level, verdict.Text));
     }
 
+    [Theory]
+    [InlineData("ReadOnly", Level.Critical)]
+    [InlineData("Slow", Level.Warning)]
+    public async Task A_ready_node_shows_its_problem(string reason, Level level)
+    {
+        var picture = await PictureOfAsync(
+            "Node/w1: {status: {conditions: [{type: DiskProblem, status: 'True', message: m, reason: " + reason + "}]}}"
+        );
+
+        var node = picture.Zones.SelectMany(z => z.Machines).Single(m => m.Name == "w1").Verdict;
+        var finding = picture.Check.Findings.Single(f => f.Rule == "node-problem");
+        Assert.Equal((level, "Problems on w1"), (picture.Verdict.Level, picture.Verdict.Text));
+        Assert.Equal((level, $"DiskProblem ({reason}): m"), (node.Level, node.Reasons[0]));
+        Assert.Equal((level, $"reports {node.Reasons[0]}"), (finding.Level, finding.Evidence));
+    }
+
     [Fact]
     public async Task No_node_or_zone_is_expendable_while_etcd_is_not_visible()
     {

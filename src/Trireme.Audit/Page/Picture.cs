@@ -2,11 +2,13 @@ using System.Text.Json.Serialization;
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
+using Trireme.Api.Timeline;
 using Trireme.Audit.Checking;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Model;
 using Trireme.Audit.Reading;
 using Trireme.Audit.Rules;
+using Trireme.Audit.Timeline;
 using Trireme.Client.LeaderElection;
 
 namespace Trireme.Audit.Page;
@@ -55,6 +57,10 @@ public sealed record Picture(
     IReadOnlyList<PicturedEvent> Events, CheckReport Check)
 {
     private const int NewestEvents = 40;
+    private const int TimelineEntries = 200;
+
+    /// <summary>Null if the cluster records none.</summary>
+    public TimelineReport? Timeline { get; init; }
 
     /// <summary>What the rules with findings look for, by their names.</summary>
     public IReadOnlyDictionary<string, string> Rules => RuleTable.All.Where(r => Check.Findings.Any(f => f.Rule == r.Name)).ToDictionary(r => r.Name, r => r.Why);
@@ -80,7 +86,12 @@ public sealed record Picture(
         return new Picture(
             inventory.Now, verdicts.OfCluster(), [.. zones], [.. entrances.DistinctBy(e => e.Host)],
             [.. cluster.Workloads.Where(w => w.Replicas > 0).Select(w => WorkloadOf(w, verdicts.Of(w))).OrderByDescending(w => w.Verdict.Level)],
-            [.. events.OrderByDescending(e => e.Time).Take(NewestEvents)], CheckReport.Of(cluster, new CheckOptions()));
+            [.. events.OrderByDescending(e => e.Time).Take(NewestEvents)], CheckReport.Of(cluster, new CheckOptions()))
+        {
+            Timeline = TimelineRecord.Of(cluster.Find<ConfigMap>(TimelineRecord.Namespace, TimelineRecord.Name)) is { } record
+                ? TimelineReport.Of(record, cluster.Find<Lease>(ClusterModel.System, TimelineReport.RecorderLease), inventory.Now).Shorten(TimelineEntries)
+                : null,
+        };
     }
 
     private static PicturedMachine MachineOf(ClusterModel cluster, Loss loss, Verdict verdict, List<Pod> pods)

@@ -1,8 +1,10 @@
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Audit.Findings;
 using Trireme.Audit.Model;
 using Trireme.Audit.Reading;
+using Trireme.Audit.Rules;
 
 namespace Trireme.Audit.Page;
 
@@ -48,6 +50,12 @@ internal sealed class Verdicts(ClusterModel cluster)
             return new(Level.Critical, $"Single {points} of failure: {fatal.Listed()}", reasons);
         }
 
+        if (cluster.Nodes.Where(n => NodeProblems.Of(n).Count > 0).ToList() is { Count: > 0 } ill)
+        {
+            var level = NodeProblemRule.LevelOf(ill.SelectMany(NodeProblems.Of));
+            return new(level, $"Problems on {ill.Select(n => n.Name).Listed()}", reasons);
+        }
+
         return (IsUnknown: Unknowns.Count > 0, stopsWorkloads) switch
         {
             (true, true) => new(
@@ -70,6 +78,22 @@ internal sealed class Verdicts(ClusterModel cluster)
     }
 
     public Verdict Of(Loss loss)
+    {
+        var verdict = OfLoss(loss);
+        var node = loss.Domain.IsMachine ? cluster.Find<Node>(null, loss.Domain.Name) : null;
+        if (node is null || NodeProblems.Of(node) is not [var first, ..] problems)
+        {
+            return verdict;
+        }
+
+        string[] reasons = [.. problems.Select(problem => problem.ToString()), .. verdict.Reasons];
+        var text = $"{first.Type} ({first.Reason})";
+        return verdict.Level == Level.Critical
+            ? new(Level.Critical, $"{verdict.Text}, {text}", reasons)
+            : new(NodeProblemRule.LevelOf(problems), text, reasons);
+    }
+
+    private Verdict OfLoss(Loss loss)
     {
         var machines = loss.Domain.Machines;
         var nodes = machines.Select(name => cluster.Find<Node>(null, name)).OfType<Node>().ToList();

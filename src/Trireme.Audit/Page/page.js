@@ -5,6 +5,7 @@ const maxNodeCards = 6;
 const levels = ['info', 'warning', 'critical'];
 const clusterWide = '(cluster-wide)';
 const offerLabels = { Hang: 'Freeze', 'Go on': 'Resume' };
+const entryLevels = new Map([['outage', 'critical'], ['failure', 'warning'], ['gap', 'warning']]);
 const $ = id => document.getElementById(id);
 
 // Never stored: pages that pods serve through an API server have the same origin.
@@ -190,6 +191,37 @@ function drawEvents(all) {
     shown.length > 0 && table(['Time', 'Reason', 'Object', 'Message'], shown, cells), filterNote(shown, all));
 }
 
+function duration(exactSeconds, { approximate, ongoing }) {
+  const seconds = Math.max(0, Math.ceil(exactSeconds));
+  const minutes = Math.floor(seconds / 60);
+  let text = `${seconds} s`;
+  if (minutes >= 60) text = `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+  else if (minutes > 0) text = `${minutes} min ${seconds % 60} s`;
+  return [approximate && 'about', text, ongoing && 'so far'].filter(Boolean).join(' ');
+}
+
+function drawTimeline(timeline) {
+  $('timeline').hidden = !timeline;
+  if (!timeline) return;
+  const date = time => new Date(time).toLocaleString([], { hour12: false });
+  const level = e => entryLevels.get(e.type) ?? 'info';
+
+  // The failure of a node also belongs to the namespaces whose workloads ran there.
+  const namespaces = e => [e.subject.namespace, ...(e.affects ?? []).map(name => name?.split(/[ /]/)[1])];
+  const shown = timeline.entries.toReversed().filter(e => e.type === 'gap'
+    || namespaces(e).some(namespace => matches(namespace, level(e), subject(e.subject), e.reason, e.message, e.affects)));
+  const downtime = timeline.downtime.filter(d => matches(d.workload.namespace, 'critical', subject(d.workload)));
+  const lasted = e => (e.until || e.ongoing) && duration((new Date(e.until ?? timeline.until) - new Date(e.time)) / 1000, e);
+  const cells = e => [date(e.time), said({ level: level(e), text: e.type }), subject(e.subject), e.reason, lasted(e), e.message];
+  say('timeline-counts', `${plural(timeline.downtime.reduce((sum, d) => sum + d.outages, 0), 'outage')} since ${date(timeline.since)}`);
+  fill($('timeline-list'),
+    timeline.warnings.map(text => h('p', {}, said({ level: 'warning', text }))),
+    downtime.length > 0 && table(['Workload', 'Outages', 'Unavailable for'], downtime, d => [subject(d.workload), d.outages, duration(d.seconds, d)]),
+    shown.length > 0 && table(['Time', 'Type', 'Object', 'Reason', 'Lasted', 'Message'], shown, cells),
+    filterNote(shown, timeline.entries),
+    timeline.omitted > 0 && quiet(`${timeline.omitted} more not loaded. Run "trireme why WORKLOAD --since 7d".`));
+}
+
 function draw() {
   const p = state?.picture;
   const verdict = p && state.trouble
@@ -206,6 +238,7 @@ function draw() {
   drawNodes(p.zones);
   drawWorkloads(p.workloads);
   drawFindings(p.check);
+  drawTimeline(p.timeline);
   drawEvents(p.events);
   fill($('entrance-list'), table(['Address', 'Used by', 'Served by'], p.entrances, e => [e.host, e.users, e.machines]));
 }

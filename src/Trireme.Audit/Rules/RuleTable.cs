@@ -23,7 +23,7 @@ public static class RuleTable
 
         // Machines
         new LossCascadeRule(), new CapacityRule(), new NodeDownRule(), new OneZoneRule(), new VersionSkewRule(), new ClockSkewRule(), new ClockSourceRule(), new NoFencingRule(),
-        new AgentsDownRule(), new NodeAddressRule(), new NodeSupplyRule(), new NodePressureRule(),
+        new AgentsDownRule(), new NodeAddressRule(), new NodeSupplyRule(), new NodePressureRule(), new NodeProblemRule(),
 
         // Storage
         new VolumeTiedRule(), new VolumeOneServerRule(), new VolumeUnboundRule(),

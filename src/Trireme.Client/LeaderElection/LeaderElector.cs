@@ -45,6 +45,9 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
     /// <summary>The term in which this candidate leads, or led last; null before its first. See <see cref="IApiClient.InTerm"/>.</summary>
     public LeaseTerm? Term => Volatile.Read(ref _term);
 
+    /// <summary>During a term, the Lease as it was before. Null if this candidate created it.</summary>
+    public LeaseSpec? Previous { get; private set; }
+
     /// <summary>Campaigns until cancelled; then ends the work, gives the Lease free and returns.</summary>
     /// <param name="lead">The work of a leader. Its token is cancelled when leadership is lost; it must end soon then. If it ends or
     /// fails by itself the Lease is given free and the campaign starts over.</param>
@@ -54,6 +57,7 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
         while (await AcquireAsync(cancellationToken))
         {
             await LeadAsync(lead, cancellationToken);
+            Previous = null;
             await PauseAsync(options.RetryPeriod, cancellationToken);
         }
     }
@@ -233,6 +237,12 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
             }
 
             return false;
+        }
+
+        // After a takeover whose answer was lost, the Lease no longer shows the predecessor.
+        if (!_isLeader && (Previous is null || holder != options.Identity))
+        {
+            Previous = lease.Spec;
         }
 
         // 4. Take it; the resourceVersion lets only one candidate succeed.

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Balancing;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Membership;
 
@@ -14,6 +15,7 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
     private static readonly TimeSpan s_intervalUntilSeen = TimeSpan.FromSeconds(1);
 
     private long? _measured;
+    private IReadOnlyList<EtcdMember>? _confirmed;
 
     /// <summary>Sends changes of the members through the disruption gate, with their cause.</summary>
     public required Func<IEtcdMembers, string, IEtcdMembers> Guard { get; init; }
@@ -24,6 +26,9 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
     /// <summary>The members at the last look; null when the store did not say.</summary>
     public IReadOnlyList<EtcdMember>? Members { get; private set; }
 
+    /// <summary>The members for reports: a lost quorum shows only after a <see cref="PatientSurvey"/>.</summary>
+    public IReadOnlyList<EtcdMember>? Confirmed => Members is { } members && Quorum.Of(members).IsHeld ? members : _confirmed;
+
     /// <summary>Raised when the list of members, or the timing that follows from it, has changed.</summary>
     public event Action? Changed;
 
@@ -32,6 +37,7 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        var confirming = Task.CompletedTask;
         while (!cancellationToken.IsCancellationRequested)
         {
             var seen = false;
@@ -49,9 +55,33 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
                     Members = null;
                     logger.LogDebug("Failed to list etcd members: {Reason}", e.Message);
                 }
+
+                // Beside the loop, so that repairs do not wait for it.
+                if (confirming.IsCompleted)
+                {
+                    await confirming;
+                    confirming = ConfirmAsync(cancellationToken);
+                }
             }
 
             await Task.Delay(seen ? s_interval : s_intervalUntilSeen, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        await confirming;
+    }
+
+    private async Task ConfirmAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            _confirmed = Members is { } members && Quorum.Of(members).IsHeld
+                ? members
+                : await PatientSurvey.ListAsync(
+                    EtcdMembers.Options(directory, endpoints.Known.Members(config().AdvertiseAddress)), PatientSurvey.Patience, time, cancellationToken);
+        }
+        catch (Exception e) when (e is OperationCanceledException || ExpectedFailure.Is(e))
+        {
+            _confirmed = null;
         }
     }
 

@@ -78,13 +78,13 @@ public sealed class EtcdMembers : IEtcdMembers
             members = await GuardAsync(() => _client.MemberListAsync(linearizable: false, cancellationToken));
         }
 
-        return await Task.WhenAll(members.Select(m => ProbeAsync(m, cancellationToken)));
+        return await Task.WhenAll(members.Select(m => ProbeAsync(Unprobed(m), cancellationToken)));
     }
 
     /// <summary>As <see cref="ListAsync"/>, but as any one member knows it: quick and without quorum, and for reading only.</summary>
     public async Task<IReadOnlyList<EtcdMember>> ListAsKnownAsync(CancellationToken cancellationToken)
     {
-        var members = await GuardAsync(() => _client.MemberListAsync(linearizable: false, cancellationToken));
+        var members = await ListUnprobedAsync(cancellationToken);
         return await Task.WhenAll(members.Select(m => ProbeAsync(m, cancellationToken)));
     }
 
@@ -116,10 +116,14 @@ public sealed class EtcdMembers : IEtcdMembers
 
     public void Dispose() => _client.Dispose();
 
-    private async Task<EtcdMember> ProbeAsync(EtcdMemberInfo info, CancellationToken cancellationToken)
+    internal async Task<EtcdMember[]> ListUnprobedAsync(CancellationToken cancellationToken) =>
+        [.. (await GuardAsync(() => _client.MemberListAsync(linearizable: false, cancellationToken))).Select(Unprobed)];
+
+    private static EtcdMember Unprobed(EtcdMemberInfo info) => new(info.Id.Value, info.Name, info.PeerUrls, info.IsLearner, false) { ClientUrls = info.ClientUrls };
+
+    internal async Task<EtcdMember> ProbeAsync(EtcdMember member, CancellationToken cancellationToken)
     {
-        var member = new EtcdMember(info.Id.Value, info.Name, info.PeerUrls, info.IsLearner, false) { ClientUrls = info.ClientUrls };
-        foreach (var url in info.ClientUrls)
+        foreach (var url in member.ClientUrls)
         {
             try
             {

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Trireme.Api;
 using Trireme.Api.Volumes;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Snapshots;
@@ -62,7 +63,11 @@ public sealed record QuorumStatus(int Voters, int Healthy, int Needed, int Margi
 /// <param name="Version">Version of etcd; empty when it does not answer.</param>
 /// <param name="DatabaseBytes">Size of its database.</param>
 public sealed record MemberStatus(
-    string Name, string Machine, string Id, bool Healthy, bool Leader, bool Learner, IReadOnlyList<string> PeerUrls, string Version, long DatabaseBytes);
+    string Name, string Machine, string Id, bool Healthy, bool Leader, bool Learner, IReadOnlyList<string> PeerUrls, string Version, long DatabaseBytes)
+{
+    /// <summary>Whether it is healthy, but answered late.</summary>
+    public bool Slow { get; init; }
+}
 
 /// <param name="Address">Address and port.</param>
 /// <param name="Ready">Whether it says that it is ready.</param>
@@ -87,6 +92,9 @@ public sealed record NodeStatus(string Name, string Zone, bool Server, bool Read
 {
     /// <summary>Whether it lacks only a CNI configuration to be ready.</summary>
     public bool AwaitsPodNetwork { get; init; }
+
+    /// <summary>The jobs that it reports as failing or slow.</summary>
+    public IReadOnlyList<NodeProblem> Problems { get; init => field = value ?? []; } = [];
 }
 
 /// <param name="Name">The zone; empty for machines without one.</param>

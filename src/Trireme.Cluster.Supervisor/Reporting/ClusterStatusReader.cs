@@ -32,6 +32,9 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3);
     private static readonly string[] s_elected = ["kube-controller-manager", "kube-scheduler"];
 
+    /// <summary>How long a busy etcd may take to show its quorum.</summary>
+    public TimeSpan QuorumPatience { get; init; } = PatientSurvey.Patience;
+
     /// <summary>Reads everything at once. What cannot be read is left out and named in the warnings; this is asked when something is wrong.</summary>
     public async Task<ClusterStatus> ReadAsync(CancellationToken cancellationToken)
     {
@@ -43,12 +46,12 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
 
         warnings.AddRange(directory is null ? [] : Notifications.NotifierState.Warnings(directory));
         var nodesTask = TryAsync(async stop => (await client.ListAsync<Node>(null, null, stop)).Items, "Nodes", warnings, cancellationToken);
-        var leasesTask = TryAsync(async stop => (await client.ListAsync<Lease>("kube-system", null, stop)).Items, "Leases", warnings, cancellationToken);
+        var leasesTask = TryAsync(LeadersAsync, "Leases", warnings, cancellationToken);
         var sliceTask = TryAsync(stop => client.FindAsync<EndpointSlice>("default", "kubernetes", stop), "API servers", warnings, cancellationToken);
         var snapshotTask = TryAsync<List<SnapshotRecord>>(async stop => await SnapshotRecord.ReadAsync(client, stop) is { } taken ? [taken] : [], "Snapshots", warnings, cancellationToken);
         var authoritiesTask = TryAsync(async stop => (await new AuthorityRecord(client).ReadAsync(stop))?.Plan, "Certificate authorities", warnings, cancellationToken);
         var upgradeTask = TryAsync(async stop => (await new UpgradeOrders(client).ReadAsync(stop)).Order, "Upgrades", warnings, cancellationToken);
-        var membersTask = TryAsync(stop => MembersAsync(directory, time, stop), "etcd members", warnings, cancellationToken);
+        var membersTask = TryAsync(stop => MembersAsync(directory, QuorumPatience, time, stop), "etcd members", warnings, cancellationToken, QuorumPatience);
         var supervisorTask = TryAsync(SupervisorAsync, "This machine's supervisor", warnings, cancellationToken);
         var storageTask = TryAsync(stop => StorageHealth.ReadAsync(client, time, stop), "Replicated storage", [], cancellationToken);
         var rolloutsTask = TryAsync<RolloutRecord>(async stop => await new RolloutStore(client).PeekAsync(stop), "Rollouts", [], cancellationToken);
@@ -58,7 +61,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var automation = await automationTask;
         var config = Config(directory, warnings);
         var servers = await ApiServersAsync(await sliceTask, nodes, config?.VirtualIP, warnings, cancellationToken);
-        var leases = (await leasesTask ?? []).Where(l => s_elected.Contains(l.Metadata.Name)).Select(Read).ToList();
+        var leases = await leasesTask ?? [];
         var quorum = members is null ? default(Quorum?) : Quorum.Of(members);
         var zones = Zones(nodes, members, quorum);
 
@@ -119,7 +122,8 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         };
     }
 
-    private async Task<AutomationStatus?> AutomationAsync(List<string> warnings, CancellationToken cancellationToken)
+    /// <summary>The supervisors' actions; null without a machine's data directory. Failures become warnings.</summary>
+    public async Task<AutomationStatus?> AutomationAsync(List<string> warnings, CancellationToken cancellationToken)
     {
         if (directory is null || Config(directory, []) is not { } config)
         {
@@ -141,12 +145,12 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
     };
 
     /// <summary>Asks the store's members themselves, with a server's certificates; null without those.</summary>
-    public static async Task<IReadOnlyList<EtcdMember>?> MembersAsync(MachineDirectory? directory, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task<IReadOnlyList<EtcdMember>?> MembersAsync(MachineDirectory? directory, TimeSpan patience, TimeProvider time, CancellationToken cancellationToken)
     {
         if (Config(directory, []) is { IsServer: true, ExternalEtcd: { IsUsed: true } etcd })
         {
-            using var external = EtcdMembers.Connect(etcd, time);
-            return await external.ListAsKnownAsync(cancellationToken);
+            return await PatientSurvey.ListAsync(etcd.Options, patience, time, cancellationToken)
+                ?? throw new MembershipException($"etcd did not respond at {etcd.Servers}", isTransient: true);
         }
 
         if (directory is null || !File.Exists(Path.Combine(directory.Pki, ServerCertificates.EtcdHealthcheckClient + ".crt")))
@@ -160,16 +164,9 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             known.Add(EtcdAddresses.ClientUrl(config.AdvertiseAddress));
         }
 
-        using var members = EtcdMembers.Connect(directory, known, time);
-        try
-        {
-            return await members.ListAsKnownAsync(cancellationToken);
-        }
-        catch (MembershipException e) when (e.IsTransient && known.Count > 0)
-        {
-            // None answers. How many there are is known, and that is what the quorum is reckoned from.
-            return [.. known.Select((url, i) => new EtcdMember((ulong)i, url.Host, [new UriBuilder(url) { Port = Ports.EtcdPeer }.Uri], false, false))];
-        }
+        // If none answers, the quorum is reckoned from the known number of members.
+        return await PatientSurvey.ListAsync(EtcdMembers.Options(directory, known), patience, time, cancellationToken)
+            ?? [.. known.Select((url, i) => new EtcdMember((ulong)i, url.Host, [new UriBuilder(url) { Port = Ports.EtcdPeer }.Uri], false, false))];
     }
 
     private async Task<IReadOnlyList<ApiServerStatus>> ApiServersAsync(
@@ -278,7 +275,10 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         member.IsLearner,
         [.. member.PeerUrls.Select(u => u.GetLeftPart(UriPartial.Authority))],
         member.Status?.Version ?? "",
-        member.Status?.DatabaseBytes ?? 0);
+        member.Status?.DatabaseBytes ?? 0)
+    {
+        Slow = member.IsSlow,
+    };
 
     private static NodeStatus Read(Node node) => new(
         node.Metadata.Name ?? "",
@@ -290,7 +290,12 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         MemberlessServer.WordOf(node) == MemberlessServer.StandsBy)
     {
         AwaitsPodNetwork = node.AwaitsPodNetwork(),
+        Problems = NodeProblems.Of(node),
     };
+
+    // Judged as they arrive: after the wait for a slow etcd, every Lease would look expired.
+    private async Task<List<LeaderStatus>?> LeadersAsync(CancellationToken cancellationToken) =>
+        [.. (await client.ListAsync<Lease>("kube-system", null, cancellationToken)).Items.Where(l => s_elected.Contains(l.Metadata.Name)).Select(Read)];
 
     private LeaderStatus Read(Lease lease)
     {
@@ -324,6 +329,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         warnings.AddRange(servers.Where(s => !s.Ready).Select(s => $"API server {s.Address} is not ready: {s.Reason}"));
         warnings.AddRange(leaders.Where(l => l.Expired || l.Holder.Length == 0).Select(l => $"{l.Component} has no leader"));
         warnings.AddRange(nodes.Where(n => !n.Ready).Select(n => $"node {n.Name} is not ready{(n.AwaitsPodNetwork ? ": it is waiting for a pod network" : "")}"));
+        warnings.AddRange(nodes.SelectMany(n => n.Problems, (n, problem) => $"node {n.Name} reports {problem}"));
         if (quorum is { Voters: >= 3, Margin: > 0 })
         {
             warnings.AddRange(zones.Where(z => z.Expendable == false).Select(z => $"the loss of zone {(z.Name.Length > 0 ? z.Name : "(none)")} would stop writes"));
@@ -345,10 +351,10 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             .Select(w => $"{w.Warning} ({w.Machines}): to update it, run 'trireme phase engines' on one machine at a time");
     }
 
-    private async Task<T?> TryAsync<T>(Func<CancellationToken, Task<T?>> read, string what, List<string> warnings, CancellationToken cancellationToken)
+    private async Task<T?> TryAsync<T>(Func<CancellationToken, Task<T?>> read, string what, List<string> warnings, CancellationToken cancellationToken, TimeSpan extraTime = default)
         where T : class
     {
-        using var timeout = new CancellationTokenSource(s_patience, time);
+        using var timeout = new CancellationTokenSource(s_patience + extraTime, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
         try
         {

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Coordination.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
@@ -29,6 +30,9 @@ internal sealed class ControllerContext
     public required Func<Random> NewRandom { get; init; }
 
     public required ControllerMetrics Metrics { get; init; }
+
+    /// <summary>The election Lease as it was before this term; null without an election or a predecessor.</summary>
+    public Func<LeaseSpec?> PreviousLease { get; init; } = static () => null;
 
     /// <summary>What several controllers of this manager know together: one of each type, made when it is first asked for.</summary>
     public T Shared<T>()

@@ -38,6 +38,7 @@ internal static class CommandTable
         new("Operations",
         [
             StatusCommand.Create(),
+            WhyCommand.Create(),
             LogsCommand.Create(),
             NotificationsCommand.Create(),
             SupportBundleCommand.Create(),

@@ -44,6 +44,7 @@ internal static class Interruption
         "preflight",
         "reboot",
         "status",
+        "why",
         "config",
         "token",
         "failover",

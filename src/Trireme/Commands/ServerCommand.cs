@@ -166,6 +166,7 @@ internal static class ServerCommand
         {
             LeaderElect = false,
             HealthPort = null,
+            RecordsOutages = true,
             EmulatedVersion = Emulated(result),
             ClusterCidr = result.GetValue(s_clusterRange)!,
             ServiceClusterIpRange = result.GetValue(s_serviceRange)!,

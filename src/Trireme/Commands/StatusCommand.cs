@@ -74,12 +74,24 @@ internal static class StatusCommand
         return status switch
         {
             _ when isDown && wrongClock is not null => CommandFailure.Report(wrongClock),
-            { Quorum: { Margin: < 0 } quorum } => CommandFailure.Report($"etcd has no quorum ({status.Members.Count(m => m.Version.Length > 0)} of {quorum.Voters} members reachable, {quorum.Needed} needed), so writes fail: start the stopped servers, or see 'trireme recover --help'"),
+            { Quorum: { Margin: < 0 } quorum } => CommandFailure.Report(NoQuorum(quorum, status.Members)),
             { Quorum: null } when etcdOnly => CommandFailure.Report(
                 "etcd status is unavailable: run this on a server that was set up by 'trireme init' or 'trireme join'"),
+            _ when isApiDown && status.Members.Any(m => m.Slow) => CommandFailure.Report(
+                "no API server is ready: etcd has a quorum but is slow. Check the servers' CPU and disk load"),
             _ when isApiDown => CommandFailure.Report($"no API server is ready: {advice}"),
             _ => ExitCode.Done,
         };
+    }
+
+    /// <summary>Recovery discards members, so it is suggested only when too few of them answer.</summary>
+    internal static string NoQuorum(QuorumStatus quorum, IEnumerable<MemberStatus> members)
+    {
+        var reachable = members.Count(m => !m.Learner && m.Version.Length > 0);
+        var count = $"{reachable} of {quorum.Voters} members reachable, {quorum.Needed} needed";
+        return reachable >= quorum.Needed
+            ? $"etcd has no leader ({count}), so writes fail: check the network between the servers, and their CPU and disk load"
+            : $"etcd has no quorum ({count}), so writes fail: start the stopped servers. If they are lost for good, see 'trireme recover --help'";
     }
 
     /// <summary>As tables for people.</summary>
@@ -106,7 +118,8 @@ internal static class StatusCommand
         foreach (var n in status.Nodes)
         {
             var role = n.StandsBy ? "server (etcd standby)" : n.Server ? "server" : "worker";
-            nodes.AddRow(n.Name, n.Zone, role, n.Ready ? "[green]ready[/]" : "[red]not ready[/]", Tables.Plain(n.Address), Tables.Plain(n.Version));
+            var state = (n.Ready ? "[green]ready[/]" : "[red]not ready[/]") + string.Concat(n.Problems.Select(p => $", [yellow]{p.Type}[/]"));
+            nodes.AddRow(n.Name, n.Zone, role, state, Tables.Plain(n.Address), Tables.Plain(n.Version));
         }
 
         WriteRows(console, nodes);
@@ -152,6 +165,7 @@ internal static class StatusCommand
             foreach (var m in status.Members)
             {
                 var state = !m.Healthy ? "[red]down[/]" : m.Leader ? "[green]leader[/]" : m.Learner ? "[yellow]learner[/]" : "[green]follower[/]";
+                state += m.Slow ? ", [yellow]slow[/]" : "";
                 var peers = string.Join(' ', m.PeerUrls.Select(u => new Uri(u).Authority));
                 members.AddRow(Tables.Plain(m.Machine.Length > 0 ? m.Machine : m.Name), m.Id, state, Tables.Plain(peers), m.Version, $"{m.DatabaseBytes / 1024} KiB");
             }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using Trireme.Audit.Reading;
 using Trireme.Client.Configuration;
 using Trireme.Cluster;
+using Trireme.Cluster.Membership;
 using Trireme.Cluster.Reporting;
 using Trireme.Lab;
 using Trireme.Primitives;
@@ -53,7 +54,9 @@ internal sealed record Target(string? KubeconfigPath, string? Context, MachineDi
     /// <summary>What the API says, and what the store's members say themselves where they can be asked: that is newer, and true without a quorum too.</summary>
     public async Task<Inventory> ReadAsync(ClusterConnection connection, bool withEvents, string? ownNamespace, CancellationToken cancellationToken)
     {
-        var members = ClusterStatusReader.MembersAsync(Directory, TimeProvider.System, cancellationToken);
+        // The live views, which read events, give up on a reading after five seconds.
+        var patience = withEvents ? TimeSpan.FromSeconds(4) : PatientSurvey.Patience;
+        var members = ClusterStatusReader.MembersAsync(Directory, patience, TimeProvider.System, cancellationToken);
         var inventory = await connection.ReadAsync(withEvents, ownNamespace, cancellationToken);
         try
         {

@@ -95,6 +95,23 @@ public sealed class ServerCommandTests : IDisposable
         Assert.Equal(0, server.ExitCode);
     }
 
+    [Fact]
+    public async Task Why_prints_what_the_controllers_record_under_their_own_rights()
+    {
+        var stop = TestContext.Current.CancellationToken;
+        var server = Start();
+        server.BeginErrorReadLine();
+        Assert.StartsWith("Ready", await server.StandardOutput.ReadLineAsync(_deadline.Token), StringComparison.Ordinal);
+        var kubeconfig = _folder["data/admin.conf"];
+        using var client = ApiClient.Create(Kubeconfig.Load(kubeconfig).ToOptions(), NullLoggerFactory.Instance, TimeProvider.System, "test");
+
+        await client.CreateAsync(new Api.Models.Core.V1.Node { Metadata = new() { Name = "a" }, Spec = new() { Unschedulable = true } }, stop);
+
+        await Eventually.HoldsAsync(
+            async () => (await Cli.Command("why", "--kubeconfig", kubeconfig).RunAsync(stop)).Output.Contains("Node a: Cordoned", StringComparison.Ordinal),
+            "the cordon is shown");
+    }
+
     public void Dispose()
     {
         _server?.Kill(entireProcessTree: true);

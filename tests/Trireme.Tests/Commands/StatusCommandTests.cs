@@ -6,6 +6,33 @@ namespace Trireme.Tests.Commands;
 
 public sealed class StatusCommandTests
 {
+    [Theory]
+    [InlineData("3.6.0", false)]
+    [InlineData("", true)]
+    public void Recovery_is_suggested_only_when_most_members_are_silent(string versionOfSecond, bool isSuggested)
+    {
+        var members = new[] { "3.6.0", versionOfSecond, "" }.Select(v => new MemberStatus("", "", "", false, false, false, [], v, 0));
+
+        Assert.Equal(isSuggested, StatusCommand.NoQuorum(new(3, 0, 2, -2, ""), members).Contains("recover", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_problem_of_a_node_is_a_field_and_a_warning()
+    {
+        await using var api = new TestKit.Client.TestApi();
+        api.Seed(new Api.Models.Core.V1.Node
+        {
+            Metadata = new() { Name = "a" },
+            Status = new() { Conditions = [new() { Type = "DiskProblem", Status = "True", Reason = "Hung", Message = "m" }] },
+        });
+
+        var stoppedClock = new Microsoft.Extensions.Time.Testing.FakeTimeProvider();
+        var status = await new ClusterStatusReader(api, null, stoppedClock).ReadAsync(TestContext.Current.CancellationToken);
+
+        Assert.Equal("Hung", status.Nodes.Single().Problems.Single().Reason);
+        Assert.Contains("node a reports DiskProblem (Hung): m", status.Warnings);
+    }
+
     [Fact]
     public void Addresses_of_IPv6_and_what_nodes_say_of_themselves_are_not_taken_for_markup()
     {

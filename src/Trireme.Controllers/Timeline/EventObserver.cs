@@ -1,0 +1,138 @@
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Timeline;
+using Trireme.Client;
+using Trireme.Client.Informers;
+
+namespace Trireme.Controllers.Timeline;
+
+/// <summary>Keeps the Events that tell of a failure, of maintenance or of Trireme's response.</summary>
+internal sealed class EventObserver(Observations observations, WorkloadLookup workloads)
+{
+    // A warning that is repeated sooner is the same failure. Otherwise a crash loop would cause writes for ever.
+    private static readonly TimeSpan s_relapseAfter = TimeSpan.FromMinutes(15);
+
+    // Nearly all events of a busy cluster. The server leaves them out.
+    private static readonly string[] s_routine =
+    [
+        "Scheduled",
+        "Pulling",
+        "Pulled",
+        "Created",
+        "Started",
+        "Killing",
+        "SuccessfulCreate",
+        "SuccessfulDelete",
+        "ScalingReplicaSet",
+        "NodeNotReady",
+    ];
+
+    private static readonly HashSet<string> s_actions =
+    [
+        "FastFailover",
+        "VolumeFailover",
+        "TaintManagerEviction",
+        "Fenced",
+        "SelfFenced",
+        "VolumeFenced",
+        "BackInService",
+        "NodeUnhealthy",
+        "NodeEvacuating",
+        "EvacuationWithheld",
+        "NodeRestored",
+        "Evacuated",
+        "NotEvacuated",
+        "ComponentRestarted",
+        "VolumeFailed",
+        "Evicted",
+        "Preempted",
+        "Rebalanced",
+        "ReplicaEjected",
+        "StorePlaceChanged",
+        "StoreMemberGivenUp",
+        "UpgradeReverted",
+    ];
+
+    private static readonly HashSet<string> s_changes =
+    [
+        "RebootDraining",
+        "RebootActing",
+        "RebootDone",
+        "SettingsActing",
+        "SettingsDone",
+        "Upgraded",
+        "UpgradeDone",
+        "NodeShutdown",
+        "RouteRecovered",
+    ];
+
+    public void Watch(IInformerFactory informers)
+    {
+        var options = new ListOptions
+        {
+            FieldSelector = string.Join(',', s_routine.Select(reason => $"reason!={reason}")),
+        };
+        informers.Filtered<Event>(null, options).AddEventHandler(new(Added, Updated));
+    }
+
+    private static DateTimeOffset? FirstSeen(Event e) =>
+        e.FirstTimestamp ?? e.EventTime ?? e.Metadata.CreationTimestamp;
+
+    private static DateTimeOffset? LastSeen(Event e) => e.Series?.LastObservedTime ?? e.LastTimestamp ?? FirstSeen(e);
+
+    private static string? TypeOf(Event e) =>
+        e.Reason switch
+        {
+            null or { Length: > 128 } => null,
+            _ when s_actions.Contains(e.Reason) => TimelineEntry.Action,
+            _ when s_changes.Contains(e.Reason) => TimelineEntry.Change,
+            _ => e.Type == "Warning" ? TimelineEntry.Failure : null,
+        };
+
+    private void Added(Event e)
+    {
+        Note(e, FirstSeen(e));
+        if (TypeOf(e) != TimelineEntry.Failure)
+        {
+            Note(e, LastSeen(e));
+        }
+    }
+
+    private void Updated(Event old, Event e)
+    {
+        if (TypeOf(e) != TimelineEntry.Failure || LastSeen(e) - LastSeen(old) >= s_relapseAfter)
+        {
+            Note(e, LastSeen(e));
+        }
+    }
+
+    private void Note(Event e, DateTimeOffset? seen)
+    {
+        if (
+            TypeOf(e) is not { } type
+            || seen is not { } time
+            || e.InvolvedObject is not { Kind: { Length: < 64 } kind, Name: { Length: < 254 } name } involved
+        )
+        {
+            return;
+        }
+
+        var about = new TimelineSubject(kind, involved.Namespace ?? "", name);
+        var subject = workloads.OwnerOf(about) ?? about;
+        var message = subject == about ? e.Message ?? "" : $"{kind} {name}: {e.Message}";
+        var users = workloads.UsersOf(FailingService(e) ?? subject);
+        var isRelevant =
+            subject.IsWorkload || users is not null || kind is "Node" or "Ingress" or "HTTPRoute" or "GRPCRoute";
+        if (isRelevant)
+        {
+            // An entry from a clock that is ahead would never expire.
+            var now = observations.Now;
+            var id = $"{e.Metadata.Uid}/{time.ToUnixTimeSeconds()}";
+            observations.Add(new(time < now ? time : now, type, subject, e.Reason!, message, id) { Affects = users });
+        }
+    }
+
+    private static TimelineSubject? FailingService(Event e) =>
+        e.Reason == "RouteFailing" && e.Message?.Split(' ', '/') is [.., "Service", var space, var name, "fail"]
+            ? new("Service", space, name)
+            : null;
+}

@@ -1,0 +1,141 @@
+using Trireme.Api.Timeline;
+using Trireme.Primitives;
+
+namespace Trireme.Controllers.Timeline;
+
+/// <summary>What this manager has seen and not stored, as leader or standby. Bounded and thread-safe.</summary>
+internal sealed class Observations(TimeProvider time)
+{
+    private const int MaxMessageLength = 400;
+
+    // About twice as many as a trim leaves.
+    private const int MaxUnsaved = 8192;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(TimelineSubject, string), Period> _periods = [];
+    private TimelineLog _unsaved = new([]);
+
+    /// <summary>How long a new workload or node may take to become ready without an entry.</summary>
+    public static TimeSpan StartupGrace { get; } = TimeSpan.FromMinutes(1);
+
+    public Wakeup Changed { get; } = new(time);
+
+    public DateTimeOffset Now => time.GetUtcNow();
+
+    public void Add(TimelineEntry entry)
+    {
+        lock (_lock)
+        {
+            _unsaved.Add(entry with { Message = Shorten(entry.Message) });
+            TrimIfLarge();
+        }
+
+        Changed.Call();
+    }
+
+    /// <summary>Opens a period. It is forgotten if it ends before <paramref name="countsFrom"/>.</summary>
+    public void Begin(TimelineEntry entry, DateTimeOffset? countsFrom)
+    {
+        lock (_lock)
+        {
+            var period = new Period(
+                entry with
+                {
+                    Ongoing = true,
+                    Message = Shorten(entry.Message),
+                },
+                countsFrom ?? default
+            );
+            _periods.TryAdd((entry.Subject, entry.Reason), period);
+        }
+
+        Changed.Call();
+    }
+
+    /// <summary>Notes the present cause of an open period, which keeps a final cause or else the longest one.</summary>
+    public void Explain(TimelineSubject subject, string reason, string cause, bool isFinal)
+    {
+        lock (_lock)
+        {
+            if (!_periods.TryGetValue((subject, reason), out var period))
+            {
+                return;
+            }
+
+            period.Cause = period.Cause.Text == cause ? period.Cause : (cause, Now);
+            var lasted = isFinal ? TimeSpan.MaxValue : Now - period.Cause.Since;
+            if (lasted > period.LongestCause)
+            {
+                (period.Entry, period.LongestCause) = (period.Entry with { Message = Shorten(cause) }, lasted);
+            }
+        }
+    }
+
+    public void End(TimelineSubject subject, string reason)
+    {
+        lock (_lock)
+        {
+            if (_periods.Remove((subject, reason), out var period) && Now >= period.CountsFrom)
+            {
+                Add(period.Entry.EndedAt(Now));
+            }
+        }
+    }
+
+    /// <summary>Hands over the finished entries, with the periods that are open at the same moment.</summary>
+    public (TimelineLog Finished, List<TimelineEntry> Ongoing, bool IsInGrace) Take()
+    {
+        lock (_lock)
+        {
+            var finished = _unsaved;
+            _unsaved = new([]);
+            var ongoing = _periods
+                .Values.Where(period => Now >= period.CountsFrom)
+                .Select(period => period.Entry)
+                .ToList();
+            return (finished, ongoing, ongoing.Count < _periods.Count);
+        }
+    }
+
+    /// <summary>Takes back entries that were not stored.</summary>
+    public void PutBack(TimelineLog? unsaved)
+    {
+        if (unsaved is null)
+        {
+            return;
+        }
+
+        lock (_lock)
+        {
+            foreach (var entry in _unsaved.Entries)
+            {
+                unsaved.Add(entry);
+            }
+
+            _unsaved = unsaved;
+            TrimIfLarge();
+        }
+    }
+
+    private void TrimIfLarge()
+    {
+        if (_unsaved.Count > MaxUnsaved)
+        {
+            _unsaved.Trim(Now);
+        }
+    }
+
+    private static string Shorten(string text) =>
+        text.Length <= MaxMessageLength ? text : string.Concat(text.EnumerateRunes().Take(MaxMessageLength - 1)) + "…";
+
+    private sealed class Period(TimelineEntry entry, DateTimeOffset countsFrom)
+    {
+        public TimelineEntry Entry { get; set; } = entry;
+
+        public DateTimeOffset CountsFrom => countsFrom;
+
+        public (string? Text, DateTimeOffset Since) Cause { get; set; }
+
+        public TimeSpan LongestCause { get; set; } = TimeSpan.MinValue;
+    }
+}
