@@ -124,10 +124,11 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
             subject.IsWorkload || users is not null || kind is "Node" or "Ingress" or "HTTPRoute" or "GRPCRoute";
         if (isRelevant)
         {
-            // An entry from a clock that is ahead would never expire.
+            // Events are stamped in whole seconds, which would put them before their causes. None is from the future.
             var now = observations.Now;
+            var happened = now - time < TimeSpan.FromSeconds(1) ? now : time;
             var id = $"{e.Metadata.Uid}/{time.ToUnixTimeSeconds()}";
-            observations.Add(new(time < now ? time : now, type, subject, e.Reason!, message, id) { Affects = users });
+            observations.Add(new(happened, type, subject, e.Reason!, message, id) { Affects = users });
         }
     }
 
