@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using Trireme.Api.Volumes;
 using Trireme.Ceph;
+using Trireme.Cluster.Members;
 
 namespace Trireme.Cluster.Health;
 
@@ -100,7 +101,7 @@ internal sealed record CephState(
 
     private IEnumerable<string> ProblemsOf(IEnumerable<JsonElement> groups)
     {
-        var problems = s_problems.Where(pair => Checks.TryGetProperty(pair.Key, out _)).Select(pair => pair.Value);
+        var problems = CephMaps.FailingChecks(Health).Where(s_problems.ContainsKey).Select(check => s_problems[check]);
         var isLaggy = groups.Any(group => Text(group, "state").Split('+').Contains("laggy"));
         return isLaggy ? problems.Append("disks do not answer each other in time") : problems;
     }

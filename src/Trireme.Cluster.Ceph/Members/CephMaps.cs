@@ -71,6 +71,16 @@ internal sealed record CephMaps(long Epoch, CephMonitor[] Monitors, string[] Quo
     /// <summary>The OSDs of <c>osd dump</c>, without their places.</summary>
     public static OsdEntry[] OsdsOf(JsonElement map) => Array.ConvertAll(Items(map, "osds"), OsdOf);
 
+    /// <summary>The names of the checks in the output of <c>health</c>.</summary>
+    /// <remarks>Only OSDs' slow requests count: a monitor can list a stale one until it restarts.</remarks>
+    public static string[] FailingChecks(JsonElement health) =>
+        [
+            .. from check in health.GetProperty("checks").EnumerateObject()
+            let message = Text(check.Value.GetProperty("summary"), "message")
+            where check.Name != "SLOW_OPS" || message.Contains("osd.", StringComparison.Ordinal)
+            select check.Name,
+        ];
+
     /// <summary>The elements of an array, which Ceph may leave out when it is empty.</summary>
     public static JsonElement[] Items(JsonElement parent, string name) =>
         parent.TryGetProperty(name, out var array) ? [.. array.EnumerateArray()] : [];

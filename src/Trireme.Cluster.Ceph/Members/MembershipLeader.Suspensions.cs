@@ -20,11 +20,7 @@ internal sealed partial class MembershipLeader
     )
     {
         var health = await ceph.QueryAsync(new("health"), cancellationToken);
-        var view = new OsdView(
-            maps.Osds,
-            round.Nodes,
-            [.. health.GetProperty("checks").EnumerateObject().Select(c => c.Name)]
-        );
+        var view = new OsdView(maps.Osds, round.Nodes, CephMaps.FailingChecks(health));
         foreach (var osd in maps.Osds)
         {
             if (osd.Suspension is { HasEnded: false } suspension && _policy.MustReadmit(osd, suspension, view))

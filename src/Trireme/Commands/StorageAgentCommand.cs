@@ -22,7 +22,7 @@ internal static class StorageAgentCommand
     {
         var dataDirectory = MachineOptions.DataDirectory();
         var verbosity = ComponentFlags.Verbosity();
-        var probe = new Option<bool>(ProbeFlag) { Description = "Serve the agent's volume probes", Hidden = true };
+        var probe = new Option<bool>(ProbeFlag) { Description = "Serve an agent's volume probes (internal)" };
         var command = new Command(CephComponents.Agent, "Run this node's agent for replicated storage")
         {
             dataDirectory,

@@ -63,12 +63,18 @@ public sealed class CephStateTests
 
     [Theory]
     [InlineData("MON_CLOCK_SKEW", StorageState.Degraded, "clocks differ")]
-    [InlineData("SLOW_OPS", StorageState.Degraded, "slow or blocked")]
+    [InlineData("SLOW_OPS", StorageState.Degraded, "slow or blocked", "osd.1 has slow ops")]
+    [InlineData("SLOW_OPS", StorageState.Healthy, "(can lose 1)", "mon.n0 has slow ops")]
     [InlineData("PG_AVAILABILITY", StorageState.Degraded, "not being served")]
     [InlineData("RECENT_CRASH", StorageState.Healthy, "(can lose 1)")]
-    public void A_warning_that_affects_volumes_is_named(string check, StorageState state, string summary)
+    public void A_warning_that_affects_volumes_is_named(
+        string check,
+        StorageState state,
+        string summary,
+        string text = ""
+    )
     {
-        var checks = $$""" "{{check}}": {"summary": {"message": "text"} }""";
+        var checks = $$""" "{{check}}": {"summary": {"message": "{{text}}"} }""";
         var report = StorageReport.Of(Map(Report("active+clean", "012", "", "012", "012", checks).ToJson()), s_now);
 
         Assert.Equal(state, report.State);
