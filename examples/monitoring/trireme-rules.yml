@@ -43,6 +43,86 @@ groups:
         labels: {severity: warning}
         annotations:
           description: "A settings rollout has stopped. Run 'trireme config status'."
+      - alert: TriremeNodeLost
+        expr: max(trireme_alert_firing{alert="TriremeNodeLost"}) == 1
+        labels: {severity: critical}
+        annotations:
+          description: "A node has stopped reporting. Run 'trireme notifications status'."
+      - alert: TriremeNodeUnhealthy
+        expr: max(trireme_alert_firing{alert="TriremeNodeUnhealthy"}) == 1
+        labels: {severity: critical}
+        annotations:
+          description: "A node is not ready, or cannot do one of its jobs. Run 'trireme notifications status'."
+      - alert: TriremeNodeDegraded
+        expr: max(trireme_alert_firing{alert="TriremeNodeDegraded"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "Nodes are slow, short of memory, disk or PIDs, or depend on something that fails. Run 'trireme notifications status'."
+      - alert: TriremeWorkloadUnavailable
+        expr: max(trireme_alert_firing{alert="TriremeWorkloadUnavailable"}) == 1
+        labels: {severity: critical}
+        annotations:
+          description: "A Deployment, StatefulSet or DaemonSet has no ready replica. Run 'trireme notifications status'."
+      - alert: TriremeRolloutStuck
+        expr: max(trireme_alert_firing{alert="TriremeRolloutStuck"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "A rollout waits for one pod, or its pods cannot be created. Run 'trireme notifications status'."
+      - alert: TriremePodStuck
+        expr: max(trireme_alert_firing{alert="TriremePodStuck"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "A pod does not become ready, keeps crashing or outlives its grace period. Run 'trireme notifications status'."
+      - alert: TriremeVolumeStuck
+        expr: max(trireme_alert_firing{alert="TriremeVolumeStuck"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "A claim is missing, lost or without a volume. Run 'trireme notifications status'."
+      - alert: TriremeRouteFailing
+        expr: max(trireme_alert_firing{alert="TriremeRouteFailing"}) == 1
+        labels: {severity: critical}
+        annotations:
+          description: "The ingress reports that most requests of a route fail. Run 'trireme notifications status'."
+      - alert: TriremeReplicaFailing
+        expr: max(trireme_alert_firing{alert="TriremeReplicaFailing"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "The ingress reports that it keeps ejecting a replica. Run 'trireme notifications status'."
+      - alert: TriremeStorageUnavailable
+        expr: max(trireme_alert_firing{alert="TriremeStorageUnavailable"}) == 1
+        labels: {severity: critical}
+        annotations:
+          description: "Replicated storage blocks writes, or its health is unknown. Run 'trireme notifications status'."
+      - alert: TriremeStorageDegraded
+        expr: max(trireme_alert_firing{alert="TriremeStorageDegraded"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "Replicated storage lacks a disk, monitor or copies, or Ceph reports a problem. Run 'trireme notifications status'."
+      - alert: TriremeStorageFilling
+        expr: max(trireme_alert_firing{alert="TriremeStorageFilling"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "A disk of replicated storage is at least 70% full. Run 'trireme notifications status'."
+      - alert: TriremeVolumeBackupFailed
+        expr: max(trireme_alert_firing{alert="TriremeVolumeBackupFailed"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "A scheduled volume backup failed or is overdue. Run 'trireme notifications status'."
+      - alert: TriremeManyOutages
+        expr: max(trireme_alert_firing{alert="TriremeManyOutages"}) == 1
+        labels: {severity: critical}
+        annotations:
+          description: "More has failed than is reported separately. Run 'trireme notifications status'."
+      - alert: TriremeUpgradeFailed
+        expr: max(trireme_alert_firing{alert="TriremeUpgradeFailed"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "An upgrade has stopped. Run 'trireme notifications status'."
+      - alert: TriremeControllersStalled
+        expr: max(trireme_alert_firing{alert="TriremeControllersStalled"}) == 1
+        labels: {severity: critical}
+        annotations:
+          description: "A server cannot tell whether applications work. Run 'trireme notifications status'."
 
   - name: trireme-components
     rules:

@@ -11,6 +11,9 @@ public sealed partial record MachineConfig
     /// <summary>Base URLs of Alertmanagers, comma-separated. They may contain credentials.</summary>
     public string? NotifyAlertmanager { get; init; }
 
+    /// <summary>URL that servers request while they can report problems. It may contain a credential.</summary>
+    public string? NotifyHeartbeat { get; init; }
+
     /// <summary>Bearer token for receivers whose URL has no user.</summary>
     public string? NotifyToken { get; init; }
 
@@ -21,14 +24,16 @@ public sealed partial record MachineConfig
     public string? NotifyClusterName { get; init; }
 
     /// <summary><see cref="NotifyAfter"/> as a duration.</summary>
-    public TimeSpan NotifyDelay => DurationOf(NotifyAfter ?? "2m");
+    public TimeSpan NotifyDelay => NotifyAfter is null ? DefaultNotifyDelay : DurationOf(NotifyAfter);
+
+    public static TimeSpan DefaultNotifyDelay => TimeSpan.FromMinutes(2);
 
     private static Setting[] NotificationSettings() =>
         [
             new(
                 "notifyWebhook",
                 Scope.Cluster,
-                "URL to which servers post notifications about quorum, snapshots, certificates and rollouts",
+                "URL to which servers post notifications about applications, nodes, storage and the control plane",
                 c => c.NotifyWebhook,
                 (c, v) => c with { NotifyWebhook = Checked(v, HttpUrl, IsReceiverUrl) }
             )
@@ -45,6 +50,17 @@ public sealed partial record MachineConfig
             )
             {
                 Syntax = SettingSyntax.List,
+                IsSecret = true,
+                ServersOnly = true,
+            },
+            new(
+                "notifyHeartbeat",
+                Scope.Cluster,
+                "URL that servers request every minute while they can notice and report problems",
+                c => c.NotifyHeartbeat,
+                (c, v) => c with { NotifyHeartbeat = Checked(v, HttpUrl, IsReceiverUrl) }
+            )
+            {
                 IsSecret = true,
                 ServersOnly = true,
             },

@@ -25,7 +25,7 @@ internal sealed class AlertMetrics(MetricsRegistry registry)
         _failing.With().Set(state.Receivers.Count(receiver => receiver.Failures > 0));
         foreach (var name in AlertRules.Names)
         {
-            _firing.With(name).Set(state.Firing.Count(alert => alert.Name == name));
+            _firing.With(name).Set(state.Firing.Any(alert => alert.Name == name) ? 1 : 0);
         }
     }
 }

@@ -18,7 +18,7 @@ internal static class AlertPayload
 
     public static string ForWebhook(Delivery item)
     {
-        var key = $"{item.Cluster}/{item.Alert.Name}";
+        var key = $"{item.Cluster}/{item.Alert.Key}";
         var alert = Describe(item, DateTimeOffset.MinValue);
         alert.Set("status", Status(item.IsResolved));
         alert.Set("fingerprint", Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(key)))[..16]);
@@ -39,17 +39,28 @@ internal static class AlertPayload
     private static string Status(bool isResolved) => isResolved ? "resolved" : "firing";
 
     // Slack and Mattermost show this field, and read angle brackets as links and mentions.
-    private static string Text(Delivery item) =>
-        $"[{Status(item.IsResolved)}] {item.Alert.Name} in {item.Cluster}"
-        + (item.IsResolved ? "" : ": " + item.Alert.Description.Replace("<", "&lt;", StringComparison.Ordinal));
+    private static string Text(Delivery item)
+    {
+        var detail = item.IsResolved ? item.Alert.Subject : item.Alert.Description;
+        return $"[{Status(item.IsResolved)}] {item.Alert.Name} in {item.Cluster}"
+            + (detail is null ? "" : ": " + detail.Replace("<", "&lt;", StringComparison.Ordinal));
+    }
 
-    private static ApiObject Labels(Delivery item) =>
-        new()
+    private static ApiObject Labels(Delivery item)
+    {
+        var labels = new ApiObject
         {
             { "alertname", item.Alert.Name },
             { "cluster", item.Cluster },
             { "severity", item.Alert.Severity },
         };
+        if (item.Alert.Subject is { } subject)
+        {
+            labels.Set("subject", subject);
+        }
+
+        return labels;
+    }
 
     private static ApiObject Annotations(Delivery item) => new() { { "description", item.Alert.Description } };
 

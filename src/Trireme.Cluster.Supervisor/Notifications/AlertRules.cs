@@ -15,11 +15,16 @@ internal sealed class AlertRules(TimeProvider time)
     public const string CaExpiring = "TriremeCAExpiring";
     public const string RebootStopped = "TriremeRebootStopped";
     public const string SettingsRolloutStopped = "TriremeSettingsRolloutStopped";
+    public const string UpgradeFailed = "TriremeUpgradeFailed";
+    public const string ControllersStalled = "TriremeControllersStalled";
 
-    private const string Critical = "critical";
-    private const string Warning = "warning";
+    public const string Critical = "critical";
+    public const string Warning = "warning";
+
+    private const string WholeCluster = "Cluster";
 
     private static readonly TimeSpan s_quorumDelay = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_stallDelay = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan s_setupDelay = TimeSpan.FromHours(1);
     private static readonly TimeSpan s_maintenanceLimit = TimeSpan.FromMinutes(15);
     private static readonly TimeSpan s_snapshotDelay = TimeSpan.FromMinutes(30);
@@ -27,6 +32,7 @@ internal sealed class AlertRules(TimeProvider time)
     // Lets a machine that was off for months renew its certificates first.
     private static readonly TimeSpan s_certificateDelay = TimeSpan.FromMinutes(3);
 
+    private readonly OutageRules _outages = new(time);
     private bool _hadQuorum;
     private bool _hadMargin;
     private (string? Machine, long Since) _maintenance;
@@ -41,6 +47,9 @@ internal sealed class AlertRules(TimeProvider time)
         CaExpiring,
         RebootStopped,
         SettingsRolloutStopped,
+        UpgradeFailed,
+        ControllersStalled,
+        .. OutageRules.Names,
     ];
 
     public List<Observation> Observe(MachineConfig config, LocalFacts local, ClusterFacts cluster)
@@ -54,7 +63,19 @@ internal sealed class AlertRules(TimeProvider time)
             .. OfSnapshots(config, local.SnapshotFailure, cluster, now),
             new(RebootStopped, Warning, Explain("The rolling reboot has stopped", cluster.RebootProblem)),
             new(SettingsRolloutStopped, Warning, Explain("The settings rollout has stopped", cluster.SettingsProblem)),
+            new(UpgradeFailed, Warning, Explain("The upgrade has stopped", cluster.UpgradeProblem))
+            {
+                Subject = WholeCluster,
+            },
+            .. _outages.Observe(config, cluster, PlannedOutage(cluster)),
         ];
+
+        // Controllers need the quorum, whose loss has its own alert.
+        if (Quorum.Of(local.Members ?? []).IsHeld)
+        {
+            var problem = Explain($"{config.Name} cannot tell whether applications work", cluster.ObserverProblem);
+            found.Add(new(ControllersStalled, Critical, problem, s_stallDelay) { Subject = WholeCluster });
+        }
 
         // Old facts can show a problem, but not that it is gone.
         return found.FindAll(o =>
@@ -125,7 +146,7 @@ internal sealed class AlertRules(TimeProvider time)
                 // After a start, etcd and the other servers may still be coming up.
                 var delay = _hadQuorum && s_quorumDelay < config.NotifyDelay ? s_quorumDelay : config.NotifyDelay;
                 var problem = $"{config.Name} cannot reach an etcd quorum, so writes to the API fail.{detail}";
-                yield return new(QuorumLost, Critical, problem, delay);
+                yield return _outages.Cover(new(QuorumLost, Critical, problem, delay), down, cluster);
             }
 
             yield break;
@@ -144,7 +165,8 @@ internal sealed class AlertRules(TimeProvider time)
             var problem =
                 $"The cluster can lose no more servers. Healthy etcd members: {quorum.Healthy} of {quorum.Voters}. "
                 + $"Ready API servers: {local.ReadyApiServers}.{detail}";
-            yield return new(NoFaultTolerance, Critical, problem, isBeingSetUp ? s_setupDelay : config.NotifyDelay);
+            var delay = isBeingSetUp ? s_setupDelay : config.NotifyDelay;
+            yield return _outages.Cover(new(NoFaultTolerance, Critical, problem, delay), down, cluster);
         }
     }
 

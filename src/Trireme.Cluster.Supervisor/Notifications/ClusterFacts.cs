@@ -1,3 +1,4 @@
+using Trireme.Api;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
@@ -36,4 +37,15 @@ internal sealed record ClusterFacts
 
     /// <summary>Why a settings rollout has stopped, if it has.</summary>
     public string? SettingsProblem { get; init; }
+
+    /// <summary>Why an upgrade has stopped, if it has.</summary>
+    public string? UpgradeProblem { get; init; }
+
+    public bool IsUpgrading { get; init; }
+
+    /// <summary>What the leading controller manager reports; null while that is unknown.</summary>
+    public IReadOnlyList<Outage>? Outages { get; init; }
+
+    /// <summary>Why outages would go unnoticed, if they would.</summary>
+    public string? ObserverProblem { get; init; }
 }

@@ -1,10 +1,13 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
+using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Turns;
+using Trireme.Cluster.Upgrades;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;
@@ -23,6 +26,7 @@ internal sealed class ClusterFactsReader(
 
     private ClusterFacts _facts = new();
     private long? _nodesRead;
+    private DateTimeOffset? _leaseRenewed;
 
     public async Task<ClusterFacts> ReadAsync(
         MachineConfig config,
@@ -47,10 +51,17 @@ internal sealed class ClusterFactsReader(
             }
         }
 
-        return _facts with
-        {
-            IsCurrent = isCurrent,
-        };
+        isCurrent = isCurrent && await TryAsync(ReadOutagesAsync, cancellationToken);
+        return isCurrent
+            ? _facts with
+            {
+                IsCurrent = true,
+            }
+            : _facts with
+            {
+                Outages = null,
+                ObserverProblem = "the API does not answer. Run 'trireme status'.",
+            };
     }
 
     private async Task<bool> TryAsync(
@@ -80,6 +91,35 @@ internal sealed class ClusterFactsReader(
             InMaintenance = latest?.Current is { IsInProgress: true } turn ? turn.Machine : null,
             RebootProblem = rollouts.RebootFailure,
             SettingsProblem = SettingsProblemOf(latest, time.GetUtcNow()),
+        };
+    }
+
+    private async Task<ClusterFacts> ReadOutagesAsync(CancellationToken cancellationToken)
+    {
+        // Cached reads cost etcd nothing, and a stale cache shows as a Lease that is not renewed.
+        var lease = await client.FindCachedAsync<Lease>(
+            OutageReport.Namespace,
+            "kube-controller-manager",
+            cancellationToken
+        );
+        var report = OutageReport.Of(
+            await client.FindCachedAsync<ConfigMap>(OutageReport.Namespace, OutageReport.Name, cancellationToken)
+        );
+        var isRenewed = lease?.Spec?.RenewTime != _leaseRenewed;
+        var isFromLeader = report is not null && report.Observer == lease?.Spec?.HolderIdentity;
+        _leaseRenewed = lease?.Spec?.RenewTime;
+        var problem = (isRenewed, isFromLeader) switch
+        {
+            (false, _) => "no controller manager leads, so failed pods are not replaced either",
+
+            // The older release leads during an upgrade, and may not write reports.
+            (_, false) when !_facts.IsUpgrading => "the leading controller manager does not report on them",
+            _ => null,
+        };
+        return _facts with
+        {
+            Outages = isRenewed && isFromLeader ? report?.Outages : null,
+            ObserverProblem = problem is null ? null : $"{problem}. Run 'trireme logs controller-manager'.",
         };
     }
 
@@ -121,7 +161,15 @@ internal sealed class ClusterFactsReader(
         }
 
         var servers = KnownMachine.Of(nodes).Count(machine => machine.IsServer);
-        return _facts with { Certificates = certificates, Servers = servers };
+        var upgrade = (await new UpgradeOrders(client).ReadAsync(cancellationToken)).Order;
+        return _facts with
+        {
+            Certificates = certificates,
+            Servers = servers,
+            IsUpgrading = upgrade?.State == UpgradeState.Rolling,
+            UpgradeProblem =
+                upgrade?.State == UpgradeState.Failed ? $"{upgrade.Reason}. Run 'trireme upgrade plan'." : null,
+        };
     }
 
     private async Task<ClusterFacts> ReadWitnessAsync(KnownMachine witness, CancellationToken cancellationToken)

@@ -14,6 +14,10 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
 {
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
 
+    private const int MaxResolvedKept = 50;
+    private const int MaxFailingKept = 50;
+
+    private static readonly TimeSpan s_minUpdateInterval = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_maxRetryDelay = TimeSpan.FromMinutes(2);
 
     // One lost answer must not make a second sender.
@@ -73,39 +77,41 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
         List<NotifierState> servers = [own, .. peers];
         var delivered = servers
             .SelectMany(server => Find(server, receiver)?.Delivered ?? [])
-            .GroupBy(delivery => delivery.Alert.Name)
+            .GroupBy(delivery => delivery.Alert.Key)
             .ToDictionary(group => group.Key, group => group.MaxBy(delivery => (delivery.Sequence, delivery.Time))!);
         var state = Find(own, receiver) ?? new ReceiverState(receiver.Id, receiver.Name, []);
-        var due = Due(receiver, servers, delivered).ToList();
+        var pending = Due(receiver, servers, delivered).ToList();
 
         // A server sends only to a receiver that it has published, so the others have counted it as a candidate.
-        var sender = servers
+        var candidates = servers
             .Where(server => Find(server, receiver) is not null)
             .OrderBy(server => Find(server, receiver)!.Failures)
             .ThenBy(server => server.Machine, StringComparer.Ordinal)
-            .FirstOrDefault();
-        var isSender = sender?.Machine == own.Machine && _finished is not null;
-        if (due.Count == 0)
+            .ToList();
+        var due = pending.FindAll(item =>
+            candidates.Find(server => item.Alert.Subject is null || !server.IsLegacy)?.Machine == own.Machine
+        );
+        if (pending.Count == 0)
         {
             state = state with { Failures = 0 };
         }
-        else if (isSender && !IsBackingOff(state))
+        else if (due.Count > 0 && _finished is not null && !IsBackingOff(state))
         {
             var errors = await Task.WhenAll(due.Select(item => receiver.SendAsync(item, time, cancellationToken)));
             foreach (var item in due.Where((_, index) => errors[index] is null))
             {
-                if (delivered.GetValueOrDefault(item.Alert.Name)?.IsResolved != item.IsResolved)
+                if (delivered.GetValueOrDefault(item.Alert.Key)?.IsResolved != item.IsResolved)
                 {
                     var status = item.IsResolved ? "resolved" : "firing";
                     logger.LogInformation(
                         "Notified {Receiver}: {Alert} is {Status}",
                         receiver.Name,
-                        item.Alert.Name,
+                        item.Alert.Key,
                         status
                     );
                 }
 
-                delivered[item.Alert.Name] = item;
+                delivered[item.Alert.Key] = item;
             }
 
             var error = errors.FirstOrDefault(text => text is not null);
@@ -117,11 +123,16 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
             }
         }
 
-        return state with
-        {
-            Delivered = [.. delivered.Values],
-        };
+        // Subjects come and go, so their records must not pile up.
+        var expired = delivered
+            .Values.Where(sent => sent is { IsResolved: true, Alert.Subject: not null })
+            .OrderByDescending(sent => sent.Time)
+            .Skip(MaxResolvedKept);
+        return state with { Delivered = [.. delivered.Values.Except(expired)] };
     }
+
+    private static bool HasSpread(Alert? alert, Delivery last) =>
+        alert?.Failing?.Except(last.Alert.Failing ?? []).Any() == true;
 
     private bool IsBackingOff(ReceiverState state) =>
         state.Failures > 0
@@ -136,11 +147,11 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
     )
     {
         var now = time.GetUtcNow();
-        var firing = servers.SelectMany(server => server.Firing).DistinctBy(a => a.Name).ToDictionary(a => a.Name);
-        foreach (var name in firing.Keys.Union(delivered.Keys))
+        var firing = servers.SelectMany(server => server.Firing).DistinctBy(a => a.Key).ToDictionary(a => a.Key);
+        foreach (var key in firing.Keys.Union(delivered.Keys))
         {
-            var alert = firing.GetValueOrDefault(name);
-            var last = delivered.GetValueOrDefault(name);
+            var alert = firing.GetValueOrDefault(key);
+            var last = delivered.GetValueOrDefault(key);
             var sequence = (last?.Sequence ?? 0) + 1;
             if (last is not { IsResolved: false })
             {
@@ -149,13 +160,23 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
                     yield return new Delivery(alert, receiver.Cluster, false, sequence, now);
                 }
             }
-            else if (alert is null && servers.Any(server => server.Clear.Contains(name)))
+            else if (
+                alert is null
+                && servers.Any(server => server.Clear.Contains(key) || server.Clear.Contains(last.Alert.Name))
+            )
             {
                 yield return new Delivery(last.Alert, last.Cluster, true, sequence, now);
             }
-            else if ((now - last.Time).Duration() >= receiver.RepeatInterval)
+            else if (
+                (now - last.Time).Duration() >= (HasSpread(alert, last) ? s_minUpdateInterval : receiver.RepeatInterval)
+            )
             {
-                var current = (alert ?? last.Alert) with { Since = last.Alert.Since };
+                var failing = alert?.Failing?.Union(last.Alert.Failing ?? []).Take(MaxFailingKept).ToArray();
+                var current = (alert ?? last.Alert) with
+                {
+                    Since = last.Alert.Since,
+                    Failing = failing ?? last.Alert.Failing,
+                };
                 yield return new Delivery(current, last.Cluster, false, sequence, now);
             }
         }
@@ -165,7 +186,11 @@ internal sealed class Notifier(MachineDirectory directory, TimeProvider time, IL
     {
         var path = NotifierState.PathIn(directory);
         var json = state.ToJson();
-        var isUsed = state.Receivers.Length > 0 || state.SnapshotFailure is not null || File.Exists(path);
+        var isUsed =
+            state.Receivers.Length > 0
+            || state.SnapshotFailure is not null
+            || state.HeartbeatError is not null
+            || File.Exists(path);
 
         // A full disk must not stop notifications; the next round tries again.
         if (isUsed && json != _saved && PrivateFile.TryWrite(path, System.Text.Encoding.UTF8.GetBytes(json)) is null)

@@ -21,11 +21,27 @@ public sealed record NotifierState(
 {
     private static readonly TimeSpan s_peerTimeout = TimeSpan.FromSeconds(3);
 
+    /// <summary>Why this server's last heartbeat failed, if it did.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? HeartbeatError { get; init; }
+
+    /// <summary>Only in the form that is saved and exchanged: the state including alerts with a subject.</summary>
+    /// <remarks>0.3.0 must not see those. It would confuse them, and repeat them forever after a rollback.</remarks>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public NotifierState? Complete { get; init; }
+
+    /// <summary>Whether the server runs a release that cannot deliver alerts with a subject.</summary>
+    internal bool IsLegacy { get; private init; }
+
     /// <summary>Failing deliveries, for <c>trireme status</c>.</summary>
-    public static IEnumerable<string> Warnings(MachineDirectory directory) =>
-        (Load(directory)?.Receivers ?? [])
+    public static IEnumerable<string> Warnings(MachineDirectory directory)
+    {
+        var state = Load(directory);
+        return (state?.Receivers ?? [])
             .Where(receiver => receiver.Failures > 0)
-            .Select(receiver => $"notifications to {receiver.Name} are failing: {receiver.LastError}");
+            .Select(receiver => $"notifications to {receiver.Name} are failing: {receiver.LastError}")
+            .Concat(state?.HeartbeatError is { } error ? [$"the heartbeat is failing: {error}"] : []);
+    }
 
     /// <summary>Asks a machine. Null if it sends no notifications.</summary>
     public static async Task<NotifierState?> FetchAsync(
@@ -41,7 +57,7 @@ public sealed record NotifierState(
             s_peerTimeout,
             cancellationToken
         );
-        return json.Length == 0 ? null : MachineClient.Parse(json, NotificationsJson.Default.NotifierState);
+        return json.Length == 0 ? null : Parse(json);
     }
 
     internal static string PathIn(MachineDirectory directory) => Path.Combine(directory.Root, "notifications.json");
@@ -51,7 +67,7 @@ public sealed record NotifierState(
     {
         try
         {
-            return MachineClient.Parse(File.ReadAllText(PathIn(directory)), NotificationsJson.Default.NotifierState);
+            return Parse(File.ReadAllText(PathIn(directory)));
         }
         catch (Exception error) when (ExpectedFailure.Is(error))
         {
@@ -59,7 +75,28 @@ public sealed record NotifierState(
         }
     }
 
-    internal string ToJson() => JsonSerializer.Serialize(this, NotificationsJson.Default.NotifierState);
+    internal static NotifierState Parse(string json)
+    {
+        var state = MachineClient.Parse(json, NotificationsJson.Default.NotifierState);
+        return state.Complete ?? state with { IsLegacy = true };
+    }
+
+    internal string ToJson()
+    {
+        var receivers = Receivers.Select(receiver =>
+            receiver with
+            {
+                Delivered = Array.FindAll(receiver.Delivered, sent => sent.Alert.Subject is null),
+            }
+        );
+        var compatible = this with
+        {
+            Firing = Array.FindAll(Firing, alert => alert.Subject is null),
+            Receivers = [.. receivers],
+            Complete = this,
+        };
+        return JsonSerializer.Serialize(compatible, NotificationsJson.Default.NotifierState);
+    }
 }
 
 /// <param name="Id">Identifies the receiver without revealing its URL.</param>

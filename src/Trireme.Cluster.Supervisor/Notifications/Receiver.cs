@@ -7,39 +7,46 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;
 
-/// <summary>A webhook or an Alertmanager.</summary>
+/// <summary>A webhook, an Alertmanager or a heartbeat service.</summary>
 public sealed class Receiver
 {
     private const string AlertsPath = "/api/v2/alerts";
+    private const string Alertmanager = "Alertmanager";
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(10);
 
     private readonly Uri _url;
-    private readonly bool _isAlertmanager;
+    private readonly string _kind;
     private readonly MachineConfig _config;
 
-    private Receiver(string url, bool isAlertmanager, MachineConfig config) =>
-        (_url, _isAlertmanager, _config) = (new Uri(url), isAlertmanager, config);
+    private Receiver(string url, string kind, MachineConfig config) =>
+        (_url, _kind, _config) = (new Uri(url), kind, config);
 
     /// <summary>Its kind and host. The rest of the URL may be a credential.</summary>
-    public string Name => $"{(_isAlertmanager ? "Alertmanager" : "webhook")} {_url.Authority}";
+    public string Name => $"{_kind} {_url.Authority}";
 
     internal string Id =>
         Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(Name + _url.AbsolutePath)))[..8];
 
     /// <summary>Alertmanager forgets alerts when it restarts, and expects them to be repeated.</summary>
-    internal TimeSpan RepeatInterval => _isAlertmanager ? TimeSpan.FromMinutes(1) : TimeSpan.FromDays(1);
+    internal TimeSpan RepeatInterval => IsAlertmanager ? TimeSpan.FromMinutes(1) : TimeSpan.FromDays(1);
 
     /// <summary>The <c>cluster</c> label, which is the same on all servers.</summary>
     internal string Cluster =>
         _config.NotifyClusterName ?? _config.ControlPlaneEndpoint ?? _config.VirtualIP?.ToString() ?? "trireme";
 
+    private bool IsAlertmanager => _kind == Alertmanager;
+
+    /// <summary>The heartbeat service, if any. It is another party, so it does not get the receivers' token.</summary>
+    public static Receiver? HeartbeatOf(MachineConfig config) =>
+        config.NotifyHeartbeat is { } url ? new(url, "heartbeat", config with { NotifyToken = null }) : null;
+
     public static IReadOnlyList<Receiver> Of(MachineConfig config)
     {
-        Receiver[] webhook = config.NotifyWebhook is { } hook ? [new(hook, false, config)] : [];
+        Receiver[] webhook = config.NotifyWebhook is { } hook ? [new(hook, "webhook", config)] : [];
         var alertmanagers = (config.NotifyAlertmanager?.Split(',') ?? []).Select(url => new Receiver(
             url,
-            true,
+            Alertmanager,
             config
         ));
         return [.. webhook.Concat(alertmanagers).DistinctBy(receiver => receiver.Id)];
@@ -53,11 +60,21 @@ public sealed class Receiver
         return SendAsync(new Delivery(alert, Cluster, false, 0, now), time, cancellationToken);
     }
 
+    /// <summary>Sends a heartbeat, and returns why that failed, or null.</summary>
+    public Task<string?> PingAsync(TimeProvider time, CancellationToken cancellationToken) =>
+        RequestAsync(null, time, cancellationToken);
+
     /// <summary>Makes one attempt, and returns why it failed, or null.</summary>
-    internal async Task<string?> SendAsync(Delivery delivery, TimeProvider time, CancellationToken cancellationToken)
+    internal Task<string?> SendAsync(Delivery delivery, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var body = IsAlertmanager ? AlertPayload.ForAlertmanager(delivery) : AlertPayload.ForWebhook(delivery);
+        return RequestAsync(body, time, cancellationToken);
+    }
+
+    private async Task<string?> RequestAsync(string? body, TimeProvider time, CancellationToken cancellationToken)
     {
         var url = new UriBuilder(_url) { UserName = "", Password = "" };
-        if (_isAlertmanager && !url.Path.EndsWith(AlertsPath, StringComparison.Ordinal))
+        if (IsAlertmanager && !url.Path.EndsWith(AlertsPath, StringComparison.Ordinal))
         {
             url.Path = url.Path.TrimEnd('/') + AlertsPath;
         }
@@ -65,9 +82,8 @@ public sealed class Receiver
         // A redirect would turn the POST into a GET, which looks like a delivery.
         var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false };
         using var client = new HttpClient(_config.OutboundProxy().Configure(handler));
-        using var request = new HttpRequestMessage(HttpMethod.Post, url.Uri);
-        var body = _isAlertmanager ? AlertPayload.ForAlertmanager(delivery) : AlertPayload.ForWebhook(delivery);
-        request.Content = new StringContent(body, new MediaTypeHeaderValue("application/json"));
+        using var request = new HttpRequestMessage(body is null ? HttpMethod.Get : HttpMethod.Post, url.Uri);
+        request.Content = body is null ? null : new StringContent(body, new MediaTypeHeaderValue("application/json"));
         request.Headers.Authorization = Authorization();
         request.Headers.TryAddWithoutValidation("User-Agent", Api.ProductVersion.UserAgent("notifications"));
         try

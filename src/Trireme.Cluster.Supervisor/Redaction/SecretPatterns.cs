@@ -10,9 +10,11 @@ internal static partial class SecretPatterns
     /// <summary>Masks private keys, which span lines.</summary>
     public static string RedactKeys(string text) => PrivateKey().Replace(text, KnownSecrets.Mask);
 
-    public static string Redact(string line)
+    public static string Redact(string line) => RedactCredentials(WorkloadText().Replace(line, KeepPrefix));
+
+    /// <summary>Masks single values only, and never the rest of the line.</summary>
+    public static string RedactCredentials(string line)
     {
-        line = WorkloadText().Replace(line, KeepPrefix);
         line = UrlCredential().Replace(line, KeepPrefix);
         line = AuthorizationValue().Replace(line, KeepPrefix);
         line = NamedCredential().Replace(line, KeepPrefix);

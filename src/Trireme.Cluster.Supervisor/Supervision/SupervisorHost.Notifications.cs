@@ -34,20 +34,27 @@ public sealed partial class SupervisorHost
         using var machines = new MachineClient(_directory, _time);
         var notifier = _notifier = new Notifier(_directory, _time, _logger);
         var rules = new AlertRules(_time);
+        var heartbeat = new Heartbeat(_time, _logger);
         var tracker = new AlertTracker(_time);
         while (true)
         {
             var config = _config;
-            var members = config.HoldsStore ? _members.Members : await ListExternalMembersAsync(cancellationToken);
+            var members = config.HoldsStore ? _members.Confirmed : await ListExternalMembersAsync(cancellationToken);
             var ready = _pool.Backends.Count(backend => backend.Health == BackendHealth.Ready);
             tracker.Update(rules.Observe(config, new(members, ready, notifier.State?.SnapshotFailure), _clusterFacts));
 
             var receivers = Receiver.Of(config);
             var peers = receivers.Count == 0 ? [] : KnownMachine.ServerAddresses(_endpoints.Known);
             var answers = await Task.WhenAll(peers.Except([config.AdvertiseAddress.ToString()]).Select(AskAsync));
-            var seen = new NotifierState(config.Name, tracker.Firing, tracker.Clear, [], _snapshotFailure);
+            var seen = new NotifierState(config.Name, tracker.Firing, tracker.Clear, [], _snapshotFailure)
+            {
+                HeartbeatError = heartbeat.Error,
+            };
             await notifier.RoundAsync(seen, receivers, answers.OfType<NotifierState>(), cancellationToken);
-            await Task.Delay(Notifier.Interval, _time, cancellationToken);
+            await Task.WhenAll(
+                heartbeat.SendIfDueAsync(config, _clusterFacts, notifier.State!, cancellationToken),
+                Task.Delay(Notifier.Interval, _time, cancellationToken)
+            );
         }
 
         async Task<NotifierState?> AskAsync(string address)
@@ -75,8 +82,12 @@ public sealed partial class SupervisorHost
     {
         try
         {
-            using var members = EtcdMembers.Connect(_config.ExternalEtcd, _time);
-            return await members.ListAsKnownAsync(cancellationToken);
+            return await PatientSurvey.ListAsync(
+                _config.ExternalEtcd.Options,
+                PatientSurvey.Patience,
+                _time,
+                cancellationToken
+            );
         }
         catch (Exception error) when (ExpectedFailure.Is(error))
         {

@@ -24,8 +24,10 @@ internal static class NotificationsCommand
 
         async Task<ExitCode> RunAsync(ParseResult parsed, CancellationToken cancellationToken)
         {
-            var receivers = Receiver.Of(MachineOptions.LoadServer(MachineOptions.Directory(parsed, directory)));
-            var result = receivers.Count > 0 ? ExitCode.Done : throw new PhaseException(NoReceiver);
+            var config = MachineOptions.LoadServer(MachineOptions.Directory(parsed, directory));
+            var (receivers, heartbeat) = (Receiver.Of(config), Receiver.HeartbeatOf(config));
+            var result =
+                receivers.Count > 0 || heartbeat is not null ? ExitCode.Done : throw new PhaseException(NoReceiver);
             foreach (var receiver in receivers)
             {
                 if (await receiver.TestAsync(MachineClock.Time, cancellationToken) is { } error)
@@ -36,6 +38,16 @@ internal static class NotificationsCommand
                 {
                     Console.WriteLine($"Sent a test alert to {receiver.Name}.");
                 }
+            }
+
+            if (heartbeat is not null)
+            {
+                if (await heartbeat.PingAsync(MachineClock.Time, cancellationToken) is { } error)
+                {
+                    return CommandFailure.Report($"Failed to notify {heartbeat.Name}: {error}");
+                }
+
+                Console.WriteLine($"Sent a request to {heartbeat.Name}.");
             }
 
             return result;
@@ -56,9 +68,9 @@ internal static class NotificationsCommand
                     ? JsonSerializer.Serialize(status, NotificationsJson.Default.NotificationStatus)
                     : TerminalText.Escape(string.Join('\n', Describe(status)))
             );
-            var isFailing = status
-                .Servers.SelectMany(server => server.Receivers)
-                .Any(receiver => receiver.Failures > 0);
+            var isFailing = status.Servers.Any(server =>
+                server.HeartbeatError is not null || server.Receivers.Any(receiver => receiver.Failures > 0)
+            );
             return isFailing || status.Servers.Count == 0 ? ExitCode.Failed : ExitCode.Done;
         }
     }
@@ -100,7 +112,7 @@ internal static class NotificationsCommand
 
         var alerts = status
             .Servers.SelectMany(server => server.Firing)
-            .DistinctBy(alert => alert.Name)
+            .DistinctBy(alert => alert.Key)
             .Select(alert => $"{alert.Name} since {MachineOptions.Format(alert.Since)}: {alert.Description}");
         var receivers = status.Servers.SelectMany(server =>
             server.Receivers.Select(r => $"{server.Machine} to {r.Name}: {Describe(r)}")
@@ -109,6 +121,9 @@ internal static class NotificationsCommand
         [
             .. alerts.DefaultIfEmpty("No alert is firing."),
             .. receivers.DefaultIfEmpty(NoReceiver),
+            .. status
+                .Servers.Where(server => server.HeartbeatError is not null)
+                .Select(server => $"{server.Machine} to the heartbeat URL: failing: {server.HeartbeatError}"),
             .. unreachable,
         ];
     }

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Api;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Notifications;
 using Trireme.Cluster.Pki;
@@ -85,6 +86,48 @@ public sealed class AlertRulesTests
         _facts = healthy;
         Assert.Empty(Pass(1));
     }
+
+    [Fact]
+    public void Outages_end_one_by_one_and_only_with_a_current_report()
+    {
+        _facts = _facts with { Outages = [Lost("w1"), Lost("w2")] };
+        Assert.Equal(2, Pass(0).Length);
+        _facts = _facts with { Outages = null, ObserverProblem = "no leader" };
+        Assert.Equal(["TriremeNodeLost", "TriremeNodeLost", AlertRules.ControllersStalled], Pass(2));
+        _facts = _facts with { Outages = [Lost("w2")], ObserverProblem = null };
+        Pass(1);
+        Assert.Equal("Node w2", Assert.Single(_tracker.Firing).Subject);
+    }
+
+    [Fact]
+    public void A_lost_server_is_one_alert_that_names_its_applications()
+    {
+        Pass(1);
+        _facts = _facts with { Outages = [Lost("m0")] };
+        Assert.Equal([AlertRules.NoFaultTolerance], Pass(5, "-++"));
+        Assert.EndsWith("shop/db is down.", _tracker.Firing[0].Description, StringComparison.Ordinal);
+        Assert.Empty(Pass(1));
+        Assert.Equal(["TriremeNodeLost"], Pass(1));
+    }
+
+    [Fact]
+    public void A_flapping_etcd_member_does_not_hide_its_node()
+    {
+        _facts = _facts with { Outages = [Lost("m0") with { Alert = "TriremeNodeUnhealthy" }] };
+        Assert.Empty(Pass(1, "-++"));
+        Pass(0);
+        Assert.Equal(["TriremeNodeUnhealthy"], Pass(1, "-++"));
+    }
+
+    [Fact]
+    public void A_lost_quorum_explains_stalled_controllers()
+    {
+        _facts = new ClusterFacts { ObserverProblem = "the API does not answer" };
+        Assert.Equal([AlertRules.QuorumLost], Pass(5, "--+"));
+    }
+
+    private Outage Lost(string node) =>
+        new("TriremeNodeLost", $"Node {node}", "shop/db is down.", _time.GetUtcNow(), ["shop/db"]);
 
     private SnapshotRecord Snapshot() =>
         new()

@@ -23,6 +23,8 @@ public sealed class NotifierTests : IAsyncLifetime
     private WebApplication _listener = null!;
     private MachineConfig _config = ServedMachine.Server;
     private string _refused = "";
+    private NotifierState[] _otherAnswers = [];
+    private Alert[] _alerts = [new("X", "warning", "a \"problem\"", DateTimeOffset.UnixEpoch)];
 
     private string Sent => string.Join(", ", _received.Select(r => $"{r.Login[^1]} {r.Body["status"]?.AsString()}"));
 
@@ -35,13 +37,15 @@ public sealed class NotifierTests : IAsyncLifetime
         {
             var login = http.Request.Headers.Authorization.ToString();
             var body = await new StreamReader(http.Request.Body).ReadToEndAsync(http.RequestAborted);
-            if (_refused.Contains(login[^1], StringComparison.Ordinal))
+            if (_refused.Any(login.EndsWith))
             {
                 http.Response.Redirect("/login");
                 return;
             }
 
-            _received.Enqueue((login, http.Request.Path.ToString(), ApiNode.Parse(body)));
+            _received.Enqueue(
+                (login, http.Request.Path.ToString(), ApiNode.Parse(http.Request.Method == "GET" ? "{}" : body))
+            );
         });
         await _listener.StartAsync(TestContext.Current.CancellationToken);
         _config = _config with { NotifyWebhook = _listener.Urls.First() + "/private" };
@@ -111,6 +115,75 @@ public sealed class NotifierTests : IAsyncLifetime
         Assert.All(_received, r => Assert.Equal(("Basic dTpwQA==", "/private/api/v2/alerts"), (r.Login, r.Path)));
     }
 
+    [Fact]
+    public async Task Each_subject_is_an_alert_and_is_sent_again_only_when_more_fails()
+    {
+        var first = _alerts[0] with { Subject = "Node w1", Failing = ["db"] };
+        var second = first with { Subject = "Node w2" };
+        Alert[][] steps =
+        [
+            [first],
+            [first, second],
+            [second],
+            [second with { Failing = ["web"] }],
+            [second],
+        ];
+        foreach (var step in steps)
+        {
+            _alerts = step;
+            await RunAsync("abc", seeing: "abc", rounds: 8);
+        }
+
+        Assert.Equal("a firing, a firing, a resolved, a firing", Sent);
+        Assert.Equal(
+            ["Node w1", "Node w2", "Node w1", "Node w2"],
+            _received.Select(r => r.Body["commonLabels"]!["subject"]!.AsString())
+        );
+        Assert.Equal(2, _received.DistinctBy(r => r.Body["alerts"]![0]!["fingerprint"]!.AsString()).Count());
+    }
+
+    [Fact]
+    public async Task An_older_server_keeps_sending_its_alerts_and_never_sees_those_with_a_subject()
+    {
+        var older = $$"""
+            {"machine": "a", "firing": [], "clear": [], "snapshotFailure": null,
+             "receivers": [{"id": "{{Receiver.Of(_config)[0].Id}}", "name": "webhook", "delivered": []}]}
+            """;
+        _otherAnswers = [NotifierState.Parse(older)];
+        _alerts = [_alerts[0] with { Name = "Old" }, _alerts[0] with { Subject = "Node w1" }];
+        await RunAsync("bc", seeing: "bc");
+
+        Assert.Equal("b firing", Sent);
+        var asOlderReads = MachineClient.Parse(_servers['b'].Published, NotificationsJson.Default.NotifierState);
+        Assert.Equal("Old", Assert.Single(asOlderReads.Firing).Name);
+        Assert.Empty(asOlderReads.Receivers[0].Delivered);
+    }
+
+    [Theory]
+    [InlineData(true, null, 0, 2)]
+    [InlineData(false, null, 0, 0)]
+    [InlineData(true, "no leader", 0, 0)]
+    [InlineData(true, null, 1, 0)]
+    public async Task The_heartbeat_needs_a_cluster_that_can_notice_and_notify(
+        bool isCurrent,
+        string? problem,
+        int failures,
+        int expected
+    )
+    {
+        var config = _config with { NotifyHeartbeat = _listener.Urls.First() + "/ping", NotifyToken = "secret" };
+        var state = new NotifierState("a", [], [], [new("id", "webhook", [], failures)], null);
+        var heartbeat = new Heartbeat(_time, NullLogger.Instance);
+        for (var round = 0; round < 12; round++)
+        {
+            var facts = new ClusterFacts { IsCurrent = isCurrent, ObserverProblem = problem };
+            await heartbeat.SendIfDueAsync(config, facts, state, TestContext.Current.CancellationToken);
+            _time.Advance(Notifier.Interval);
+        }
+
+        Assert.Equal(Enumerable.Repeat(("", "/ping"), expected), _received.Select(r => (r.Login, r.Path)));
+    }
+
     // All servers read before any acts, which is the order most likely to deliver twice.
     private async Task RunAsync(string running, string? seeing, int rounds = 6)
     {
@@ -125,13 +198,20 @@ public sealed class NotifierTests : IAsyncLifetime
         {
             var answers = _servers
                 .Values.Where(server => server.Published.Length > 0)
-                .Select(server => MachineClient.Parse(server.Published, NotificationsJson.Default.NotifierState))
+                .Select(server => NotifierState.Parse(server.Published))
+                .Concat(_otherAnswers)
                 .ToList();
             foreach (var (name, server) in _servers)
             {
                 var sees = seeing?.Contains(name, StringComparison.Ordinal);
-                Alert[] firing = sees == true ? [new("X", "warning", "a \"problem\"", _time.Start)] : [];
-                var seen = new NotifierState($"{name}", firing, sees == false ? ["X"] : [], [], null);
+                Alert[] firing = sees == true ? _alerts : [];
+                var seen = new NotifierState(
+                    $"{name}",
+                    firing,
+                    sees == false || firing.Any(alert => alert.Subject is not null) ? ["X"] : [],
+                    [],
+                    null
+                );
                 await server.RoundAsync(
                     seen,
                     Receiver.Of(_config with { NotifyToken = $"{name}" }),

@@ -35,6 +35,7 @@ public sealed class SupportBundleTests
             {
                 HttpsProxy = $"http://user:{Plant("proxyword")}@proxy.invalid:3128",
                 NotifyWebhook = $"https://hooks.invalid/services/{Plant("hookpathword")}?k={Plant("queryword")}",
+                NotifyHeartbeat = $"https://ping.invalid/{Plant("pingpathword")}",
                 NotifyToken = Plant("bearerword"),
             }
         );

@@ -1,0 +1,105 @@
+using Trireme.Api;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Client;
+using Trireme.Client.Informers;
+using Trireme.Controllers.Runtime;
+
+namespace Trireme.Controllers.Outages;
+
+/// <summary>Publishes the <see cref="OutageReport"/>, from which the supervisors send notifications.</summary>
+internal sealed class OutageController : Controller
+{
+    /// <summary>A label or annotation of a namespace; "false" leaves its objects out.</summary>
+    public const string NotifyKey = "trireme.dev/notify";
+
+    private static readonly NamespacedName s_report = new(OutageReport.Namespace, OutageReport.Name);
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(5);
+
+    private readonly WorkloadDiagnosis _workloads;
+    private readonly NodeDiagnosis _nodes;
+    private readonly StorageDiagnosis _storage;
+    private readonly RouteDiagnosis _routes;
+    private readonly ISharedInformer<Pod> _pods;
+    private readonly ISharedInformer<Namespace> _namespaces;
+    private readonly ISharedInformer<ConfigMap> _published;
+    private OutageTracker? _tracker;
+
+    public OutageController(ControllerContext context)
+        : base("outage-controller", context, workers: 1)
+    {
+        _pods = context.Informers.For<Pod>();
+        _pods.AddEventHandler(ResourceEventHandler.When<Pod>(WorkloadDiagnosis.IsTroubled, Wake));
+        _namespaces = context.Informers.For<Namespace>();
+        _namespaces.AddEventHandler(ResourceEventHandler.When<Namespace>(HasOptedOut, Wake));
+        _published = context.Informers.Filtered<ConfigMap>(
+            OutageReport.Namespace,
+            new ListOptions { FieldSelector = $"metadata.name={OutageReport.Name}" }
+        );
+        _published.AddEventHandler(ResourceEventHandler.When<ConfigMap>(_ => true, Wake));
+        _workloads = new(context);
+        _workloads.OnChange(Wake);
+        _nodes = new(context, Wake);
+        _storage = new(context, Wake);
+        _routes = new(context, Wake);
+    }
+
+    internal override async Task<ReconcileResult> ReconcileAsync(
+        NamespacedName key,
+        CancellationToken cancellationToken
+    )
+    {
+        var stored = _published.Indexer.Get(OutageReport.Namespace, OutageReport.Name);
+        _tracker ??= new OutageTracker(Time, OutageReport.Of(stored)?.Outages ?? []);
+        Symptom[] symptoms =
+        [
+            .. _nodes.Symptoms(),
+            .. _storage.Symptoms(),
+            .. _workloads.Unavailable(),
+            .. _workloads.Stuck(),
+            .. _routes.Symptoms(),
+        ];
+        var wanted = symptoms
+            .Where(symptom => IsWanted(symptom.Subject))
+            .Select(symptom => symptom with { Dependents = [.. symptom.Dependents.Where(IsWanted)] });
+        var json = new OutageReport(
+            Context.Options.Election.Identity,
+            _tracker.Update(wanted, _nodes.InMaintenance())
+        ).ToJson();
+        if (json != stored?.Data?.GetValueOrDefault(OutageReport.Key))
+        {
+            // The queue's growing back-off must not delay the report after a failed write.
+            Queue.AddAfter(s_report, s_interval);
+            var map = stored?.Clone()
+                ?? new ConfigMap
+                {
+                    Metadata = new() { Namespace = OutageReport.Namespace, Name = OutageReport.Name },
+                };
+            map.Data = new() { [OutageReport.Key] = json };
+            await (
+                stored is null ? Client.CreateAsync(map, cancellationToken) : Client.UpdateAsync(map, cancellationToken)
+            );
+        }
+
+        // No event says that the storage report has gone stale.
+        return new ReconcileResult(_tracker.IsIdle ? null : s_interval).Or(
+            _storage.HasReport ? StorageReport.MaxAge + s_interval : null
+        );
+    }
+
+    protected override void OnTermStarted()
+    {
+        _tracker = null;
+        Queue.Add(s_report);
+    }
+
+    private static bool HasOptedOut(Namespace? space) =>
+        space?.Metadata.Labels?.GetValueOrDefault(NotifyKey) == "false"
+        || space?.Metadata.Annotations?.GetValueOrDefault(NotifyKey) == "false";
+
+    private bool IsWanted(Subject subject) => !HasOptedOut(_namespaces.Indexer.Get(null, subject.Namespace));
+
+    // Changes are batched, and for longer in a large cluster.
+    private void Wake() => Queue.AddAfter(s_report, _pods.Indexer.Count < 1000 ? TimeSpan.FromSeconds(1) : s_interval);
+}

@@ -1,0 +1,106 @@
+using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
+using Trireme.Client.Informers;
+using Trireme.Controllers.Runtime;
+
+namespace Trireme.Controllers.Outages;
+
+/// <summary>Finds failing routes and replicas in the events of the ingress.</summary>
+internal sealed class RouteDiagnosis
+{
+    private const string RouteFailing = "RouteFailing";
+    private const string ReplicaFailing = "ReplicaFailing";
+
+    // The ingress repeats a failure sooner than this, unless it has died.
+    private static readonly TimeSpan s_lifetime = TimeSpan.FromMinutes(15);
+
+    // Without requests, the ingress takes five minutes to call a route recovered.
+    private static readonly TimeSpan s_idleRecovery = TimeSpan.FromMinutes(5);
+
+    private readonly TimeProvider _time;
+    private readonly PodDiagnosis _diagnosis;
+    private readonly IIndexer<Pod> _pods;
+    private readonly IIndexer<Service> _services;
+    private readonly ISharedInformer<Event> _events;
+
+    public RouteDiagnosis(ControllerContext context, Action changed)
+    {
+        _time = context.TimeProvider;
+        _diagnosis = new PodDiagnosis(context.Informers);
+        _pods = context.Informers.For<Pod>().Indexer;
+        _services = context.Informers.For<Service>().Indexer;
+        _events = context.Informers.Filtered<Event>(null, new ListOptions { FieldSelector = "source=trireme-ingress" });
+        _events.AddEventHandler(ResourceEventHandler.When<Event>(IsVerdict, changed));
+    }
+
+    public IEnumerable<Symptom> Symptoms() =>
+        _events
+            .Indexer.List()
+            .Where(verdict => IsVerdict(verdict) && _time.GetUtcNow() - verdict.LastTimestamp < s_lifetime)
+            .OrderByDescending(verdict => verdict.LastTimestamp)
+            .DistinctBy(verdict => (SubjectOf(verdict), verdict.Source?.Host))
+            .Select(verdict =>
+                verdict.Reason switch
+                {
+                    RouteFailing => OfRoute(verdict),
+                    ReplicaFailing => OfReplica(verdict),
+                    _ => null,
+                }
+            )
+            .OfType<Symptom>();
+
+    private static bool IsVerdict(Event verdict) =>
+        verdict.Reason is RouteFailing or ReplicaFailing or "RouteRecovered" or "ReplicaRecovered";
+
+    private static Subject SubjectOf(Event verdict) =>
+        new(verdict.InvolvedObject?.Kind ?? "", verdict.Metadata.Namespace ?? "", verdict.InvolvedObject?.Name ?? "");
+
+    private Symptom OfRoute(Event verdict)
+    {
+        var route = SubjectOf(verdict);
+        var service = verdict.Message?.Split(' ', '/') is [.., "Service", var space, var name, "fail"]
+            ? _services.Get(space, name)
+            : null;
+        var pods = PodsOf(service).OrderBy(pod => pod.Metadata.Name, StringComparer.Ordinal).ToList();
+        var readySince = pods.Where(pod => pod.IsReady()).Min(pod => pod.Condition("Ready")?.LastTransitionTime);
+        return new(route, new(RouteFailing, verdict.Message ?? ""), OutageKind.RouteFailing)
+        {
+            Root = pods.Select(_diagnosis.ApplicationOf).FirstOrDefault(route),
+            Since = verdict.LastTimestamp,
+            IsExpected = readySince > verdict.LastTimestamp && _time.GetUtcNow() - readySince < s_idleRecovery,
+        };
+    }
+
+    private Symptom? OfReplica(Event verdict)
+    {
+        var subject = SubjectOf(verdict);
+        if (subject.Kind != Pod.Resource.Kind)
+        {
+            return new(subject, new(ReplicaFailing, verdict.Message ?? ""), OutageKind.ReplicaFailing);
+        }
+
+        if (
+            _pods.Get(subject.Namespace, subject.Name) is not { } pod
+            || !pod.IsActive()
+            || pod.Metadata.CreationTimestamp > verdict.LastTimestamp
+        )
+        {
+            return null;
+        }
+
+        var cause = _diagnosis.NodeFailureOf(pod)
+            ?? new(ReplicaFailing, $"pod {subject.Name} on {pod.Spec?.NodeName}. {verdict.Message}");
+        return new(_diagnosis.ApplicationOf(pod), cause, OutageKind.ReplicaFailing);
+    }
+
+    private IEnumerable<Pod> PodsOf(Service? service) =>
+        service?.Spec?.Selector is { Count: > 0 } selector
+            ? _pods
+                .List(service.Metadata.Namespace ?? "")
+                .Where(pod =>
+                    !pod.IsTerminal()
+                    && selector.All(label => pod.Metadata.Labels?.GetValueOrDefault(label.Key) == label.Value)
+                )
+            : [];
+}

@@ -1,0 +1,333 @@
+using Trireme.Api;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Apps.V1;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Storage.V1;
+using Trireme.Api.Volumes;
+using Trireme.Controllers.Outages;
+using Trireme.Controllers.Runtime;
+using Trireme.TestKit;
+
+namespace Trireme.Controllers.Tests.Outages;
+
+/// <summary>From objects in the API to the published report. <see cref="OutageTrackerTests"/> covers timing.</summary>
+public sealed class OutageControllerTests : IAsyncDisposable
+{
+    private readonly ControllerHarness _harness = new();
+    private Action? _refreshStorage;
+
+    private static Dictionary<string, Quantity> Size => new() { ["storage"] = Quantity.Parse("1Gi") };
+
+    private Outage[]? Outages =>
+        OutageReport.Of(_harness.Api.Peek<ConfigMap>(OutageReport.Namespace, OutageReport.Name))?.Outages;
+
+    public ValueTask DisposeAsync() => _harness.DisposeAsync();
+
+    [Fact]
+    public async Task A_lost_node_covers_its_effects_and_an_unrelated_outage_stands_alone()
+    {
+        Seed(Objects.Node("n2", "Unknown"));
+        SeedApplication("db", 0, pod => pod.Spec!.NodeName = "n2");
+        SeedApplication("api", 0, pod => Wait(pod, "CrashLoopBackOff"));
+        SeedRoute("db");
+        SeedStorage(down: "n2");
+
+        await ExpectAsync("NodeLost Node n2", "WorkloadUnavailable Deployment default/api");
+
+        Assert.Equal(
+            [
+                "Node n2 has stopped reporting. Unavailable: Deployment default/db. Affected: Replicated storage, Ingress default/db. Run 'trireme why default/db'.",
+                "Deployment default/api has no ready replica: container web of pod api on n1 exits with code 137 (out of memory). Run 'trireme why default/api'.",
+            ],
+            Outages!.Select(outage => outage.Description)
+        );
+    }
+
+    [Fact]
+    public async Task Each_kind_of_problem_is_named()
+    {
+        SeedNode("n2", "ReadOnly");
+        SeedNode("n3", NodeProblems.Slow);
+        SeedNode("n4", NodeProblems.Slow);
+        SeedApplication(
+            "image",
+            1,
+            pod => Wait(pod, "ImagePullBackOff"),
+            deployment => deployment.Status!.UpdatedReplicas = 1
+        );
+        SeedApplication("claim", 1, pod => pod.Spec!.Volumes = [
+                new()
+                {
+                    Name = "v",
+                    PersistentVolumeClaim = new() { ClaimName = "gone" },
+                },
+            ]);
+        SeedApplication("route", 2, MakeReady);
+        SeedRoute("route");
+        SeedApplication("replica", 2, MakeReady);
+        SeedEvent("Pod", "replica", "ReplicaFailing", "The ingress avoids it");
+        SeedStorage(down: "n1", percent: 75);
+        Seed(
+            new PersistentVolume
+            {
+                Metadata = new()
+                {
+                    Name = "v",
+                    Annotations = new() { [ReplicatedStorage.BackupProblemAnnotation] = "The backup failed" },
+                },
+                Spec = new()
+                {
+                    AccessModes = ["ReadWriteOnce"],
+                    Capacity = Size,
+                    HostPath = new() { Path = "/data" },
+                    ClaimRef = new() { Namespace = Objects.Ns, Name = "data" },
+                },
+                Status = new() { Phase = "Bound" },
+            }
+        );
+
+        await ExpectAsync(
+            "NodeUnhealthy Node n2",
+            "RouteFailing Deployment default/route",
+            "VolumeStuck Deployment default/claim",
+            "RolloutStuck Deployment default/image",
+            "ReplicaFailing Deployment default/replica",
+            "StorageDegraded Replicated storage",
+            "StorageFilling Storage space",
+            "NodeDegraded DiskProblem",
+            "VolumeBackupFailed Volume backups"
+        );
+    }
+
+    [Fact]
+    public async Task Routine_states_are_not_reported()
+    {
+        Seed(Objects.Deployment(0));
+        Seed(
+            new StatefulSet
+            {
+                Metadata = new()
+                {
+                    Namespace = Objects.Ns,
+                    Name = "partitioned",
+                    Generation = 1,
+                },
+                Spec = new()
+                {
+                    Replicas = 3,
+                    Selector = new() { MatchLabels = Objects.Web },
+                    Template = Objects.Template(),
+                    UpdateStrategy = new() { RollingUpdate = new() { Partition = 2 } },
+                },
+                Status = new()
+                {
+                    Replicas = 3,
+                    ReadyReplicas = 3,
+                    UpdatedReplicas = 1,
+                    ObservedGeneration = 1,
+                },
+            }
+        );
+        Seed(Objects.Pod("job", ready: false), pod => pod.Spec!.RestartPolicy = "Never");
+        Seed(Objects.Pod("leaving"), pod => pod.Metadata.DeletionTimestamp = _harness.Time.GetUtcNow().AddHours(1));
+        Seed(
+            new StorageClass
+            {
+                Metadata = new() { Name = "late" },
+                Provisioner = "example.com/test",
+                VolumeBindingMode = "WaitForFirstConsumer",
+            }
+        );
+        Seed(
+            new PersistentVolumeClaim
+            {
+                Metadata = new() { Namespace = Objects.Ns, Name = "unused" },
+                Spec = new()
+                {
+                    AccessModes = ["ReadWriteOnce"],
+                    Resources = new() { Requests = Size },
+                    StorageClassName = "late",
+                },
+            }
+        );
+        Seed(
+            new Namespace
+            {
+                Metadata = new()
+                {
+                    Name = "quiet",
+                    Labels = new() { [OutageController.NotifyKey] = "false" },
+                },
+            }
+        );
+        Seed(Objects.Deployment(1), deployment => deployment.Metadata.Namespace = "quiet");
+        Seed(Objects.Node("n2", "Unknown"), node => node.Spec!.Unschedulable = true);
+        SeedStorage(down: "n2");
+        SeedApplication("drained", 1, pod => pod.Spec!.NodeName = null);
+        SeedApplication(
+            "slow",
+            1,
+            pod => pod.Status!.StartTime = _harness.Time.GetUtcNow(),
+            deployment =>
+                deployment.Spec!.Template!.Spec!.Containers![0].StartupProbe = new()
+                {
+                    Exec = new() { Command = ["true"] },
+                    PeriodSeconds = 30,
+                    FailureThreshold = 100,
+                }
+        );
+        SeedRoute("recovered");
+        _harness.Time.Advance(TimeSpan.FromSeconds(1));
+        SeedEvent("Ingress", "recovered", "RouteRecovered", "");
+
+        // This has the longest delay, so any of the above would be reported by then.
+        SeedApplication("quota", 1, MakeReady, deployment => deployment.Status!.Replicas = 1);
+        await ExpectAsync("RolloutStuck Deployment default/quota");
+    }
+
+    [Theory]
+    [InlineData("{")]
+    [InlineData("""{"observer": "a", "outages": [null]}""")]
+    public async Task A_damaged_report_is_replaced_and_then_written_only_on_change(string damaged)
+    {
+        Seed(
+            new ConfigMap
+            {
+                Metadata = new() { Namespace = OutageReport.Namespace, Name = OutageReport.Name },
+                Data = new() { [OutageReport.Key] = damaged },
+            }
+        );
+        await ExpectAsync();
+        _harness.StartTerm();
+        Seed(Objects.Pod("stuck", ready: false));
+        await UntilAsync(1);
+        var version = Version();
+
+        await _harness.StaysAsync(() => Outages is [_], TimeSpan.FromSeconds(20), TimeSpan.FromSeconds(5));
+        Assert.Equal(version, Version());
+
+        _harness.Api.Remove<Pod>(Objects.Ns, "stuck");
+        await UntilAsync(0);
+
+        string? Version() =>
+            _harness.Api.Peek<ConfigMap>(OutageReport.Namespace, OutageReport.Name)!.Metadata.ResourceVersion;
+    }
+
+    private static void MakeReady(Pod pod) => pod.Status!.Conditions![0].Status = "True";
+
+    private static void Wait(Pod pod, string reason) =>
+        pod.Status!.ContainerStatuses = [
+            new()
+            {
+                Name = "web",
+                State = new() { Waiting = new() { Reason = reason } },
+                LastState = new()
+                {
+                    Terminated = new() { ExitCode = 137, Reason = "OOMKilled" },
+                },
+            },
+        ];
+
+    private async Task ExpectAsync(params string[] expected)
+    {
+        var controller = _harness.Add(context => new OutageController(context));
+        await _harness.StartAsync();
+        await _harness.EndTermAsync();
+
+        // Stepping by hand keeps the clock from running ahead of the controller on a busy machine.
+        for (var step = 0; step < 14; step++)
+        {
+            _refreshStorage?.Invoke();
+            _harness.Time.Advance(TimeSpan.FromSeconds(10));
+            await Eventually.HoldsAsync(
+                async () =>
+                    await Record.ExceptionAsync(() => controller.ReconcileAsync(default, _harness.Token)) is null,
+                "the report is written"
+            );
+        }
+
+        Assert.Equal(expected, Outages!.Select(outage => $"{outage.Alert["Trireme".Length..]} {outage.Subject}"));
+    }
+
+    private Task UntilAsync(int outages) =>
+        _harness.UntilAsync(() => Outages?.Length == outages, TimeSpan.FromSeconds(5));
+
+    private T Seed<T>(T obj, Action<T>? change = null)
+        where T : class, IKubernetesObject<T>
+    {
+        change?.Invoke(obj);
+        return _harness.Api.Seed(obj);
+    }
+
+    private void SeedNode(string name, string diskProblem) =>
+        Seed(Objects.Node(name), node => node.Status!.Conditions!.Add(
+                new()
+                {
+                    Type = NodeProblems.Disk,
+                    Status = "True",
+                    Reason = diskProblem,
+                }
+            ));
+
+    private void SeedApplication(string name, int ready, Action<Pod> changePod, Action<Deployment>? change = null)
+    {
+        var deployment = Objects.Deployment(2, name);
+        deployment.Status = new()
+        {
+            Replicas = 2,
+            UpdatedReplicas = 2,
+            ReadyReplicas = ready,
+            ObservedGeneration = 1,
+        };
+        var set = Objects.ReplicaSet(2, name);
+        set.Metadata.OwnerReferences = [OwnerReferences.ToController(Seed(deployment, change))];
+        var pod = Objects.Pod(name, ready: false, labels: new() { ["app"] = name });
+        pod.Metadata.OwnerReferences = [OwnerReferences.ToController(Seed(set))];
+        Seed(pod, changePod);
+    }
+
+    private void SeedRoute(string name)
+    {
+        Seed(Objects.Service(name), service => service.Spec!.Selector = new() { ["app"] = name });
+        SeedEvent("Ingress", name, "RouteFailing", $"Most requests to Service default/{name} fail");
+    }
+
+    private void SeedEvent(string kind, string name, string reason, string message) =>
+        Seed(
+            new Event
+            {
+                Metadata = new() { Namespace = Objects.Ns, Name = $"{name}.{reason}" },
+                InvolvedObject = new()
+                {
+                    Kind = kind,
+                    Namespace = Objects.Ns,
+                    Name = name,
+                },
+                Source = new() { Component = "trireme-ingress", Host = "n1" },
+                Reason = reason,
+                Message = message,
+                LastTimestamp = _harness.Time.GetUtcNow(),
+            }
+        );
+
+    private void SeedStorage(string down, int percent = 10)
+    {
+        _refreshStorage = () =>
+        {
+            var report = new StorageReport(_harness.Time.GetUtcNow() + StorageReport.MaxAge)
+            {
+                Disks = [new(0, down, false, true, 1, 0)],
+                CopySets = [new(["a", "b"], 3, 2, true)],
+                Usage = new(0, 0, percent, 90),
+            };
+            Seed(
+                new ConfigMap
+                {
+                    Metadata = new() { Namespace = "kube-system", Name = ReplicatedStorage.StatusConfigMap },
+                    Data = new() { [StorageReport.Key] = report.ToJson() },
+                }
+            );
+        };
+        _refreshStorage();
+    }
+}
