@@ -1,3 +1,5 @@
+using System.Text;
+using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Chaos.Evidence;
@@ -59,7 +61,8 @@ internal sealed class LabRecovery(SituationContext context, AlertInbox alerts, A
     /// <summary>Keeps the back-off after one cell's evacuation from delaying the next.</summary>
     public Task ForgetEvacuationsAsync(CancellationToken stop)
     {
-        var patch = Patch.Merge("""{"metadata":{"annotations":{"trireme.dev/last-evacuation":null}}}"""u8.ToArray());
+        var json = $$"""{ "metadata": { "annotations": { "{{NodeEvacuation.Annotation}}": null } } }""";
+        var patch = Patch.Merge(Encoding.UTF8.GetBytes(json));
         return Task.WhenAll(
             context.Nodes.Select(node => context.Client.PatchAsync<Node>(null, node, patch, null, stop))
         );

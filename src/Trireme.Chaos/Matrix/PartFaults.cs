@@ -93,8 +93,20 @@ internal sealed class PartFaults(SituationContext context)
         return DropAsync(strike, Way.Between(pair, pair), Frames.All, stop);
     }
 
-    public Task DropLargePacketsAsync(Strike strike, CancellationToken stop) =>
-        DropAsync(strike, Way.Between(strike.Machines, [.. context.Nodes, Way.Host]), Frames.LongerThan(1400), stop);
+    public async Task DropLargePacketsAsync(Strike strike, CancellationToken stop)
+    {
+        // A virtual link carries many small segments as one large packet, which a real link would not drop.
+        strike.OnUndo(() => LimitSegmentsAsync(ushort.MaxValue));
+        await LimitSegmentsAsync(1);
+        var ways = Way.Between(strike.Machines, [.. context.Nodes, Way.Host]);
+        await DropAsync(strike, ways, Frames.LongerThan(1400), stop);
+
+        Task LimitSegmentsAsync(int count)
+        {
+            var script = $"ip link set eth0 gso_max_segs {count}";
+            return Task.WhenAll(context.Nodes.Select(node => context.ShellAsync(node, script, CancellationToken.None)));
+        }
+    }
 
     public async Task DropForwardedAsync(Strike strike, CancellationToken stop)
     {
