@@ -32,6 +32,7 @@ internal sealed class ComponentUnit
     private bool _adopted;
     private bool _killed;
     private int _starts;
+    private int _unrequestedExits;
     private string _state = ComponentStatus.Stopped;
     private DateTimeOffset _since;
     private string? _lastExit;
@@ -83,6 +84,15 @@ internal sealed class ComponentUnit
                 LastExit = _lastExit,
                 Adopted = _adopted,
             };
+        }
+    }
+
+    /// <summary>The process, unless it is being stopped, and how often one has ended without a request.</summary>
+    public (LinuxProcess? Process, int Exits) Observe()
+    {
+        lock (_lock)
+        {
+            return (_wanted ? _process : null, _unrequestedExits);
         }
     }
 
@@ -180,6 +190,7 @@ internal sealed class ComponentUnit
                     continue;
                 }
 
+                _unrequestedExits += _killed ? 0 : 1;
                 if (_killed)
                 {
                     _backoff.Reset();

@@ -28,7 +28,7 @@ internal sealed class MachineReporter(MachineDirectory directory, Func<MachineCo
                 var facts = surveyed with
                 {
                     Since = said?.Since,
-                    Members = watch.Members?.OrderBy(m => m.Id).Select(m => m.ToFacts()).ToList(),
+                    Members = watch.Confirmed?.OrderBy(m => m.Id).Select(m => m.ToFacts()).ToList(),
                     VirtualAddresses = config() is { IsServer: true, VirtualIP: { } address } ? [new($"{address}", FollowsHealth: true, KeepalivedConfig.InterfaceOf(address) is not null)] : null,
                 };
                 said = facts.ToJson() == said?.ToJson() ? facts : facts with { Since = time.GetUtcNow() };

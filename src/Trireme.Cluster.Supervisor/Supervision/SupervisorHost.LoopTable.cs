@@ -34,6 +34,7 @@ public sealed partial class SupervisorHost
             new("BGP route watch", node, WatchOffersAsync),
             new("certificate watch", node, WatchCertificatesAsync),
             new("Node report", node, ReportAsync),
+            new("component watch", node, stop => WithEventsAsync(WatchComponentsAsync, stop)),
             new("storage components", node, SuperviseStorageAsync),
             new("etcd member watch", etcd, _members.RunAsync),
             new("disruption gate sync", etcd, SyncAutomationAsync),

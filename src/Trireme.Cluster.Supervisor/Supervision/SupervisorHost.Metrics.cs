@@ -24,7 +24,7 @@ public sealed partial class SupervisorHost
     {
         var registry = new MetricsRegistry();
         var metrics = new SupervisorMetrics(registry, _time);
-        registry.OnScrape(() => metrics.Update(List(), _members.Members, _clusterFacts.Snapshot?.Taken, _automation));
+        registry.OnScrape(() => metrics.Update(List(), _members.Confirmed, _clusterFacts.Snapshot?.Taken, _automation));
         var storage = new StorageMetrics(registry);
         registry.OnScrape(() =>
             storage.Update(_storageStatus is { } map ? StorageReport.Of(map, _time.GetUtcNow()) : null)

@@ -25,7 +25,14 @@ internal sealed class RegistrationService(string directory, DevicePluginRegistry
         // Plugins register again when their own socket disappears, or when the kubelet's is recreated.
         foreach (var socket in Directory.GetFiles(directory).Where(path => Linux.KindOf(path) == FileKind.Socket))
         {
-            File.Delete(socket);
+            try
+            {
+                File.Delete(socket);
+            }
+            catch (IOException)
+            {
+                // The kubelet must run to report a read-only disk. The socket server logs the error and retries.
+            }
         }
 
         await SocketServer.RunAsync(

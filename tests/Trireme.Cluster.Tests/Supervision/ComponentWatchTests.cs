@@ -1,0 +1,143 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+using Trireme.Cluster.Disruptions;
+using Trireme.Cluster.Supervision;
+using Trireme.Component.Health;
+using Trireme.TestKit;
+using Trireme.TestKit.Containerd;
+using Trireme.TestKit.Network;
+
+namespace Trireme.Cluster.Tests.Supervision;
+
+public sealed class ComponentWatchTests
+{
+    private readonly FakeTimeProvider _time = new();
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_stopped_or_silent_process_is_reported_during_a_pause_and_restarted_after_it(bool isStopped)
+    {
+        using var temporary = new TempDirectory();
+        var machine = new MachineDirectory(temporary.Path);
+        Directory.CreateDirectory(machine.Run);
+        PauseMarker.Set(machine, true);
+        var unit = new ComponentUnit(
+            new("kubelet", "sleep", ["600"]),
+            machine,
+            TimeProvider.System,
+            NullLogger.Instance
+        );
+        using var stop = new CancellationTokenSource();
+        var running = unit.RunAsync(stop.Token);
+        List<string> restarted = [];
+        var answer = isStopped ? Task.FromResult(false) : new TaskCompletionSource<bool>().Task;
+        var watch = new ComponentWatch(machine, _ => _ => answer, restarted.Add, _time);
+        try
+        {
+            await Eventually.HoldsAsync(() => unit.Send(isStopped ? Signal.Stop : Signal.Continue), "it runs");
+            await Eventually.HoldsAsync(() => watch.Check([unit], Token)?.Reason == "Hung", "it is reported");
+            Assert.Empty(restarted);
+
+            PauseMarker.Set(machine, false);
+
+            await Eventually.HoldsAsync(() => watch.Check([unit], Token) is null, "it is killed");
+            await Eventually.HoldsAsync(() => unit.Status() is { Restarts: 1, Pid: not null }, "it runs again");
+            Assert.Equal(["kubelet"], restarted);
+            Assert.Equal(1, unit.Observe().Exits);
+        }
+        finally
+        {
+            await unit.StopAsync(Token);
+            await stop.CancelAsync();
+            await Task.WhenAny(running);
+        }
+    }
+
+    [Theory]
+    [InlineData(true, false, 1, "Slow")]
+    [InlineData(false, true, 0, "Slow")]
+    [InlineData(true, false, 5, "Hung")]
+    [InlineData(false, false, 0, "Hung")]
+    public void Waiting_for_cpu_or_disk_is_no_hang(bool isRunnable, bool isBlocked, int cpuSeconds, string reason)
+    {
+        var health = new ComponentHealth("proxy", _time);
+        for (var i = 0; i < 360; i++)
+        {
+            health.ObserveSilence(new(isRunnable, isBlocked, TimeSpan.FromSeconds(i * cpuSeconds)));
+        }
+
+        Assert.Equal((reason, reason == "Hung"), (health.Problem?.Reason, health.IsRestartDue));
+        Assert.True(ProcessActivity.Read(Environment.ProcessId) is { IsRunnable: true, CpuTime.Ticks: > 0 });
+    }
+
+    [Fact]
+    public void Restarts_back_off()
+    {
+        var health = new ComponentHealth("proxy", _time);
+        List<int> restarts = [];
+        for (var seconds = 5; seconds < 800; seconds += 5)
+        {
+            _time.Advance(ComponentHealth.Period);
+            health.ObserveSilence(default);
+            if (health.IsRestartDue)
+            {
+                restarts.Add(seconds);
+                health.RecordRestart();
+                health.EndSilence();
+            }
+        }
+
+        Assert.Equal([20, 50, 110, 230, 470, 770], restarts);
+    }
+
+    [Theory]
+    [InlineData("kubelet", "CrashLoop")]
+    [InlineData("scheduler", "DependencyFailing")]
+    public void Repeated_exits_are_reported_until_the_component_is_stable(string name, string reason)
+    {
+        var health = new ComponentHealth(name, _time);
+        for (var exits = 6; exits <= 10; exits++)
+        {
+            Assert.Null(health.Problem);
+            health.ObserveExits(exits);
+        }
+
+        Assert.Equal(reason, health.Problem?.Reason);
+        _time.Advance(TimeSpan.FromMinutes(1));
+        health.ObserveExits(10);
+        Assert.Null(health.Problem);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_server_answers_the_probe_whatever_its_checks_say(bool useTls)
+    {
+        var options = new HealthServerOptions { Port = FreePort.Next(), UseTls = useTls };
+        await using var server = await HealthServer.StartAsync(
+            options,
+            [new("api", () => "down")],
+            [],
+            new(),
+            NullLoggerFactory.Instance,
+            TimeProvider.System,
+            Token
+        );
+        using var deadline = Eventually.Deadline();
+
+        Assert.True(await ComponentProbe.PortAsync(options.Port, _time, deadline.Token));
+    }
+
+    [Fact]
+    public async Task Containerd_answers_the_probe()
+    {
+        await using var containerd = await ContainerdProcess.StartAsync();
+        using var deadline = Eventually.Deadline();
+
+        Assert.True(await ComponentProbe.RuntimeAsync(containerd.Socket, deadline.Token));
+        Assert.False(await ComponentProbe.RuntimeAsync(containerd.Socket + "x", deadline.Token));
+    }
+}
