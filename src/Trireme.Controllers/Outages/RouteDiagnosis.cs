@@ -80,10 +80,11 @@ internal sealed class RouteDiagnosis
             return new(subject, new(ReplicaFailing, verdict.Message ?? ""), OutageKind.ReplicaFailing);
         }
 
+        // The ingress forgets a replica that leaves the ready endpoints, and sends no recovery for it.
         if (
             _pods.Get(subject.Namespace, subject.Name) is not { } pod
             || !pod.IsActive()
-            || pod.Metadata.CreationTimestamp > verdict.LastTimestamp
+            || pod.Condition("Ready")?.LastTransitionTime > verdict.LastTimestamp
         )
         {
             return null;

@@ -16,7 +16,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
     private readonly ControllerHarness _harness = new();
     private Action? _refreshStorage;
 
-    private static Dictionary<string, Quantity> Size => new() { ["storage"] = Quantity.Parse("1Gi") };
+    private static Dictionary<string, Quantity> Size => new() { ["storage"] = "1Gi" };
 
     private Outage[]? Outages =>
         OutageReport.Of(_harness.Api.Peek<ConfigMap>(OutageReport.Namespace, OutageReport.Name))?.Outages;
