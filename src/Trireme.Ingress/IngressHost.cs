@@ -48,6 +48,7 @@ public sealed class IngressHost
     private readonly RequestHandler _handler;
     private readonly OpenDoors _doors;
     private readonly EventRecorder _events;
+    private readonly EjectionReporter _ejections;
     private readonly ReplicaSlices _slices;
     private readonly ChoreList _ownChores;
     private readonly Leader _leader;
@@ -66,11 +67,12 @@ public sealed class IngressHost
         var verdicts = new VerdictFile(options.VerdictPath, time);
         _upstreams = new Upstreams(service => _view!.Slices.Under(service.ToString()), options.NodeAddress.AddressFamily, options.Locate, time) { Verdicts = verdicts };
         _view = new ClusterView(context, _upstreams.Refresh);
-        _stock = new Stock(context, _upstreams, metrics) { Auth = new AuthClient(options, _view, _upstreams, _logger, time) };
+        _events = new EventRecorder(client, "trireme-ingress", options.NodeName, _logger, time);
+        _ejections = new EjectionReporter(_events, metrics);
+        _stock = new Stock(context, _upstreams, metrics, _events) { Auth = new AuthClient(options, _view, _upstreams, _logger, time) };
         _accessLog = new AccessLog(options.AccessLog, metrics, time);
         _handler = new RequestHandler(_upstreams.Handler, new RouteMeter(metrics, "none"), _accessLog, time);
         _doors = new OpenDoors(options.Locate(new IPEndPoint(options.NodeAddress, 0)).Address, new LocalPorts(options.StateFolder, _logger), _handler, options.ShutdownGrace, loggers, time);
-        _events = new EventRecorder(client, "trireme-ingress", options.NodeName, _logger, time);
         _slices = new ReplicaSlices(options.NodeName, options.NodeAddress, _doors.Find);
         _ownChores = new ChoreList(_events, _logger, time);
         _leader = new Leader(client, options.Election, new ReplicaWatch(options.NodeName, options.Locate, verdicts, _logger, time), _events, _logger, time);
@@ -78,10 +80,13 @@ public sealed class IngressHost
 
         ProcessMetrics.AddTo(metrics);
         var endpoints = metrics.Gauge("trireme_ingress_endpoints", "Number of backend endpoints, by whether they receive requests", "healthy");
+        var ejectedEndpoints = metrics.Gauge("trireme_ingress_ejected_endpoints", "Number of backend endpoints that are ejected as outliers");
         metrics.OnScrape(() =>
         {
-            endpoints.With("true").Set(_upstreams.Targets.Count(t => t.IsHealthy));
-            endpoints.With("false").Set(_upstreams.Targets.Count(t => !t.IsHealthy));
+            var ejected = _upstreams.FindEjected();
+            ejectedEndpoints.With().Set(ejected.Count);
+            endpoints.With("true").Set(_upstreams.Targets.Count(t => t.IsHealthy && !ejected.Contains(t)));
+            endpoints.With("false").Set(_upstreams.Targets.Count(t => !t.IsHealthy || ejected.Contains(t)));
         });
     }
 
@@ -136,6 +141,7 @@ public sealed class IngressHost
             round =>
             {
                 _upstreams.Probe(round);
+                _upstreams.ReviewOutliers(_ejections);
                 return Task.CompletedTask;
             },
             token));

@@ -32,6 +32,9 @@ internal sealed class Echo(string name) : IAsyncDisposable
     /// <summary>Changes the status or headers of each response.</summary>
     public Action<HttpContext>? Intercept { get; set; }
 
+    /// <summary>Handles each request in place of the echo.</summary>
+    public RequestDelegate? Fault { get; set; }
+
     public static async Task<Echo> StartAsync(string name, X509Certificate2? certificate = null)
     {
         var echo = new Echo(name);
@@ -77,6 +80,12 @@ internal sealed class Echo(string name) : IAsyncDisposable
 
         var request = $"{http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget} {await new StreamReader(http.Request.Body).ReadToEndAsync()}".TrimEnd();
         Seen.Enqueue(request);
+        if (Fault is { } fault)
+        {
+            await fault(http);
+            return;
+        }
+
         var query = http.Request.Query;
         var isEarly = Seen.Count(r => r == request) <= int.Parse(query["times"].FirstOrDefault() ?? "1000", CultureInfo.InvariantCulture);
         if (query.ContainsKey("hold") && isEarly)

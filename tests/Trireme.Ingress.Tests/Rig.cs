@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
@@ -39,7 +40,7 @@ public class Rig : IAsyncLifetime
         ["ReferenceGrant"] = (GatewayGroup + "/v1beta1", "referencegrants"),
     };
 
-    private readonly List<IAsyncDisposable> _owned = [];
+    private readonly ConcurrentBag<IAsyncDisposable> _owned = [];
     private int _namespaces;
 
     public TestApi Api { get; } = new();
@@ -100,7 +101,7 @@ public class Rig : IAsyncLifetime
 
     internal async Task<string> NewNamespaceAsync(string labels = "")
     {
-        var name = $"n{++_namespaces}";
+        var name = $"n{Interlocked.Increment(ref _namespaces)}";
         await ApplyAsync("Namespace", null, name, "", $"labels: {{{labels}}}");
         return name;
     }
@@ -173,7 +174,7 @@ public class Rig : IAsyncLifetime
         "EndpointSlice",
         @namespace,
         slice,
-        $"addressType: IPv4\nports: [{{name: web, port: {port}}}]\nendpoints: [{{addresses: [{address}], conditions: {{{conditions}}}}}]",
+        $"addressType: IPv4\nports: [{{name: web, port: {port}}}]\nendpoints: [{{addresses: [{address}], targetRef: {{kind: Pod, name: {slice}, uid: uid-{slice}}}, conditions: {{{conditions}}}}}]",
         $"labels: {{kubernetes.io/service-name: {service}}}");
 
     /// <summary>A Secret with a certificate whose subject is <paramref name="subject"/>.</summary>

@@ -70,6 +70,7 @@ internal static partial class NginxAnnotationTable
             ["backend-protocol"] = new("HTTP, HTTPS, GRPC or GRPCS", v =>
                 v.ToUpperInvariant() is "HTTP" or "HTTPS" or "GRPC" or "GRPCS"
             ),
+            ["proxy-next-upstream"] = OneOf("off"),
             ["ssl-passthrough"] = s_flag,
             ["proxy-ssl-secret"] = s_secret,
             ["proxy-ssl-verify"] = OneOf("on", "off"),

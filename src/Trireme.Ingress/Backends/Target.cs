@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Component.Reachability;
 
 namespace Trireme.Ingress.Backends;
@@ -11,15 +12,13 @@ internal sealed class NotConnectedException(string message) : IOException(messag
 
 /// <summary>One address and port behind a Service, with what is known of its health. Thread-safe.</summary>
 /// <remarks>
-/// It is left when a connection fails, be it a request's or a probe's, until one succeeds; and for a while when requests fail in a row. When it falls silent its open connections
+/// It is left when a connection fails, be it a request's or a probe's, until one succeeds. When it falls silent its open connections
 /// are not closed, since a busy backend is silent too. The kernel is told to be impatient with them: those that nobody acknowledges end, the others go on.
 /// </remarks>
 internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile verdicts, TimeProvider time)
 {
-    private const int FailuresInARow = 3;
     private const int TcpUserTimeout = 18;
 
-    private static readonly TimeSpan s_ejection = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_connectTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_haste = TimeSpan.FromMilliseconds(500);
 
@@ -29,9 +28,7 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
     private volatile bool _isSilent;
     private volatile bool _isProbing;
     private long _heard = time.GetTimestamp();
-    private long _failed;
     private long _timedOut;
-    private int _failures;
     private int _waiting;
 
     public IPEndPoint Address => address;
@@ -52,11 +49,13 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
     /// <summary>How many Services' ports lead here. Under the lock of <see cref="Upstreams"/>.</summary>
     public int Users { get; set; }
 
+    /// <summary>The pod that has this address, if its EndpointSlice names one.</summary>
+    public ObjectReference? Pod { get; set; }
+
     /// <summary>Requests that have no answer yet.</summary>
     public int Waiting => Volatile.Read(ref _waiting);
 
-    public bool IsHealthy => !_isDown && verdicts.Current.Of(address.Address) != Verdict.Unreachable
-        && (Volatile.Read(ref _failures) < FailuresInARow || time.GetElapsedTime(Volatile.Read(ref _failed)) > s_ejection);
+    public bool IsHealthy => !_isDown && verdicts.Current.Of(address.Address) != Verdict.Unreachable;
 
     /// <summary>Who answers needs no probe. The others get one the sooner the more depends on them.</summary>
     public bool IsProbeDue => !_isProbing
@@ -68,18 +67,10 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
 
     public void Answered()
     {
-        Volatile.Write(ref _failures, 0);
         if (!_isDown)
         {
             Volatile.Write(ref _heard, time.GetTimestamp());
         }
-    }
-
-    /// <summary>A request that was sent got no answer.</summary>
-    public void Failed()
-    {
-        Volatile.Write(ref _failed, time.GetTimestamp());
-        Interlocked.Increment(ref _failures);
     }
 
     /// <exception cref="NotConnectedException">It refuses, or is silent.</exception>

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Client;
 using Trireme.Component.Reachability;
@@ -25,6 +26,7 @@ internal sealed class Upstreams : IDisposable
     private readonly Func<IPEndPoint, IPEndPoint> _dial;
     private readonly AddressFamily _family;
     private readonly TimeProvider _time;
+    private readonly Random _random = new();
     private int _nextProbe;
 
     /// <param name="slices">Those of a Service.</param>
@@ -86,7 +88,7 @@ internal sealed class Upstreams : IDisposable
         lock (_lock)
         {
             var ports = _services.TryGetValue(service, out var known) ? known : _services[service] = [];
-            var upstream = ports[port] = new Upstream();
+            var upstream = ports[port] = new Upstream(service.ToString(), _time, _random);
             Fill(service, port, upstream);
             return upstream;
         }
@@ -122,21 +124,52 @@ internal sealed class Upstreams : IDisposable
     /// <summary>Starts the probes that are due, of a crowd those whose turn it is, and forgets the targets that nobody uses.</summary>
     public void Probe(CancellationToken cancellationToken)
     {
-        List<Target> due;
+        List<Target> due = [];
         lock (_lock)
         {
-            foreach (var (address, _) in _targets.Where(t => t.Value is { Users: 0, Waiting: 0 }))
+            foreach (var (address, target) in _targets)
             {
-                _targets.TryRemove(address, out _);
+                if (target is { Users: 0, Waiting: 0 })
+                {
+                    _targets.TryRemove(address, out _);
+                }
+                else if (target.IsProbeDue)
+                {
+                    due.Add(target);
+                }
             }
-
-            due = [.. _targets.Select(t => t.Value).Where(t => t.IsProbeDue)];
         }
 
         for (var i = 0; i < Math.Min(due.Count, ProbesPerRound); i++)
         {
             _nextProbe = (_nextProbe + 1) % due.Count;
             _ = due[_nextProbe].ProbeAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>Ejects and readmits replicas.</summary>
+    public void ReviewOutliers(EjectionReporter reporter)
+    {
+        lock (_lock)
+        {
+            foreach (var (service, ports) in _services)
+            {
+                foreach (var upstream in ports.Values)
+                {
+                    if (upstream.Outliers.Review() is { } notice)
+                    {
+                        reporter.Report(service, notice);
+                    }
+                }
+            }
+        }
+    }
+
+    public HashSet<Target> FindEjected()
+    {
+        lock (_lock)
+        {
+            return [.. _services.Values.SelectMany(ports => ports.Values).SelectMany(upstream => upstream.Outliers.Ejected).Select(member => member.Target)];
         }
     }
 
@@ -152,6 +185,13 @@ internal sealed class Upstreams : IDisposable
 
     private Target Make(IPEndPoint address) => new(address, _dial(address), Verdicts, _time);
 
+    private Target TargetAt(IPEndPoint address, ObjectReference? pod)
+    {
+        var target = _targets.GetOrAdd(address, Make);
+        target.Pod = pod is { Kind: "Pod", Name.Length: > 0 } ? pod : null;
+        return target;
+    }
+
     private void Fill(NamespacedName service, string port, Upstream upstream)
     {
         // Slices of names are passed over: a name could lead to what only this machine reaches.
@@ -166,10 +206,10 @@ internal sealed class Upstreams : IDisposable
             let address = IPAddress.TryParse(endpoint.Addresses?.FirstOrDefault(), out var parsed) ? parsed : null
             where address is not null && IsOutside(address)
             orderby isReady descending
-            select (Address: new IPEndPoint(address, number.GetValueOrDefault()), IsReady: isReady)).ToList();
+            select (Address: new IPEndPoint(address, number.GetValueOrDefault()), IsReady: isReady, Pod: endpoint.TargetRef)).ToList();
         var hasOwnFamily = found.Exists(e => e.Address.AddressFamily == _family);
         var targets = found.Where(e => !hasOwnFamily || e.Address.AddressFamily == _family).DistinctBy(e => e.Address).Take(MaxTargets)
-            .ToLookup(e => e.IsReady, e => _targets.GetOrAdd(e.Address, Make));
+            .ToLookup(e => e.IsReady, e => TargetAt(e.Address, e.Pod));
         upstream.Set([.. targets[true]], [.. targets[false]]);
         Count(upstream, 1);
     }

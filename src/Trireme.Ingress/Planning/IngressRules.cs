@@ -94,6 +94,7 @@ internal sealed class IngressRules(
                 MaxBodyBytes = AnnotationValues.Size(nginx["proxy-body-size"]) is > 0 and var bytes ? bytes : null,
                 IdleTimeout = NginxFilters.IdleTimeout(nginx),
                 ConnectTimeout = TimeSpan.FromSeconds(nginx.Number("proxy-connect-timeout") ?? 0),
+                Retry = nginx["proxy-next-upstream"] == "off" ? new RetryPolicy(0, [], TimeSpan.Zero) : null,
                 IsPatient = IsGrpc(nginx),
             };
         }

@@ -30,7 +30,12 @@ internal sealed partial class References(ClusterView view, Stock stock, Plan pla
     public static IEnumerable<T> OldestFirst<T>(IEnumerable<T> objects)
         where T : IKubernetesObject => objects.OrderBy(o => o.Metadata.CreationTimestamp).ThenBy(o => NamespacedName.Of(o).ToString(), StringComparer.Ordinal);
 
-    public RouteMeter MeterOf(string kind, IKubernetesObject route) => stock.Meters[$"{kind}/{NamespacedName.Of(route)}"];
+    public RouteMeter MeterOf(string kind, IKubernetesObject route)
+    {
+        var meter = stock.Meters[$"{kind}/{NamespacedName.Of(route)}"];
+        meter.Health?.Regarding = route;
+        return meter;
+    }
 
     /// <summary>Records an event if an access restriction closes all or part of an object, and returns whether one does.</summary>
     public bool ReportIfClosed(IKubernetesObject route)

@@ -3,6 +3,7 @@ using System.Text.RegularExpressions;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Routes;
 using Trireme.Client;
+using Trireme.Client.Events;
 using Trireme.Component.Metrics;
 using Trireme.Ingress.Access;
 using Trireme.Ingress.Backends;
@@ -13,7 +14,7 @@ using Trireme.Primitives;
 namespace Trireme.Ingress.Planning;
 
 /// <summary>What one plan takes over from the one before.</summary>
-internal sealed class Stock(WatchContext context, Upstreams upstreams, MetricsRegistry metrics)
+internal sealed class Stock(WatchContext context, Upstreams upstreams, MetricsRegistry metrics, IEventRecorder events)
 {
     private const int MaxPatternLength = 1024;
 
@@ -28,7 +29,9 @@ internal sealed class Stock(WatchContext context, Upstreams upstreams, MetricsRe
 
     public Kept<NamespacedName, TlsSecret> Secrets { get; } = new(name => new TlsSecret(context, name), (_, secret) => secret.Stop());
 
-    public Kept<string, RouteMeter> Meters { get; } = new(route => new RouteMeter(metrics, route), (_, meter) => meter.Remove());
+    public Kept<string, RouteMeter> Meters { get; } = new(
+        route => new RouteMeter(metrics, route) { Health = new RouteHealth(route, events, metrics, context.Time) },
+        (_, meter) => meter.Remove());
 
     /// <summary>Each for the whole of a text, in a time that grows with its length only; null for what is no such pattern.</summary>
     public Kept<string, Regex?> Patterns { get; } = new(Compile);

@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Trireme.Ingress.Backends;
 using Yarp.ReverseProxy.Forwarder;
 
@@ -8,8 +9,11 @@ namespace Trireme.Ingress.Routing;
 /// <summary>
 /// One request: what has been found out about it, and how it and its answer are changed on their way.
 /// </summary>
-internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTransformer
+internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTransformer, IProxiedRequest
 {
+    // A response of this size fits in the server's buffer, so a slow client does not delay it.
+    private const int SmallResponseBytes = 32 << 10;
+
     // The path has its form already, and must arrive as it was matched.
     private static readonly UriCreationOptions s_verbatim = new()
     {
@@ -62,6 +66,22 @@ internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTr
 
     public int Tries { get; set; }
 
+    public int Kind { get; set; }
+
+    public bool IsPinned { get; set; }
+
+    public bool IsCopyable { get; set; }
+
+    /// <summary>Null without a body. Trailers become available when the body has arrived, even if it has none.</summary>
+    public IHttpRequestTrailersFeature? Upload { get; set; }
+
+    public bool IsUploading => Upload is { Available: false };
+
+    public bool IsStreaming { get; private set; }
+
+    /// <summary>Whether the backend failed in a way that the status does not show.</summary>
+    public bool HasFailed { get; set; }
+
     public Uri UrlAt(Target target, Backend backend) =>
         new(string.Concat(backend.Tls is null ? target.Origin : target.TlsOrigin, SentPath, Query), in s_verbatim);
 
@@ -84,13 +104,22 @@ internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTr
     {
         var copiesBody = await base.TransformResponseAsync(httpContext, proxyResponse, cancellationToken);
 
+        // Another try may follow, so the handler filters its own error responses.
+        if (proxyResponse is null)
+        {
+            return copiesBody;
+        }
+
+        IsStreaming = httpContext.Response.ContentLength is null or > SmallResponseBytes;
+
         // YARP takes it for the proxy's own business. Here it is the site's.
-        if (proxyResponse?.Headers.NonValidated.TryGetValues("Strict-Transport-Security", out var strict) == true)
+        if (proxyResponse.Headers.NonValidated.TryGetValues("Strict-Transport-Security", out var strict))
         {
             httpContext.Response.Headers.StrictTransportSecurity = strict.ToString();
         }
 
-        if (proxyResponse is not null)
+        // A session moves only to a replica that does better than its own.
+        if (!IsPinned || httpContext.Response.StatusCode < StatusCodes.Status500InternalServerError)
         {
             Match!.Rule.Session?.Write(httpContext, Target!, IsHttps);
         }

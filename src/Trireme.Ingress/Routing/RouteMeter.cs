@@ -21,6 +21,9 @@ internal sealed class RouteMeter(MetricsRegistry metrics, string route)
 
     public string Route => route;
 
+    /// <summary>Null for the requests that match no route.</summary>
+    public RouteHealth? Health { get; init; }
+
     public void Count(int status, TimeSpan took)
     {
         if (!_isGone)
@@ -38,6 +41,7 @@ internal sealed class RouteMeter(MetricsRegistry metrics, string route)
     public void Remove()
     {
         _isGone = true;
+        Health?.Remove();
         Array.ForEach(s_codes, code => _requests.Remove(route, code));
         _retries.Remove(route);
         _unmirrored.Remove(route);

@@ -7,6 +7,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Ingress.Backends;
 using Trireme.Ingress.Routing;
 using Yarp.ReverseProxy.Forwarder;
 
@@ -78,6 +79,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
 
         var took = time.GetElapsedTime(began);
         (exchange.Match?.Rule.Meter ?? unrouted).Count(status, took);
+        exchange.Match?.Rule.Meter.Health?.Count(exchange.HasFailed || ServerErrors.IsError(status), exchange.Backend?.Upstream?.Service);
         log.Add(exchange, http.Request, status, took);
     }
 
@@ -187,7 +189,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
             : (ofRule.Redirect ?? ofBackend.Redirect) is { } redirect ? Redirect(http, exchange, redirect)
             : exchange.Backend?.Upstream is null ? match.Rule.WithoutBackend
             : via is null ? StatusCodes.Status508LoopDetected
-            : (exchange.Target = exchange.Backend.Upstream.Find(session) ?? exchange.Backend.Upstream.Pick()) is null ? StatusCodes.Status503ServiceUnavailable
+            : (exchange.Target = ChooseTarget(http, exchange, exchange.Backend.Upstream, session)) is null ? StatusCodes.Status503ServiceUnavailable
             : null;
         if (status is not null)
         {
@@ -206,6 +208,19 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         }
 
         return rewrite?.Template is { } template && !Templates.TryRewrite(template, exchange) ? StatusCodes.Status400BadRequest : null;
+    }
+
+    private static bool CanHaveBody(HttpContext http) => http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
+
+    private static bool IsUpgrade(HttpRequest request) => request.Headers.Upgrade.Count > 0 || HttpMethods.IsConnect(request.Method);
+
+    private static Target? ChooseTarget(HttpContext http, Exchange exchange, Upstream upstream, string? session)
+    {
+        var pinned = upstream.Find(session);
+        exchange.IsPinned = pinned is not null;
+        exchange.Kind = RequestKind.Of(exchange.Method, exchange.Path.Text, exchange.Query);
+        exchange.IsCopyable = Tries.IsSafe(exchange.Method) && !CanHaveBody(http) && !IsUpgrade(http.Request) && exchange.Match!.Rule.Retry is not { Attempts: 0 };
+        return pinned ?? upstream.PickFor(exchange);
     }
 
     private static int Redirect(HttpContext http, Exchange exchange, Location to)
@@ -248,7 +263,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         var (rule, backend) = (exchange.Match!.Rule, exchange.Backend!);
         using var deadline = (rule.Timeout ?? rule.BackendTimeout) is null ? null : new CancellationTokenSource(rule.Timeout ?? Timeout.InfiniteTimeSpan, time);
         var token = deadline?.Token ?? default;
-        var hasBody = http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
+        var hasBody = CanHaveBody(http);
         var hasMirrors = rule.Filters.Mirrors.Length + backend.Filters.Mirrors.Length > 0;
         try
         {
@@ -260,7 +275,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
             hasBody = hasBody && (!Http3.MayBeEmpty(http.Request) || await AwaitBodyAsync(http, token));
 
             // Only what says that it is small is waited for: a stream may wait for its answer.
-            var readsFirst = hasBody && rule.Retry is not null && http.Request.ContentLength <= KeptBody.MaxBytes;
+            var readsFirst = hasBody && rule.Retry is { Attempts: > 0 } && http.Request.ContentLength <= KeptBody.MaxBytes;
             var kept = readsFirst || (hasBody && hasMirrors) ? new KeptBody(http.Request.Body) : null;
             if (kept is not null)
             {
@@ -273,11 +288,31 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
                 await _mirroring.CopyAsync(http, exchange, ReadOnlyMemory<byte>.Empty);
             }
 
-            var isPatient = rule.IsPatient || exchange.Match.Grpc is not null || http.Request.Headers.Upgrade.Count > 0 || HttpMethods.IsConnect(http.Request.Method);
+            var isPatient = rule.IsPatient || exchange.Match.Grpc is not null || IsUpgrade(http.Request);
+            exchange.Upload = hasBody ? http.Features.Get<IHttpRequestTrailersFeature>() : null;
             using var tries = new Tries(backend.Handler ?? backends, exchange, time) { HasBody = hasBody, Body = kept?.Whole, Deadline = deadline, Began = began };
             var config = s_configs[(backend.IsHttp2 ? 2 : 0) + (isPatient ? 1 : 0)];
             config = rule.IdleTimeout is { } idle ? config with { ActivityTimeout = idle } : config;
             var error = await _forwarder.Value.SendAsync(http, exchange.Target!.Origin, tries, config, exchange, token);
+
+            // The idle timeout ends the forwarder's whole exchange, so this retry needs a new one.
+            if (error == ForwarderError.RequestTimedOut && tries.TryMoveAfterIdleTimeout())
+            {
+                http.Response.StatusCode = StatusCodes.Status200OK;
+                error = await _forwarder.Value.SendAsync(http, exchange.Target.Origin, tries, config, exchange, token);
+            }
+
+            if (!tries.HasResponse && !http.Response.HasStarted)
+            {
+                exchange.FilterAnswer(http);
+            }
+
+            var wasServedInTime = tries.Finish(error);
+            if (wasServedInTime && exchange.IsCopyable && backend.Upstream.Outliers.TakeCopy(exchange, exchange.Target) is { } doubtful)
+            {
+                await _mirroring.TestAsync(http, exchange, doubtful);
+            }
+
             if (hasMirrors && hasBody)
             {
                 await _mirroring.CopyAsync(http, exchange, kept!.Whole);

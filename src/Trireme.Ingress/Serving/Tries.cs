@@ -1,12 +1,13 @@
 using Trireme.Ingress.Backends;
 using Trireme.Ingress.Routing;
+using Yarp.ReverseProxy.Forwarder;
 
 namespace Trireme.Ingress.Serving;
 
 /// <summary>Sends one request until it has an answer. The forwarder sees one exchange.</summary>
 /// <remarks>
 /// What was not connected goes to another target, whatever it is. What a backend may have seen is sent again only if that does no harm (GET, HEAD, OPTIONS) or the rule asks for it,
-/// and if all of its body is still here.
+/// and if all of its body is still here. Retries that the rule does not ask for have a budget.
 /// </remarks>
 internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeProvider time) : HttpMessageInvoker(handler, disposeHandler: false)
 {
@@ -14,6 +15,9 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
     private const int MaxUnasked = 2;
 
     private static readonly TimeSpan s_reconnectPause = TimeSpan.FromMilliseconds(250);
+
+    private HttpResponseMessage? _response;
+    private bool _isFinished;
 
     public bool HasBody { get; init; }
 
@@ -28,6 +32,14 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
 
     /// <summary>Whether the last try ran into the rule's timeout for backends.</summary>
     public bool HasTimedOut { get; private set; }
+
+    public bool HasResponse => _response is not null;
+
+    private Upstream Upstream => exchange.Backend!.Upstream!;
+
+    private OutlierDetector Outliers => Upstream.Outliers;
+
+    public static bool IsSafe(string method) => method is "GET" or "HEAD" or "OPTIONS";
 
     public override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
@@ -44,8 +56,8 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
 
         var rule = exchange.Match!.Rule;
         var isRepeatable = !HasBody || Body is not null;
-        var isHarmless = request.Method == HttpMethod.Get || request.Method == HttpMethod.Head || request.Method == HttpMethod.Options;
-        var retries = !isRepeatable ? 0 : rule.Retry?.Attempts ?? (isHarmless ? MaxUnasked : 0);
+        var unasked = IsSafe(request.Method.Method) ? MaxUnasked - exchange.Tries : 0;
+        var retries = isRepeatable ? rule.Retry?.Attempts ?? unasked : 0;
         var unconnected = 0;
         while (true)
         {
@@ -58,11 +70,13 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                 exchange.Tries++;
                 HasTimedOut = false;
                 target.Begin();
+                Outliers.Begin(exchange, target);
                 try
                 {
                     var response = await base.SendAsync(request, either?.Token ?? cancellationToken);
                     target.Answered();
-                    if (rule.Retry?.Codes.Contains((int)response.StatusCode) != true || retries-- <= 0)
+                    RecordStatus((int)response.StatusCode, began);
+                    if (retries-- <= 0 || !ShouldRetry((int)response.StatusCode, target))
                     {
                         // The rest of this try's time is for its body.
                         if (rule.BackendTimeout - time.GetElapsedTime(began) is { } left && !(rule.Timeout - time.GetElapsedTime(Began) < left))
@@ -70,19 +84,23 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                             Deadline!.CancelAfter(left > TimeSpan.Zero ? left : TimeSpan.Zero);
                         }
 
-                        return response;
+                        return _response = response;
                     }
 
+                    Outliers.End(exchange, Outcome.Unknown);
                     response.Dispose();
                 }
                 catch (HttpRequestException e) when (e.InnerException is NotConnectedException && ++unconnected <= MaxUnconnected)
                 {
+                    // A target that refuses connections is avoided already. One that fails the TLS handshake is not.
+                    Outliers.End(exchange, target.IsHealthy ? Outcome.Error : Outcome.Unknown);
                     wasSent = false;
                 }
                 catch (HttpRequestException e) when (e.InnerException is NotConnectedException && target.IsSilent && time.GetElapsedTime(Began) < rule.ConnectTimeout)
                 {
                     // Short attempts instead of one long one, so that another endpoint is used as soon as it is ready.
                     wasSent = false;
+                    Outliers.End(exchange, Outcome.Unknown);
                     await Task.Delay(s_reconnectPause, time, cancellationToken);
                 }
                 catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
@@ -94,8 +112,9 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                         throw;
                     }
 
-                    target.Failed();
-                    if ((HasTimedOut && rule.Retry is null) || retries-- <= 0)
+                    Outliers.End(exchange, HasTimedOut ? Outcome.Timeout : Outcome.Error);
+                    var mayRetry = rule.Retry is not null || (!HasTimedOut && Outliers.HasRetryBudget);
+                    if (!mayRetry || retries-- <= 0)
                     {
                         throw;
                     }
@@ -112,8 +131,69 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                 await Task.Delay(retry.Backoff, time, cancellationToken);
             }
 
-            exchange.Target = exchange.Backend!.Upstream!.Pick(target)!;
-            request.RequestUri = exchange.UrlAt(exchange.Target, exchange.Backend);
+            exchange.Target = Upstream.Pick(target)!;
+            request.RequestUri = exchange.UrlAt(exchange.Target, exchange.Backend!);
         }
     }
+
+    /// <summary>Chooses another target for a request that got no answer, if it may be sent again.</summary>
+    public bool TryMoveAfterIdleTimeout()
+    {
+        var mayRetry = !HasTimedOut && !HasBody && IsSafe(exchange.Method) && exchange.Match!.Rule.Retry is null && exchange.Tries <= MaxUnasked;
+        if (!mayRetry || !Outliers.HasRetryBudget || Upstream.SiblingOf(exchange.Target!) is not { } sibling)
+        {
+            return false;
+        }
+
+        Outliers.End(exchange, Outcome.Timeout);
+        exchange.Match!.Rule.Meter.CountRetry();
+        exchange.Target = sibling;
+        return true;
+    }
+
+    /// <summary>Records how the last try ended, and returns whether it was served in time.</summary>
+    public bool Finish(ForwarderError error)
+    {
+        var outcome = error switch
+        {
+            ForwarderError.None => _response is not null && ServerErrors.IsGrpcError(_response) ? Outcome.Error : Outcome.Served,
+            _ when HasTimedOut && !exchange.IsUploading => Outcome.Timeout,
+            ForwarderError.Request or ForwarderError.RequestBodyDestination or ForwarderError.ResponseBodyDestination => Outcome.Error,
+            ForwarderError.RequestTimedOut or ForwarderError.RequestCanceled or ForwarderError.RequestBodyCanceled or ForwarderError.ResponseBodyCanceled => Outcome.Abandoned,
+            _ => Outcome.Unknown,
+        };
+        var isInTime = Outliers.End(exchange, outcome);
+        _isFinished = true;
+
+        // Clients leave long polls too. That is a failure only while the Service serves nobody.
+        exchange.HasFailed = outcome == Outcome.Error || (outcome == Outcome.Abandoned && !exchange.IsStreaming && Outliers.IsFailing);
+        return isInTime && outcome == Outcome.Served;
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        if (!_isFinished)
+        {
+            Outliers.End(exchange, Outcome.Unknown);
+        }
+
+        base.Dispose(disposing);
+    }
+
+    // A good status leaves the try open: its body or trailers may still fail.
+    private void RecordStatus(int status, long began)
+    {
+        if (ServerErrors.IsError(status))
+        {
+            Outliers.End(exchange, Outcome.Error);
+        }
+        else
+        {
+            Outliers.ObserveLatency(exchange.Kind, time.GetElapsedTime(began));
+        }
+    }
+
+    private bool ShouldRetry(int status, Target target) => exchange.Match!.Rule.Retry is { } retry
+        ? retry.Codes.Contains(status)
+        : ServerErrors.IsError(status) && Outliers.HasRetryBudget && Outliers.MaySucceedElsewhere(exchange, target) && Upstream.SiblingOf(target) is not null;
 }

@@ -18,13 +18,13 @@ internal static class Parts
         node => new() { Metadata = Copy(node.Metadata), Spec = new() { PodCIDRs = node.Spec?.PodCIDRs }, Status = new() { Addresses = node.Status?.Addresses } });
 
     public static (Projection, Func<EndpointSlice, EndpointSlice>) OfSlice { get; } = (
-        Projection.Parse(Metadata + " addressType ports endpoints[]{addresses conditions nodeName}"),
+        Projection.Parse(Metadata + " addressType ports endpoints[]{addresses conditions nodeName targetRef{kind name uid}}"),
         slice => new()
         {
             Metadata = Copy(slice.Metadata),
             AddressType = slice.AddressType,
             Ports = slice.Ports,
-            Endpoints = slice.Endpoints?.ConvertAll(e => new Endpoint { Addresses = e.Addresses, Conditions = e.Conditions, NodeName = e.NodeName }),
+            Endpoints = slice.Endpoints?.ConvertAll(e => new Endpoint { Addresses = e.Addresses, Conditions = e.Conditions, NodeName = e.NodeName, TargetRef = Copy(e.TargetRef) }),
         });
 
     public static (Projection, Func<CustomResourceDefinition, CustomResourceDefinition>) OfDefinition { get; } = (
@@ -35,6 +35,8 @@ internal static class Parts
             Spec = new() { Versions = definition.Spec?.Versions?.ConvertAll(v => new CustomResourceDefinitionVersion { Name = v.Name, Served = v.Served }) },
             Status = new() { Conditions = definition.Status?.Conditions },
         });
+
+    private static ObjectReference? Copy(ObjectReference? read) => read is null ? null : new() { Kind = read.Kind, Name = read.Name, Uid = read.Uid };
 
     private static ObjectMeta Copy(ObjectMeta read) =>
         new() { Name = read.Name, Namespace = read.Namespace, Uid = read.Uid, ResourceVersion = read.ResourceVersion, Labels = read.Labels, OwnerReferences = read.OwnerReferences };

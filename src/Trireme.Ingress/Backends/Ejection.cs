@@ -1,0 +1,49 @@
+namespace Trireme.Ingress.Backends;
+
+/// <summary>The way back of an ejected replica: which requests may test it, and when it has passed.</summary>
+/// <param name="kinds">The kinds of request that it has to serve.</param>
+/// <param name="relapses">Each doubles the length of the test, so that a flapping replica stays out.</param>
+/// <param name="began">When it was ejected.</param>
+internal sealed class Ejection(ulong kinds, int relapses, TimeSpan began)
+{
+    private const int TrialsToPass = 10;
+    private const int MaxDoublings = 3;
+
+    // Keeps the requests that are lost in trials under 1 %.
+    private const int RequestsPerLostTrial = 120;
+
+    private static readonly TimeSpan s_pauseAfterFailure = TimeSpan.FromSeconds(5);
+
+    // The requests that it failed may never come again.
+    private static readonly TimeSpan s_anyRequestAfter = TimeSpan.FromMinutes(3);
+
+    private TimeSpan _failedAt = began;
+    private double _requestsSinceFailure;
+    private int _passed;
+
+    public TimeSpan FailedAt => _failedAt;
+
+    public bool IsOver => _passed >= TrialsToPass;
+
+    /// <param name="share">Ejected replicas share the allowance for lost trials.</param>
+    public void CountRequest(double share) => _requestsSinceFailure += share;
+
+    public bool Accepts(IProxiedRequest request, bool asCopy, TimeSpan now)
+    {
+        var isAffordable = asCopy || (!request.IsCopyable && _requestsSinceFailure >= RequestsPerLostTrial);
+        return (isAffordable && RequestKind.IsIn(request.Kind, kinds)) || now - _failedAt >= s_anyRequestAfter;
+    }
+
+    /// <summary>Returns the time of the next trial.</summary>
+    public TimeSpan RecordTrial(bool passed, TimeSpan now)
+    {
+        if (passed)
+        {
+            _passed++;
+            return now + TimeSpan.FromSeconds(1 << Math.Min(relapses, MaxDoublings));
+        }
+
+        (_passed, _requestsSinceFailure, _failedAt) = (0, 0, now);
+        return now + s_pauseAfterFailure;
+    }
+}
