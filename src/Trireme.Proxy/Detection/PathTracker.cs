@@ -62,6 +62,11 @@ internal sealed class PathTracker(IPNetwork destination, PathStatus? saved, IPro
             // The outstanding probe may have been for a probe pod that is gone.
             (_podMtus, _nonce, _controls, _unanswered) = ((network.PodMtu, peerPodMtu), 0, null, 0);
             _cause = PathHealth.Unknown;
+            if (_podMtus.Own > 0 && _source is null)
+            {
+                // Answers to the node's address do not show that pod addresses ever passed.
+                (_source, _verdict) = (peer.SourceFor(destination), null);
+            }
         }
 
         _misses = IsAwaitingReply ? _misses + 1 : 0;

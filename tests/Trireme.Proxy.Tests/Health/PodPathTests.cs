@@ -46,6 +46,9 @@ public sealed class PodPathTests : IAsyncDisposable
     {
         await StartAsync(deniesAll: true);
 
+        // More than one for each peer, so the source port has changed.
+        await UntilAsync(() => EstablishedProbeFlows() > 2);
+
         Filter(Ill.Network, "ip", "policy drop; ct state established,related accept");
 
         await UntilAsync(() => Ill.Problem?.Reason == NetworkDiagnosis.ForwardingBlocked);
@@ -139,6 +142,12 @@ public sealed class PodPathTests : IAsyncDisposable
                 ],
             },
         };
+
+    private int EstablishedProbeFlows() =>
+        Ill
+            .Network.Inside("conntrack", "-L -p udp -s 10.201.1.254 --dport 7447 -u SEEN_REPLY")
+            .Succeeded()
+            .Count(character => character == '\n');
 
     private async Task UntilAsync(Func<bool> condition)
     {
