@@ -167,7 +167,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
         SeedApplication(
             "slow",
             1,
-            pod => pod.Status!.StartTime = _harness.Time.GetUtcNow(),
+            pod => pod.Status!.StartTime = pod.Status.Conditions![0].LastTransitionTime = _harness.Time.GetUtcNow(),
             deployment =>
                 deployment.Spec!.Template!.Spec!.Containers![0].StartupProbe = new()
                 {
