@@ -5,6 +5,8 @@ namespace Trireme.Chaos.Matrix;
 /// <summary>How a cell ended. Times are seconds since its fault began. In JSON, fields are only ever added.</summary>
 public sealed record CellResult(string Part, string Mode, string Description)
 {
+    internal const string Interrupted = "interrupted";
+
     public string Name => $"{Part}-{Mode}";
 
     public CellVerdict Verdict =>
@@ -36,7 +38,8 @@ public sealed record CellResult(string Part, string Mode, string Description)
 
     public IReadOnlyList<string> Failures { get; init; } = [];
 
-    internal CellResult Fail(string? reason) => reason is null ? this : this with { Failures = [.. Failures, reason] };
+    internal CellResult Fail(string? reason) =>
+        reason is null ? this : this with { Failures = [.. Failures.Union([reason])] };
 }
 
 [JsonConverter(typeof(JsonStringEnumConverter<CellVerdict>))]

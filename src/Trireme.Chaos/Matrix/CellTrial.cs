@@ -31,7 +31,7 @@ internal static class CellTrial
         }
 
         result ??= new CellResult(cell.Part, cell.Mode, cell.Description).Fail(
-            stop.IsCancellationRequested ? "interrupted" : $"the fault did not take effect: {injectionError}"
+            stop.IsCancellationRequested ? CellResult.Interrupted : $"the fault did not take effect: {injectionError}"
         );
         result = result with { Machine = strike.Machines[0], Notes = [.. strike.Notes.Distinct()] };
         return undoError is null ? result : result.Fail($"holding or undoing the fault failed: {undoError}");

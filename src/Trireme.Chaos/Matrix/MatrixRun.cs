@@ -152,7 +152,7 @@ public sealed class MatrixRun
             await AwaitServiceAsync(cell, stop);
             await CheckWritesAsync(stop);
         });
-        return result.Fail(error);
+        return result.Fail(error is not null && stop.IsCancellationRequested ? CellResult.Interrupted : error);
     }
 
     private async Task<string> PrepareAsync(Cell cell, CancellationToken stop)
