@@ -5,7 +5,7 @@ namespace Trireme.Cluster.Images;
 /// <summary>Trireme's own images in a machine's containerd, by its tool <c>ctr</c>.</summary>
 /// <param name="run">Runs ctr with these arguments, after those that name the socket and the namespace; exit code and what it said.</param>
 /// <param name="flush">Waits until what containerd has written is on the disk.</param>
-internal sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationToken, Task<(int Code, string Output)>> run, Action? flush = null)
+public sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationToken, Task<(int Code, string Output)>> run, Action? flush = null)
 {
     /// <summary>Containerd's mark of an image that no garbage collection may take: kubelets go by it.</summary>
     private const string Pinned = "io.cri-containerd.pinned=pinned";

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Images;
 using Trireme.Cluster.Reboots;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Resources;
@@ -330,7 +331,13 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         var directory = new MachineDirectory(DataDirectory);
         var config = MachineConfig.TryLoad(directory) ?? throw new LabException($"machine {machine.Name} is not set up: run 'trireme up'");
         var ctr = new EngineChoice(config.Engines, EngineFolder.Of(config)).Find("ctr") ?? "ctr";
-        await RunAsync([ctr, "--address", directory.ContainerdSocket, "--namespace", "k8s.io", "images", "import", archive.FullName], cancellationToken);
+        string[] command = [ctr, "--address", directory.ContainerdSocket, "--namespace", "k8s.io"];
+        var images = new ContainerdImages((arguments, stop) => TryRunAsync([.. command, .. arguments], stop));
+        if (await images.ImportAsync(archive.FullName, cancellationToken) is { } error)
+        {
+            throw new LabException($"{machine.Name}: {error}");
+        }
+
         await RunAsync(["sync", "--file-system", DataDirectory], cancellationToken); // containerd does not
     }
 
