@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster;
 
@@ -27,7 +28,7 @@ public static partial class PrivateFile
                 stream.Write(content);
                 if (durable)
                 {
-                    stream.Flush(flushToDisk: true);
+                    DiskSync.Flush(stream);
                 }
             }
 
@@ -123,12 +124,12 @@ public static partial class PrivateFile
     {
         foreach (var path in Directory.GetFileSystemEntries(directory, "*", SearchOption.AllDirectories).Append(directory))
         {
-            Flush(path, FSync);
+            Flush(path, DiskSync.TryFlush);
         }
     }
 
     // The new name is in the directory, which has a place of its own on the disk: without this a power cut may bring the old file back, or none.
-    private static void FlushDirectory(string path) => Flush(path, FSync);
+    private static void FlushDirectory(string path) => Flush(path, DiskSync.TryFlush);
 
     private static void Flush(string path, Func<SafeFileHandle, int> sync)
     {
@@ -142,10 +143,6 @@ public static partial class PrivateFile
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int FSync(SafeFileHandle handle);
 
     [LibraryImport("libc", EntryPoint = "syncfs", SetLastError = true)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]

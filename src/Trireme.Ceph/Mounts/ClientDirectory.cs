@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
+using Trireme.Primitives;
 
 namespace Trireme.Ceph.Mounts;
 
@@ -79,7 +80,7 @@ public sealed partial record ClientDirectory(string Root, VolumeHandle Volume)
         using (var file = File.Create(path + ".tmp"))
         {
             file.Write(Encoding.ASCII.GetBytes(address));
-            file.Flush(flushToDisk: true);
+            DiskSync.Flush(file);
         }
 
         File.Move(path + ".tmp", path, overwrite: true);

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Ceph.Mounts;
@@ -38,7 +39,7 @@ public static partial class TreeSync
     {
         var descriptor = Open(path, ReadOnlyCloseOnExec);
         using var owner = new SafeFileHandle(descriptor, ownsHandle: true);
-        if (descriptor < 0 || FileSync(descriptor) < 0)
+        if (descriptor < 0 || DiskSync.TryFlush(owner) != 0)
         {
             var reason = Marshal.GetLastPInvokeErrorMessage();
             throw new IOException($"cannot sync {Encoding.UTF8.GetString(path).TrimEnd('\0')}: {reason}");
@@ -47,7 +48,4 @@ public static partial class TreeSync
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true)]
     private static partial int Open(byte[] path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
-    private static partial int FileSync(int descriptor);
 }

@@ -41,7 +41,7 @@ public sealed class DirectoryTarget(string path, TimeProvider time, TimeSpan? ti
             {
                 await write(stream, cancellationToken);
                 Failpoints.Reach(Moment.InSnapshot);
-                await _guard.CallAsync(() => file.Flush(flushToDisk: true), cancellationToken);
+                await _guard.CallAsync(() => DiskSync.Flush(file), cancellationToken);
             }
 
             await _guard.CallAsync(() => PrivateFile.MoveDurably(partial, Path.Combine(path, name)), cancellationToken);

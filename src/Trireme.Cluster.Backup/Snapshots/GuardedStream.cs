@@ -35,7 +35,7 @@ internal sealed class GuardedStream(Stream inner, StallGuard guard) : Unseekable
             _unflushed += buffer.Length;
             if (_unflushed >= FlushBytes && inner is FileStream file)
             {
-                file.Flush(flushToDisk: true);
+                DiskSync.Flush(file);
                 _unflushed = 0;
             }
 

@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
 using Trireme.Component.Mounts;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Daemons;
 
@@ -133,7 +134,7 @@ internal sealed partial record BlockDevice(string Name)
             await RandomAccess.WriteAsync(handle, new byte[Chunk], offset, cancellationToken);
         }
 
-        RandomAccess.FlushToDisk(handle);
+        DiskSync.Flush(handle, Path);
     }
 
     private static bool HasOpen(string process, List<string> paths)

@@ -217,7 +217,7 @@ internal sealed class LocalDisks(CephDirectory directory, LocalDaemons daemons, 
         }
 
         file.SetLength(disk.SizeBytes);
-        file.Flush(flushToDisk: true);
+        DiskSync.Flush(file);
     }
 
     private void Link(CephDaemon daemon, string? target)

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Upgrades;
@@ -45,7 +46,7 @@ public sealed class ProgramShelf(MachineDirectory directory)
                     throw new PhaseException($"Binary checksum mismatch (expected {program.Short}, got {found[..12]}): it is damaged or was modified in transit");
                 }
 
-                file.Flush(flushToDisk: true);
+                DiskSync.Flush(file);
             }
 
             PrivateFile.MoveDurably(temporary, path);

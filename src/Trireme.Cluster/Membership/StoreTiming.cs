@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Membership;
 
@@ -44,7 +45,7 @@ public sealed record StoreTiming(int HeartbeatMilliseconds, int ElectionMillisec
         {
             file.Write(block);
             var start = time.GetTimestamp();
-            file.Flush(flushToDisk: true);
+            DiskSync.Flush(file);
             times.Add(time.GetElapsedTime(start));
         }
 

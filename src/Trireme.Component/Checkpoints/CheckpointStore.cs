@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Checkpoints;
 
@@ -9,7 +9,6 @@ namespace Trireme.Component.Checkpoints;
 /// <param name="key">Encrypts their contents; null leaves them plain.</param>
 public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
 {
-    private const int SyncUnsupported = 22; // EINVAL
     private const UnixFileMode FileMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode DirectoryMode = FileMode | UnixFileMode.UserExecute;
 
@@ -46,11 +45,7 @@ public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
         }))
         {
             file.Write(content);
-            file.Flush();
-            if (DirectorySync.Flush(file.SafeFileHandle) is not (0 or SyncUnsupported) and var errno)
-            {
-                throw new IOException($"fsync {temporary}: {Marshal.GetPInvokeErrorMessage(errno)}", errno);
-            }
+            DiskSync.Flush(file);
         }
 
         File.Move(temporary, path, overwrite: true);
@@ -73,8 +68,8 @@ public sealed class CheckpointStore(string directory, CheckpointKey? key = null)
     /// <summary>Creates an empty file whose name survives a power cut; false when the disk does not take it.</summary>
     public bool TryCreateDurably(string folder, string name) =>
         TrySave(Path.Combine(folder, name), [])
-        && DirectorySync.TryFlush(Path.Combine(directory, folder))
-        && DirectorySync.TryFlush(directory);
+        && DiskSync.TryFlushDirectory(Path.Combine(directory, folder)) == 0
+        && DiskSync.TryFlushDirectory(directory) == 0;
 
     /// <summary>The content, or null when there is no such file, or the key does not open it.</summary>
     public byte[]? Load(string name)

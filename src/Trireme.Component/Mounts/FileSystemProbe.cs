@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Trireme.Component.Checkpoints;
+using Trireme.Primitives;
 
 namespace Trireme.Component.Mounts;
 
@@ -31,7 +31,7 @@ public static partial class FileSystemProbe
         }
 
         // After an error, newer kernels leave ext4 mounted "rw". A sync still reports it.
-        if (FaultOf(DirectorySync.Flush(directory)) is not FileSystemFault.None and var fault)
+        if (FaultOf(DiskSync.TryFlushDirectory(directory)) is not FileSystemFault.None and var fault)
         {
             return fault;
         }

@@ -120,7 +120,7 @@ public sealed class UserNamespaces
         using (var file = new FileStream(path + ".new", FileMode.Create))
         {
             file.Write(System.Text.Encoding.UTF8.GetBytes($$"""{"uidMappings":{{mapping}},"gidMappings":{{mapping}}}"""));
-            file.Flush(flushToDisk: true);
+            DiskSync.Flush(file);
         }
 
         File.Move(path + ".new", path, overwrite: true);

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using Trireme.Api;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.Overlay;
 
@@ -90,7 +91,7 @@ internal sealed class WireGuardDevice(string name, string? folder)
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
         using var file = new FileStream(path, new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite });
         file.Write(Encoding.ASCII.GetBytes(secret.ToString()));
-        file.Flush(flushToDisk: true);
+        DiskSync.Flush(file);
     }
 
     private async Task<bool> MakeAsync(CancellationToken cancellationToken) =>

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using Trireme.Primitives;
 using Trireme.Storage.Etcd.Rpc;
 using Trireme.Storage.Etcd.Transport;
 
@@ -28,7 +29,7 @@ internal static class SnapshotFile
                 }
 
                 await CheckAsync(file, cancellationToken);
-                file.Flush(flushToDisk: true);
+                DiskSync.Flush(file);
             }
 
             File.Move(partial, path, overwrite: true);

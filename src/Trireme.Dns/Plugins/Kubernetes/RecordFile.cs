@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Trireme.Dns.Wire;
+using Trireme.Primitives;
 
 namespace Trireme.Dns.Plugins.Kubernetes;
 
@@ -52,7 +53,7 @@ internal static class RecordFile
         {
             file.Write(bytes);
             file.Write(SHA256.HashData(bytes));
-            file.Flush(flushToDisk: true);
+            DiskSync.Flush(file);
         }
 
         File.Move(temporary, path, overwrite: true);

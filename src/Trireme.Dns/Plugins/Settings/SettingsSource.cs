@@ -5,6 +5,7 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
+using Trireme.Primitives;
 
 namespace Trireme.Dns.Plugins.Settings;
 
@@ -103,7 +104,7 @@ internal sealed class SettingsSource(
             using (var file = File.Create(_file + ".new"))
             {
                 file.Write(_applied);
-                file.Flush(flushToDisk: true);
+                DiskSync.Flush(file);
             }
 
             File.Move(_file + ".new", _file!, overwrite: true);

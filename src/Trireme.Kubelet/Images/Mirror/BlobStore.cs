@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Images.Mirror;
 
@@ -73,7 +74,7 @@ internal sealed partial class BlobStore(string containerdDirectory, string direc
                     await file.WriteAsync(chunk, cancellationToken);
                 }
 
-                file.Flush(flushToDisk: true);
+                DiskSync.Flush(file);
             }
 
             if (Blob.Algorithm + Convert.ToHexStringLower(hash.GetHashAndReset()) != blob.Digest)
