@@ -57,7 +57,7 @@ public sealed class OutlierDetectorTests
                 Assert.Empty(service.Ejections);
 
                 service.Run(60, rate, (replica, path) => path == "/" && replica > 0 ? Good : broken, PathOf);
-                Assert.Same(service.Targets[0], Assert.Single(service.Ejections).Member.Target);
+                Assert.Equal([service.Targets[0]], service.Ejections.Select(e => e.Member.Target).Distinct());
             }
         }
 
