@@ -38,13 +38,20 @@ internal static class AlertPayload
 
     private static string Status(bool isResolved) => isResolved ? "resolved" : "firing";
 
-    // Slack and Mattermost show this field, and read angle brackets as links and mentions.
+    // Slack and Mattermost show this field.
     private static string Text(Delivery item)
     {
         var detail = item.IsResolved ? item.Alert.Subject : item.Alert.Description;
         return $"[{Status(item.IsResolved)}] {item.Alert.Name} in {item.Cluster}"
-            + (detail is null ? "" : ": " + detail.Replace("<", "&lt;", StringComparison.Ordinal));
+            + (detail is null ? "" : ": " + EscapeForChat(detail));
     }
+
+    // Both read angle brackets as links and mentions. A zero-width space breaks Mattermost's @name and [link](url).
+    private static string EscapeForChat(string text) =>
+        text.Replace("&", "&amp;", StringComparison.Ordinal)
+            .Replace("<", "&lt;", StringComparison.Ordinal)
+            .Replace("@", "@\u200B", StringComparison.Ordinal)
+            .Replace("](", "]\u200B(", StringComparison.Ordinal);
 
     private static ApiObject Labels(Delivery item)
     {

@@ -22,7 +22,7 @@ internal sealed class PodDiagnosis(InformerFactory informers)
             ? OwnerReferences.ControllerOf(set)
             : null;
         return (deployment ?? OwnerReferences.ControllerOf(pod)) is { Kind: not "Node" } owner
-            ? new(owner.Kind ?? "", pod.Metadata.Namespace ?? "", owner.Name ?? "")
+            ? Subject.OfReference(owner.Kind, pod.Metadata.Namespace, owner.Name)
             : Subject.Of(pod);
     }
 

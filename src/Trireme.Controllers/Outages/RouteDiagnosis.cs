@@ -54,7 +54,7 @@ internal sealed class RouteDiagnosis
         verdict.Reason is RouteFailing or ReplicaFailing or "RouteRecovered" or "ReplicaRecovered";
 
     private static Subject SubjectOf(Event verdict) =>
-        new(verdict.InvolvedObject?.Kind ?? "", verdict.Metadata.Namespace ?? "", verdict.InvolvedObject?.Name ?? "");
+        Subject.OfReference(verdict.InvolvedObject?.Kind, verdict.Metadata.Namespace, verdict.InvolvedObject?.Name);
 
     private Symptom OfRoute(Event verdict)
     {

@@ -20,12 +20,21 @@ internal sealed record Subject(string Kind, string Namespace, string Name)
         where T : class, IKubernetesObject<T> =>
         new(T.Resource.Kind, obj.Metadata.Namespace ?? "", obj.Metadata.Name ?? "");
 
+    /// <summary>The API accepts any text in a reference, which could overfill the report or alter the next step.</summary>
+    public static Subject OfReference(string? kind, string? space, string? name) =>
+        new(Sanitize(kind, maxLength: 63), space ?? "", Sanitize(name, maxLength: 253));
+
     public static Subject OfNode(string name) => new("Node", "", name);
 
     public static Subject Part(string name) => new("", "", name);
 
     public override string ToString() =>
         Namespace.Length > 0 ? $"{Kind} {Namespace}/{Name}" : $"{Kind} {Name}".TrimStart();
+
+    private static string Sanitize(string? text, int maxLength) =>
+        string.Concat(
+            (text ?? "").Take(maxLength).Select(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '.' ? c : '_')
+        );
 }
 
 /// <summary>Why something does not work.</summary>

@@ -116,6 +116,12 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
             return;
         }
 
+        // An event with an eventTime can name any namespace, of any length.
+        if (!string.IsNullOrEmpty(involved.Namespace) && involved.Namespace != e.Metadata.Namespace)
+        {
+            return;
+        }
+
         var about = new TimelineSubject(kind, involved.Namespace ?? "", name);
         var subject = workloads.OwnerOf(about) ?? about;
         var message = subject == about ? e.Message ?? "" : $"{kind} {name}: {e.Message}";

@@ -143,6 +143,17 @@ public sealed class NotifierTests : IAsyncLifetime
     }
 
     [Fact]
+    public void Chat_text_has_no_mentions_or_hidden_links()
+    {
+        var alert = _alerts[0] with { Description = "<!here> @all &#64;all [x](y)" };
+
+        var body = ApiNode.Parse(AlertPayload.ForWebhook(new Delivery(alert, "c", false, 1, _time.Start)));
+
+        Assert.Equal("[firing] X in c: &lt;!here> @\u200Ball &amp;#64;all [x]\u200B(y)", body["text"]!.AsString());
+        Assert.Equal(alert.Description, body["commonAnnotations"]!["description"]!.AsString());
+    }
+
+    [Fact]
     public async Task An_older_server_keeps_sending_its_alerts_and_never_sees_those_with_a_subject()
     {
         var older = $$"""

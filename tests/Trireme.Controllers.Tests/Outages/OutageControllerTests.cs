@@ -100,6 +100,17 @@ public sealed class OutageControllerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task References_are_reported_as_plain_names_of_limited_length()
+    {
+        var owner = OwnerReferences.ToController(Seed(Objects.ReplicaSet(1)));
+        owner.Name = new string('x', 1000);
+        Seed(Objects.Pod("stuck", ready: false), pod => pod.Metadata.OwnerReferences = [owner]);
+        SeedEvent("a; b\n", "web", "RouteFailing", "Most requests fail");
+
+        await ExpectAsync("RouteFailing a__b_ default/web", $"PodStuck ReplicaSet default/{new string('x', 253)}");
+    }
+
+    [Fact]
     public async Task Routine_states_are_not_reported()
     {
         Seed(Objects.Deployment(0));

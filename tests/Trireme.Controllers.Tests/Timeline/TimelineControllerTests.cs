@@ -61,6 +61,34 @@ public sealed class TimelineControllerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task An_event_about_another_namespace_is_not_recorded()
+    {
+        await StartAsync();
+        _harness.Api.Seed(
+            new Event
+            {
+                Metadata = new() { Namespace = Objects.Ns, Name = "across" },
+                InvolvedObject = new()
+                {
+                    Kind = "Deployment",
+                    Namespace = "other",
+                    Name = "web",
+                },
+                Type = "Warning",
+                Reason = "Failed",
+                Action = "Test",
+                ReportingComponent = "test",
+                ReportingInstance = "test",
+                EventTime = _harness.Time.GetUtcNow(),
+            }
+        );
+        Warn("BackOff");
+
+        await UntilAsync(e => e.Reason == "BackOff");
+        Assert.Single(Entries);
+    }
+
+    [Fact]
     public async Task Only_new_data_in_a_used_secret_is_a_change()
     {
         await StartAsync();
