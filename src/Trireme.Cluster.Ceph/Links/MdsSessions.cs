@@ -13,18 +13,22 @@ namespace Trireme.Cluster.Links;
 /// </remarks>
 internal sealed class MdsSessions(string socket, ILogger logger)
 {
+    private const int RoundsToReconnect = 3;
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>Evicts and blocklists the clients on these machines, if a takeover is waiting for them.</summary>
+    private Dictionary<long, int> _awaitedRounds = [];
+
+    /// <summary>Evicts and blocklists the clients on these machines, if a takeover keeps waiting for them.</summary>
     public async Task StopWaitingForAsync(IReadOnlyList<IPAddress> machines, CancellationToken cancellationToken)
     {
         if (machines.Count == 0 || !File.Exists(socket))
         {
+            _awaitedRounds.Clear();
             return;
         }
 
         var sessions = await AdminSocket.RunAsync(socket, new("session ls"), s_timeout, cancellationToken);
-        await Task.WhenAll(AwaitedOn(machines, sessions).Select(EvictAsync));
+        await Task.WhenAll(Overdue(AwaitedOn(machines, sessions)).Select(EvictAsync));
 
         Task EvictAsync(long id)
         {
@@ -50,5 +54,13 @@ internal sealed class MdsSessions(string socket, ILogger logger)
             where IPEndPoint.TryParse(address.Split('/')[0], out var client) && machines.Contains(client.Address)
             select session.GetProperty("id").GetInt64(),
         ];
+    }
+
+    /// <summary>Takes in one round's awaited clients, and returns those whose time is over.</summary>
+    /// <remarks>A kernel client still reconnects when all processes of its machine are stalled.</remarks>
+    internal List<long> Overdue(IEnumerable<long> awaited)
+    {
+        _awaitedRounds = awaited.ToDictionary(id => id, id => _awaitedRounds.GetValueOrDefault(id) + 1);
+        return [.. _awaitedRounds.Where(pair => pair.Value >= RoundsToReconnect).Select(pair => pair.Key)];
     }
 }

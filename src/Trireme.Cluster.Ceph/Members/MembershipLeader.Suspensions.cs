@@ -32,7 +32,9 @@ internal sealed partial class MembershipLeader
         }
 
         var times = await _writeTimer.MeasureAsync(view, _policy.SuspectsSlowness, cancellationToken);
-        var faults = _policy.Observe(view with { WriteTimes = times });
+        var isAnySlow = times.Values.Any(taken => taken >= OsdPolicy.SlowWrite && taken < OsdPolicy.HungWrite);
+        var targets = isAnySlow ? await ReadBackfillTargetsAsync(cancellationToken) : [];
+        var faults = _policy.Observe(view with { WriteTimes = times, BackfillTargets = targets });
         foreach (var node in faults.GroupBy(f => f.Osd.Host ?? "").Where(node => assignments.ContainsKey(node.Key)))
         {
             assignments[node.Key] = assignments[node.Key] with
@@ -47,6 +49,23 @@ internal sealed partial class MembershipLeader
             && !OsdPolicy.IsNeeded(f.Osd, view)
         );
         return candidates.Count > 0 ? candidates[0] : null;
+    }
+
+    // By default, no health check reports misplaced data.
+    private async Task<List<int>> ReadBackfillTargetsAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var groups = await PlacementGroup
+                .ListAsync(ceph, cancellationToken)
+                .WaitAsync(OsdPolicy.HungWrite, time, cancellationToken);
+            return [.. groups.SelectMany(group => group.BackfillTargets)];
+        }
+        catch (Exception e) when (e is CephException or TimeoutException)
+        {
+            // The manager is failing over, and nothing is suspended without its consent.
+            return [];
+        }
     }
 
     /// <returns>Why it has to wait, or null.</returns>

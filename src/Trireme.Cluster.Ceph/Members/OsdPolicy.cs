@@ -11,6 +11,9 @@ internal sealed record OsdView(IReadOnlyList<OsdEntry> Osds, IReadOnlyList<Stora
     /// <summary>How long a test write took on each OSD; empty unless something looked slow.</summary>
     public IReadOnlyDictionary<int, TimeSpan> WriteTimes { get; init; } = new Dictionary<int, TimeSpan>();
 
+    /// <summary>The OSDs that data is moving to; empty unless a test write was slow.</summary>
+    public IReadOnlyList<int> BackfillTargets { get; init; } = [];
+
     public bool HasSlowRequests => Checks.Contains("SLOW_OPS");
 
     public StorageNode NodeOf(OsdEntry osd) => StorageNode.Named(Nodes, osd.Host ?? "");
@@ -97,6 +100,19 @@ internal sealed class OsdPolicy(TimeProvider time)
             .Any(peer => peer.IsReady && peer.Unreachable.Contains(node.Name) && node.Unreachable.Contains(peer.Name));
     }
 
+    // The ends of the link do not count: the leader's test write may have to cross it.
+    private static bool HasSlowThirdNode(OsdEntry osd, OsdView view) =>
+        view.SiblingsOf(osd)
+            .Where(sibling => !view.NodeOf(osd).Unreachable.Contains(view.NodeOf(sibling).Name))
+            .Any(sibling => view.WriteTimes.GetValueOrDefault(sibling.Id) >= SlowWrite);
+
+    private static bool StillApplies(Suspension suspension, OsdEntry osd, OsdView view)
+    {
+        var hasReturned = osd.IsUp || osd.UpFrom != suspension.UpFrom;
+        var isLinkRepaired = suspension.Fault == OsdFault.LinkBroken && !YieldsToPeer(osd, view);
+        return !suspension.HasEnded || (!hasReturned && !isLinkRepaired);
+    }
+
     private static OsdFault? SymptomOf(OsdEntry osd, OsdView view)
     {
         if (!osd.IsUp)
@@ -104,7 +120,7 @@ internal sealed class OsdPolicy(TimeProvider time)
             return osd.UpFrom > 0 && view.NodeOf(osd).IsReady ? OsdFault.OsdDown : null;
         }
 
-        if (view.HasSlowRequests && YieldsToPeer(osd, view))
+        if (view.HasSlowRequests && YieldsToPeer(osd, view) && !HasSlowThirdNode(osd, view))
         {
             return OsdFault.LinkBroken;
         }
@@ -117,7 +133,8 @@ internal sealed class OsdPolicy(TimeProvider time)
         var isOutlier = own >= SlowWrite && others.Count > 0 && own >= others[others.Count / 2] * SlownessFactor;
 
         // A disk that is catching up has more to write than the others.
-        var isExcused = own < HungWrite && view.Checks.Contains("PG_DEGRADED");
+        var isCatchingUp = view.Checks.Contains("PG_DEGRADED") || view.BackfillTargets.Contains(osd.Id);
+        var isExcused = own < HungWrite && isCatchingUp;
         if (!isOutlier || isExcused)
         {
             return null;
@@ -166,10 +183,7 @@ internal sealed class OsdPolicy(TimeProvider time)
 
     private OsdFault? FaultOf(OsdEntry osd, OsdView view)
     {
-        if (
-            osd.Suspension is { } suspension
-            && (!suspension.HasEnded || (!osd.IsUp && osd.UpFrom == suspension.UpFrom))
-        )
+        if (osd.Suspension is { } suspension && StillApplies(suspension, osd, view))
         {
             return suspension.Fault;
         }

@@ -5,6 +5,11 @@ namespace Trireme.Cluster.Members;
 /// <summary>A placement group's states, and the OSDs that serve it.</summary>
 internal sealed record PlacementGroup(string[] States, int[] Acting)
 {
+    /// <summary>The OSDs that should hold it.</summary>
+    public int[] Up { get; init; } = [];
+
+    public IEnumerable<int> BackfillTargets => States.Contains("backfilling") ? Up.Except(Acting) : [];
+
     public bool IsClean => IsActive && States.Contains("clean");
 
     private bool IsActive => States.Contains("active") && !States.Contains("stale");
@@ -22,7 +27,10 @@ internal sealed record PlacementGroup(string[] States, int[] Acting)
                 .Select(group => new PlacementGroup(
                     CephMaps.Text(group, "state").Split('+'),
                     [.. CephMaps.Items(group, "acting").Select(osd => osd.GetInt32())]
-                )),
+                )
+                {
+                    Up = [.. CephMaps.Items(group, "up").Select(osd => osd.GetInt32())],
+                }),
         ];
     }
 

@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Storage.V1;
 using Trireme.Api.Selectors;
 using Trireme.Api.Volumes;
 using Trireme.Client.Informers;
@@ -21,6 +22,7 @@ internal sealed class EvacuationPlanner(ControllerContext context, NodeDisruptio
     private readonly IIndexer<Namespace> _namespaces = context.Informers.For<Namespace>().Indexer;
     private readonly IIndexer<PersistentVolumeClaim> _claims = context.Informers.For<PersistentVolumeClaim>().Indexer;
     private readonly IIndexer<PersistentVolume> _volumes = context.Informers.For<PersistentVolume>().Indexer;
+    private readonly IIndexer<CSIDriver> _drivers = context.Informers.For<CSIDriver>().Indexer;
 
     public bool HasWorkloads(Node node) =>
         PodsOn(node).Any(pod => !BelongsToNode(pod) && pod.Status?.StartTime is not null);
@@ -123,6 +125,12 @@ internal sealed class EvacuationPlanner(ControllerContext context, NodeDisruptio
             return "it fits on no healthy node";
         }
 
+        var replacementWaits = KindOf(pod) == "StatefulSet" || VolumesOf(pod).Any(AttachesToOneNode);
+        if (!replacementWaits && !_fastEviction.AllowsOverlap(pod))
+        {
+            return "its replacement would start before it has stopped";
+        }
+
         var isSafe =
             await _fastEviction.IsStatelessAsync(pod, cancellationToken)
             || await _volumeFailover.HasOnlyReplicatedStateAsync(pod, cancellationToken)
@@ -142,6 +150,13 @@ internal sealed class EvacuationPlanner(ControllerContext context, NodeDisruptio
         var stored = await context.Client.FindAsync<Pod>(pod.Metadata.Namespace, pod.Metadata.Name!, cancellationToken);
         return stored?.Spec is { } spec && !PodFailover.WritesToHost(spec);
     }
+
+    // Access modes are enforced only when a volume is attached, and NFS, for one, never is.
+    private bool AttachesToOneNode(PersistentVolume volume) =>
+        volume.Spec is { Csi.Driver: { } driver, AccessModes: { } modes }
+        && _drivers.Get(null, driver)?.Spec?.AttachRequired != false
+        && !modes.Contains(PersistentVolumeAccessMode.ReadWriteMany)
+        && !modes.Contains(PersistentVolumeAccessMode.ReadOnlyMany);
 
     private Target? FindTarget(Pod pod, List<Target> targets)
     {

@@ -72,6 +72,10 @@ internal sealed class FastEviction(ControllerContext context)
             && PodFailover.Classify(stored.Metadata, stored.Spec, owner, podNamespace) == FailoverClass.Stateless;
     }
 
+    /// <summary>Whether the pod's workload runs old and new pods together anyway, as in a rolling update.</summary>
+    public bool AllowsOverlap(Pod pod) =>
+        PodFailover.Classify(null, new PodSpec(), WorkloadOf(pod).Owner, null) == FailoverClass.Stateless;
+
     // The template is null unless a known controller will create a replacement.
     private (FailoverOwner Owner, PodTemplateSpec? Template) WorkloadOf(Pod pod)
     {

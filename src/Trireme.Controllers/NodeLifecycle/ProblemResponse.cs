@@ -46,14 +46,18 @@ internal sealed record ProblemResponse(string Type, bool AvoidsTraffic, TimeSpan
 
     /// <summary>Whether a running kubelet says which problem makes its node not ready.</summary>
     public static bool ExplainsNotReady(Node node) =>
-        node.Readiness() == "False"
-        && NodeProblems.Of(node).Any(problem => problem.Type is NodeProblems.Disk or NodeProblems.Runtime);
+        node.Readiness() == "False" && NodeProblems.Of(node).Any(CanCauseNotReady);
 
     /// <summary>Whether the kubelet can stop pods and unmount their volumes. A hung disk leaves it Ready.</summary>
     public static bool CanStopPods(Node node) => node.IsReady() && ProblemOf(node)?.Type != NodeProblems.Disk;
 
     /// <summary>Whether this type of problem can affect the pod at all.</summary>
     public bool Affects(Pod pod) => Type != NodeProblems.Network || pod.Spec?.HostNetwork != true;
+
+    // A runtime that is silent under load is reported as slow. Its pods still serve, and must not move.
+    private static bool CanCauseNotReady(NodeProblem problem) =>
+        problem is { Type: NodeProblems.Runtime, Reason: NodeProblems.Slow }
+        || (problem is { Type: NodeProblems.Disk or NodeProblems.Runtime } && NeedsResponse(problem));
 
     private static bool NeedsResponse(NodeProblem problem) =>
         problem switch

@@ -26,9 +26,9 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
 
     /// <summary>Whether the node's kubelet cannot be relied on to release any volume.</summary>
     public bool CannotRelease(Node? node) =>
-        IsLost(node) || (node is not null && IsBroken(node) && !ProblemResponse.CanStopPods(node));
+        IsLost(node) || (node is not null && IsBroken(node) && !MayStillStopPods(node));
 
-    /// <summary>Whether a terminating pod's volumes may be fenced. A ready kubelet gets its time first.</summary>
+    /// <summary>Whether a terminating pod's volumes may be fenced. A working kubelet gets its time first.</summary>
     public bool IsAbandoned(Pod pod) =>
         pod.Metadata.DeletionTimestamp is { } deadline
         && NodeOf(pod) is { } node
@@ -112,6 +112,10 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
 
         return await HasOnlyReplicatedStateAsync(pod, cancellationToken) && IsAbandoned(pod);
     }
+
+    // A node can be not ready for a cause, such as its CNI plugin, that does not keep pods from stopping.
+    private static bool MayStillStopPods(Node node) =>
+        ProblemResponse.CanStopPods(node) || ProblemResponse.ProblemOf(node)?.Type == ProblemResponse.NotReady;
 
     private bool IsBroken(Node node) => disruption.IsBroken(node) && !context.Options.IsAutomationPaused();
 

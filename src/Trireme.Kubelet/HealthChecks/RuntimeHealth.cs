@@ -20,6 +20,7 @@ internal sealed class RuntimeHealth(
     private const int FailuresToReport = 3;
     private const int RoundsToConfirm = 2;
     private const int RoundsUntilLate = 6;
+    private const int RoundsToConfirmUnderLoad = 36;
     private const int RoundsAfterSuccess = 12;
     private const int RoundsAfterFailure = 3;
     private static readonly TimeSpan s_testTimeout = TimeSpan.FromMinutes(2);
@@ -28,6 +29,7 @@ internal sealed class RuntimeHealth(
     private static readonly NodeProblem s_failing = Problem("StartsFailing", "fails to start containers");
     private static readonly NodeProblem s_hanging = Problem("StartsHanging", "hangs when it starts containers");
     private static readonly NodeProblem s_slow = Problem(NodeProblems.Slow, "starts containers slowly");
+    private static readonly NodeProblem s_starved = Problem(NodeProblems.Slow, "responds slowly under load");
     private static readonly NodeProblem s_noNetwork = Problem(
         NodeProblems.DependencyFailing,
         "gets no pod networks from the CNI plugin"
@@ -38,22 +40,23 @@ internal sealed class RuntimeHealth(
     private bool _isSuspect;
     private int _failures;
     private int _silentRounds;
+    private int _silentRoundsWithoutLoad;
     private int _pendingRounds;
     private int _testRounds;
     private int _restRounds;
 
-    /// <summary>Whether the machine's load explains a late start.</summary>
-    public Func<bool> IsSaturated { get; init; } = () => IsUnderPressure("cpu") || IsUnderPressure("io");
+    /// <summary>Whether the machine's load explains a delay; null if the kernel does not report it.</summary>
+    public Func<bool?> IsSaturated { get; init; } = () => IsUnderPressure("cpu") | IsUnderPressure("io");
 
     /// <summary>Runs one round, and returns what the node should report.</summary>
     public NodeProblem? Check(bool isSilent, CancellationToken cancellationToken)
     {
-        _silentRounds = isSilent ? _silentRounds + 1 : 0;
         if (isSilent)
         {
-            return _silentRounds >= RoundsToConfirm ? s_silent : _confirmed;
+            return CheckSilence();
         }
 
+        (_silentRounds, _silentRoundsWithoutLoad) = (0, 0);
         var (hasStarted, hasFailed) = starts.Take();
         _pendingRounds = starts.IsPending ? _pendingRounds + 1 : 0;
         _isSuspect |= hasFailed || _pendingRounds > RoundsToConfirm;
@@ -68,7 +71,8 @@ internal sealed class RuntimeHealth(
             ClearSuspicion();
         }
 
-        _testRounds = _test is null || hasStarted ? 0 : _testRounds + 1;
+        // No start is pending while the test pod is being removed.
+        _testRounds = _test is null || hasStarted || !starts.IsPending ? 0 : _testRounds + 1;
         _restRounds = Math.Max(0, _restRounds - 1);
         if (_isSuspect && _restRounds == 0)
         {
@@ -77,7 +81,7 @@ internal sealed class RuntimeHealth(
 
         if (_confirmed is null && _testRounds >= RoundsUntilLate)
         {
-            return IsSaturated() ? s_slow : s_hanging;
+            return IsSaturated() == false ? s_hanging : s_slow;
         }
 
         return _confirmed ?? (starts.IsNetworkFailing() ? s_noNetwork : null);
@@ -86,11 +90,24 @@ internal sealed class RuntimeHealth(
     private static NodeProblem Problem(string reason, string symptom) =>
         new(NodeProblems.Runtime, reason, $"The container runtime {symptom}: see the log of containerd");
 
-    // "some avg10=1.50 avg60=...": the percentage of time in which tasks waited. Without it, load cannot be ruled out.
-    private static bool IsUnderPressure(string resource) =>
-        KernelFile.Text($"/proc/pressure/{resource}").Split('=', '.') is not [_, var percent, ..]
-        || !int.TryParse(percent, out var value)
-        || value >= 40;
+    // "some avg10=1.50 avg60=...": the percentage of time in which tasks waited.
+    private static bool? IsUnderPressure(string resource) =>
+        KernelFile.Text($"/proc/pressure/{resource}").Split('=', '.') is [_, var percent, ..]
+        && int.TryParse(percent, out var value)
+            ? value >= 40
+            : null;
+
+    private NodeProblem? CheckSilence()
+    {
+        _silentRounds++;
+        _silentRoundsWithoutLoad += IsSaturated() == true ? 0 : 1;
+        if (_silentRoundsWithoutLoad >= RoundsToConfirm || _silentRounds >= RoundsToConfirmUnderLoad)
+        {
+            return s_silent;
+        }
+
+        return _silentRounds >= RoundsToConfirm ? s_starved : _confirmed;
+    }
 
     private void ClearSuspicion() => (_isSuspect, _confirmed, _failures, _pendingRounds) = (false, null, 0, 0);
 
@@ -101,9 +118,13 @@ internal sealed class RuntimeHealth(
             ClearSuspicion();
             _restRounds = RoundsAfterSuccess;
         }
+        else if (_isSuspect && result == s_hanging && IsSaturated() == true)
+        {
+            _confirmed ??= s_slow;
+        }
         else if (_isSuspect && result != s_silent)
         {
-            var isCertain = ++_failures >= FailuresToReport || (result == s_hanging && !IsSaturated());
+            var isCertain = ++_failures >= FailuresToReport || (result == s_hanging && IsSaturated() == false);
             _confirmed = isCertain ? result : _confirmed;
             _restRounds = isCertain ? RoundsAfterFailure : 0;
         }

@@ -49,6 +49,19 @@ public sealed class ResponsePolicyTests
     }
 
     [Theory]
+    [InlineData(NodeProblems.Disk, NodeProblems.Slow, false)]
+    [InlineData(NodeProblems.Runtime, NodeProblems.DependencyFailing, false)]
+    [InlineData(NodeProblems.Runtime, NodeProblems.Slow, true)]
+    public void Of_the_lesser_problems_only_a_slow_runtime_explains_not_ready(string type, string reason, bool explains)
+    {
+        _nodes[0].Report(type, reason, ready: "False");
+        Run(70);
+
+        Assert.Equal(explains, ProblemResponse.ExplainsNotReady(_nodes[0]));
+        Assert.Equal(!explains, Tainted.Any());
+    }
+
+    [Theory]
     [InlineData("Hung", 0)]
     [InlineData(NodeProblems.ReadOnly, 1)]
     public void Slow_siblings_excuse_a_hang_but_not_a_read_only_disk(string reason, int evacuations)

@@ -1,6 +1,8 @@
 using Trireme.Api;
+using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Storage.V1;
+using Trireme.Api.Volumes;
 using Trireme.Controllers.NodeLifecycle;
 using Trireme.Controllers.Runtime;
 
@@ -55,6 +57,62 @@ public sealed partial class VolumeFailoverTests
 
         await PassAsync(6);
         Assert.Equal(["db"], Detaching);
+    }
+
+    [Fact]
+    public async Task On_a_node_that_is_only_not_ready_pods_get_their_grace_period_before_they_are_fenced()
+    {
+        Run("db");
+        await FallIllAsync(null, "False");
+        await PassAsync(60, 0, 29);
+        Assert.Equal(["db"], Evicted);
+        Assert.Empty(Detaching);
+
+        await PassAsync(6);
+        Assert.Equal(["db"], Detaching);
+    }
+
+    [Theory]
+    [InlineData("Recreate", ReplicatedStorage.Driver, "ReadWriteMany", false)]
+    [InlineData("Recreate", "nfs.example.com", "ReadWriteOnce", false)]
+    [InlineData("Recreate", ReplicatedStorage.Driver, "ReadWriteOnce", true)]
+    [InlineData("RollingUpdate", ReplicatedStorage.Driver, "ReadWriteMany", true)]
+    public async Task A_single_writer_moves_only_if_its_replacement_waits(
+        string strategy,
+        string driver,
+        string mode,
+        bool moves
+    )
+    {
+        var deployment = new Deployment
+        {
+            Metadata = new() { Namespace = Objects.Ns, Name = "app" },
+            Spec = new()
+            {
+                Selector = new() { MatchLabels = Objects.Web },
+                Template = Objects.Template(),
+                Strategy = new() { Type = strategy },
+            },
+        };
+        var replicaSet = Objects.ReplicaSet(1, "app");
+        replicaSet.Metadata.OwnerReferences = [OwnerReferences.ToController(_harness.Api.Seed(deployment))];
+        var owner = OwnerReferences.ToController(_harness.Api.Seed(replicaSet));
+        Run("app", pod => pod.Metadata.OwnerReferences = [owner], driver);
+        var volume = _harness.Api.Peek<PersistentVolume>(null, "app")!;
+        volume.Spec!.AccessModes = [mode];
+        _harness.Api.Seed(volume);
+        _harness.Api.Seed(
+            new CSIDriver
+            {
+                Metadata = new() { Name = "nfs.example.com" },
+                Spec = new() { AttachRequired = false },
+            }
+        );
+
+        await FallIllAsync(NodeProblems.Network, "True");
+        await PassAsync(20);
+
+        Assert.Equal(moves, Evicted.Any());
     }
 
     [Theory]
@@ -186,7 +244,7 @@ public sealed partial class VolumeFailoverTests
         return _harness.Api.Seed(pod);
     }
 
-    private async Task FallIllAsync(string type, string ready, string reason = "Failing", bool isEnabled = true)
+    private async Task FallIllAsync(string? type, string ready, string reason = "Failing", bool isEnabled = true)
     {
         var holder = _harness.Api.Peek<Namespace>(null, FailoverSwitches.NamespaceName)!;
         holder.Metadata.Annotations = new()

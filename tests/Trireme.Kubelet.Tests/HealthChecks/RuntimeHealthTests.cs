@@ -13,7 +13,7 @@ public sealed class RuntimeHealthTests
     private readonly RuntimeHealth _health;
     private Task _testResult = Task.CompletedTask;
     private int _tests;
-    private bool _isSaturated;
+    private bool? _isSaturated = false;
 
     public RuntimeHealthTests()
     {
@@ -53,9 +53,46 @@ public sealed class RuntimeHealthTests
         Assert.Equal([null], Rounds(12, () => _starts.TrackStartAsync(Task.FromResult(0))));
     }
 
-    [Fact]
-    public void Silence_must_last_two_rounds()
+    [Theory]
+    [InlineData(true, "Slow")]
+    [InlineData(false, "StartsHanging")]
+    [InlineData(null, "StartsHanging")]
+    public void Measured_load_excuses_tests_that_time_out(bool? isSaturated, string reason)
     {
+        _isSaturated = isSaturated;
+        _ = _starts.TrackStartAsync(Failure("timed out"));
+        _testResult = Task.FromException(new OperationCanceledException());
+
+        Assert.Equal([null, reason], Rounds(20));
+    }
+
+    [Fact]
+    public void A_slow_removal_of_the_test_pod_is_not_a_hanging_start()
+    {
+        _testResult = new TaskCompletionSource().Task;
+
+        Assert.Equal([null], Rounds(20, () => _starts.TrackStartAsync(Failure("executable file not found"))));
+        Assert.Equal(1, _tests);
+    }
+
+    [Fact]
+    public void Load_excuses_silence_for_three_minutes()
+    {
+        _isSaturated = true;
+        var reasons = Enumerable
+            .Range(0, 35)
+            .Select(_ => _health.Check(isSilent: true, CancellationToken.None)?.Reason);
+
+        Assert.Equal([null, "Slow"], reasons.Distinct().ToList());
+        Assert.Equal("Unresponsive", _health.Check(isSilent: true, CancellationToken.None)?.Reason);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(null)]
+    public void Silence_must_last_two_rounds(bool? isSaturated)
+    {
+        _isSaturated = isSaturated;
         Assert.Null(_health.Check(isSilent: true, CancellationToken.None));
         Assert.Equal("Unresponsive", _health.Check(isSilent: true, CancellationToken.None)?.Reason);
         Assert.Equal([null], Rounds(1));

@@ -119,6 +119,17 @@ public sealed class LinkWatchTests
         Assert.Empty(MdsSessions.AwaitedOn(dead, "ERROR: (38) Function not implemented"));
     }
 
+    [Fact]
+    public void A_client_gets_three_rounds_to_reconnect_in_each_takeover()
+    {
+        var sessions = new MdsSessions("unused", NullLogger.Instance);
+
+        Assert.Empty(sessions.Overdue([1, 2]));
+        Assert.Empty(sessions.Overdue([1, 2]));
+        Assert.Equal([1L], sessions.Overdue([1]));
+        Assert.Empty(sessions.Overdue([2]));
+    }
+
     private static Detour? After(Detour? detour, int rounds, bool isUnreachable, bool hasAnswered) =>
         Enumerable.Range(0, rounds).Aggregate(detour, (state, _) => state?.Next(isUnreachable, hasAnswered));
 }

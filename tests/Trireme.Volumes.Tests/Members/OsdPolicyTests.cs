@@ -106,6 +106,39 @@ public sealed class OsdPolicyTests
     }
 
     [Fact]
+    public void A_disk_that_stays_down_after_its_link_is_repaired_is_reported_as_down()
+    {
+        var suspension = Suspend(OsdFault.LinkBroken);
+        Assert.Equal("osd.2 LinkBroken", Observe(View(), 1));
+
+        _osds[2] = _osds[2] with { IsKeptDown = false, Suspension = suspension with { HasEnded = true } };
+        Assert.Equal("osd.2 OsdDown", Observe(View(), 30));
+    }
+
+    [Theory]
+    [InlineData(0, "osd.0 OsdHung")]
+    [InlineData(2, "osd.2 LinkBroken")]
+    public void A_link_is_not_blamed_for_the_disk_of_a_third_node(int silent, string expected)
+    {
+        _nodes[1] = _nodes[1] with { Unreachable = ["n2"] };
+        _nodes[2] = _nodes[2] with { Unreachable = ["n1"] };
+
+        Assert.Equal(expected, Observe(ViewWithSlowDisk(silent, 3000), 9));
+    }
+
+    [Theory]
+    [InlineData(2, 800, "")]
+    [InlineData(2, 3000, "osd.2 OsdHung")]
+    [InlineData(1, 800, "osd.1 Slow")]
+    public void A_backfill_target_may_be_slow_but_not_hung(int slow, int milliseconds, string expected)
+    {
+        var moving = new PlacementGroup(["active", "remapped", "backfilling"], [0, 1, 3]) { Up = [0, 1, 2] };
+        var view = ViewWithSlowDisk(slow, milliseconds) with { BackfillTargets = [.. moving.BackfillTargets] };
+
+        Assert.Equal(expected, Observe(view, 20));
+    }
+
+    [Fact]
     public void Suspensions_grow_until_the_disk_has_behaved()
     {
         Assert.Equal(
@@ -132,6 +165,12 @@ public sealed class OsdPolicyTests
         new($"n{number}", null, true, new("", token, "", [], [], []));
 
     private OsdView View(params string[] checks) => new(_osds, _nodes, checks);
+
+    private OsdView ViewWithSlowDisk(int id, int milliseconds) =>
+        View("SLOW_OPS") with
+        {
+            WriteTimes = _osds.ToDictionary(o => o.Id, o => TimeSpan.FromMilliseconds(o.Id == id ? milliseconds : 20)),
+        };
 
     private Suspension Suspend(OsdFault fault)
     {
