@@ -11,7 +11,7 @@ public sealed class NodeProblemReporter(string nodeName, IApiClient client, Time
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(10);
 
-    // A restored or recreated Node has lost the conditions.
+    // A restored or recreated Node can lack a current problem, or have one that has ended.
     private static readonly TimeSpan s_resyncInterval = TimeSpan.FromSeconds(30);
 
     private readonly ConcurrentDictionary<string, NodeProblem?> _findings = new();
@@ -33,10 +33,9 @@ public sealed class NodeProblemReporter(string nodeName, IApiClient client, Time
             await _wakeup.WaitAsync(pause, cancellationToken);
             try
             {
-                await PublishAsync(cancellationToken);
+                var everHadProblems = await PublishAsync(cancellationToken);
                 retries.Reset();
-                var hasProblems = _findings.Values.Any(problem => problem is not null);
-                pause = hasProblems ? s_resyncInterval : Timeout.InfiniteTimeSpan;
+                pause = everHadProblems ? s_resyncInterval : Timeout.InfiniteTimeSpan;
             }
             catch (Exception error) when (ExpectedFailure.Is(error) || error is OperationCanceledException)
             {
@@ -59,11 +58,12 @@ public sealed class NodeProblemReporter(string nodeName, IApiClient client, Time
         _wakeup.Call();
     }
 
-    private async Task PublishAsync(CancellationToken cancellationToken)
+    /// <returns>Whether the Node has any of this process's conditions.</returns>
+    private async Task<bool> PublishAsync(CancellationToken cancellationToken)
     {
         using var deadline = new CancellationTokenSource(s_timeout, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
-        var node = await client.GetAsync<Node>(null, nodeName, either.Token);
+        var node = await client.Confirmed().GetAsync<Node>(null, nodeName, either.Token);
         var conditions = (node.Status ??= new()).Conditions ??= [];
         var isChanged = false;
         foreach (var (type, problem) in _findings)
@@ -75,6 +75,8 @@ public sealed class NodeProblemReporter(string nodeName, IApiClient client, Time
         {
             await client.UpdateStatusAsync(node, either.Token);
         }
+
+        return conditions.Exists(condition => _findings.ContainsKey(condition.Type ?? ""));
     }
 
     private bool Apply(List<NodeCondition> conditions, string type, NodeProblem? problem)

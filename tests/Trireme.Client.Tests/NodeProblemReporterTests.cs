@@ -66,6 +66,22 @@ public sealed class NodeProblemReporterTests : IAsyncDisposable
         await UntilAsync("Failing");
     }
 
+    [Fact]
+    public async Task A_problem_that_a_restore_brings_back_is_cleared_again()
+    {
+        Register();
+        _reporter.Report(s_problem);
+        await UntilAsync("Hung");
+        var saved = await _api.GetAsync<Node>(null, "node-1", _stop.Token);
+        _reporter.Clear(NodeProblems.Disk);
+        await UntilAsync("Recovered");
+
+        _api.Remove<Node>(null, "node-1");
+        _api.Seed(new Node { Metadata = new() { Name = "node-1" }, Status = saved.Status });
+
+        await UntilAsync("Recovered");
+    }
+
     private void Register() =>
         _api.Seed(
             new Node
