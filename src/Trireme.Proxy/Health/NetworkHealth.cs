@@ -35,10 +35,12 @@ internal sealed class NetworkHealth(
     /// <summary>Whether the network policies in force let the probe pod's packets pass.</summary>
     public required Func<bool> AreProbesAdmitted { get; init; }
 
-    public bool IsAtFault => IsOwnFault(_reported);
+    /// <summary>Whether this node should leave outside traffic to the others. Not if most are no better.</summary>
+    public bool IsAtFault => IsOwnFault(_reported) && !AreMostNodesAtFault();
 
     public bool Forwards =>
-        _reported?.Reason is not (NetworkDiagnosis.ForwardingBlocked or NetworkDiagnosis.ForwardingDisabled);
+        !IsAtFault
+        || _reported?.Reason is not (NetworkDiagnosis.ForwardingBlocked or NetworkDiagnosis.ForwardingDisabled);
 
     /// <summary>Call it when the bridge or the CNI configuration may have changed.</summary>
     public void Wake() => _wakeup.Call();
@@ -88,6 +90,12 @@ internal sealed class NetworkHealth(
     private static bool IsForwardingOn(AddressFamily family) => Forwarding.IsOn(Forwarding.Switches(family).First());
 
     private bool ReportsOwnFault(string name) => FindNode(name) is { } node && NodeProblems.Of(node).Any(IsOwnFault);
+
+    private bool AreMostNodesAtFault()
+    {
+        var peers = detector.View.Peers;
+        return (1 + peers.Count(status => ReportsOwnFault(status.Peer.Name))) * 2 > 1 + peers.Count;
+    }
 
     private Task<string?> RepairAsync(DetectorView view, NodeProblem? ownFault, CancellationToken cancellationToken)
     {
