@@ -1,3 +1,5 @@
+using Trireme.Primitives;
+
 namespace Trireme.Proxy;
 
 /// <summary>A file that is read after the proxy, or the machine, has died at any moment.</summary>
@@ -14,7 +16,10 @@ internal static class StateFile
         using (var file = File.Create(path + ".new"))
         {
             file.Write(content);
-            file.Flush(durable);
+            if (durable)
+            {
+                DiskSync.Flush(file);
+            }
         }
 
         File.Move(path + ".new", path, overwrite: true);
