@@ -21,6 +21,9 @@ public sealed record EtcdOptions
     /// <summary>How long one member may take for a call before another is tried. Later attempts of a call get twice as much.</summary>
     public TimeSpan AttemptTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
+    /// <summary>How long opening a connection may take; null for <see cref="AttemptTimeout"/>.</summary>
+    public TimeSpan? ConnectTimeout { get; init; }
+
     /// <summary>How long a member may take to prove, by a linearizable read, that it can be used.</summary>
     public TimeSpan ProbeTimeout { get; init; } = TimeSpan.FromSeconds(0.5);
 

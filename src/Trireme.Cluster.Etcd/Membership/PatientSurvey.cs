@@ -20,7 +20,9 @@ public static class PatientSurvey
         CancellationToken cancellationToken
     )
     {
-        using var client = new EtcdClusterClient(options with { AttemptTimeout = patience }, time);
+        // A busy member's kernel still connects at once, and a long wait would hide that a lost one has returned.
+        var patient = options with { AttemptTimeout = patience, ConnectTimeout = options.AttemptTimeout };
+        using var client = new EtcdClusterClient(patient, time);
         using var etcd = new EtcdMembers(client);
         using var deadline = new CancellationTokenSource(patience, time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);

@@ -29,7 +29,7 @@ internal sealed class SharedConnection : HttpMessageHandler
     /// <summary>A connection that uses the certificates that are on disk now. It must not be disposed.</summary>
     public static SharedConnection To(Uri endpoint, EtcdOptions options, TimeProvider time)
     {
-        var wanted = new Key(endpoint, options.Tls, options.AttemptTimeout, time);
+        var wanted = new Key(endpoint, options.Tls, options.ConnectTimeout ?? options.AttemptTimeout, time);
         var shared = s_all.GetOrAdd(wanted, static key => new(key));
         shared.FollowCredentials();
         return shared;
