@@ -35,6 +35,7 @@ public class LoadBalancerTests(LabFixture lab, ITestOutputHelper output)
 
         foreach (var (fault, mend, component) in new (string, string, string[])[] { ("stop", "cont", ["proxy"]), ("cut", "heal", []) })
         {
+            await using var pause = fault == "stop" ? await AutomationPause.BeginAsync() : null;
             var holder = Holder()!;
             await LabFixture.LabAsync([fault, holder, .. component]);
             var clock = Stopwatch.StartNew();
