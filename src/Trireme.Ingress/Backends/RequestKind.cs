@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace Trireme.Ingress.Backends;
 
 /// <summary>Sorts requests into a fixed number of kinds, so that replicas are compared on similar work.</summary>
@@ -5,6 +7,9 @@ internal static class RequestKind
 {
     /// <summary>A set of kinds fits in a <see cref="ulong"/>.</summary>
     public const int Count = 64;
+
+    // ContainsAnyInRange allocates until the JIT has optimized it.
+    private static readonly SearchValues<char> s_digits = SearchValues.Create("0123456789");
 
     /// <summary>Hashes the method, the path and the names in the query. Parts with digits are taken for IDs.</summary>
     public static int Of(string method, ReadOnlySpan<char> path, ReadOnlySpan<char> query)
@@ -30,7 +35,7 @@ internal static class RequestKind
 
     private static uint Add(uint hash, ReadOnlySpan<char> part)
     {
-        foreach (var character in part.ContainsAnyInRange('0', '9') ? "0" : part)
+        foreach (var character in part.ContainsAny(s_digits) ? "0" : part)
         {
             hash = unchecked((hash ^ character) * 2654435761);
         }
