@@ -80,6 +80,7 @@ internal sealed class CacheHarness : IAsyncDisposable
     public Task ListToNullAsync(string ns)
     {
         var http = Context($"/api/v1/namespaces/{ns}/pods", "resourceVersion=0", "application/json", Stream.Null);
+        http.Features.Set<IHttpResponseBodyFeature>(new DiscardedBody());
         return _list.HandleAsync(http, Pods, RequestInfoFactory.Create(http), new TableWriter(Pods.Resource.Definition));
     }
 
@@ -138,6 +139,12 @@ internal sealed class CacheHarness : IAsyncDisposable
             AuditId = "",
         });
         return http;
+    }
+
+    // Kestrel has its own pool. The shared one keeps 32 buffers for each core, too few for a flush in small ones.
+    private sealed class DiscardedBody() : StreamResponseBodyFeature(Stream.Null), IHttpResponseBodyFeature
+    {
+        PipeWriter IHttpResponseBodyFeature.Writer { get; } = PipeWriter.Create(Stream.Null, new(minimumBufferSize: 64 * 1024));
     }
 }
 
