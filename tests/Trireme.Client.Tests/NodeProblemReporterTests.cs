@@ -77,7 +77,13 @@ public sealed class NodeProblemReporterTests : IAsyncDisposable
         await UntilAsync("Recovered");
 
         _api.Remove<Node>(null, "node-1");
-        _api.Seed(new Node { Metadata = new() { Name = "node-1" }, Status = saved.Status });
+        _api.Seed(
+            new Node
+            {
+                Metadata = new() { Name = "node-1" },
+                Status = saved.Status,
+            }
+        );
 
         await UntilAsync("Recovered");
     }

@@ -60,8 +60,17 @@ public class FailoverTests(LabFixture lab)
         await LabFixture.LabAsync("heal", _victim);
         await LabFaults.WholeAsync();
         Assert.Single(await ProcessesAsync(FencedPort));
+        await AwaitExplainedAsync("stateless", $"Node {_victim}: NotReady", "FastFailover");
         await lab.AskAsync(["delete", "namespace", Namespace, "--ignore-not-found"]);
     }
+
+    private static Task AwaitExplainedAsync(string name, params string[] entries) =>
+        LabFixture.EventuallyAsync($"the timeline explains the outage of {name}", s_timeout, async () =>
+        {
+            string[] arguments = ["why", $"{Namespace}/{name}", "--since", "1h", "--name", LabFixture.Name];
+            var result = await Shell.TryAsync(Repository.Program, arguments);
+            return (entries.All(entry => result.Output.Contains(entry, StringComparison.Ordinal)), result.ToString());
+        });
 
     internal static Task AwaitReplacedAsync(int port, string oldProcess) =>
         LabFixture.EventuallyAsync("the fenced pod is replaced", s_timeout, async () =>

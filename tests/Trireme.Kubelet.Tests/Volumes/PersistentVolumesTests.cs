@@ -29,7 +29,7 @@ public sealed class PersistentVolumesTests : IAsyncDisposable
         _api.Unreachable = true;
         var restarted = Volumes();
 
-        Assert.Equal(new HostVolume("/disk", HostPathType.Directory, IsManaged: true, 1 << 30) { Claim = new("default", "data") }, found);
+        Assert.Equal(new HostVolume("/disk", HostPathType.Directory, IsManaged: true, 1 << 30) { VolumeName = "pv-data", Claim = new("default", "data") }, found);
         Assert.Equal(found, await FindAsync(restarted));
         restarted.Release("uid-1");
         await Assert.ThrowsAsync<ApiUnavailableException>(() => FindAsync(restarted));

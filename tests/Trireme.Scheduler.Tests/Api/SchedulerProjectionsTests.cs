@@ -7,5 +7,5 @@ public sealed class SchedulerProjectionsTests
 {
     [Fact]
     public void The_scheduler_reads_nothing_that_its_informers_pass_over() =>
-        ProjectionUse.Verify(typeof(SchedulerProjections).Assembly, SchedulerProjections.All);
+        ProjectionUse.Verify(typeof(SchedulerProjections).Assembly, SchedulerProjections.All, typeof(Trireme.Client.NodeProblemReporter));
 }
