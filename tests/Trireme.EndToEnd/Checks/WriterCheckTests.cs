@@ -114,6 +114,22 @@ public sealed class WriterCheckTests : IAsyncLifetime
         await Violation.IsFoundAsync("requests failed", () => Task.Run(() => _writer.CheckFailures(moves)));
     }
 
+    [Fact]
+    public async Task An_answer_that_stops_after_its_headers_times_out()
+    {
+        await using var silent = await LoopbackServer.StartAsync(async http =>
+        {
+            await http.Response.Body.FlushAsync();
+            await new TaskCompletionSource().Task.WaitAsync(http.RequestAborted);
+        });
+        var kubeconfig = await File.ReadAllTextAsync(_folder["kubeconfig"]);
+        await File.WriteAllTextAsync(_folder["silent"], kubeconfig.Replace($"{_proxy.Url}", $"{silent.Url}"));
+
+        await using var stalled = new Writer(_folder["silent"], TimeSpan.FromSeconds(1));
+
+        await Eventually.HoldsAsync(() => stalled.Failures.Count >= 2, "requests time out");
+    }
+
     private static bool IsWrite(HttpRequest request) => !HttpMethods.IsGet(request.Method);
 
     private Task ConcludeAsync() => _writer.ConcludeAsync("planted", LabFaults.GapBound);

@@ -36,8 +36,8 @@ internal sealed class Writer : IAsyncDisposable
         time ??= TimeProvider.System;
         (_writeGaps, _readGaps) = (new Gaps(time), new Gaps(time));
         var configuration = KubernetesClientConfiguration.BuildConfigFromConfigFile(kubeconfig);
-        _client = new Kubernetes(configuration) { HttpClient = { Timeout = patience ?? TimeSpan.FromSeconds(3) } };
-        _reader = new Kubernetes(configuration) { HttpClient = { Timeout = _client.HttpClient.Timeout } };
+        _client = new Kubernetes(configuration, new WholeResponseHandler()) { HttpClient = { Timeout = patience ?? TimeSpan.FromSeconds(3) } };
+        _reader = new Kubernetes(configuration, new WholeResponseHandler()) { HttpClient = { Timeout = _client.HttpClient.Timeout } };
         (_writing, _reading) = (Task.Run(RunAsync), Task.Run(ReadAsync));
     }
 
