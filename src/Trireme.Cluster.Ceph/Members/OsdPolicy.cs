@@ -143,7 +143,7 @@ internal sealed class OsdPolicy(TimeProvider time)
         return own >= HungWrite ? OsdFault.OsdHung : OsdFault.Slow;
     }
 
-    private static TimeSpan PatienceFor(OsdFault? symptom) =>
+    private static TimeSpan DelayFor(OsdFault? symptom) =>
         symptom switch
         {
             OsdFault.OsdDown => TimeSpan.FromSeconds(90),
@@ -195,7 +195,7 @@ internal sealed class OsdPolicy(TimeProvider time)
             return OsdFault.OsdFlapping;
         }
 
-        var hasLasted = time.GetElapsedTime(history.Since) >= PatienceFor(history.Symptom);
+        var hasLasted = time.GetElapsedTime(history.Since) >= DelayFor(history.Symptom);
         return hasLasted && history.Rounds >= MinimumRounds ? history.Symptom : null;
     }
 

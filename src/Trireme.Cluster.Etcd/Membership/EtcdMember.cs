@@ -14,7 +14,7 @@ public sealed record EtcdMember(ulong Id, string Name, IReadOnlyList<Uri> PeerUr
     /// <summary>What it said of itself when it was probed; null when it did not answer.</summary>
     public EtcdMemberStatus? Status { get; init; }
 
-    /// <summary>Whether it was healthy only after the usual timeout. Set by <see cref="PatientSurvey"/>.</summary>
+    /// <summary>Whether it was healthy only after the usual timeout. Set by <see cref="QuorumSurvey"/>.</summary>
     public bool IsSlow { get; init; }
 
     public bool IsStarted => Name.Length > 0;

@@ -26,7 +26,7 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
     /// <summary>The members at the last look; null when the store did not say.</summary>
     public IReadOnlyList<EtcdMember>? Members { get; private set; }
 
-    /// <summary>The members for reports: a lost quorum shows only after a <see cref="PatientSurvey"/>.</summary>
+    /// <summary>The members for reports: a lost quorum shows only after a <see cref="QuorumSurvey"/>.</summary>
     public IReadOnlyList<EtcdMember>? Confirmed => Members is { } members && Quorum.Of(members).IsHeld ? members : _confirmed;
 
     /// <summary>Raised when the list of members, or the timing that follows from it, has changed.</summary>
@@ -76,8 +76,8 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
         {
             _confirmed = Members is { } members && Quorum.Of(members).IsHeld
                 ? members
-                : await PatientSurvey.ListAsync(
-                    EtcdMembers.Options(directory, endpoints.Known.Members(config().AdvertiseAddress)), PatientSurvey.Patience, time, cancellationToken);
+                : await QuorumSurvey.ListAsync(
+                    EtcdMembers.Options(directory, endpoints.Known.Members(config().AdvertiseAddress)), QuorumSurvey.DefaultTimeout, time, cancellationToken);
         }
         catch (Exception e) when (e is OperationCanceledException || ExpectedFailure.Is(e))
         {

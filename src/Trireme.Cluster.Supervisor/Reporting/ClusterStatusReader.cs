@@ -33,7 +33,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
     private static readonly string[] s_elected = ["kube-controller-manager", "kube-scheduler"];
 
     /// <summary>How long a busy etcd may take to show its quorum.</summary>
-    public TimeSpan QuorumPatience { get; init; } = PatientSurvey.Patience;
+    public TimeSpan QuorumTimeout { get; init; } = QuorumSurvey.DefaultTimeout;
 
     /// <summary>Reads everything at once. What cannot be read is left out and named in the warnings; this is asked when something is wrong.</summary>
     public async Task<ClusterStatus> ReadAsync(CancellationToken cancellationToken)
@@ -51,7 +51,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var snapshotTask = TryAsync<List<SnapshotRecord>>(async stop => await SnapshotRecord.ReadAsync(client, stop) is { } taken ? [taken] : [], "Snapshots", warnings, cancellationToken);
         var authoritiesTask = TryAsync(async stop => (await new AuthorityRecord(client).ReadAsync(stop))?.Plan, "Certificate authorities", warnings, cancellationToken);
         var upgradeTask = TryAsync(async stop => (await new UpgradeOrders(client).ReadAsync(stop)).Order, "Upgrades", warnings, cancellationToken);
-        var membersTask = TryAsync(stop => MembersAsync(directory, QuorumPatience, time, stop), "etcd members", warnings, cancellationToken, QuorumPatience);
+        var membersTask = TryAsync(stop => MembersAsync(directory, QuorumTimeout, time, stop), "etcd members", warnings, cancellationToken, QuorumTimeout);
         var supervisorTask = TryAsync(SupervisorAsync, "This machine's supervisor", warnings, cancellationToken);
         var storageTask = TryAsync(stop => StorageHealth.ReadAsync(client, time, stop), "Replicated storage", [], cancellationToken);
         var rolloutsTask = TryAsync<RolloutRecord>(async stop => await new RolloutStore(client).PeekAsync(stop), "Rollouts", [], cancellationToken);
@@ -145,11 +145,11 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
     };
 
     /// <summary>Asks the store's members themselves, with a server's certificates; null without those.</summary>
-    public static async Task<IReadOnlyList<EtcdMember>?> MembersAsync(MachineDirectory? directory, TimeSpan patience, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task<IReadOnlyList<EtcdMember>?> MembersAsync(MachineDirectory? directory, TimeSpan quorumTimeout, TimeProvider time, CancellationToken cancellationToken)
     {
         if (Config(directory, []) is { IsServer: true, ExternalEtcd: { IsUsed: true } etcd })
         {
-            return await PatientSurvey.ListAsync(etcd.Options, patience, time, cancellationToken)
+            return await QuorumSurvey.ListAsync(etcd.Options, quorumTimeout, time, cancellationToken)
                 ?? throw new MembershipException($"etcd did not respond at {etcd.Servers}", isTransient: true);
         }
 
@@ -165,7 +165,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         }
 
         // If none answers, the quorum is reckoned from the known number of members.
-        return await PatientSurvey.ListAsync(EtcdMembers.Options(directory, known), patience, time, cancellationToken)
+        return await QuorumSurvey.ListAsync(EtcdMembers.Options(directory, known), quorumTimeout, time, cancellationToken)
             ?? [.. known.Select((url, i) => new EtcdMember((ulong)i, url.Host, [new UriBuilder(url) { Port = Ports.EtcdPeer }.Uri], false, false))];
     }
 

@@ -82,9 +82,9 @@ public sealed partial class SupervisorHost
     {
         try
         {
-            return await PatientSurvey.ListAsync(
+            return await QuorumSurvey.ListAsync(
                 _config.ExternalEtcd.Options,
-                PatientSurvey.Patience,
+                QuorumSurvey.DefaultTimeout,
                 _time,
                 cancellationToken
             );

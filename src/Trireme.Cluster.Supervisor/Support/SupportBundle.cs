@@ -27,14 +27,14 @@ public sealed class SupportBundle(MachineDirectory directory, string machine, Bu
     {
         using var client = TryConnect(out var config);
         using var machines = new MachineClient(directory, time);
-        var patience = new[] { options.Timeout / 6, Membership.PatientSurvey.Patience }.Min();
+        var quorumTimeout = new[] { options.Timeout / 6, Membership.QuorumSurvey.DefaultTimeout }.Min();
         var cluster = client is null
             ? null
             : new ClusterSources(
                 client,
                 machines,
                 stop => KnownMachine.ListAsync(directory, config!, client, time, stop),
-                new ClusterStatusReader(client, directory, time) { QuorumPatience = patience }.ReadAsync
+                new ClusterStatusReader(client, directory, time) { QuorumTimeout = quorumTimeout }.ReadAsync
             );
         return await WriteAsync(output, cluster, cancellationToken);
     }

@@ -55,8 +55,8 @@ internal sealed record Target(string? KubeconfigPath, string? Context, MachineDi
     public async Task<Inventory> ReadAsync(ClusterConnection connection, bool withEvents, string? ownNamespace, CancellationToken cancellationToken)
     {
         // The live views, which read events, give up on a reading after five seconds.
-        var patience = withEvents ? TimeSpan.FromSeconds(4) : PatientSurvey.Patience;
-        var members = ClusterStatusReader.MembersAsync(Directory, patience, TimeProvider.System, cancellationToken);
+        var quorumTimeout = withEvents ? TimeSpan.FromSeconds(4) : QuorumSurvey.DefaultTimeout;
+        var members = ClusterStatusReader.MembersAsync(Directory, quorumTimeout, TimeProvider.System, cancellationToken);
         var inventory = await connection.ReadAsync(withEvents, ownNamespace, cancellationToken);
         try
         {

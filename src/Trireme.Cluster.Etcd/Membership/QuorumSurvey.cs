@@ -4,27 +4,27 @@ using Trireme.Storage.Etcd.Membership;
 namespace Trireme.Cluster.Membership;
 
 /// <summary>Lists etcd's members for reports. Busy members get time to answer before the quorum counts as lost.</summary>
-public static class PatientSurvey
+public static class QuorumSurvey
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Longer than an election, and than an API server waits for a write.</summary>
-    public static TimeSpan Patience { get; } = TimeSpan.FromSeconds(10);
+    public static TimeSpan DefaultTimeout { get; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Returns soon after a majority has a leader, or else after <paramref name="patience"/>.</summary>
+    /// <summary>Returns soon after a majority has a leader, or else after <paramref name="timeout"/>.</summary>
     /// <returns>Null if no member answers.</returns>
     public static async Task<IReadOnlyList<EtcdMember>?> ListAsync(
         EtcdOptions options,
-        TimeSpan patience,
+        TimeSpan timeout,
         TimeProvider time,
         CancellationToken cancellationToken
     )
     {
         // A busy member's kernel still connects at once, and a long wait would hide that a lost one has returned.
-        var patient = options with { AttemptTimeout = patience, ConnectTimeout = options.AttemptTimeout };
-        using var client = new EtcdClusterClient(patient, time);
+        var surveyOptions = options with { AttemptTimeout = timeout, ConnectTimeout = options.AttemptTimeout };
+        using var client = new EtcdClusterClient(surveyOptions, time);
         using var etcd = new EtcdMembers(client);
-        using var deadline = new CancellationTokenSource(patience, time);
+        using var deadline = new CancellationTokenSource(timeout, time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
         var started = time.GetTimestamp();
         EtcdMember[]? members = null;

@@ -5,7 +5,7 @@ using Trireme.TestKit.Etcd;
 
 namespace Trireme.Cluster.Tests.Membership;
 
-public sealed class PatientSurveyTests
+public sealed class QuorumSurveyTests
 {
     [Fact]
     public async Task A_majority_that_answers_late_is_a_quorum_and_a_frozen_one_is_not()
@@ -16,10 +16,10 @@ public sealed class PatientSurveyTests
         cluster.Members[1].Pause();
         cluster.Members[2].Pause();
 
-        var patient = PatientSurvey.ListAsync(options, Eventually.Limit, time, stop);
-        var frozen = await PatientSurvey.ListAsync(options, 2 * options.AttemptTimeout, time, stop);
+        var waiting = QuorumSurvey.ListAsync(options, Eventually.Limit, time, stop);
+        var frozen = await QuorumSurvey.ListAsync(options, 2 * options.AttemptTimeout, time, stop);
         cluster.Members[1].Resume();
-        var late = (await patient)!;
+        var late = (await waiting)!;
 
         Assert.False(Quorum.Of(frozen ?? []).IsHeld);
         Assert.Equal(new Quorum(3, 2), Quorum.Of(late));
