@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Trireme.ApiServer.Requests;
+using Trireme.Component.Certificates;
 using Trireme.Component.Health;
 using Trireme.Component.Metrics;
 
@@ -25,6 +26,9 @@ internal sealed class ServerHealth(StoreProbe store, IReadOnlyList<HealthCheck> 
     /// <summary>What each check said when a client last asked for its endpoint, and how often (KEP-3466): few series, for who scrapes often.</summary>
     public MetricsRegistry Indicators { get; } = new();
 
+    /// <summary>Serves <c>/readyz?follow</c>; null answers it once.</summary>
+    public ReadinessStream? Stream { get; init; }
+
     /// <summary>The paths that are answered here.</summary>
     public IEnumerable<string> Paths => s_endpoints.SelectMany(e => _ready.Select(c => $"{e}/{c.Name}").Prepend(e));
 
@@ -45,6 +49,15 @@ internal sealed class ServerHealth(StoreProbe store, IReadOnlyList<HealthCheck> 
             log.LogDebug("Health check {Path} failed: {Failures}", info.Path, string.Join("; ", report.Failures));
         }
 
+        if (Stream is not null && report.IsHealthy && info.FollowsReadiness && IsBalancer(RequestContext.Of(http).User))
+        {
+            await Stream.WriteAsync(http.Response, () => IsReady);
+            return;
+        }
+
         await HealthEndpoint.WriteAsync(http.Response, report);
     }
+
+    // The path is public and a stream takes no seat, so everybody else gets a single answer.
+    private static bool IsBalancer(UserInfo user) => user.IsIn(ClusterIdentities.Supervisors) || user.NodeName is not null;
 }

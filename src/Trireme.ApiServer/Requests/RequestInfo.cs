@@ -51,6 +51,9 @@ public sealed record RequestInfo
     /// <summary>Raw <c>shardSelector</c> of the query; empty when absent.</summary>
     public string ShardSelector { get; init; } = "";
 
+    /// <summary>Whether the request is for <c>/readyz?follow</c>.</summary>
+    public bool FollowsReadiness { get; init; }
+
     /// <summary><c>v1</c> or <c>apps/v1</c>.</summary>
     public string ApiVersion => Group.Length == 0 ? Version : $"{Group}/{Version}";
 

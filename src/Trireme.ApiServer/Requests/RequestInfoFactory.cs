@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Trireme.Api.Selectors;
+using Trireme.Component.Health;
 using Trireme.Component.Http;
 
 namespace Trireme.ApiServer.Requests;
@@ -32,7 +33,7 @@ public static class RequestInfoFactory
         };
         if (rest == 0)
         {
-            return info;
+            return ReadinessStream.IsRequested(method, path, query) ? info with { FollowsReadiness = true } : info;
         }
 
         info = info with

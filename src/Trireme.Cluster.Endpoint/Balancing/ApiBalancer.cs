@@ -1,9 +1,11 @@
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Cluster.Pki;
+using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Primitives;
 
@@ -15,7 +17,7 @@ namespace Trireme.Cluster.Balancing;
 /// </summary>
 internal sealed class ApiBalancer : IDisposable
 {
-    private const string SlicePath = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes";
+    private const string SlicePath = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes?resourceVersion=0";
 
     // How often the list is read again. A server that joined gets connections this much later; one that died is noticed by the probes.
     private static readonly TimeSpan s_learnInterval = TimeSpan.FromSeconds(5);
@@ -51,7 +53,7 @@ internal sealed class ApiBalancer : IDisposable
 
         _halts = new HaltWatch(time);
         _balancer = new ConnectionForwarder(Pool, listeners, inherited, _halts, time, logger);
-        _prober = new BackendProber(Pool, ProbeAsync, time, logger);
+        _prober = new BackendProber(Pool, ProbeAsync, FollowAsync, time, logger);
         LoadCredentials();
     }
 
@@ -61,7 +63,7 @@ internal sealed class ApiBalancer : IDisposable
     public BackendPool Pool { get; }
 
     /// <summary>Runs until cancelled.</summary>
-    /// <exception cref="System.Net.Sockets.SocketException">One of the balancer's addresses is in use.</exception>
+    /// <exception cref="SocketException">One of the balancer's addresses is in use.</exception>
     public Task RunAsync(CancellationToken cancellationToken) => Loops.RunTogetherAsync(cancellationToken, _balancer.RunAsync, _prober.RunAsync, LearnAsync);
 
     /// <summary>Leaves all connections to the program that this process executes next; nothing is served from then on.</summary>
@@ -90,12 +92,16 @@ internal sealed class ApiBalancer : IDisposable
         return response.StatusCode == HttpStatusCode.OK;
     }
 
+    // Only a server that has answered a probe is followed, so there is a client.
+    private IAsyncEnumerable<bool> FollowAsync(IPEndPoint address, CancellationToken cancellationToken) =>
+        ReadinessStream.ReadAsync(_http!, new Uri($"https://{address}"), cancellationToken);
+
     private async Task LearnAsync(CancellationToken cancellationToken)
     {
         long? checkedCredentials = null;
         while (!cancellationToken.IsCancellationRequested)
         {
-            if (_http is null || checkedCredentials is not { } last || _time.GetElapsedTime(last) > s_credentialInterval)
+            if (_http is null || checkedCredentials is not { } last || _time.GetElapsedTime(last) > s_credentialInterval - Polling.Tick)
             {
                 LoadCredentials();
                 checkedCredentials = _time.GetTimestamp();
@@ -104,7 +110,7 @@ internal sealed class ApiBalancer : IDisposable
             var learned = Pool.Backends.FirstOrDefault(b => b.Health == BackendHealth.Ready) is { } backend
                 && await LearnFromAsync(backend, cancellationToken);
             var delay = learned ? s_learnInterval : TimeSpan.FromMilliseconds(_http is null ? 50 : 500);
-            await Task.Delay(delay, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Polling.NextAsync(delay, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -165,6 +171,13 @@ internal sealed class ApiBalancer : IDisposable
         {
             var handler = ServerCredentials.CreateHandler(File.ReadAllText(authority), client);
             PeerConnection.Configure(handler, handler.ConnectTimeout);
+            var connect = handler.ConnectCallback!;
+            handler.ConnectCallback = async (context, stop) =>
+            {
+                var stream = (NetworkStream)await connect(context, stop);
+                SocketOptions.KeepAlive(stream.Socket, idleSeconds: 3, intervalSeconds: 1); // a stream's reader sends nothing that could time out
+                return stream;
+            };
             var http = new HttpClient(handler)
             {
                 DefaultRequestVersion = HttpVersion.Version11,

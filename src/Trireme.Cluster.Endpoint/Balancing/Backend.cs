@@ -21,7 +21,7 @@ internal enum BackendHealth
 }
 
 /// <summary>One API server as the balancer sees it.</summary>
-internal sealed class Backend(IPEndPoint address)
+internal sealed class Backend(IPEndPoint address, Action healthChanged)
 {
     // A single missed probe may be the machine's own hiccup; two in a row with a timeout of a second each are a verdict.
     private const int FailuresUntilUnreachable = 2;
@@ -45,7 +45,7 @@ internal sealed class Backend(IPEndPoint address)
     internal void Report(bool ready)
     {
         _failures = 0;
-        _health = (int)(ready ? BackendHealth.Ready : BackendHealth.NotReady);
+        SetHealth(ready ? BackendHealth.Ready : BackendHealth.NotReady);
     }
 
     /// <summary>It did not answer a probe; returns whether it is now given up.</summary>
@@ -56,7 +56,7 @@ internal sealed class Backend(IPEndPoint address)
             return false;
         }
 
-        _health = (int)BackendHealth.Unreachable;
+        SetHealth(BackendHealth.Unreachable);
         return true;
     }
 
@@ -67,7 +67,7 @@ internal sealed class Backend(IPEndPoint address)
     internal void ReportRefused()
     {
         _failures = FailuresUntilUnreachable - 1;
-        _health = (int)BackendHealth.Unreachable;
+        SetHealth(BackendHealth.Unreachable);
     }
 
     /// <summary>Whether clients are connected to it that reached this machine at an address.</summary>
@@ -80,6 +80,14 @@ internal sealed class Backend(IPEndPoint address)
         foreach (var connection in _connections.Keys.Where(c => reachedAt is null || reachedAt.Equals(c.ReachedAt)))
         {
             connection.Abort();
+        }
+    }
+
+    private void SetHealth(BackendHealth health)
+    {
+        if (Interlocked.Exchange(ref _health, (int)health) != (int)health)
+        {
+            healthChanged();
         }
     }
 }

@@ -9,6 +9,9 @@ internal sealed class BackendPool(Random random)
     private volatile Backend[] _backends = [];
     private TaskCompletionSource _updated = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    /// <summary>Raised when the health of a server changes, on the thread that found out.</summary>
+    public event Action? HealthChanged;
+
     /// <summary>Completes at the next <see cref="Update"/>. Read it before <see cref="Backends"/>, so that no change is missed.</summary>
     public Task Updated => Volatile.Read(ref _updated).Task;
 
@@ -30,7 +33,7 @@ internal sealed class BackendPool(Random random)
         lock (_lock)
         {
             before = _backends;
-            _backends = [.. addresses.Distinct().Select(a => before.FirstOrDefault(b => b.Address.Equals(a)) ?? new Backend(a))];
+            _backends = [.. addresses.Distinct().Select(a => before.FirstOrDefault(b => b.Address.Equals(a)) ?? new Backend(a, () => HealthChanged?.Invoke()))];
         }
 
         Interlocked.Exchange(ref _updated, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();

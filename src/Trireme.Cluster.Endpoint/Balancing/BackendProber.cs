@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Trireme.Primitives;
 
@@ -7,9 +8,17 @@ namespace Trireme.Cluster.Balancing;
 /// <summary>Asks a server whether it is ready; throws when it does not answer.</summary>
 public delegate Task<bool> ReadinessProbe(IPEndPoint address, CancellationToken cancellationToken);
 
-/// <summary>Probes every server of a pool over and over, each on its own, so that a hung one delays no verdict on the others.</summary>
-internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, TimeProvider time, ILogger logger)
+/// <summary>Yields whether a server is ready, for as long as it keeps saying so; throws when the connection fails.</summary>
+internal delegate IAsyncEnumerable<bool> ReadinessFollower(IPEndPoint address, CancellationToken cancellationToken);
+
+/// <summary>Follows every ready server of a pool and probes the others, each on its own, so that a hung one delays no verdict on the others.</summary>
+internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, ReadinessFollower follow, TimeProvider time, ILogger logger)
 {
+    // A timer that fires late shows that this process was paused or starved, and the answer may be waiting in the socket.
+    private const int MaxExtensions = 3;
+    private static readonly TimeSpan s_maxLateness = TimeSpan.FromMilliseconds(250);
+
+    private static readonly TimeSpan s_maxSilence = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
 
@@ -68,6 +77,7 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Time
         {
             var before = backend.Health;
             var began = time.GetTimestamp();
+            var isAnswered = false;
             try
             {
                 // Cancelling a slow probe would close its connection, so it runs on. Its late answer does not count.
@@ -80,6 +90,7 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Time
                 var remaining = TimeSpan.FromTicks(Math.Max(0, (s_timeout - time.GetElapsedTime(began)).Ticks));
                 backend.Report(await pending.WaitAsync(remaining, time, cancellationToken));
                 failingSince = time.GetTimestamp();
+                isAnswered = true;
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
@@ -110,11 +121,101 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Time
                 backend.CloseConnections();
             }
 
+            if (backend.Health == BackendHealth.Ready && isAnswered)
+            {
+                await FollowAsync(backend, cancellationToken);
+                failingSince = readyOrGone = time.GetTimestamp();
+                continue;
+            }
+
             // A server that has been away for long, or answers slowly, is looked at less often.
             var isBusy = backend.Health == BackendHealth.NotReady && time.GetElapsedTime(began) > s_intervalUntilReady / 5;
             var hurry = backend.Health != BackendHealth.Ready && !isBusy && time.GetElapsedTime(failingSince) < TimeSpan.FromSeconds(30);
             await Polling.NextAsync(hurry ? s_intervalUntilReady : s_interval, time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Returns when the server is no longer ready, or its stream fails. Probes then take over at once.</summary>
+    private async Task FollowAsync(Backend backend, CancellationToken cancellationToken)
+    {
+        var heard = time.GetTimestamp();
+        try
+        {
+            while (backend.Health == BackendHealth.Ready)
+            {
+                // This also paces a server that answers only once.
+                await Polling.NextAsync(s_interval, time, cancellationToken);
+                using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+                await using var answers = follow(backend.Address, stop.Token).GetAsyncEnumerator(stop.Token);
+                while (await NextAnswerAsync(backend, answers.MoveNextAsync().AsTask(), heard, stop))
+                {
+                    heard = time.GetTimestamp();
+                    var before = backend.Health;
+                    backend.Report(answers.Current);
+                    if (backend.Health != before)
+                    {
+                        logger.LogInformation("API server {Address} is {Health}", backend.Address, backend.Health);
+                    }
+                }
+            }
+        }
+        catch (Exception e)
+        {
+            if (cancellationToken.IsCancellationRequested)
+            {
+                return;
+            }
+
+            // The kernel's timeout means that the machine is gone. Any other error needs a failed probe to confirm it.
+            if (e.GetBaseException() is SocketException { SocketErrorCode: SocketError.TimedOut } || backend.ReportFailure())
+            {
+                GiveUp(backend, e.GetBaseException().Message);
+            }
+        }
+    }
+
+    /// <summary>Awaits the stream's next step. A silent server is given up, but its connection stays for a while, as a new one costs a handshake.</summary>
+    private async Task<bool> NextAnswerAsync(Backend backend, Task<bool> next, long heard, CancellationTokenSource stop)
+    {
+        var timeout = TimeSpan.FromTicks(Math.Max(s_timeout.Ticks, (s_maxSilence - time.GetElapsedTime(heard)).Ticks));
+        for (var extensions = 0; extensions <= MaxExtensions && !next.IsCompleted; extensions++)
+        {
+            var began = time.GetTimestamp();
+            await ((Task)next.WaitAsync(timeout, time, stop.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (time.GetElapsedTime(began) <= timeout + s_maxLateness)
+            {
+                break;
+            }
+
+            timeout = s_timeout;
+        }
+
+        for (var waited = TimeSpan.Zero; waited < PeerConnection.ProcessTimeout && !next.IsCompleted && !stop.IsCancellationRequested; waited += s_interval)
+        {
+            GiveUp(backend, "its readiness stream is silent");
+            await ((Task)next.WaitAsync(s_interval, time, stop.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        if (!next.IsCompleted)
+        {
+            await stop.CancelAsync();
+        }
+
+        return await next;
+    }
+
+    private void GiveUp(Backend backend, string reason)
+    {
+        if (backend.Health != BackendHealth.Unreachable)
+        {
+            logger.LogWarning("API server {Address} is not responding: {Reason}", backend.Address, reason);
+        }
+
+        backend.ReportRefused();
+        if (pool.HasReady)
+        {
+            backend.CloseConnections();
         }
     }
 

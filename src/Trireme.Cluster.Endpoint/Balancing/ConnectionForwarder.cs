@@ -116,9 +116,10 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
         while (movable.Count > 0 && !cancellationToken.IsCancellationRequested)
         {
             // Where the address is not, nobody is connected to it, and nothing is to be asked.
+            var used = movable.FindAll(a => pool.Backends.Any(b => b.HasConnections(a)));
             try
             {
-                foreach (var address in movable.Where(a => pool.Backends.Any(b => b.HasConnections(a)) && !SocketOptions.IsOwn(a)))
+                foreach (var address in used.Where(a => !SocketOptions.IsOwn(a)))
                 {
                     foreach (var backend in pool.Backends)
                     {
@@ -131,7 +132,7 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
                 logger.LogWarning(e, "Failed to list this machine's IP addresses");
             }
 
-            await Polling.NextAsync(s_addressInterval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Polling.NextAsync(used.Count > 0 ? s_addressInterval : Polling.Tick, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -8,8 +8,10 @@ namespace Trireme.Cluster.Balancing;
 /// </summary>
 internal sealed class EndpointBook(MachineDirectory directory, ILogger logger)
 {
-    private readonly Lock _lock = new(); // guards the field, and makes each change one step
+    private readonly Lock _lock = new(); // guards the fields, and makes each change one step
     private KnownEndpoints? _unsaved;
+    private KnownEndpoints? _loaded;
+    private (DateTime Written, long Length) _loadedStamp;
 
     /// <summary>The newest there is.</summary>
     public KnownEndpoints Known
@@ -18,7 +20,7 @@ internal sealed class EndpointBook(MachineDirectory directory, ILogger logger)
         {
             lock (_lock)
             {
-                return _unsaved ?? KnownEndpoints.Load(directory);
+                return _unsaved ?? LoadIfChanged();
             }
         }
     }
@@ -44,6 +46,7 @@ internal sealed class EndpointBook(MachineDirectory directory, ILogger logger)
             }
 
             _unsaved = reason is null ? null : next;
+            _loaded = null;
             return next;
         }
     }
@@ -54,6 +57,21 @@ internal sealed class EndpointBook(MachineDirectory directory, ILogger logger)
         lock (_lock)
         {
             _unsaved = null;
+            _loaded = null;
         }
+    }
+
+    private KnownEndpoints LoadIfChanged()
+    {
+        var file = new FileInfo(directory.Endpoints);
+        var stamp = (file.LastWriteTimeUtc, file.Exists ? file.Length : 0);
+
+        // A read that failed also gives an empty list, and must be tried again.
+        if (_loaded is null or { ApiServers.Count: 0, EtcdServers.Count: 0 } || stamp != _loadedStamp)
+        {
+            (_loaded, _loadedStamp) = (KnownEndpoints.Load(directory), stamp);
+        }
+
+        return _loaded;
     }
 }

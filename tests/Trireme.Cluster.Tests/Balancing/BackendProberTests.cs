@@ -18,7 +18,14 @@ public sealed class BackendProberTests
         var answer = new TaskCompletionSource<bool>();
         var probes = new System.Collections.Concurrent.ConcurrentQueue<CancellationToken>();
         using var stop = new CancellationTokenSource();
-        var running = new BackendProber(pool, ProbeAsync, time, NullLogger.Instance).RunAsync(stop.Token);
+        var prober = new BackendProber(
+            pool,
+            ProbeAsync,
+            (_, _) => AsyncEnumerable.Repeat(true, 1),
+            time,
+            NullLogger.Instance
+        );
+        var running = prober.RunAsync(stop.Token);
 
         time.Advance(TimeSpan.FromSeconds(1));
         await Eventually.HoldsAsync(() => backend.Health == BackendHealth.Unreachable, "the probe is late");

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
+using System.Runtime.CompilerServices;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
@@ -106,7 +107,7 @@ public sealed class ConnectionForwarderTests : IAsyncLifetime
     {
         _answers[_a.Address] = BackendHealth.Ready;
         _answers[_b.Address] = BackendHealth.NotReady;
-        var prober = new BackendProber(_pool, ProbeAsync, TimeProvider.System, NullLogger.Instance).RunAsync(_stop.Token);
+        var prober = new BackendProber(_pool, ProbeAsync, AnswerOnceAsync, TimeProvider.System, NullLogger.Instance).RunAsync(_stop.Token);
         Start();
         await Until(() => Backend(_a).Health == BackendHealth.Ready && Backend(_b).Health == BackendHealth.NotReady);
         using var client = await Connect();
@@ -127,7 +128,7 @@ public sealed class ConnectionForwarderTests : IAsyncLifetime
         var time = new FakeTimeProvider();
         _answers[_a.Address] = BackendHealth.Ready;
         _answers[_b.Address] = BackendHealth.NotReady;
-        var prober = new BackendProber(_pool, ProbeAsync, time, NullLogger.Instance).RunAsync(_stop.Token);
+        var prober = new BackendProber(_pool, ProbeAsync, AnswerOnceAsync, time, NullLogger.Instance).RunAsync(_stop.Token);
         Start(preferred: _a.Address);
         await Until(() => Backend(_a).Health == BackendHealth.Ready);
         using var client = await Connect();
@@ -155,7 +156,7 @@ public sealed class ConnectionForwarderTests : IAsyncLifetime
     {
         _pool.Update([_a.Address]);
         _answers[_a.Address] = BackendHealth.Ready;
-        var prober = new BackendProber(_pool, ProbeAsync, TimeProvider.System, NullLogger.Instance).RunAsync(_stop.Token);
+        var prober = new BackendProber(_pool, ProbeAsync, AnswerOnceAsync, TimeProvider.System, NullLogger.Instance).RunAsync(_stop.Token);
         Start();
         await Until(() => Backend(_a).Health == BackendHealth.Ready);
         using var client = await Connect();
@@ -258,6 +259,12 @@ public sealed class ConnectionForwarderTests : IAsyncLifetime
     }
 
     private Backend Backend(EchoServer server) => _pool.Backends.Single(b => b.Address.Equals(server.Address));
+
+    // As a server of the previous release does.
+    private async IAsyncEnumerable<bool> AnswerOnceAsync(IPEndPoint address, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        yield return await ProbeAsync(address, cancellationToken);
+    }
 
     private void Report(BackendHealth a, BackendHealth b)
     {

@@ -55,5 +55,18 @@ public sealed class KnownEndpointsTests
         Assert.Equal([Server(1)], known.ApiServerAddresses());
     }
 
+    [Fact]
+    public void A_supervisor_reads_the_file_again_only_when_it_has_changed()
+    {
+        using var folder = new TempDirectory();
+        var directory = new MachineDirectory(folder.Path);
+        var book = new EndpointBook(directory, Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance);
+        new KnownEndpoints().WithApiServers([Server(1)], s_now).Save(directory);
+        Assert.Same(book.Known, book.Known);
+
+        book.Known.WithApiServers([Server(2)], s_now).Save(directory);
+        Assert.Equal([Server(1), Server(2)], book.Known.ApiServerAddresses());
+    }
+
     private static IPEndPoint Server(int i) => new(IPAddress.Parse($"10.0.0.{i}"), 6443);
 }

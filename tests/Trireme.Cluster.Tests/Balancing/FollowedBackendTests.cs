@@ -1,0 +1,120 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Threading.Channels;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+using Trireme.Cluster.Balancing;
+using Trireme.TestKit;
+
+namespace Trireme.Cluster.Tests.Balancing;
+
+public sealed class FollowedBackendTests : IAsyncLifetime
+{
+    private readonly Clock _time = new();
+    private readonly BackendPool _pool = new(new Random(1));
+    private readonly Channel<bool> _lines = Channel.CreateUnbounded<bool>();
+    private readonly CancellationTokenSource _stop = new();
+    private Task _running = Task.CompletedTask;
+    private volatile bool _refuses;
+    private int _requests;
+
+    private BackendHealth Health => _pool.Backends[0].Health;
+
+    public async ValueTask InitializeAsync()
+    {
+        _pool.Update([new IPEndPoint(IPAddress.Loopback, 1)]);
+        _running = new BackendProber(_pool, ProbeAsync, Follow, _time, NullLogger.Instance).RunAsync(_stop.Token);
+        await PassAsync(0.5);
+        await SayReadyAsync();
+    }
+
+    [Fact]
+    public async Task A_ready_server_gets_no_requests()
+    {
+        for (var second = 0; second < 10; second++)
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            await SayReadyAsync();
+        }
+
+        Assert.Equal(BackendHealth.Ready, Health);
+        Assert.Equal(2, _requests);
+    }
+
+    [Fact]
+    public async Task A_silent_server_is_unreachable_after_three_seconds_and_returns_on_the_same_stream()
+    {
+        _time.Advance(TimeSpan.FromSeconds(2.9));
+        Assert.Equal(BackendHealth.Ready, Health);
+        await PassAsync(0.1);
+        Assert.Equal(BackendHealth.Unreachable, Health);
+
+        await SayReadyAsync();
+        Assert.Equal(BackendHealth.Ready, Health);
+        Assert.Equal(2, _requests);
+    }
+
+    [Fact]
+    public async Task A_pause_of_the_supervisor_does_not_count_as_silence()
+    {
+        await PassAsync(60);
+        Assert.Equal(BackendHealth.Ready, Health);
+
+        await PassAsync(1);
+        Assert.Equal(BackendHealth.Unreachable, Health);
+    }
+
+    [Fact]
+    public async Task A_server_that_dies_is_unreachable_without_delay()
+    {
+        var changed = new TaskCompletionSource();
+        _pool.HealthChanged += () => changed.TrySetResult();
+        _refuses = true;
+        _lines.Writer.Complete(new IOException("connection reset"));
+
+        await Eventually.HoldsAsync(() => changed.Task.IsCompleted, "the health changes");
+        Assert.Equal(BackendHealth.Unreachable, Health);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _running;
+        _stop.Dispose();
+    }
+
+    private Task<bool> ProbeAsync(IPEndPoint address, CancellationToken cancellationToken)
+    {
+        Interlocked.Increment(ref _requests);
+        return _refuses ? Task.FromException<bool>(new IOException("connection refused")) : Task.FromResult(true);
+    }
+
+    private IAsyncEnumerable<bool> Follow(IPEndPoint address, CancellationToken cancellationToken)
+    {
+        Interlocked.Increment(ref _requests);
+        return _lines.Reader.ReadAllAsync(cancellationToken);
+    }
+
+    private Task SayReadyAsync() => UntilNextWaitAsync(() => _lines.Writer.TryWrite(true));
+
+    private Task PassAsync(double seconds) => UntilNextWaitAsync(() => _time.Advance(TimeSpan.FromSeconds(seconds)));
+
+    private Task UntilNextWaitAsync(Action act)
+    {
+        var before = _time.Timers.Count;
+        act();
+        return Eventually.HoldsAsync(() => _time.Timers.Count > before, "the prober waits again");
+    }
+
+    private sealed class Clock : FakeTimeProvider
+    {
+        public ConcurrentQueue<ITimer> Timers { get; } = [];
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            var timer = base.CreateTimer(callback, state, dueTime, period);
+            Timers.Enqueue(timer);
+            return timer;
+        }
+    }
+}
