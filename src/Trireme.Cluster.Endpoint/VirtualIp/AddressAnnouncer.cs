@@ -1,11 +1,9 @@
 using System.Net;
-using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Trireme.Client;
 using Trireme.Client.LeaderElection;
 using Trireme.Cluster.Balancing;
-using Trireme.Component.Links;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
@@ -14,12 +12,10 @@ namespace Trireme.Cluster.VirtualIp;
 /// <remarks>
 /// A machine that is cut off from the other servers takes the address, for it hears no holder, and lets go of it when it finds that it has no quorum. The clients that it
 /// took meanwhile would stay with it: the living holder must call them back. Of two holders that do not hear each other and both work, only one may call, or clients
-/// would be pulled to and fro; both reach the API then, and a Lease says which.
+/// would be pulled to and fro; both reach the API then, and <see cref="AnnouncerLease"/> says which.
 /// </remarks>
 internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config, BackendPool pool, IApiClient client, TimeProvider time, ILogger logger)
 {
-    private const string LeaseName = "trireme-virtual-ip";
-
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
     /// <summary>Runs until cancelled.</summary>
@@ -27,32 +23,34 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
     {
         while (!cancellationToken.IsCancellationRequested)
         {
-            if (Holding() is not null)
+            if (Holding() is { } device)
             {
                 Failpoints.Reach(Moment.VirtualAddressTaken);
-                await CampaignAsync(cancellationToken);
+                await CampaignAsync(device, cancellationToken);
             }
 
             await PauseAsync(cancellationToken);
         }
     }
 
-    private async Task CampaignAsync(CancellationToken cancellationToken)
+    private async Task CampaignAsync(string device, CancellationToken cancellationToken)
     {
-        var options = new LeaderElectionOptions
-        {
-            Name = LeaseName,
-            Identity = LeaderElectionOptions.NewIdentity(config.Name),
-            LeaseDuration = TimeSpan.FromSeconds(3),
-            RenewDeadline = TimeSpan.FromSeconds(2),
-        };
+        var lease = new AnnouncerLease(client, LeaderElectionOptions.NewIdentity(config.Name), time, logger);
+        var wakeup = new Wakeup(time);
+        lease.Acquired += wakeup.Call;
+        using var socket = new AnnouncementSocket(device);
         using var holds = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var campaign = new LeaderElector(client, options, logger, time).RunAsync(AnnounceAsync, holds.Token);
+        var campaign = lease.RunAsync(holds.Token);
         try
         {
-            while (!cancellationToken.IsCancellationRequested && !campaign.IsCompleted && Holding() is not null)
+            while (!cancellationToken.IsCancellationRequested && !campaign.IsCompleted && Holding() == device)
             {
-                await PauseAsync(cancellationToken);
+                if (lease.IsHeld)
+                {
+                    Announce(socket);
+                }
+
+                await wakeup.WaitAsync(Polling.Align(s_interval), cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
         finally
@@ -63,31 +61,23 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
         }
     }
 
-    private async Task AnnounceAsync(CancellationToken cancellationToken)
+    private void Announce(AnnouncementSocket socket)
     {
-        while (!cancellationToken.IsCancellationRequested)
+        try
         {
-            try
-            {
-                if (Holding() is { } name && Array.Find(NetworkInterface.GetAllNetworkInterfaces(), i => i.Name == name) is { } device)
-                {
-                    using var socket = LinkSocket.Open(device.GetIPProperties().GetIPv4Properties().Index, NeighbourFrames.Arp);
-                    await socket.SendAsync(NeighbourFrames.Announcement(device.GetPhysicalAddress().GetAddressBytes(), virtualIP), CancellationToken.None);
-                }
-            }
-            catch (Exception e) when (e is SocketException or NetworkInformationException)
-            {
-                logger.LogWarning("{Address} could not be announced: {Reason}", virtualIP, e.Message);
-            }
-
-            await PauseAsync(cancellationToken);
+            socket.Announce(virtualIP);
+        }
+        catch (SocketException e)
+        {
+            logger.LogWarning("{Address} could not be announced: {Reason}", virtualIP, e.Message);
         }
     }
 
     /// <summary>The network's interface, if the virtual address is on it and an API server is ready behind it.</summary>
     private string? Holding()
     {
-        if (!pool.HasReady)
+        // The bind spares the other servers a listing of all interfaces.
+        if (!pool.HasReady || !SocketOptions.IsOwn(virtualIP))
         {
             return null;
         }

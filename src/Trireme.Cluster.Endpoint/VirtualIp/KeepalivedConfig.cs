@@ -10,8 +10,8 @@ namespace Trireme.Cluster.VirtualIp;
 /// <summary>Configuration by which keepalived holds the virtual address on one server whose balancer works.</summary>
 /// <remarks>
 /// VRRP version 3 with an advertisement every 0.3 s: a machine that loses power is replaced after three missed ones, about a second. The address leaves
-/// a living machine at once when its balancer writes that it can reach no ready API server, and when it writes nothing any more because it hangs: that is looked at by a
-/// script, which a busy machine may run late, so that only the second miss counts. Every server starts as
+/// a living machine at once when its balancer writes that it can reach no ready API server, and after about four seconds when it hangs
+/// (<see cref="KeepalivedWatchdog"/>). Every server starts as
 /// backup and nobody takes the address from a healthy holder, so that a server's return moves nothing. Without quorum see <see cref="VirtualIpBeat"/>.
 /// <para>
 /// Two servers that do not hear each other, while clients hear both, both hold the address. Which of them clients stay with is for <see cref="AddressAnnouncer"/>. When the two
@@ -21,15 +21,20 @@ namespace Trireme.Cluster.VirtualIp;
 internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig config)
 {
     private const string AdvertisementInterval = "0.3";
-    private const int BeatMaxAgeSeconds = 2;
 
     /// <summary>Its configuration file.</summary>
     public string ConfigPath => Path.Combine(directory.Keepalived, "keepalived.conf");
 
-    /// <summary>File that the balancer touches while it works, see <see cref="VirtualIpBeat"/>.</summary>
+    /// <summary>File that says whether this machine may hold the address, see <see cref="VirtualIpBeat"/>.</summary>
     public string BeatPath => Path.Combine(directory.Run, "keepalived.beat");
 
-    private string CheckPath => Path.Combine(directory.Keepalived, "check.sh");
+    /// <summary>FIFO through which the supervisor shows that it runs, see <see cref="KeepalivedWatchdog"/>.</summary>
+    public string PulsePath => Path.Combine(directory.Run, "keepalived.pulse");
+
+    private string WatchdogPath => Path.Combine(directory.Keepalived, "watchdog.sh");
+
+    // keepalived splits a script's name into words once more.
+    private string WatchdogCommand => $"'{WatchdogPath}'";
 
     /// <summary>Command line that runs keepalived in the foreground with every file of its own in the data directory.</summary>
     public IReadOnlyList<string> Arguments =>
@@ -42,14 +47,20 @@ internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig
     /// <summary>Its pid files. It does not start when a process with the number in one of them lives, whatever that is.</summary>
     public IReadOnlyList<string> PidFiles => [Path.Combine(directory.Run, "keepalived.main.pid"), Path.Combine(directory.Run, "keepalived.vrrp.pid")];
 
-    /// <summary>Writes configuration and check script.</summary>
+    /// <summary>What an earlier keepalived may have left. Without a beat file it starts as failed.</summary>
+    public IReadOnlyList<string> StaleFiles => [.. PidFiles, BeatPath];
+
+    /// <summary>Whether a running keepalived has come far enough to handle SIGHUP.</summary>
+    public bool CanReload => File.Exists(PidFiles[1]);
+
+    /// <summary>Writes configuration and watchdog script.</summary>
     /// <exception cref="ConfigurationException">No network interface of this machine has the advertised address.</exception>
     public void Write()
     {
         var device = InterfaceOf(config.AdvertiseAddress)
             ?? throw new ConfigurationException($"No network interface of this machine has the address {config.AdvertiseAddress}");
-        PrivateFile.Ensure(CheckPath, Check());
-        File.SetUnixFileMode(CheckPath, UnixFileMode.UserRead | UnixFileMode.UserExecute);
+        PrivateFile.Ensure(WatchdogPath, KeepalivedWatchdog.Script(BeatPath, PulsePath));
+        File.SetUnixFileMode(WatchdogPath, UnixFileMode.UserRead | UnixFileMode.UserExecute);
         PrivateFile.Ensure(ConfigPath, Configuration(device));
     }
 
@@ -70,19 +81,13 @@ internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig
               vrrp_garp_master_delay 1
               vrrp_garp_lower_prio_repeat 3
               vrrp_higher_prio_send_advert true
+              vrrp_notify_fifo "{{Path.Combine(directory.Run, "keepalived.notify")}}"
+              vrrp_notify_fifo_script "{{WatchdogCommand}}"
             }
             track_file ready {
               file "{{BeatPath}}"
               weight 0
               init_file 1
-            }
-            vrrp_script balancer {
-              script "{{CheckPath}}"
-              interval 1
-              timeout 2
-              fall 2
-              rise 1
-              init_fail
             }
             vrrp_instance trireme {
               state BACKUP
@@ -96,9 +101,6 @@ internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig
               }
               track_file {
                 ready
-              }
-              track_script {
-                balancer
               }
             }
 
@@ -127,12 +129,4 @@ internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig
 
         return 101 + backwards;
     }
-
-    private string Check() => $"""
-        #!/bin/sh
-        # Healthy while the balancer of this machine writes. A beat far ahead is from before the clock was set back.
-        age=$(( $(date +%s) - $(stat -c %Y '{BeatPath}') ))
-        [ $age -le {BeatMaxAgeSeconds} ] && [ $age -ge -5 ]
-
-        """;
 }

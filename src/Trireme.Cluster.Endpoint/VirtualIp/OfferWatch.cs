@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Balancers;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
 
@@ -25,12 +26,8 @@ internal sealed class OfferWatch(Func<CancellationToken, Task<bool>> answers, IL
     public static async Task RunAsync(Func<bool> isDue, Func<int> port, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = Period };
-        using var timer = new PeriodicTimer(Period, time);
         var watch = new OfferWatch(async stop => !isDue() || await AnswersAsync(http, port(), stop), logger);
-        while (await timer.WaitForNextTickAsync(cancellationToken))
-        {
-            await watch.LookAsync(cancellationToken);
-        }
+        await Polling.EveryAsync(Period, time, watch.LookAsync, cancellationToken);
     }
 
     /// <summary>Whether a process says anything at its port of health; the kernel accepts connections also for one that hangs.</summary>

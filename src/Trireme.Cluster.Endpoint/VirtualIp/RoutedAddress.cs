@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Balancing;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
 
@@ -25,7 +26,7 @@ internal sealed class RoutedAddress(IPAddress address, BackendPool pool, TimePro
             }
 
             said = complaint;
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
         }
     }
 }

@@ -27,8 +27,24 @@ public sealed partial class SupervisorHost
     {
         using var kernel = KernelMonitor.Open(_config.ReconcileNetwork, _logger);
         var silent = new SilentAddress(_config.VirtualIP!, _config.AdvertiseAddress, kernel, _logger);
-        var path = new KeepalivedConfig(_directory, _config).BeatPath;
-        await new VirtualIpBeat(path, _pool, silent, () => _successor is not null, _time).RunAsync(cancellationToken);
+        var keepalived = new KeepalivedConfig(_directory, _config);
+        using var watchdog = new KeepalivedWatchdog(keepalived.PulsePath, ReloadKeepalived, _time, _logger);
+        var beat = new VirtualIpBeat(keepalived.BeatPath, _pool, silent, watchdog, () => _successor is not null, _time);
+        await beat.RunAsync(cancellationToken);
+    }
+
+    // Unlike a restart, a reload keeps the virtual IP where it is.
+    private void ReloadKeepalived()
+    {
+        if (new KeepalivedConfig(_directory, _config).CanReload)
+        {
+            lock (_reload)
+            {
+                ConfigureKeepalived();
+            }
+
+            ProcessLauncher.Recall(_directory.PidFileOf(MachineComponents.Keepalived))?.Send(Signal.Hangup);
+        }
     }
 
     private async Task AnnounceAsync(CancellationToken cancellationToken)

@@ -20,6 +20,13 @@ public sealed partial class KeepalivedConfigTests
     }
 
     [Fact]
+    public void No_script_is_run_periodically()
+    {
+        Assert.DoesNotContain("vrrp_script", Text);
+        Assert.Contains("vrrp_notify_fifo_script \"'/var/lib/trireme/keepalived/watchdog.sh'\"", Text);
+    }
+
+    [Fact]
     public void A_server_that_returns_moves_nothing()
     {
         Assert.Contains("state BACKUP", Text);
