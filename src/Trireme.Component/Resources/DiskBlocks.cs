@@ -22,7 +22,7 @@ public static partial class DiskBlocks
     }
 
     [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Open(string path, int flags);
+    internal static partial int Open(string path, int flags);
 
     [LibraryImport("libc", EntryPoint = "fallocate")]
     private static partial int Fallocate(SafeFileHandle file, int mode, long offset, long length);

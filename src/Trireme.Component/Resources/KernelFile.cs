@@ -1,4 +1,7 @@
+using System.Buffers;
 using System.Globalization;
+using System.Text;
+using Microsoft.Win32.SafeHandles;
 
 namespace Trireme.Component.Resources;
 
@@ -8,9 +11,29 @@ public static class KernelFile
     /// <summary>The file's text; empty when it cannot be read.</summary>
     public static string Text(string path)
     {
+        const int ReadOnlyCloseOnExec = 0x80000;
+        if (!OperatingSystem.IsLinux())
+        {
+            return "";
+        }
+
+        // File.ReadAllText also locks and stats the file, and throws if it is missing. Polls cannot afford that.
+        using var file = new SafeFileHandle(DiskBlocks.Open(path, ReadOnlyCloseOnExec), ownsHandle: true);
+        if (file.IsInvalid)
+        {
+            return "";
+        }
+
         try
         {
-            return File.Exists(path) ? File.ReadAllText(path).Trim() : "";
+            var text = new ArrayBufferWriter<byte>();
+            Span<byte> chunk = stackalloc byte[8192];
+            while (RandomAccess.Read(file, chunk, text.WrittenCount) is > 0 and var count)
+            {
+                text.Write(chunk[..count]);
+            }
+
+            return Encoding.UTF8.GetString(text.WrittenSpan).Trim();
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
