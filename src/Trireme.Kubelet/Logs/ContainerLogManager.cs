@@ -11,6 +11,9 @@ internal sealed class ContainerLogManager(ICri cri, LogLinks links, long maxSize
 {
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(10);
 
+    // Log paths by container ID, so that a small log costs no call to the runtime.
+    private readonly Dictionary<string, string> _paths = new(StringComparer.Ordinal);
+
     public Task RunAsync(CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, RoundAsync, cancellationToken);
 
     public async Task RotateAllAsync(CancellationToken cancellationToken)
@@ -25,6 +28,11 @@ internal sealed class ContainerLogManager(ICri cri, LogLinks links, long maxSize
         {
             logger.LogDebug("Failed to check container logs for rotation: {Error}", e.Message);
             return;
+        }
+
+        foreach (var gone in _paths.Keys.Except(running.Select(c => c.Id)).ToList())
+        {
+            _paths.Remove(gone);
         }
 
         foreach (var container in running)
@@ -48,11 +56,17 @@ internal sealed class ContainerLogManager(ICri cri, LogLinks links, long maxSize
 
     private async Task CheckAsync(string containerId, CancellationToken cancellationToken)
     {
+        if (_paths.TryGetValue(containerId, out var known) && new FileInfo(known) is { Exists: true } file && file.Length < maxSize)
+        {
+            return;
+        }
+
         if (await cri.ContainerStatusAsync(containerId, cancellationToken) is not { State: ContainerState.ContainerRunning, LogPath: { Length: > 0 } path })
         {
             return;
         }
 
+        _paths[containerId] = path;
         var log = new FileInfo(path);
         if (!log.Exists && Directory.Exists(log.DirectoryName))
         {
@@ -68,7 +82,9 @@ internal sealed class ContainerLogManager(ICri cri, LogLinks links, long maxSize
     private async Task RotateAsync(string containerId, string path, CancellationToken cancellationToken)
     {
         var directory = Path.GetDirectoryName(path)!;
-        var rotated = Directory.GetFiles(directory, Path.GetFileName(path) + ".*").Order(StringComparer.Ordinal).ToList();
+
+        // The pattern also matches the name without a suffix, which is the current log.
+        var rotated = Directory.GetFiles(directory, Path.GetFileName(path) + ".*").Where(file => Path.GetFileName(file) != Path.GetFileName(path)).Order(StringComparer.Ordinal).ToList();
 
         // With the file that is moved now and the one that is written next there are maxFiles.
         foreach (var old in rotated.Take(Math.Max(0, rotated.Count - (maxFiles - 2))))

@@ -12,12 +12,14 @@ public sealed class ContainerLogManagerTests : IAsyncLifetime
     private readonly FakeTimeProvider _time = new(Pods.Noon);
     private readonly TempDirectory _directory = new();
     private readonly FakeCri _cri;
+    private readonly ObservedCri _observed;
     private readonly ContainerLogManager _logs;
 
     public ContainerLogManagerTests()
     {
         _cri = new FakeCri(_time);
-        _logs = new ContainerLogManager(_cri, new LogLinks(_directory["links"], NullLogger<LogLinks>.Instance), 10, 3, _time, NullLogger<ContainerLogManager>.Instance);
+        _observed = ObservedCri.Of(_cri);
+        _logs = new ContainerLogManager(_observed.Client, new LogLinks(_directory["links"], NullLogger<LogLinks>.Instance), 10, 3, _time, NullLogger<ContainerLogManager>.Instance);
     }
 
     private string Log => _directory["0.log"];
@@ -44,6 +46,31 @@ public sealed class ContainerLogManagerTests : IAsyncLifetime
 
         Assert.Equal("", await File.ReadAllTextAsync(Log, TestContext.Current.CancellationToken));
         Assert.Equal("more than ten letters", await File.ReadAllTextAsync(Log + ".20260501-120000", TestContext.Current.CancellationToken));
+    }
+
+    [Fact]
+    public async Task A_small_log_costs_no_status_call_until_it_grows()
+    {
+        for (var round = 0; round < 3; round++)
+        {
+            await _logs.RotateAllAsync(TestContext.Current.CancellationToken);
+        }
+
+        Assert.Equal(1, _observed.CountOf("ContainerStatusAsync"));
+        await File.WriteAllTextAsync(Log, "large once more", TestContext.Current.CancellationToken);
+        await _logs.RotateAllAsync(TestContext.Current.CancellationToken);
+        Assert.Equal(0, new FileInfo(Log).Length);
+    }
+
+    [Fact]
+    public async Task A_rotation_removes_the_oldest_file_and_keeps_the_current_one()
+    {
+        await File.WriteAllTextAsync(Log + ".20260501-100000", "oldest", TestContext.Current.CancellationToken);
+        await File.WriteAllTextAsync(Log + ".20260501-110000", "older", TestContext.Current.CancellationToken);
+
+        await _logs.RotateAllAsync(TestContext.Current.CancellationToken);
+
+        Assert.Equal([Log, Log + ".20260501-110000", Log + ".20260501-120000"], Directory.GetFiles(_directory.Path).Order(StringComparer.Ordinal));
     }
 
     [Fact]
