@@ -10,6 +10,7 @@ using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Component.Mounts;
+using Trireme.Component.Resources;
 using Trireme.Kubelet.Admission;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Checkpoints;
@@ -99,6 +100,7 @@ public static class KubeletHost
 
         // What the machine is, and what pods may use of it.
         var machine = new Machine(paths.Root);
+        var starvation = new CpuStarvation(Cgroup.Root, time);
         var disk = new DiskHealth(paths.Root, time);
         var store = new CheckpointStore(paths.Checkpoints) { WriteFailed = disk.OnWriteFailed };
         var checkpoints = new PodCheckpoints(store, loggers.CreateLogger<PodCheckpoints>());
@@ -133,7 +135,7 @@ public static class KubeletHost
             loggers.CreateLogger<FencedPods>());
         using var http = new HttpActions();
         var probeMetrics = new MetricsRegistry();
-        await using var probes = new ProbeManager(new Prober(cri, http, time), events, time) { Counts = new ProbeCounts(probeMetrics) };
+        await using var probes = new ProbeManager(new Prober(cri, http, time), events, time) { Counts = new ProbeCounts(probeMetrics), IsStarved = starvation.IsStarved };
         var metrics = new MetricsRegistry();
         var pulled = new PulledImages(store, secrets);
         using var mirror = ImageMirror.Create(
@@ -148,7 +150,7 @@ public static class KubeletHost
         var users = new UserNamespaces(paths);
         var logLinks = new LogLinks(options.ContainerLogDirectory, loggers.CreateLogger<LogLinks>());
         var persistent = new PersistentVolumes(client, store) { NodeName = options.NodeName };
-        var monitor = new RuntimeMonitor(cri, time, loggers.CreateLogger<RuntimeMonitor>()) { SandboxImage = options.SandboxImage };
+        var monitor = new RuntimeMonitor(cri, time, loggers.CreateLogger<RuntimeMonitor>()) { SandboxImage = options.SandboxImage, IsStarved = starvation.IsStarved };
         var plugins = new PluginWatcher(paths, time, loggers.CreateLogger<PluginWatcher>());
         await using var devices = new DeviceHost(options.NodeName, paths, plugins, client, events, time, loggers);
         node.DevicePlugins = devices.Plugins;
@@ -189,6 +191,7 @@ public static class KubeletHost
             loggers.CreateLogger<PodSyncer>())
         {
             Devices = devices,
+            HasSandboxImage = () => monitor.HasSandboxImage,
         };
         await using var workers = new PodWorkers(syncer, time, options.SyncFrequency, random, loggers.CreateLogger<PodWorkers>());
         probes.Changed = workers.Wake;
@@ -219,7 +222,7 @@ public static class KubeletHost
         fenced.Wake = workers.Wake;
         fenced.Pods = () => pods.Pods;
         fenced.IsGone = uid => pods.IsOver(uid) && cgroups.Processes(uid) is null or 0;
-        var pleg = new GenericPleg(cri, workers.Wake, options.PlegRelistPeriod, time, loggers.CreateLogger<GenericPleg>());
+        var pleg = new GenericPleg(cri, pods.OnRuntimeChanged, options.PlegRelistPeriod, time, loggers.CreateLogger<GenericPleg>());
 
         // Keeping the machine in order.
         var containerCollector = new ContainerGarbageCollector(cri, time, loggers.CreateLogger<ContainerGarbageCollector>());
@@ -280,15 +283,22 @@ public static class KubeletHost
         eviction.Changed = nodeStatus.Wake;
         shutdown.Changed = nodeStatus.Wake;
         admission.Node = () => nodeStatus.Node;
+        var runtimeHealth = new RuntimeHealth(ownRuntime?.Starts ?? new(time), testPod.RunAsync, time, log)
+        {
+            IsSaturated = () => starvation.IsStarved() | RuntimeHealth.IsUnderPressure(),
+        };
         var nodeHealth = new NodeHealth(
-            disk, new RuntimeHealth(ownRuntime?.Starts ?? new(time), testPod.RunAsync, time, log), volumeHealth, statuses, cgroups,
+            disk, runtimeHealth, volumeHealth, statuses, cgroups,
             new NodeProblemReporter(options.NodeName, client, time, log), time, log)
         {
             IsRuntimeSilent = () => monitor.IsSilent || pleg.Unhealthy is not null,
             DiskChanged = nodeStatus.Wake,
         };
         var lease = new NodeLease(
-            client, options.NodeName, options.NodeLeaseRenewInterval, options.NodeLeaseDuration, time, loggers.CreateLogger<NodeLease>());
+            client, options.NodeName, options.NodeLeaseRenewInterval, options.NodeLeaseDuration, time, loggers.CreateLogger<NodeLease>())
+        {
+            IsStarved = starvation.IsStarved,
+        };
 
         // Its doors.
         ProcessMetrics.AddTo(metrics);
@@ -323,6 +333,7 @@ public static class KubeletHost
         log.LogInformation("Kubelet of node {Node} started with runtime {Endpoint}", options.NodeName, options.ContainerRuntimeEndpoint);
         await Loops.RunTogetherAsync(
             cancellationToken,
+            starvation.RunAsync,
             monitor.RunAsync,
             informers.RunAsync,
             events.RunAsync,

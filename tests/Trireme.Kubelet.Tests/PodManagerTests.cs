@@ -31,6 +31,7 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncDisposable
     private readonly PodManager _pods;
     private readonly PodCheckpoints _checkpoints;
     private readonly ConcurrentQueue<string> _synced = [];
+    private readonly ConcurrentQueue<DateTimeOffset> _searches = [];
     private Task? _running;
     private Task _stopping = Task.CompletedTask;
 
@@ -68,6 +69,18 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncDisposable
         await _api.DisposeAsync();
         _stop.Dispose();
         _directory.Dispose();
+    }
+
+    [Fact]
+    public async Task Orphans_are_searched_once_a_minute_and_after_a_change_at_the_runtime()
+    {
+        await UntilAsync(() => _searches.Count >= 2, "two searches", stepSeconds: 2);
+        _pods.OnRuntimeChanged("stranger");
+        await UntilAsync(() => _searches.Count >= 3, "another search");
+
+        var times = _searches.ToArray();
+        Assert.True(times[1] - times[0] >= TimeSpan.FromMinutes(1));
+        Assert.True(times[2] - times[1] < TimeSpan.FromMinutes(1));
     }
 
     [Fact]
@@ -195,7 +208,11 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncDisposable
 
     Task IPodSyncer.SyncTerminatedPodAsync(Pod pod, bool removed, CancellationToken cancellationToken) => Task.CompletedTask;
 
-    Task<IReadOnlyList<Pod>> IPodTraces.ListAsync(CancellationToken cancellationToken) => Task.FromResult<IReadOnlyList<Pod>>([]);
+    Task<IReadOnlyList<Pod>> IPodTraces.ListAsync(CancellationToken cancellationToken)
+    {
+        _searches.Enqueue(_time.GetUtcNow());
+        return Task.FromResult<IReadOnlyList<Pod>>([]);
+    }
 
     // The kubelet starts with the first wait: what a test does before that, it finds.
     private Task UntilAsync(Func<bool> condition, string what, double stepSeconds = 1)

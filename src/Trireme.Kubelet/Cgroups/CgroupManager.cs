@@ -115,22 +115,8 @@ internal sealed partial class CgroupManager : ICgroupManager
         return null;
     }
 
-    public long? Processes(string podUid)
-    {
-        foreach (var candidate in Candidates(podUid))
-        {
-            try
-            {
-                return long.Parse(File.ReadAllText(Path.Combine(_unified ? _mount : Path.Combine(_mount, "pids"), candidate.TrimStart('/'), "pids.current")), CultureInfo.InvariantCulture);
-            }
-            catch (Exception e) when (e is IOException or FormatException)
-            {
-                // Not in this class, or gone since.
-            }
-        }
-
-        return null;
-    }
+    public long? Processes(string podUid) =>
+        Candidates(podUid).Select(name => (AllPods with { Name = name }).Pids).FirstOrDefault(count => count is not null);
 
     public IReadOnlyDictionary<string, long> ContainerCounts(string podUid, string containerId)
     {

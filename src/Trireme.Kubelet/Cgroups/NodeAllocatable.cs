@@ -8,7 +8,7 @@ namespace Trireme.Kubelet.Cgroups;
 /// <summary>Feeds the <see cref="PodBudget"/> with the node's pods, and enforces it on their cgroups.</summary>
 internal sealed class NodeAllocatable
 {
-    private static readonly TimeSpan s_period = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_period = TimeSpan.FromSeconds(5);
 
     private readonly KubeletOptions _options;
     private readonly CgroupManager _cgroups;

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Resources;
 using Trireme.Kubelet.Cri;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Cgroups;
 
@@ -9,7 +10,6 @@ namespace Trireme.Kubelet.Cgroups;
 internal sealed class OomGroupKiller(CgroupManager cgroups, TimeProvider time)
 {
     private const int KilledExitCode = 137;
-    private static readonly TimeSpan s_period = TimeSpan.FromMilliseconds(500);
 
     private readonly long _startedAt = CriTime.ToNanoseconds(time.GetUtcNow());
 
@@ -28,7 +28,7 @@ internal sealed class OomGroupKiller(CgroupManager cgroups, TimeProvider time)
         // Containers that survived a kill under an earlier kubelet stay until their next one.
         var total = MachineKills();
         var before = ContainerKills();
-        return Loops.EveryAsync(s_period, time, RoundAsync, cancellationToken);
+        return Loops.EveryAsync(Polling.Tick, time, RoundAsync, cancellationToken);
 
         Task RoundAsync(CancellationToken stop)
         {

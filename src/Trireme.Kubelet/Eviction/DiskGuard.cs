@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Cri;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Eviction;
 
@@ -24,7 +24,7 @@ internal sealed class DiskGuard(
     public const long FullBytes = 96 << 20;
 
     private const long MaxCriticalBytes = 1 << 30;
-    private static readonly TimeSpan s_period = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan s_runtimeTimeout = TimeSpan.FromSeconds(5);
 
     private readonly HiddenWrites _hidden = new(directory, eviction.ProcessesOf);
@@ -40,13 +40,14 @@ internal sealed class DiskGuard(
         }
 
         using var reserve = new DiskReserve(directory);
-        await Loops.EveryAsync(s_period, time, RoundAsync, cancellationToken);
-
-        async Task RoundAsync(CancellationToken stop)
+        var headroom = 0L;
+        while (true)
         {
+            // Never longer than a tick, because fallocate takes no time.
+            await Task.Delay(Headroom.Pause(headroom, s_shortestPause, Polling.Tick), time, cancellationToken);
             try
             {
-                await CheckAsync(threshold, reserve, stop);
+                headroom = await CheckAsync(threshold, reserve, cancellationToken);
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
@@ -55,7 +56,12 @@ internal sealed class DiskGuard(
         }
     }
 
-    private async Task CheckAsync(EvictionThreshold threshold, DiskReserve reserve, CancellationToken cancellationToken)
+    /// <returns>The bytes that can be written before the next check has to act.</returns>
+    private async Task<long> CheckAsync(
+        EvictionThreshold threshold,
+        DiskReserve reserve,
+        CancellationToken cancellationToken
+    )
     {
         // Free space includes the blocks that ext4 keeps for root: etcd can use them, and so can most containers.
         var disk = new DriveInfo(directory);
@@ -67,7 +73,7 @@ internal sealed class DiskGuard(
         if (!isRunningOut)
         {
             reserve.Grow(disk.AvailableFreeSpace, minimum);
-            return;
+            return free - critical;
         }
 
         var isLastChance = !reserve.IsComplete && free < FullBytes;
@@ -77,7 +83,7 @@ internal sealed class DiskGuard(
             eviction.Kill(pod, EvictionTarget.Explain(pod, threshold, left, []), threshold.Signal);
 
             // Writes that are under way still land, and must not count against the next pod.
-            await Task.Delay(s_period, time, cancellationToken);
+            await Task.Delay(s_shortestPause, time, cancellationToken);
         }
 
         _highestFree = disk.TotalFreeSpace;
@@ -87,6 +93,8 @@ internal sealed class DiskGuard(
             _highestFree += Math.Min(FullBytes, minimum);
             logger.LogWarning("The disk of {Directory} is full: reserved space was released", directory);
         }
+
+        return 0;
     }
 
     /// <summary>The pod that has just written most beyond its request, if enough to explain the shortage.</summary>

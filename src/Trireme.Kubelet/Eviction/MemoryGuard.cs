@@ -17,10 +17,9 @@ internal sealed class MemoryGuard(
     TimeProvider time
 )
 {
-    // The next check comes before a pod that allocates at this rate could reach the threshold.
-    private const long BytesPerMillisecond = 4 << 20;
-
     private const long SignificantBytes = 64 << 20;
+    private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(25);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(5);
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -62,11 +61,7 @@ internal sealed class MemoryGuard(
                 }
             }
 
-            await Task.Delay(
-                TimeSpan.FromMilliseconds(Math.Clamp(margin / BytesPerMillisecond, 25, 1000)),
-                time,
-                cancellationToken
-            );
+            await Task.Delay(Headroom.Pause(margin, s_shortestPause, s_longestPause), time, cancellationToken);
         }
     }
 

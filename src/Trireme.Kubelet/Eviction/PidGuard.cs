@@ -1,6 +1,7 @@
 using Trireme.Component.Lifetime;
 using Trireme.Component.Resources;
 using Trireme.Kubelet.Cgroups;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Eviction;
 
@@ -12,15 +13,26 @@ internal sealed class PidGuard(
     TimeProvider time
 )
 {
-    private static readonly TimeSpan s_period = TimeSpan.FromSeconds(1);
+    private const int MaxSkippedRounds = 10;
+
+    private long? _lastTotal;
+    private int _skippedRounds;
 
     public Task RunAsync(CancellationToken cancellationToken) =>
         options.HardThreshold(EvictionSignal.PidAvailable) is { } threshold
-            ? Loops.EveryAsync(s_period, time, stop => CheckAsync(threshold, stop), cancellationToken)
+            ? Loops.EveryAsync(Polling.Tick, time, stop => CheckAsync(threshold, stop), cancellationToken)
             : Task.CompletedTask;
 
     private async Task CheckAsync(EvictionThreshold threshold, CancellationToken cancellationToken)
     {
+        // A pod cannot approach a limit without changing the total, unless another one shrinks by as much.
+        var total = cgroups.AllPods.Pids;
+        if (total == _lastTotal && ++_skippedRounds < MaxSkippedRounds)
+        {
+            return;
+        }
+
+        (_lastTotal, _skippedRounds) = (total, 0);
         var pods = eviction.Candidates();
         var exhausted = pods.FindAll(p => cgroups.Find(p.Uid()) is { } cgroup && IsExhausted(cgroup));
         foreach (var pod in exhausted)

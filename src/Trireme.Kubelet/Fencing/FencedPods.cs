@@ -80,7 +80,7 @@ internal sealed class FencedPods(
         while (true)
         {
             var hasWaiting = Reconcile();
-            await _wakeup.WaitAsync(hasWaiting ? s_waitingPeriod : s_period, cancellationToken);
+            await _wakeup.WaitAsync(hasWaiting ? s_waitingPeriod : Polling.Align(s_period), cancellationToken);
         }
     }
 

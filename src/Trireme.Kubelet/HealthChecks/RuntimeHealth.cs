@@ -46,7 +46,10 @@ internal sealed class RuntimeHealth(
     private int _restRounds;
 
     /// <summary>Whether the machine's load explains a delay; null if the kernel does not report it.</summary>
-    public Func<bool?> IsSaturated { get; init; } = () => IsUnderPressure("cpu") | IsUnderPressure("io");
+    public Func<bool?> IsSaturated { get; init; } = IsUnderPressure;
+
+    /// <summary>Whether tasks often wait for CPU or I/O; null if the kernel does not report it.</summary>
+    public static bool? IsUnderPressure() => IsUnderPressure("cpu") | IsUnderPressure("io");
 
     /// <summary>Runs one round, and returns what the node should report.</summary>
     public NodeProblem? Check(bool isSilent, CancellationToken cancellationToken)

@@ -4,6 +4,7 @@ using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.NodeStatus;
 
@@ -18,19 +19,23 @@ internal sealed class NodeLease(
     private Lease? _last;
     private int _failures;
 
+    /// <summary>Whether the node is short of CPU.</summary>
+    public Func<bool> IsStarved { get; init; } = () => false;
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
         {
             var renewed = await TryRenewAsync(cancellationToken);
-            await Task.Delay(renewed ? interval : s_retry, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(renewed ? Polling.Align(interval) : s_retry, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
     /// <summary>One attempt; false when it has to be repeated.</summary>
     internal async Task<bool> TryRenewAsync(CancellationToken cancellationToken)
     {
-        using var deadline = new CancellationTokenSource(interval, time);
+        // A retry takes two requests. A starved node that gave each retry up early would never finish one.
+        using var deadline = new CancellationTokenSource(_failures > 0 && IsStarved() ? 3 * interval : interval, time);
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, deadline.Token);
         try
         {

@@ -6,6 +6,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Informers;
 using Trireme.Kubelet.Cri;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.NodeStatus;
 
@@ -55,7 +56,7 @@ internal sealed class NodeStatusManager(
             var period = s_fastPeriod;
             try
             {
-                period = await ReportAsync(cancellationToken) ? options.NodeStatusUpdateFrequency : s_fastPeriod;
+                period = await ReportAsync(cancellationToken) ? Polling.Align(options.NodeStatusUpdateFrequency) : s_fastPeriod;
                 failed = false;
             }
             catch (Exception e) when (e is ApiException or ApiUnavailableException or IOException or JsonException)

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Cri;
+using Trireme.Kubelet.HealthChecks;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.NodeStatus;
 
@@ -24,6 +26,12 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
 
     /// <inheritdoc cref="KubeletOptions.SandboxImage"/>
     public string? SandboxImage { get; init; }
+
+    /// <summary>Whether the runtime is known to have the pause image, without which no sandbox starts.</summary>
+    public bool HasSandboxImage => _hasSandboxImage || SandboxImage is null;
+
+    /// <summary>Whether the node is short of CPU.</summary>
+    public Func<bool> IsStarved { get; init; } = () => false;
 
     /// <summary>Called when readiness changed.</summary>
     public Action? Changed { get; set; }
@@ -63,7 +71,8 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
             catch (CriException e)
             {
                 silent = true;
-                if (answered is not { } last || time.GetElapsedTime(last) >= s_patience)
+                var timeout = e.IsDeadlineExceeded && IsStarved() ? CpuStarvation.MaxExcuse : s_patience;
+                if (answered is not { } last || time.GetElapsedTime(last) >= timeout)
                 {
                     _runtimeProblem = $"container runtime is down: {e.Message}";
                     IsSilent = answered is not null || time.GetElapsedTime(started) >= 2 * s_patience;
@@ -81,7 +90,7 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
             }
 
             var ready = !silent && _runtimeProblem is null && _networkProblem is null;
-            await Task.Delay(ready ? s_readyPeriod : s_unreadyPeriod, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(ready ? Polling.Align(s_readyPeriod) : s_unreadyPeriod, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -94,7 +103,7 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
         }
 
         var status = await cri.StatusAsync(cancellationToken);
-        _hasSandboxImage = _hasSandboxImage || SandboxImage is null || await cri.ImageStatusAsync(SandboxImage, cancellationToken) is not null;
+        _hasSandboxImage = HasSandboxImage || await cri.ImageStatusAsync(SandboxImage!, cancellationToken) is not null;
         _runtimeProblem = Problem(status.Status, "RuntimeReady") ?? (_hasSandboxImage ? null : $"the pause image {SandboxImage} has not been imported yet");
         _networkProblem = Problem(status.Status, "NetworkReady");
         Handlers = status.RuntimeHandlers.Count == 0 ? null :

@@ -158,9 +158,9 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
             // At once: a process that dies soon leaves its successor enough to restart containers without the API.
             await _services.WaitForSyncAsync(cancellationToken);
             SaveServices();
-            using var timer = new PeriodicTimer(TimeSpan.FromSeconds(2), _time);
-            while (await timer.WaitForNextTickAsync(cancellationToken))
+            while (true)
             {
+                await Polling.NextAsync(TimeSpan.FromSeconds(2), _time, cancellationToken);
                 if (Interlocked.Exchange(ref _servicesChanged, 0) == 1)
                 {
                     SaveServices();
@@ -178,9 +178,9 @@ internal sealed class PodObjects : IPodObjects, IAsyncDisposable
     {
         var pauses = new Backoff(s_keyInterval, TimeSpan.FromMinutes(5));
         var due = DateTimeOffset.MinValue;
-        using var timer = new PeriodicTimer(s_keyInterval, _time);
-        while (TokenKeyFile is { } file && await timer.WaitForNextTickAsync(cancellationToken))
+        while (TokenKeyFile is { } file)
         {
+            await Polling.NextAsync(s_keyInterval, _time, cancellationToken);
             if (TokenKeyId.OfFirstIn(file) is var key && key != _tokens.SigningKey)
             {
                 (_tokens.SigningKey, due) = (key, DateTimeOffset.MinValue);

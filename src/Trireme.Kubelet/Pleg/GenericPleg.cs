@@ -18,6 +18,7 @@ internal sealed class GenericPleg(ICri cri, Action<string> wake, TimeSpan period
 
     private static readonly Histogram<double> s_relist = Meters.Shared.CreateHistogram<double>("kubelet_pleg_relist_duration_seconds", "s", "Duration in seconds for relisting pods in PLEG.");
 
+    private readonly Wakeup _relist = new(time);
     private volatile PlegSnapshot _last = PlegSnapshot.Empty;
     private volatile bool _evented;
     private long _lastRelist = time.GetTimestamp();
@@ -83,7 +84,7 @@ internal sealed class GenericPleg(ICri cri, Action<string> wake, TimeSpan period
                 return;
             }
 
-            await Task.Delay(_evented ? period * EventedSlowdown : period, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _relist.WaitAsync(Polling.Align(_evented ? period * EventedSlowdown : period), cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -93,9 +94,10 @@ internal sealed class GenericPleg(ICri cri, Action<string> wake, TimeSpan period
         {
             try
             {
+                // A quiet node sends no first event. A runtime without events refuses at once.
+                _evented = true;
                 await foreach (var change in cri.GetContainerEventsAsync(cancellationToken))
                 {
-                    _evented = true;
                     if (change.PodSandboxStatus?.Labels.TryGetValue(RuntimeLabels.PodUid, out var uid) == true)
                     {
                         wake(uid);
@@ -114,8 +116,12 @@ internal sealed class GenericPleg(ICri cri, Action<string> wake, TimeSpan period
             {
                 return;
             }
+            finally
+            {
+                _evented = false;
+                _relist.Call();
+            }
 
-            _evented = false;
             await Task.Delay(TimeSpan.FromSeconds(5), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

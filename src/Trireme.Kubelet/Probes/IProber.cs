@@ -10,6 +10,9 @@ public readonly record struct ProbeAttempt(bool Success, string Output)
     /// <summary>The container could not be asked, which says nothing about it: the attempt does not count.</summary>
     public bool IsUnknown { get; init; }
 
+    /// <summary>It failed because no answer came in time.</summary>
+    public bool IsTimeout { get; init; }
+
     /// <summary>Why a success may not be what the pod's author means; null when there is no doubt.</summary>
     public string? Warning { get; init; }
 }

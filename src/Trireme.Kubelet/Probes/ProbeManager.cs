@@ -18,6 +18,9 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
     /// <summary>Counts what probes find; null when nobody wants to know.</summary>
     public ProbeCounts? Counts { get; init; }
 
+    /// <summary>Whether the node is short of CPU.</summary>
+    public Func<bool> IsStarved { get; init; } = () => false;
+
     /// <summary>Called with a pod's uid when a result of one of its probes has changed.</summary>
     public Action<string>? Changed { get; set; }
 

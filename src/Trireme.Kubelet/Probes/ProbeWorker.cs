@@ -1,6 +1,8 @@
 using System.Threading.Channels;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Cri;
+using Trireme.Kubelet.HealthChecks;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Probes;
 
@@ -26,6 +28,7 @@ internal sealed class ProbeWorker
     private bool _onHold;
     private int _run;
     private bool? _lastOutcome;
+    private long? _timingOutSince;
 
     public ProbeWorker(ProbeType type, Probe probe, string containerName, ProbeManager manager, TimeProvider time, CancellationToken stopping)
     {
@@ -64,7 +67,7 @@ internal sealed class ProbeWorker
         {
             while (true)
             {
-                var next = await RoundAsync(cancellationToken) ?? period;
+                var next = await RoundAsync(cancellationToken) ?? (_lastOutcome == true ? Polling.Align(period) : period);
                 using var pause = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
                 var delay = Task.Delay(next, _time, pause.Token);
                 await Task.WhenAny(delay, _wake.Reader.WaitToReadAsync(pause.Token).AsTask());
@@ -89,14 +92,14 @@ internal sealed class ProbeWorker
 
         if (running.Id != _probedId)
         {
-            (_probedId, _onHold, _run, _lastOutcome) = (running.Id, false, 0, null);
+            (_probedId, _onHold, _run, _lastOutcome, _timingOutSince) = (running.Id, false, 0, null, null);
             _manager.Start(_type, running.Id);
         }
 
         var known = _manager.Get(_type, running.Id);
         if (_onHold || (_type == ProbeType.Startup && known == ProbeResult.Success))
         {
-            return null;
+            return Timeout.InfiniteTimeSpan;
         }
 
         // A start in the future means that the clock was set back: it has begun by now.
@@ -113,9 +116,14 @@ internal sealed class ProbeWorker
         }
 
         var attempt = await _manager.AttemptAsync(_type, _probe, new ProbeTarget(observed.Pod, observed.Container, running.Id, observed.PodIP), cancellationToken);
+        _timingOutSince = attempt.IsTimeout ? _timingOutSince ?? _time.GetTimestamp() : null;
         if (attempt.IsUnknown)
         {
             _manager.ReportUnknown(_type, observed.Pod, _containerName, attempt.Output);
+        }
+        else if (IsTimeoutExcused())
+        {
+            _manager.ReportUnknown(_type, observed.Pod, _containerName, $"{attempt.Output} while the node is short of CPU");
         }
         else
         {
@@ -124,6 +132,10 @@ internal sealed class ProbeWorker
 
         return null;
     }
+
+    // A restart would cost a starved node more CPU. Readiness still counts, so that traffic goes elsewhere.
+    private bool IsTimeoutExcused() =>
+        _type != ProbeType.Readiness && _timingOutSince is { } since && _time.GetElapsedTime(since) < CpuStarvation.MaxExcuse && _manager.IsStarved();
 
     private void Count(ProbeAttempt attempt, Observation observed, RuntimeContainer running)
     {

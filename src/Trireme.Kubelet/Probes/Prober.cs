@@ -32,7 +32,9 @@ internal sealed class Prober(ICri cri, HttpActions http, TimeProvider time) : IP
         {
             // Whatever a probe trips over is its outcome: one that throws would be the last of its container.
             cancellationToken.ThrowIfCancellationRequested();
-            return new ProbeAttempt(false, deadline.IsCancellationRequested ? $"probe timed out after {timeout.TotalSeconds}s" : e.Message);
+            return deadline.IsCancellationRequested
+                ? new ProbeAttempt(false, $"probe timed out after {timeout.TotalSeconds}s") { IsTimeout = true }
+                : new ProbeAttempt(false, e.Message);
         }
     }
 
@@ -48,7 +50,7 @@ internal sealed class Prober(ICri cri, HttpActions http, TimeProvider time) : IP
         }
         catch (CriException e) when (e.IsDeadlineExceeded)
         {
-            return new ProbeAttempt(false, $"command timed out: {e.Message}");
+            return new ProbeAttempt(false, $"command timed out: {e.Message}") { IsTimeout = true };
         }
         catch (CriException e)
         {

@@ -3,6 +3,7 @@ using Trireme.Component.Metrics;
 using Trireme.Kubelet.Eviction;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Volumes;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Server;
 
@@ -34,9 +35,9 @@ internal sealed class VolumeMetrics(MetricsRegistry metrics, IPersistentVolumes 
     /// <summary>Counts now and then, until cancelled: no scrape waits for a million files.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(s_interval, time);
-        while (await timer.WaitForNextTickAsync(cancellationToken))
+        while (true)
         {
+            await Polling.NextAsync(s_interval, time, cancellationToken);
             Count();
         }
     }

@@ -7,6 +7,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Checkpoints;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Status;
 
@@ -236,9 +237,9 @@ internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoint
 
     private async Task RetryLoopAsync(CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(s_retryPeriod, time);
-        while (await timer.WaitForNextTickAsync(cancellationToken))
+        while (true)
         {
+            await Polling.NextAsync(s_retryPeriod, time, cancellationToken);
             lock (_lock)
             {
                 foreach (var (uid, entry) in _entries)

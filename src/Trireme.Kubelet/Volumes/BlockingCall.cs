@@ -6,12 +6,48 @@ namespace Trireme.Kubelet.Volumes;
 /// </summary>
 internal static class BlockingCall
 {
-    private const TaskCreationOptions Options =
-        TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously;
+    // Longer than the pause between two probes of a file system, so that they start no threads.
+    private static readonly TimeSpan s_idleTimeout = TimeSpan.FromSeconds(15);
+
+    // Its monitor also guards the count. It never holds more calls than there are idle threads.
+    private static readonly Queue<Task> s_calls = new();
+    private static int s_idleThreads;
 
     public static Task RunAsync(Action call) =>
-        Task.Factory.StartNew(call, CancellationToken.None, Options, TaskScheduler.Default);
+        Start(new Task(call, TaskCreationOptions.RunContinuationsAsynchronously));
 
     public static Task<T> RunAsync<T>(Func<T> call) =>
-        Task.Factory.StartNew(call, CancellationToken.None, Options, TaskScheduler.Default);
+        Start(new Task<T>(call, TaskCreationOptions.RunContinuationsAsynchronously));
+
+    private static TTask Start<TTask>(TTask call)
+        where TTask : Task
+    {
+        lock (s_calls)
+        {
+            if (s_idleThreads > s_calls.Count)
+            {
+                s_calls.Enqueue(call);
+                Monitor.Pulse(s_calls);
+                return call;
+            }
+        }
+
+        new Thread(() => Serve(call)) { IsBackground = true, Name = "blocking-call" }.UnsafeStart();
+        return call;
+    }
+
+    private static void Serve(Task? call)
+    {
+        while (call is not null)
+        {
+            call.RunSynchronously(TaskScheduler.Default);
+            lock (s_calls)
+            {
+                s_idleThreads++;
+                Monitor.Wait(s_calls, s_idleTimeout);
+                s_idleThreads--;
+                s_calls.TryDequeue(out call);
+            }
+        }
+    }
 }

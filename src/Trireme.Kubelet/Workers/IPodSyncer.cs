@@ -17,6 +17,9 @@ public interface IPodSyncer
     /// <param name="cancellationToken">Cancelled when the pod shall terminate.</param>
     Task<SyncOutcome> SyncPodAsync(Pod pod, CancellationToken cancellationToken);
 
+    /// <summary>Like <see cref="SyncPodAsync"/>, when only time has passed: nothing has woken the pod since its last sync began.</summary>
+    Task<SyncOutcome> ResyncPodAsync(Pod pod, CancellationToken cancellationToken) => SyncPodAsync(pod, cancellationToken);
+
     /// <summary>Stops all containers. Returns when none runs any more.</summary>
     /// <param name="pod">The pod.</param>
     /// <param name="grace">Time that containers have.</param>

@@ -52,21 +52,35 @@ internal sealed class PodSyncer(
     /// <summary>A permit wakes the pod at once; this only refreshes the reason for which it waits.</summary>
     private static readonly TimeSpan s_fencingPeriod = TimeSpan.FromSeconds(5);
 
+    /// <summary>The PLEG wakes a pod whose containers change state, so a resync may use an earlier reading for this long.</summary>
+    private static readonly TimeSpan s_maxReadingAge = TimeSpan.FromMinutes(15);
+
     private static readonly Histogram<double> s_starts = Meters.Shared.CreateHistogram<double>("kubelet_pod_start_duration_seconds", "s", "Time from accepting a pod to the pod running.");
 
     private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, WaitingReason>> _waiting = new(StringComparer.Ordinal);
     private readonly TerminatingPods _terminating = new();
 
+    // What the runtime last said of each pod whose last sync left nothing to do.
+    private readonly ConcurrentDictionary<string, (PodRuntimeStatus Status, long ReadAt)> _settled = new(StringComparer.Ordinal);
+
     public DeviceHost? Devices { get; init; }
+
+    /// <summary>Whether the runtime has the pause image.</summary>
+    public Func<bool> HasSandboxImage { get; set; } = () => true;
+
+    public Task<SyncOutcome> SyncPodAsync(Pod pod, CancellationToken cancellationToken) => SyncAsync(pod, isResync: false, cancellationToken);
+
+    public Task<SyncOutcome> ResyncPodAsync(Pod pod, CancellationToken cancellationToken) => SyncAsync(pod, isResync: true, cancellationToken);
 
     /// <summary>
     /// 1 read the runtime, 2 tell the probes, 3 set the status, and be done when the pod has ended or is not taken, 4 wait for the network, 5 set up
     /// volumes, 6 resize, start and stop containers, 7 set the status that came of it.
     /// </summary>
-    public async Task<SyncOutcome> SyncPodAsync(Pod pod, CancellationToken cancellationToken)
+    private async Task<SyncOutcome> SyncAsync(Pod pod, bool isResync, CancellationToken cancellationToken)
     {
         // 1, 2, 3
-        var current = await ReadAsync(pod, cancellationToken);
+        var isKnown = _settled.TryRemove(pod.Uid(), out var last) && isResync && time.GetElapsedTime(last.ReadAt) < s_maxReadingAge;
+        var current = isKnown ? last.Status : await ReadAsync(pod, cancellationToken);
         if (await admission.JudgeAsync(pod, current.Sandboxes.Count > 0, cancellationToken) is { } reason)
         {
             events.Event(pod, "Warning", reason.Reason, reason.Message);
@@ -106,6 +120,13 @@ internal sealed class PodSyncer(
         if (pod.Spec?.HostNetwork != true && networkNotReady() is { } problem && current.Sandbox is null)
         {
             events.Event(pod, "Warning", "NetworkNotReady", $"network is not ready: {problem}");
+            return new SyncOutcome(false, TimeSpan.FromSeconds(1));
+        }
+
+        // The runtime would try to pull it, and the failure would count against the node.
+        if (current.Sandbox is null && !HasSandboxImage())
+        {
+            events.Event(pod, "Normal", "WaitingForRuntime", "Waiting for the container runtime to import the pause image");
             return new SyncOutcome(false, TimeSpan.FromSeconds(1));
         }
 
@@ -185,7 +206,13 @@ internal sealed class PodSyncer(
         }
 
         // 7
-        current = await ReadAsync(pod, cancellationToken);
+        var wasIdle = !isResized && resizeError is null && result is { Started.Count: 0, Waiting.Count: 0, SandboxError: null };
+        if (!isKnown || !wasIdle)
+        {
+            current = await ReadAsync(pod, cancellationToken);
+            last = (current, time.GetTimestamp());
+        }
+
         resizes.Observe(pod, current, resizeError);
         status = SetStatus(pod, current, null, couldHaveRunning: true);
         if (result.SandboxError is not null)
@@ -196,12 +223,18 @@ internal sealed class PodSyncer(
         DeadlineFailure(pod, status.StartTime, out var untilDeadline);
         var retry = Earlier(Earlier(result.RetryAfter, untilDeadline), resizes.IsInProgress(pod.Uid()) ? s_resizePeriod : null);
         var inInit = pod.InitContainers().Count > 0 && !PodActions.HasInitialized(pod, current) && result.Waiting.Count == 0;
+        if (wasIdle && !inInit && retry is null && current.SandboxReady && status.Phase == PodPhase.Running)
+        {
+            _settled[pod.Uid()] = last;
+        }
+
         return new SyncOutcome(status.Phase is PodPhase.Failed or PodPhase.Succeeded, inInit ? Earlier(retry, InitPeriod(pod, current)) : retry);
     }
 
     /// <summary>1 show that the pod goes, 2 stop its containers, 3 make sure that none runs, 4 show their end.</summary>
     public async Task SyncTerminatingPodAsync(Pod pod, TimeSpan grace, WaitingReason? failure, CancellationToken cancellationToken)
     {
+        _settled.TryRemove(pod.Uid(), out _);
         pod = resizes.AllocatedOf(pod);
         probes.StopLivenessAndStartup(pod.Uid());
         var current = await ReadAsync(pod, cancellationToken, isTerminating: true);

@@ -181,9 +181,11 @@ internal sealed class PodWorker
         while (!_stopping.IsCancellationRequested)
         {
             TaskCompletionSource wake;
+            bool wasWoken;
             lock (_lock)
             {
-                if (_wake.Task.IsCompleted)
+                wasWoken = _wake.Task.IsCompleted;
+                if (wasWoken)
                 {
                     _wake = NewSignal();
                 }
@@ -194,7 +196,7 @@ internal sealed class PodWorker
             TimeSpan? rest = null;
             try
             {
-                rest = await StepAsync();
+                rest = await StepAsync(wasWoken);
             }
             catch (OperationCanceledException)
             {
@@ -235,7 +237,7 @@ internal sealed class PodWorker
     }
 
     /// <summary>Does what the state asks for. Returns how long to rest; null when it failed.</summary>
-    private async Task<TimeSpan?> StepAsync()
+    private async Task<TimeSpan?> StepAsync(bool wasWoken)
     {
         Pod pod;
         PodWorkState state;
@@ -260,7 +262,7 @@ internal sealed class PodWorker
             switch (state)
             {
                 case PodWorkState.Syncing:
-                    return await SyncAsync(pod, step.Token);
+                    return await SyncAsync(pod, wasWoken, step.Token);
 
                 case PodWorkState.Terminating:
                     await _syncer.SyncTerminatingPodAsync(pod, grace, failure, step.Token);
@@ -291,10 +293,10 @@ internal sealed class PodWorker
         }
     }
 
-    private async Task<TimeSpan?> SyncAsync(Pod pod, CancellationToken cancellationToken)
+    private async Task<TimeSpan?> SyncAsync(Pod pod, bool wasWoken, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
-        var outcome = await _syncer.SyncPodAsync(pod, cancellationToken);
+        var outcome = await (wasWoken ? _syncer.SyncPodAsync(pod, cancellationToken) : _syncer.ResyncPodAsync(pod, cancellationToken));
         s_syncs.Record(_time.GetElapsedTime(began).TotalSeconds, new KeyValuePair<string, object?>("operation_type", pod.Status?.StartTime is null ? "create" : "sync"));
         if (outcome.IsTerminal)
         {
@@ -302,7 +304,7 @@ internal sealed class PodWorker
             return TimeSpan.Zero;
         }
 
-        var usual = Spread(_syncFrequency);
+        var usual = Polling.Align(Spread(_syncFrequency));
         return outcome.Failed ? null : outcome.RetryAfter < usual ? outcome.RetryAfter : usual;
     }
 

@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Kubelet.Cri;
+using Trireme.Kubelet.Cri.V1;
 using Trireme.Kubelet.NodeStatus;
 using Trireme.TestKit;
 using Trireme.TestKit.Cri;
@@ -20,6 +22,31 @@ public sealed class RuntimeMonitorTests
         await cri.PullImageAsync("localhost/pause:1", null, null, stop.Token);
 
         await Eventually.HoldsAsync(() => monitor.RuntimeProblem is null, "the runtime is ready");
+        await stop.CancelAsync();
+        await running;
+    }
+
+    [Fact]
+    public async Task A_starved_runtime_is_down_only_after_three_minutes_of_timeouts()
+    {
+        var time = new FakeTimeProvider(Pods.Noon);
+        var cri = ObservedCri.Of(new FakeCri(time));
+        var monitor = new RuntimeMonitor(cri.Client, time, NullLogger<RuntimeMonitor>.Instance) { IsStarved = () => true };
+        using var stop = new CancellationTokenSource();
+        var running = monitor.RunAsync(stop.Token);
+        await Eventually.HoldsAsync(() => monitor.RuntimeProblem is null, "the runtime is ready");
+
+        cri.Answers["StatusAsync"] = Task.FromException<StatusResponse>(new CriException(Grpc.Core.StatusCode.DeadlineExceeded, "late"));
+        await Eventually.HoldsAsync(
+            () =>
+            {
+                var isDown = monitor.RuntimeProblem is not null;
+                time.Advance(TimeSpan.FromSeconds(10));
+                return isDown;
+            },
+            "the runtime is down");
+
+        Assert.True(time.GetUtcNow() - Pods.Noon >= TimeSpan.FromMinutes(3));
         await stop.CancelAsync();
         await running;
     }

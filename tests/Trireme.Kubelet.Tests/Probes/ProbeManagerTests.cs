@@ -21,8 +21,10 @@ public sealed class ProbeManagerTests : IProber, IEventRecorder, IAsyncDisposabl
     private readonly ConcurrentQueue<string> _attempts = new();
     private volatile bool _answer = true;
     private volatile bool _unknown;
+    private volatile bool _timesOut;
+    private volatile bool _isStarved;
 
-    public ProbeManagerTests() => _probes = new ProbeManager(this, this, _time) { Counts = new ProbeCounts(_metrics) };
+    public ProbeManagerTests() => _probes = new ProbeManager(this, this, _time) { Counts = new ProbeCounts(_metrics), IsStarved = () => _isStarved };
 
     public ValueTask DisposeAsync() => _probes.DisposeAsync();
 
@@ -85,6 +87,49 @@ public sealed class ProbeManagerTests : IProber, IEventRecorder, IAsyncDisposabl
 
         _unknown = false;
         await UntilAsync(() => _probes.Get(ProbeType.Liveness, "a-0") == ProbeResult.Failure, "liveness failed", advance: true);
+    }
+
+    [Fact]
+    public async Task Starvation_excuses_liveness_timeouts_for_three_minutes_but_not_readiness()
+    {
+        var (pod, runtime, container) = With(c => (c.LivenessProbe, c.ReadinessProbe) = (new Probe { PeriodSeconds = 1, FailureThreshold = 1 }, new Probe { PeriodSeconds = 1 }));
+        _probes.Observe(pod, runtime, "10.0.0.7");
+        await UntilAsync(() => _attempts.Contains("Liveness") && _probes.IsReady(container, runtime.Containers[0]), "ready");
+
+        (_isStarved, _timesOut, _answer) = (true, true, false);
+        await UntilAsync(() => _attempts.Count(a => a == "Liveness") > 10 && !_probes.IsReady(container, runtime.Containers[0]), "not ready", advance: true);
+        Assert.Equal(ProbeResult.Success, _probes.Get(ProbeType.Liveness, "a-0"));
+
+        _time.Advance(TimeSpan.FromMinutes(3));
+        await UntilAsync(() => _probes.Get(ProbeType.Liveness, "a-0") == ProbeResult.Failure, "liveness failed", advance: true);
+    }
+
+    [Theory]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public async Task Neither_a_timeout_nor_starvation_alone_is_an_excuse(bool timesOut, bool isStarved)
+    {
+        (_answer, _timesOut, _isStarved) = (false, timesOut, isStarved);
+        var (pod, runtime, _) = With(c => c.LivenessProbe = new Probe { FailureThreshold = 1 });
+
+        _probes.Observe(pod, runtime, "10.0.0.7");
+
+        await UntilAsync(() => _probes.Get(ProbeType.Liveness, "a-0") == ProbeResult.Failure, "liveness failed");
+    }
+
+    [Fact]
+    public async Task A_finished_startup_probe_runs_again_for_the_next_container()
+    {
+        var (pod, runtime, container) = With(c => c.StartupProbe = new Probe { PeriodSeconds = 1 });
+        _probes.Observe(pod, runtime, "10.0.0.7");
+        await UntilAsync(() => _probes.HasStarted(container, runtime.Containers[0]), "started");
+        _time.Advance(TimeSpan.FromMinutes(1));
+
+        var next = Pods.Running(container);
+        next.Status.Id = "a-1";
+        _probes.Observe(pod, Pods.Runtime(next), "10.0.0.7");
+
+        await UntilAsync(() => _probes.HasStarted(container, next), "started again");
     }
 
     [Fact]
@@ -151,7 +196,7 @@ public sealed class ProbeManagerTests : IProber, IEventRecorder, IAsyncDisposabl
     Task<ProbeAttempt> IProber.ProbeAsync(Probe probe, ProbeTarget target, CancellationToken cancellationToken)
     {
         var type = probe == target.Container.LivenessProbe ? "Liveness" : probe == target.Container.StartupProbe ? "Startup" : "Readiness";
-        var attempt = new ProbeAttempt(_answer, "said no") { IsUnknown = _unknown };
+        var attempt = new ProbeAttempt(_answer, "said no") { IsUnknown = _unknown, IsTimeout = _timesOut };
         _attempts.Enqueue(type);
         return Task.FromResult(attempt);
     }

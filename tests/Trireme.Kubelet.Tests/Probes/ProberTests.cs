@@ -46,7 +46,7 @@ public sealed class ProberTests : IDisposable
                 return probing.IsCompleted;
             },
             "the probe gives up");
-        Assert.Equal(new ProbeAttempt(false, "probe timed out after 3s"), await probing);
+        Assert.Equal(new ProbeAttempt(false, "probe timed out after 3s") { IsTimeout = true }, await probing);
     }
 
     [Theory]

@@ -30,6 +30,43 @@ public sealed class PodSyncerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_resync_at_rest_rarely_asks_the_runtime_and_a_sync_always_does()
+    {
+        var pod = Pods.Make("main");
+        await _rig.SyncAsync(pod);
+        await _rig.SyncAsync(pod);
+        _rig.Observed.Calls.Clear();
+
+        for (var minute = 0; minute < 14; minute++)
+        {
+            _rig.Time.Advance(TimeSpan.FromMinutes(1));
+            await _rig.Syncer.ResyncPodAsync(pod, TestContext.Current.CancellationToken);
+        }
+
+        Assert.Empty(_rig.Observed.Calls);
+        _rig.Time.Advance(TimeSpan.FromMinutes(1));
+        await _rig.Syncer.ResyncPodAsync(pod, TestContext.Current.CancellationToken);
+        Assert.NotEmpty(_rig.Observed.Calls);
+
+        _rig.Cri.Exit("main", 1);
+        await _rig.SyncAsync(pod);
+        Assert.Equal(1, _rig.Main.RestartCount);
+    }
+
+    [Fact]
+    public async Task No_sandbox_is_attempted_before_the_pause_image_is_imported()
+    {
+        var pod = Pods.Make("main");
+        _rig.Syncer.HasSandboxImage = () => false;
+        Assert.NotNull((await _rig.SyncAsync(pod)).RetryAfter);
+        Assert.Empty(_rig.Cri.Calls);
+
+        _rig.Syncer.HasSandboxImage = () => true;
+        await _rig.SyncAsync(pod);
+        Assert.Equal(PodPhase.Running, _rig.Status.Phase);
+    }
+
+    [Fact]
     public async Task Syncing_again_changes_nothing()
     {
         var pod = Pods.Make("main");

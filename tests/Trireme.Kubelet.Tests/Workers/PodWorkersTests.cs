@@ -12,6 +12,7 @@ public sealed class PodWorkersTests : IPodSyncer, IAsyncDisposable
     private readonly FakeTimeProvider _time = new(Pods.Noon);
     private readonly List<string> _steps = [];
     private readonly PodWorkers _workers;
+    private int _resyncs;
 
     public PodWorkersTests() => _workers = new PodWorkers(this, _time, TimeSpan.FromSeconds(60), new Random(1), NullLogger<PodWorkers>.Instance);
 
@@ -36,6 +37,26 @@ public sealed class PodWorkersTests : IPodSyncer, IAsyncDisposable
         await Eventually.HoldsAsync(() => _workers.StateOf("uid-1") == PodWorkState.Finished, "finished");
         Assert.True(_workers.TryForget("uid-1"));
         Assert.Null(_workers.StateOf("uid-1"));
+    }
+
+    [Fact]
+    public async Task Only_a_sync_that_nothing_woke_is_a_resync()
+    {
+        _workers.Update(Pods.Make("a"));
+        await UntilAsync("sync");
+        var before = Volatile.Read(ref _resyncs);
+
+        _workers.Wake("uid-1");
+        await UntilAsync("sync", "sync");
+        Assert.Equal(before, Volatile.Read(ref _resyncs));
+
+        await Eventually.HoldsAsync(
+            () =>
+            {
+                _time.Advance(TimeSpan.FromMinutes(1));
+                return Volatile.Read(ref _resyncs) > before;
+            },
+            "it is resynced");
     }
 
     [Fact]
@@ -148,6 +169,12 @@ public sealed class PodWorkersTests : IPodSyncer, IAsyncDisposable
     {
         Step("sync");
         return OnSync(cancellationToken);
+    }
+
+    Task<SyncOutcome> IPodSyncer.ResyncPodAsync(Pod pod, CancellationToken cancellationToken)
+    {
+        Interlocked.Increment(ref _resyncs);
+        return ((IPodSyncer)this).SyncPodAsync(pod, cancellationToken);
     }
 
     Task IPodSyncer.SyncTerminatingPodAsync(Pod pod, TimeSpan grace, WaitingReason? failure, CancellationToken cancellationToken)

@@ -34,6 +34,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
     public SyncerRig(VolumeManager? volumes = null, Func<SyncerRig, DeviceHost>? devices = null)
     {
         Cri = new FakeCri(Time);
+        Observed = ObservedCri.Of(Cri);
         Api = new TestApi(Time);
         Paths = new KubeletPaths(_directory["kubelet"], _directory["logs"]);
         Directory.CreateDirectory(Paths.PodLogs);
@@ -61,13 +62,15 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
             Allocations);
         Resizes = new PodResizes(Admission, Allocations, this, Time);
         Syncer = new PodSyncer(
-            Cri, runtime, volumes, Admission, Resizes, new ContainerResizer(Cri, this, configs), Probes, Statuses, this,
+            Observed.Client, runtime, volumes, Admission, Resizes, new ContainerResizer(Cri, this, configs), Probes, Statuses, this,
             this, Paths, () => ["10.99.0.1"], () => NetworkProblem, this, Time, NullLogger<PodSyncer>.Instance) { Devices = deviceHost };
     }
 
     public FakeTimeProvider Time { get; } = new(Pods.Noon);
 
     public FakeCri Cri { get; }
+
+    public ObservedCri Observed { get; }
 
     public TestApi Api { get; }
 

@@ -170,9 +170,9 @@ internal sealed class ImageMirror : IDisposable
 
     private async Task TrimAsync(CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(TimeSpan.FromSeconds(5), _time);
-        while (await timer.WaitForNextTickAsync(cancellationToken))
+        while (true)
         {
+            await Polling.NextAsync(TimeSpan.FromSeconds(5), _time, cancellationToken);
             Trim();
         }
     }
@@ -186,7 +186,7 @@ internal sealed class ImageMirror : IDisposable
         var adopted = new HashSet<string>(StringComparer.Ordinal);
         while (true)
         {
-            await Records.Changed.WaitAsync(_options.CheckPeriod, cancellationToken);
+            await Records.Changed.WaitAsync(Polling.Align(_options.CheckPeriod), cancellationToken);
             try
             {
                 _active = pods().Where(p => p.IsActive() && !p.IsStatic()).ToList();
