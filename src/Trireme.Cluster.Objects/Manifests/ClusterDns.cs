@@ -127,8 +127,9 @@ internal static class ClusterDns
                  "ports":[{"name":"dns","containerPort":53,"protocol":"UDP"},{"name":"dns-tcp","containerPort":53,"protocol":"TCP"},{"name":"metrics","containerPort":8181,"protocol":"TCP"}],
                  "resources":{"requests":{"cpu":"50m","memory":"64Mi"},"limits":{"memory":"256Mi"}},
                  "lifecycle":{"preStop":{"sleep":{"seconds":3}} },
-                 "readinessProbe":{"httpGet":{"path":"/readyz","port":8181},"periodSeconds":2,"failureThreshold":3},
-                 "livenessProbe":{"httpGet":{"path":"/healthz","port":8181},"initialDelaySeconds":30,"periodSeconds":10,"failureThreshold":5}
+                 "startupProbe":{"httpGet":{"path":"/healthz","port":8181},"periodSeconds":1,"failureThreshold":180},
+                 "readinessProbe":{"httpGet":{"path":"/readyz","port":8181},"periodSeconds":5,"timeoutSeconds":2,"failureThreshold":2},
+                 "livenessProbe":{"httpGet":{"path":"/healthz","port":8181},"periodSeconds":20,"timeoutSeconds":5,"failureThreshold":3}
                }]
              }
            }

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 using Trireme.Dns.Wire;
+using Trireme.Primitives;
 
 namespace Trireme.Dns.Plugins.Forward;
 
@@ -75,7 +76,7 @@ internal sealed class ForwardPlugin(IReadOnlyList<IUpstream> upstreams, TimeProv
         {
             while (true)
             {
-                await Task.Delay(s_probeInterval, time, cancellationToken);
+                await Polling.NextAsync(s_probeInterval, time, cancellationToken);
                 foreach (var state in _states)
                 {
                     if (state.IsDown)

@@ -225,7 +225,7 @@ internal sealed class RecordController : IDisposable
         {
             while (true)
             {
-                await Task.Delay(s_savePeriod, _time, cancellationToken);
+                await Polling.NextAsync(s_savePeriod, _time, cancellationToken);
                 saved = SaveIfChanged(saved);
             }
         }
