@@ -63,7 +63,7 @@ public static class ProxyHost
         var (nodes, slices) = (informers.For<Node>(), new ServiceSlices(informers));
         var policies = new PolicyEnforcer(options, client, informers, HostTools.RunAsync, events, loggers, time) { Kernel = kernel };
         var problems = new NodeProblemReporter(options.NodeName, asNode, time, loggers.CreateLogger<NodeProblemReporter>());
-        var network = new NetworkHealth(options, detection.Detector, detection.Pod, new PathRepairs(host, kernel), problems, time, loggers.CreateLogger<NetworkHealth>())
+        var network = new NetworkHealth(options, detection.Detector, detection.Pod, new PathRepairs(host, kernel, options.StateFolder), problems, time, loggers.CreateLogger<NetworkHealth>())
         {
             FindNode = name => nodes.Indexer.Get(null, name),
             AreProbesAdmitted = () => policies.AdmitsProbes,

@@ -44,8 +44,7 @@ internal sealed class DetectorHost : IDisposable
         _savedPath = options.StateFolder is { } folder ? Path.Combine(folder, "probed-peers") : null;
         _sockets = new ProbeSockets(
             new IPEndPoint(Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any, Ports.PeerProbes),
-            peer => (new IPEndPoint(peer.Address, Ports.PeerProbes), new IPEndPoint(peer.Address, Ports.Kubelet)),
-            time
+            peer => (new IPEndPoint(peer.Address, Ports.PeerProbes), new IPEndPoint(peer.Address, Ports.Kubelet))
         );
         var detector = new FailureDetector(options.NodeName, ReadSaved(), _sockets);
         detector.VerdictChanged += (peer, verdict) => _verdicts.Writer.TryWrite(new(peer, verdict, null));
@@ -182,7 +181,7 @@ internal sealed class DetectorHost : IDisposable
             }
 
             lastError = error;
-            await changed.WaitAsync(s_refreshInterval, cancellationToken);
+            await changed.WaitAsync(Polling.Align(s_refreshInterval), cancellationToken);
         }
     }
 

@@ -9,7 +9,7 @@ namespace Trireme.Proxy.Detection;
 /// </remarks>
 internal sealed class FailureDetector
 {
-    /// <summary>Milliseconds between calls of <see cref="Step"/>.</summary>
+    /// <summary>Milliseconds between calls of <see cref="Step"/>, except for <see cref="IdleSteps"/>.</summary>
     public const int StepInterval = 50;
 
     /// <summary>A node monitors its successors on the ring up to this many responsive ones.</summary>
@@ -53,6 +53,39 @@ internal sealed class FailureDetector
 
     /// <summary>The same instance until something changes.</summary>
     public DetectorView View => _view ??= new([.. _ring.Select(tracker => tracker.Status)], [.. Reported()]);
+
+    /// <summary>The detector's clock, in milliseconds.</summary>
+    public long Now => _now;
+
+    /// <summary>How many of the next steps have nothing to do, unless a datagram arrives.</summary>
+    public int IdleSteps
+    {
+        get
+        {
+            var isBusy = _view is null || _queue.Count > 0 || IsAwaitingReply;
+            for (var i = 0; i < _monitored && !isBusy; i++)
+            {
+                isBusy = _ring[i].IsProbeDue(LastStepBeforeProbes);
+            }
+
+            return isBusy ? 0 : (int)(LastStepBeforeProbes - _now) / StepInterval;
+        }
+    }
+
+    /// <summary>Whether a peer or path that is expected to answer has not yet.</summary>
+    public bool IsAwaitingReply => _rounds.Any(tracker => tracker.IsInRound || tracker.IsCheckingPaths);
+
+    private long LastStepBeforeProbes =>
+        _now - (_now % PeerTracker.ProbeInterval) + PeerTracker.ProbeInterval - StepInterval;
+
+    /// <summary>Counts steps that were slept through. It skips no probe, and no time that a peer has to answer.</summary>
+    public void Skip(int steps)
+    {
+        if (!IsAwaitingReply)
+        {
+            _now = Math.Clamp(_now + ((long)steps * StepInterval), _now, LastStepBeforeProbes);
+        }
+    }
 
     /// <summary>Replaces the peers. What is known about one stays unless its address has changed.</summary>
     public void SetPeers(IEnumerable<Peer> peers) => SetRing(peers.Select(TrackerFor));

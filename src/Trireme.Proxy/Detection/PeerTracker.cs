@@ -94,10 +94,17 @@ internal sealed class PeerTracker(PeerStatus initial, IProbeNetwork network)
         PublishPaths();
     }
 
+    /// <summary>Probes are due at multiples of their interval, so that those to all peers share a wake-up.</summary>
+    public bool IsProbeDue(long now)
+    {
+        var interval = AnswersProbes ? ProbeInterval : KubeletOnlyInterval;
+        return now / interval != _probedAt / interval && now - _probedAt >= interval / 2;
+    }
+
     /// <summary>Sends a probe, unless one is outstanding or recent. Returns whether that started a round.</summary>
     public bool Probe(long now)
     {
-        if (IsInRound || now - _probedAt < (AnswersProbes ? ProbeInterval : KubeletOnlyInterval))
+        if (IsInRound || !IsProbeDue(now))
         {
             return false;
         }

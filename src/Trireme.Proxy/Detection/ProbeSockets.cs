@@ -7,12 +7,9 @@ namespace Trireme.Proxy.Detection;
 /// <summary>The detector's real network. For one thread; it never uses the thread pool.</summary>
 /// <param name="listen">Where probes are answered.</param>
 /// <param name="locate">The ports of a peer.</param>
-/// <param name="time">The clock.</param>
-internal sealed class ProbeSockets(
-    IPEndPoint listen,
-    Func<Peer, (IPEndPoint Probes, IPEndPoint Kubelet)> locate,
-    TimeProvider time
-) : IProbeNetwork, IDisposable
+internal sealed class ProbeSockets(IPEndPoint listen, Func<Peer, (IPEndPoint Probes, IPEndPoint Kubelet)> locate)
+    : IProbeNetwork,
+        IDisposable
 {
     private const int SolSocket = 1;
     private const int SendBufferForce = 32;
@@ -22,8 +19,8 @@ internal sealed class ProbeSockets(
     // A flood must not keep the detector from its steps.
     private const int MaxDatagramsPerCall = 4096;
 
-    private static readonly TimeSpan s_opinionTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan s_bindInterval = TimeSpan.FromSeconds(5);
+    private const int OpinionTimeout = 2000;
+    private const int BindInterval = 5000;
 
     private readonly List<SecondOpinion> _opinions = [];
     private readonly byte[] _buffer = new byte[ProbePacket.MaxMtu];
@@ -35,6 +32,11 @@ internal sealed class ProbeSockets(
     private RotatingSender? _fromNode;
     private Socket? _socket;
     private long _boundAt;
+
+    /// <summary>The detector's clock, so that no answer is discarded because this node was too late to read it.</summary>
+    public long Now { get; set; }
+
+    public bool HasPendingOpinions => _opinions.Count > 0;
 
     /// <summary>Why probes are not answered; null if they are.</summary>
     public string? ListenError { get; private set; }
@@ -58,22 +60,22 @@ internal sealed class ProbeSockets(
             _podSockets = [.. _podSockets, Bind(_podSockets.Length == 0 ? listen : AnyPort, pod)];
         }
 
-        _fromPod ??= new RotatingSender(_podSockets[1], _podSockets[2], time);
+        _fromPod ??= new RotatingSender(_podSockets[1], _podSockets[2]);
     }
 
     /// <summary>Binds the port. While another program has it, probes are sent from any port.</summary>
     public void EnsureListening()
     {
-        if (_socket is not null && (ListenError is null || time.GetElapsedTime(_boundAt) < s_bindInterval))
+        if (_socket is not null && (ListenError is null || Now - _boundAt < BindInterval))
         {
             return;
         }
 
-        _boundAt = time.GetTimestamp();
+        _boundAt = Now;
         if (_fromNode is null)
         {
             _nodeSockets = [Bind(AnyPort), Bind(AnyPort)];
-            _fromNode = new RotatingSender(_nodeSockets[0], _nodeSockets[1], time);
+            _fromNode = new RotatingSender(_nodeSockets[0], _nodeSockets[1]);
         }
 
         try
@@ -96,7 +98,8 @@ internal sealed class ProbeSockets(
         (source is null && PodMtu > 0 ? _fromPod : _fromNode)?.Send(
             source,
             new IPEndPoint(target, listen.Port),
-            packet
+            packet,
+            Now
         );
 
     public bool TrySend(IPAddress? source, IPAddress target, ProbePacket packet) =>
@@ -105,7 +108,7 @@ internal sealed class ProbeSockets(
     public void AskSecondOpinion(Peer peer)
     {
         var (probes, kubelet) = locate(peer);
-        _opinions.Add(new SecondOpinion(peer, time.GetTimestamp()));
+        _opinions.Add(new SecondOpinion(peer, Now));
         _opinions[^1].Start(kubelet, probes);
     }
 
@@ -137,7 +140,7 @@ internal sealed class ProbeSockets(
         _opinions.RemoveAll(opinion =>
         {
             opinion.Poll(report);
-            var isOver = opinion.IsDone || time.GetElapsedTime(opinion.StartedAt) > s_opinionTimeout;
+            var isOver = opinion.IsDone || Now - opinion.StartedAt > OpinionTimeout;
             if (isOver)
             {
                 opinion.Dispose();

@@ -6,17 +6,18 @@ namespace Trireme.Proxy.Detection;
 
 /// <summary>Sends from a port that keeps changing, because many firewalls drop only new connections.</summary>
 /// <remarks>Two sockets, both bound to port 0, take turns, so that late replies still arrive.</remarks>
-internal sealed partial class RotatingSender(Socket first, Socket second, TimeProvider time)
+internal sealed partial class RotatingSender(Socket first, Socket second)
 {
-    private static readonly TimeSpan s_portLifetime = TimeSpan.FromSeconds(2);
+    // Milliseconds on the detector's clock.
+    private const int PortLifetime = 2000;
 
-    private long _rotatedAt = time.GetTimestamp();
+    private long _rotatedAt;
 
-    public void Send(IPAddress? source, IPEndPoint target, ProbePacket packet)
+    public void Send(IPAddress? source, IPEndPoint target, ProbePacket packet, long now)
     {
-        if (time.GetElapsedTime(_rotatedAt) >= s_portLifetime)
+        if (now - _rotatedAt >= PortLifetime)
         {
-            (first, second, _rotatedAt) = (second, first, time.GetTimestamp());
+            (first, second, _rotatedAt) = (second, first, now);
 
             // Connecting to AF_UNSPEC releases a port that the kernel chose. The next datagram gets another.
             ReadOnlySpan<byte> unspecified = [0, 0];

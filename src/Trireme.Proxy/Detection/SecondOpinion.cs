@@ -17,7 +17,7 @@ internal sealed class SecondOpinion(Peer peer, long startedAt) : IDisposable
 
     public Peer Peer => peer;
 
-    /// <summary>A timestamp.</summary>
+    /// <summary>On the detector's clock.</summary>
     public long StartedAt => startedAt;
 
     public bool IsDone { get; private set; }

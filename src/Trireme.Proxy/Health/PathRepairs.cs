@@ -3,23 +3,21 @@ using Trireme.Component.Kernel;
 using Trireme.Primitives;
 using Trireme.Proxy.Detection;
 using Trireme.Proxy.Nftables;
-using Trireme.Proxy.PodNetwork;
 
 namespace Trireme.Proxy.Health;
 
 /// <summary>Keeps a damaged path usable for the traffic that has no other endpoint.</summary>
 /// <remarks>Probes are UDP and gain nothing from smaller TCP segments, so they still show when a fault ends.</remarks>
-internal sealed class PathRepairs(IHostTools host, KernelMonitor kernel)
+internal sealed class PathRepairs(IHostTools host, KernelMonitor kernel, string? stateFolder)
 {
     private const string Table = "trireme-repair";
     private const string Removal = $"table inet {Table}\ndelete table inet {Table}\n";
-    private const string MtuProbing = "/proc/sys/net/ipv4/tcp_mtu_probing";
 
     // The size that passes is unknown. This one fits the 576 bytes that every IPv4 host must accept.
     private const string Clamp = "tcp flags & (syn | rst) == syn tcp option maxseg size set 536";
 
     private readonly DriftWatch _table = kernel.WatchTable(Table);
-    private bool _hasEnabledMtuProbing;
+    private readonly MtuProbing _mtuProbing = new(stateFolder);
 
     /// <summary>Returns null on success, else the error.</summary>
     /// <param name="narrow">The pod CIDRs to which large packets are lost.</param>
@@ -31,7 +29,7 @@ internal sealed class PathRepairs(IHostTools host, KernelMonitor kernel)
         CancellationToken cancellationToken
     )
     {
-        var sysctlError = SetMtuProbing(narrow.Count > 0);
+        var sysctlError = _mtuProbing.Set(narrow.Count > 0);
         return await _table.EnsureAsync(Script(narrow, view), script => host.ApplyRulesAsync(script, cancellationToken))
             ?? sysctlError;
     }
@@ -76,26 +74,6 @@ internal sealed class PathRepairs(IHostTools host, KernelMonitor kernel)
                 yield return $"{Match("daddr", range)} fib saddr type local {translate}";
                 yield return $"{Match("daddr", range)} meta mark and {ServiceChains.MasqueradeMark} != 0 {translate}";
             }
-        }
-    }
-
-    // It rescues the node's own connections, open ones too: those to the API server, etcd and Ceph.
-    private string? SetMtuProbing(bool isNeeded)
-    {
-        if (isNeeded == _hasEnabledMtuProbing || (isNeeded && Sysctl.Read(MtuProbing) != "0"))
-        {
-            return null;
-        }
-
-        try
-        {
-            File.WriteAllText(MtuProbing, isNeeded ? "1" : "0");
-            _hasEnabledMtuProbing = isNeeded;
-            return null;
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return e.Message;
         }
     }
 }

@@ -53,6 +53,57 @@ public sealed class FailureDetectorTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void At_rest_one_step_sends_all_probes_also_after_loss_has_delayed_some()
+    {
+        var cluster = new SimulatedCluster(5, hasPaths: true) { Loss = 0.1 };
+        cluster.Run(10_000);
+        cluster.Loss = 0;
+        cluster.Run(5000);
+
+        cluster.Machines.ForEach(machine => machine.Steps = 0);
+        cluster.Run(10_000);
+
+        Assert.All(cluster.Machines, machine => Assert.Equal(50, machine.Steps));
+        cluster[0].PowerOff();
+        cluster.Run(1250);
+        Assert.Equal(4, cluster.UnreachableVerdicts);
+    }
+
+    [Fact]
+    public void A_late_node_shortens_no_peers_time_to_answer()
+    {
+        var cluster = new SimulatedCluster(2);
+        cluster.Run(1000);
+        cluster[0].PowerOff();
+        cluster.Run(200);
+
+        for (var step = 0; step < 15; step++)
+        {
+            cluster[1].Detector.Skip(100);
+            cluster[1].Detector.Step();
+        }
+
+        Assert.Equal(0, cluster.UnreachableVerdicts);
+    }
+
+    [Fact]
+    public void Probes_reach_the_shared_phase_from_any_other_without_being_late()
+    {
+        for (var phase = 0; phase < PeerTracker.ProbeInterval; phase++)
+        {
+            var step = DateTimeOffset.UnixEpoch.AddMilliseconds(phase);
+            for (var round = 0; round < 15; round++)
+            {
+                var rest = DetectorThread.RestAfter(step, idleSteps: 3);
+                Assert.InRange(rest.TotalMilliseconds, 50, 205);
+                step += rest;
+            }
+
+            Assert.Equal(0, step.Millisecond % PeerTracker.ProbeInterval);
+        }
+    }
+
+    [Fact]
     public void A_hung_node_stays_unreachable_although_its_kernel_accepts_connections()
     {
         var cluster = new SimulatedCluster(3);

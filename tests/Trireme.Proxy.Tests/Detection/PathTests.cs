@@ -143,9 +143,12 @@ public sealed class PathTests(ITestOutputHelper output)
         output.WriteLine($"Messages per node and second with two paths: {small:0} of 20 nodes, {large:0} of 80");
         Assert.InRange(large, small * 0.9, small * 1.1);
 
-        static double SentPerSecond(int size)
+        // One chance hint to all nodes shows in a single run.
+        static double SentPerSecond(int size) => Enumerable.Range(1, 5).Average(seed => Measure(size, seed));
+
+        static double Measure(int size, int seed)
         {
-            var cluster = Start(size);
+            var cluster = Start(size, seed);
             cluster.Machines.ForEach(machine => machine.Sent = 0);
             cluster.Loss = 0.05;
             cluster.Run(6000);
@@ -153,9 +156,9 @@ public sealed class PathTests(ITestOutputHelper output)
         }
     }
 
-    private static SimulatedCluster Start(int size)
+    private static SimulatedCluster Start(int size, int seed = 1)
     {
-        var cluster = new SimulatedCluster(size, haveMet: false, hasPaths: true);
+        var cluster = new SimulatedCluster(size, seed, haveMet: false, hasPaths: true);
         cluster.Run(2000);
         return cluster;
     }

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Microsoft.Extensions.Time.Testing;
 using Trireme.Component.Reachability;
 using Trireme.Proxy.Detection;
 using Trireme.TestKit;
@@ -15,7 +14,6 @@ public sealed class ProbeSocketsTests : IDisposable
 
     private readonly Socket _kubelet = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
     private readonly UdpClient _proxy = new(s_anyPort);
-    private readonly FakeTimeProvider _time = new();
     private readonly List<Opinion> _opinions = [];
 
     public ProbeSocketsTests() => _kubelet.Bind(s_anyPort);
@@ -45,6 +43,22 @@ public sealed class ProbeSocketsTests : IDisposable
         }
 
         await UntilAsync(sockets, Opinion.KubeletAnswered);
+    }
+
+    [Fact]
+    public async Task An_opinion_expires_only_on_the_detectors_clock()
+    {
+        _kubelet.Listen();
+        using var sockets = Open(s_anyPort);
+        sockets.AskSecondOpinion(s_peer);
+
+        sockets.Now = 2000;
+        await UntilAsync(sockets, Opinion.KernelAccepted);
+        Assert.True(sockets.HasPendingOpinions);
+
+        sockets.Now += FailureDetector.StepInterval;
+        sockets.DeliverOpinions((_, opinion) => _opinions.Add(opinion));
+        Assert.False(sockets.HasPendingOpinions);
     }
 
     [Fact]
@@ -159,7 +173,7 @@ public sealed class ProbeSocketsTests : IDisposable
 
     private ProbeSockets Open(IPEndPoint listen)
     {
-        var sockets = new ProbeSockets(listen, _ => (ProbePort, (IPEndPoint)_kubelet.LocalEndPoint!), _time);
+        var sockets = new ProbeSockets(listen, _ => (ProbePort, (IPEndPoint)_kubelet.LocalEndPoint!));
         sockets.EnsureListening();
         return sockets;
     }

@@ -58,7 +58,7 @@ internal sealed class SimulatedCluster
 
             foreach (var machine in Machines.Where(machine => machine.Proxy is Daemon.Running or Daemon.Firewalled))
             {
-                machine.Detector.Step();
+                machine.StepUnlessIdle();
             }
 
             while (_packets.TryDequeue(out var sent))
@@ -86,6 +86,7 @@ internal sealed class SimulatedCluster
         private readonly SimulatedCluster _cluster;
         private int _unaccepted;
         private int _nextIcmp;
+        private int _sleptThrough;
 
         public Machine(SimulatedCluster cluster, Peer peer, IEnumerable<PeerStatus> saved)
         {
@@ -107,6 +108,8 @@ internal sealed class SimulatedCluster
         /// <summary>Datagrams and connections.</summary>
         public int Sent { get; set; }
 
+        public int Steps { get; set; }
+
         public IPAddress Gateway => Peer.AddressIn(Peer.Networks[0]);
 
         public bool HasBridge { get; set; } = true;
@@ -122,6 +125,23 @@ internal sealed class SimulatedCluster
         public Func<Machine, ProbePacket, bool> Loses { get; set; } = (_, _) => false;
 
         public Machine? CutFrom { get; set; }
+
+        /// <summary>As <see cref="DetectorThread"/> does.</summary>
+        public void StepUnlessIdle()
+        {
+            if (_sleptThrough < Detector.IdleSteps)
+            {
+                _sleptThrough++;
+                return;
+            }
+
+            Detector.Skip(_sleptThrough);
+            Detector.Step();
+            (_sleptThrough, Steps) = (0, Steps + 1);
+
+            // Large views are too slow to build in every step. Without one, no step is idle.
+            _ = _cluster.Machines.Count <= 150 ? Detector.View : null;
+        }
 
         public void PowerOff() => (Side, Proxy, Kubelet) = (-1, Daemon.Stopped, Daemon.Stopped);
 

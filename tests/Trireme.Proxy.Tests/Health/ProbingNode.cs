@@ -42,10 +42,8 @@ internal sealed class ProbingNode : IAsyncDisposable
             File.WriteAllBytes(_disk[CniConfig.FileName], CniConfig.Build(own, _disk.Path, mtu));
         }
 
-        Sockets = new ProbeSockets(
-            new(IPAddress.IPv6Any, Ports.PeerProbes),
-            peer => (new(peer.Address, Ports.PeerProbes), new(peer.Address, Ports.Kubelet)),
-            TimeProvider.System
+        Sockets = new ProbeSockets(new(IPAddress.IPv6Any, Ports.PeerProbes), peer =>
+            (new(peer.Address, Ports.PeerProbes), new(peer.Address, Ports.Kubelet))
         );
         _detector = new DetectorThread(new FailureDetector(name, [], Sockets), Sockets, TimeProvider.System);
         _detector.SetPeers(Peer.Among(api.PeekAll<Node>(), name, Options.ClusterCidr));
@@ -95,7 +93,7 @@ internal sealed class ProbingNode : IAsyncDisposable
     {
         using var pod = new ProbePod(Options, Sockets);
         var reporter = new NodeProblemReporter(Options.NodeName, _api, TimeProvider.System, NullLogger.Instance);
-        var repairs = new PathRepairs(_host, KernelMonitor.Disabled);
+        var repairs = new PathRepairs(_host, KernelMonitor.Disabled, _disk.Path);
         var health = new NetworkHealth(
             Options,
             _detector,
