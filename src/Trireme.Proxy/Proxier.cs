@@ -40,7 +40,7 @@ public sealed class Proxier(
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_maxRetryPeriod = TimeSpan.FromSeconds(10);
 
-    /// <summary>How often rules and routes are looked at although <see cref="Kernel"/> has reported nothing.</summary>
+    /// <summary>How often it syncs without a change, for the files that <see cref="Kernel"/> does not cover.</summary>
     private static readonly TimeSpan s_checkPeriod = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan s_minCheckPeriod = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_verdictPeriod = TimeSpan.FromMilliseconds(200);
@@ -62,6 +62,7 @@ public sealed class Proxier(
     private bool _unsaved;
     private bool _haveInputsChanged;
     private int _refused;
+    private long _resyncedAt = time.GetTimestamp();
     private volatile int _hasRules;
     private volatile bool _synced;
 
@@ -137,7 +138,7 @@ public sealed class Proxier(
         while (true)
         {
             var began = time.GetTimestamp();
-            var isCheck = UntilCheck() <= TimeSpan.Zero;
+            var isCheck = UntilCheck() < Polling.Tick;
             var complaint = await SyncAsync(isCheck, cancellationToken);
             s_syncs.Record(time.GetElapsedTime(began).TotalSeconds);
             checkedAt = isCheck ? began : checkedAt;
@@ -154,7 +155,8 @@ public sealed class Proxier(
             await Task.Delay(options.MinSyncPeriod, time, cancellationToken);
 
             // What cannot be done (a route to a gateway that is not there) is tried again ever less often; changes do not wait for that.
-            await _wakeup.WaitAsync(TimeSpan.FromTicks(Math.Clamp(UntilCheck().Ticks, 0, (complaint is null ? s_checkPeriod : pauses.Next()).Ticks)), cancellationToken);
+            var pause = TimeSpan.FromTicks(Math.Clamp(UntilCheck().Ticks, 0, (complaint is null ? s_checkPeriod : pauses.Next()).Ticks));
+            await _wakeup.WaitAsync(Polling.Align(pause), cancellationToken);
         }
 
         TimeSpan UntilCheck() => s_checkPeriod - time.GetElapsedTime(checkedAt);
@@ -172,7 +174,7 @@ public sealed class Proxier(
             if (options.ReconcileNetwork && time.GetElapsedTime(checkedAt) >= s_minCheckPeriod)
             {
                 checkedAt = time.GetTimestamp();
-                if (HasDrift || (_hasRules == Yes && !await host.HasRulesAsync(cancellationToken)))
+                if (HasDrift || (_hasRules == Yes && !Kernel.IsReliable && !await host.HasRulesAsync(cancellationToken)))
                 {
                     await RestoreAsync(cancellationToken);
                 }
@@ -329,7 +331,9 @@ public sealed class Proxier(
 
     private async Task CheckAsync(bool isPeriodic, CancellationToken cancellationToken)
     {
-        if (ServiceTable.TakeDrift() || (isPeriodic && _applied is not null && !await host.HasRulesAsync(cancellationToken)))
+        var isResync = isPeriodic && (!Kernel.IsReliable || time.GetElapsedTime(_resyncedAt) >= Kernel.ResyncInterval);
+        _resyncedAt = isResync ? time.GetTimestamp() : _resyncedAt;
+        if (ServiceTable.TakeDrift() || (isResync && _applied is not null && !await host.HasRulesAsync(cancellationToken)))
         {
             logger.LogWarning("Another process changed this node's {What}: restoring them", "rules");
             (_applied, _isTampered) = (null, true);
@@ -341,7 +345,7 @@ public sealed class Proxier(
             await LeadToLocalDnsAsync(cancellationToken);
         }
 
-        if ((routingChanged || isPeriodic) && await _routes.ReadAsync(cancellationToken))
+        if ((routingChanged || isResync || (isPeriodic && !_routes.IsKnown)) && await _routes.ReadAsync(cancellationToken))
         {
             logger.LogWarning("Another process changed this node's {What}: restoring them", "routes");
         }

@@ -12,6 +12,7 @@ internal sealed class FakeHost : IHostTools
     private readonly List<string> _scripts = [];
     private readonly List<UdpFlow> _forgotten = [];
     private bool _hasRules;
+    private int _listings;
 
     /// <summary>Scripts that were applied, in order.</summary>
     public IReadOnlyList<string> Scripts
@@ -63,6 +64,9 @@ internal sealed class FakeHost : IHostTools
     /// <summary>How many scripts it has not taken.</summary>
     public int Refused { get; private set; }
 
+    /// <summary>How often rules or routes were listed, which takes a child process on a real host.</summary>
+    public int Listings => Volatile.Read(ref _listings);
+
     /// <summary>As a firewall does that is loaded anew.</summary>
     public void Flush()
     {
@@ -94,6 +98,7 @@ internal sealed class FakeHost : IHostTools
     {
         lock (_lock)
         {
+            Interlocked.Increment(ref _listings);
             return Task.FromResult(_hasRules || (Definitions.Count > 0 && _scripts.Count == 0));
         }
     }
@@ -127,8 +132,11 @@ internal sealed class FakeHost : IHostTools
         }
     }
 
-    public Task<IReadOnlyDictionary<IPNetwork, IPAddress>?> ReadRoutesAsync(CancellationToken cancellationToken) =>
-        Task.FromResult<IReadOnlyDictionary<IPNetwork, IPAddress>?>(NodeRoutes.Parse(string.Join('\n', Routes.Select(r => $"{r.Key} via {r.Value} dev eth0"))));
+    public Task<IReadOnlyDictionary<IPNetwork, IPAddress>?> ReadRoutesAsync(CancellationToken cancellationToken)
+    {
+        Interlocked.Increment(ref _listings);
+        return Task.FromResult<IReadOnlyDictionary<IPNetwork, IPAddress>?>(NodeRoutes.Parse(string.Join('\n', Routes.Select(r => $"{r.Key} via {r.Value} dev eth0"))));
+    }
 
     public Task<IReadOnlyCollection<UdpFlow>> ReadFlowsAsync(CancellationToken cancellationToken) => Task.FromResult(Flows);
 

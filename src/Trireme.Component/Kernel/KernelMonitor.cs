@@ -26,6 +26,7 @@ public sealed class KernelMonitor : IDisposable
     private NetlinkSubscription? _routing;
     private long _routingChanges;
     private int _writers;
+    private volatile bool _isReliable;
 
     private KernelMonitor() { }
 
@@ -34,6 +35,12 @@ public sealed class KernelMonitor : IDisposable
 
     /// <summary>A monitor that never reports a change.</summary>
     public static KernelMonitor Disabled { get; } = new();
+
+    /// <summary>Whether every change is reported. If not, owners have to poll the kernel's state.</summary>
+    public bool IsReliable => _isReliable;
+
+    /// <summary>How often owners read the kernel's state without a reported change, which takes a child process.</summary>
+    public TimeSpan ResyncInterval => IsReliable ? TimeSpan.FromMinutes(30) : TimeSpan.FromSeconds(15);
 
     /// <summary>Subscribes in the network namespace of the calling thread, unless the operator has opted out.</summary>
     public static KernelMonitor Open(bool isEnabled, ILogger logger)
@@ -45,6 +52,7 @@ public sealed class KernelMonitor : IDisposable
             {
                 monitor._routing = new NetlinkSubscription(NetlinkRoute, LinkAndRouteGroups, 64 << 10);
                 monitor._nftables = new NetlinkSubscription(NetlinkNetfilter, NftablesGroup, 16 << 20);
+                monitor._isReliable = true;
             }
         }
         catch (IOException e)
@@ -98,6 +106,10 @@ public sealed class KernelMonitor : IDisposable
                 if (Volatile.Read(ref _writers) == 0)
                 {
                     _transactions.Keys.ToList().ForEach(name => _transactions[name]++);
+                }
+                else
+                {
+                    _isReliable = false;
                 }
             }
 

@@ -10,6 +10,7 @@ using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Component.Kernel;
 using Trireme.Component.Lifetime;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.LoadBalancing;
 
@@ -37,12 +38,14 @@ public sealed class Speaker(
     private readonly SavedOffers _saved = new(options.StateFolder, time);
     private readonly Dictionary<Link, LinkSpeaker> _speakers = [];
     private readonly HashSet<IPAddress> _apart = [];
+    private readonly Wakeup _wakeup = new(time);
     private Dictionary<IPAddress, Service> _owners = [];
     private HashSet<IPAddress> _held = [];
     private IReadOnlyList<Offer> _offers = [];
     private IReadOnlyList<Offer>? _applied;
     private IReadOnlyList<Claim> _resumed = [];
     private long _checked;
+    private bool _needsRecheck;
     private int _ingressMisses;
     private int _changed;
 
@@ -67,7 +70,7 @@ public sealed class Speaker(
         try
         {
             await RoundAsync(cancellationToken);
-            await Loops.EveryAsync(s_period, time, RoundAsync, cancellationToken);
+            await Loops.EveryAsync(s_period, time, RoundOrSleepAsync, cancellationToken);
         }
         finally
         {
@@ -94,6 +97,15 @@ public sealed class Speaker(
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             return null;
+        }
+    }
+
+    private async Task RoundOrSleepAsync(CancellationToken cancellationToken)
+    {
+        await RoundAsync(cancellationToken);
+        if (_offers.Count == 0 && _applied is [])
+        {
+            await _wakeup.WaitAsync(Timeout.InfiniteTimeSpan, cancellationToken);
         }
     }
 
@@ -129,8 +141,11 @@ public sealed class Speaker(
         }
         else if (_applied is null || !wanted.SequenceEqual(_applied) || IsCheckDue() || _speakers.Values.Any(s => s.HasEnded))
         {
+            // A failed listing of the routes looks like an empty one, so every change is checked once more.
+            var isChange = _applied is null || !wanted.SequenceEqual(_applied);
+            _needsRecheck = isChange;
             await SpeakAsync(wanted);
-            if (options.ReconcileNetwork || _applied is null || !wanted.SequenceEqual(_applied))
+            if (options.ReconcileNetwork || isChange)
             {
                 await TellKernelAsync(wanted, cancellationToken);
             }
@@ -157,7 +172,7 @@ public sealed class Speaker(
     private bool IsCheckDue()
     {
         var elapsed = time.GetElapsedTime(_checked);
-        return elapsed > KernelMonitor.PollInterval && (Routing.TakeDrift() || Table.HasDrift || elapsed > s_checkPeriod);
+        return elapsed > KernelMonitor.PollInterval && (Routing.TakeDrift() || Table.HasDrift || elapsed > (_needsRecheck ? s_checkPeriod : Kernel.ResyncInterval));
     }
 
     private async Task SpeakAsync(IReadOnlyList<Offer> offers)
@@ -186,6 +201,7 @@ public sealed class Speaker(
         }
         catch (Exception e) when (e is SocketException or NetworkInformationException)
         {
+            _needsRecheck = true;
             logger.LogWarning("Failed to announce load balancer IPs, will retry: {Reason}", e.Message);
         }
     }
@@ -199,12 +215,13 @@ public sealed class Speaker(
         if (OfferedRoutes.Batch("del", present.Except(served)) is { Length: > 0 } removals)
         {
             // Removing what has gone meanwhile fails, and is as good.
-            await host.ApplyRoutesAsync(removals, cancellationToken);
+            _needsRecheck |= await host.ApplyRoutesAsync(removals, cancellationToken) is not null;
         }
 
         var complaint = await Table.EnsureAsync(OfferedRoutes.Script([.. offers.Select(o => o.Address)]), script => host.ApplyRulesAsync(script, cancellationToken));
         if (((missing.Count > 0 ? await host.ApplyRoutesAsync(OfferedRoutes.Batch("replace", missing), cancellationToken) : null) ?? complaint) is { } reason)
         {
+            _needsRecheck = true;
             logger.LogWarning("Failed to sync routing table {Table} or the rules for load balancer IPs, will retry: {Reason}", LoadBalancers.RouteTable, reason);
         }
     }
@@ -233,5 +250,9 @@ public sealed class Speaker(
         }
     }
 
-    private ResourceEventHandler<T> When<T>(Func<T, bool> matters) => ResourceEventHandler.When(matters, () => Volatile.Write(ref _changed, 1));
+    private ResourceEventHandler<T> When<T>(Func<T, bool> matters) => ResourceEventHandler.When(matters, () =>
+    {
+        Volatile.Write(ref _changed, 1);
+        _wakeup.Call();
+    });
 }

@@ -35,6 +35,7 @@ public sealed class OverlayKeeper
     private OverlayOffer? _offer;
     private int _linkMtu;
     private int _eagerRounds;
+    private bool _isPlanned;
     private string? _applied = "";
     private string _saved = "";
 
@@ -82,13 +83,15 @@ public sealed class OverlayKeeper
     public async Task RunAsync(ISharedInformer<Node> nodes, CancellationToken cancellationToken)
     {
         var wakeup = new Wakeup(_time);
-        nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => wakeup.Call(), OnUpdate, _ => wakeup.Call()));
+        var haveNodesChanged = false;
+        nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => Wake(), OnUpdate, _ => Wake()));
         _ = WakeWhenSyncedAsync();
         var checkedAt = _time.GetTimestamp();
         var routing = Kernel.WatchRouting();
         string? last = null;
         while (true)
         {
+            _ = Interlocked.Exchange(ref haveNodesChanged, false);
             var hasDrift = Table.TakeDrift() | routing.TakeDrift();
             var isCheck = hasDrift || _time.GetElapsedTime(checkedAt) >= (_plan is null ? s_checkPeriod : s_probePeriod) - TimeSpan.FromSeconds(1);
             checkedAt = isCheck ? _time.GetTimestamp() : checkedAt;
@@ -102,13 +105,28 @@ public sealed class OverlayKeeper
             await Task.Delay(_options.MinSyncPeriod * 4, _time, cancellationToken);
 
             // The other end of a new tunnel is made a moment after ours.
-            await wakeup.WaitAsync(_eagerRounds > 0 ? TimeSpan.FromSeconds(1) : complaint is not null || _plan is not null ? s_probePeriod : s_checkPeriod, cancellationToken);
+            var needsRounds = complaint is not null || _plan is not null;
+            var pause = needsRounds ? s_probePeriod : s_checkPeriod;
+            do
+            {
+                await wakeup.WaitAsync(Polling.Align(_eagerRounds > 0 ? TimeSpan.FromSeconds(1) : pause), cancellationToken);
+            }
+            while (!needsRounds && IsUpToDate());
+        }
+
+        bool IsUpToDate() => _isPlanned && _eagerRounds == 0 && !Volatile.Read(ref haveNodesChanged) && !routing.HasDrift
+            && Kernel.IsReliable && _time.GetElapsedTime(checkedAt) < Kernel.ResyncInterval;
+
+        void Wake()
+        {
+            Volatile.Write(ref haveNodesChanged, true);
+            wakeup.Call();
         }
 
         async Task WakeWhenSyncedAsync()
         {
             await nodes.WaitForSyncAsync(cancellationToken);
-            wakeup.Call();
+            Wake();
         }
 
         // A node's heartbeat changes it every few seconds.
@@ -116,7 +134,7 @@ public sealed class OverlayKeeper
         {
             if (before.Spec?.PodCIDR != after.Spec?.PodCIDR || !Equals(OverlayPlan.AddressOf(before), OverlayPlan.AddressOf(after)) || OfferIn(before) != OfferIn(after))
             {
-                wakeup.Call();
+                Wake();
             }
         }
     }
@@ -130,9 +148,9 @@ public sealed class OverlayKeeper
         try
         {
             var own = nodes?.FirstOrDefault(n => n.Metadata.Name == _options.NodeName);
-            var isPlanned = own is not null && await PlanAsync(own, nodes!, cancellationToken);
+            _isPlanned = own is not null && await PlanAsync(own, nodes!, cancellationToken);
             var complaint = await ApplyAsync(isCheck, cancellationToken);
-            var ofOffer = isPlanned ? await OfferAsync(own!, cancellationToken) : null;
+            var ofOffer = _isPlanned ? await OfferAsync(own!, cancellationToken) : null;
             _eagerRounds = Math.Max(0, _eagerRounds - 1);
             if (HasTunnels(_plan))
             {

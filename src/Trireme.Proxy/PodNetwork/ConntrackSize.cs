@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.PodNetwork;
 
@@ -34,7 +35,7 @@ internal sealed class ConntrackSize(int? configured, int cpus, string root = "/p
             }
 
             lastError = error;
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
         }
     }
 

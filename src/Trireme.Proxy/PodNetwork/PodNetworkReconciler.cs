@@ -62,7 +62,7 @@ internal sealed class PodNetworkReconciler(
 
             syncedCache = cache;
             retries.Reset();
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
         }
     }
 

@@ -8,10 +8,15 @@ internal sealed class RouteTable(IHostTools host)
 {
     private IReadOnlyDictionary<IPNetwork, IPAddress> _present = new Dictionary<IPNetwork, IPAddress>();
 
+    /// <summary>Whether the last read succeeded.</summary>
+    public bool IsKnown { get; private set; }
+
     /// <summary>Looks what the kernel has: what an earlier process left, and not what somebody else removed. True when it differs from what was known.</summary>
     public async Task<bool> ReadAsync(CancellationToken cancellationToken)
     {
-        if (await host.ReadRoutesAsync(cancellationToken) is not { } present)
+        var present = await host.ReadRoutesAsync(cancellationToken);
+        IsKnown = present is not null;
+        if (present is null)
         {
             return false;
         }

@@ -4,6 +4,7 @@ using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Component.Kernel;
+using Trireme.Component.Lifetime;
 using Trireme.Primitives;
 using Trireme.Proxy.PodNetwork;
 
@@ -16,7 +17,7 @@ namespace Trireme.Proxy.Policies;
 /// </remarks>
 internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, IInformerFactory informers, RunProgram run, IEventRecorder events, ILoggerFactory loggers, TimeProvider time)
 {
-    /// <summary>How often the sandboxes are compared with the bridge.</summary>
+    /// <summary>How often the sandboxes are read, and compared with the bridge if a link has changed.</summary>
     private static readonly TimeSpan s_checkPeriod = TimeSpan.FromSeconds(5);
 
     private readonly ILogger _logger = loggers.CreateLogger<PolicyEnforcer>();
@@ -45,6 +46,8 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
 
     private DriftWatch Tables => field ??= Kernel.WatchTable(NftTable.Name);
 
+    private DriftWatch Links => field ??= Kernel.WatchRouting();
+
     private KeptTable Rules => field ??= new("inet", run, Tables);
 
     private KeptTable Guard => field ??= new(SourceGuard.Family, run, Tables);
@@ -59,6 +62,17 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
             return;
         }
 
+        // Both watches start before the first sync.
+        _ = (Tables, Links);
+        await Loops.RunTogetherAsync(
+            cancellationToken,
+            stop => FollowAsync(config, stop),
+            stop => Loops.EveryAsync(KernelMonitor.PollInterval, time, _ => WakeOnDriftAsync(), stop),
+            stop => Loops.EveryAsync(s_checkPeriod, time, _ => RequestCheckAsync(), stop));
+    }
+
+    private async Task FollowAsync(string config, CancellationToken cancellationToken)
+    {
         var isNew = !File.Exists(Path.Combine(config, CniConfig.FileName));
         (_plan, var unreadable) = _saved.Load();
         if (unreadable is not null)
@@ -68,8 +82,6 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
 
         await using var sources = new PolicySources(options, client, _nodes, () => Wake(ref _stale), loggers, time);
         using var sandboxes = new Sandboxes(options.CniResultFolder, run, _wakeup.Call, _logger);
-        using var check = time.CreateTimer(_ => RequestCheck(), null, s_checkPeriod, s_checkPeriod);
-        using var drift = time.CreateTimer(tables => WakeOnDrift((DriftWatch)tables!), Tables, KernelMonitor.PollInterval, KernelMonitor.PollInterval);
         var pauses = new Backoff(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(10));
         string? last = null;
         while (true)
@@ -112,7 +124,7 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
     private async Task<string?> ApplyAsync(PolicyPlan plan, Sandboxes sandboxes, CancellationToken cancellationToken)
     {
         // (2)
-        var check = Interlocked.Exchange(ref _check, 0) == 1;
+        var check = Interlocked.Exchange(ref _check, 0) == 1 && (Links.TakeDrift() || !Kernel.IsReliable);
         if (Tables.TakeDrift())
         {
             Rules.Invalidate();
@@ -159,20 +171,24 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
         _refusals = [.. refusals.Select(r => (r.About.Metadata.Uid, r.Message))];
     }
 
-    private void WakeOnDrift(DriftWatch tables)
+    private Task WakeOnDriftAsync()
     {
-        if (tables.HasDrift)
+        if (Tables.HasDrift)
         {
             _wakeup.Call();
         }
+
+        return Task.CompletedTask;
     }
 
-    private void RequestCheck()
+    private Task RequestCheckAsync()
     {
         if (_plan is { Chains.Count: > 0 })
         {
             Wake(ref _check);
         }
+
+        return Task.CompletedTask;
     }
 
     private void Wake(ref int reason)

@@ -33,6 +33,7 @@ internal sealed class Sandboxes(string folder, RunProgram run, Action changed, I
     private IReadOnlyList<Sandbox> _present = [];
     private FileSystemWatcher? _watcher;
     private bool _complained;
+    private bool _hasListingFailed;
 
     /// <summary>Those that there are, the newest first; those from before when that cannot be told. From now on changes are told.</summary>
     /// <param name="thorough">Whether the bridge is looked at also when the notes are the same as before.</param>
@@ -43,11 +44,12 @@ internal sealed class Sandboxes(string folder, RunProgram run, Action changed, I
         var before = _notes;
         Try(() => _notes = Directory.EnumerateFiles(folder, OfOurNetwork).Select(path => (path, note: before.GetValueOrDefault(path) ?? Parse(path)))
             .Where(n => n.note is not null).ToDictionary(n => n.path, n => n.note!, StringComparer.Ordinal));
-        if (thorough || _notes.Count != before.Count || !_notes.Keys.All(before.ContainsKey))
+        if (thorough || _hasListingFailed || _notes.Count != before.Count || !_notes.Keys.All(before.ContainsKey))
         {
             // 7: veth90c437e5@if2: <BROADCAST,...
             var (complaint, links) = await run("ip", ["-o", "link", "show", "master", CniConfig.Bridge], null, cancellationToken);
-            if (complaint is not null)
+            _hasListingFailed = complaint is not null;
+            if (_hasListingFailed)
             {
                 return _present;
             }
