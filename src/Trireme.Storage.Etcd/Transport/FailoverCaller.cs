@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Trireme.Primitives;
+using Trireme.Storage.Etcd.Rpc;
 
 namespace Trireme.Storage.Etcd.Transport;
 
@@ -55,11 +56,20 @@ internal sealed class FailoverCaller(MemberPool pool, EtcdOptions options, TimeP
 
             try
             {
-                var timeout = attempt == 0 ? options.AttemptTimeout : options.AttemptTimeout * 2;
+                var timeout = attempt == 0 && !session.IsSlow ? options.AttemptTimeout : options.AttemptTimeout * 2;
                 var deadline = (time.GetUtcNow() + timeout).UtcDateTime;
+                var began = time.GetTimestamp();
                 using var call = start(
                     session.Channel, request, new CallOptions(deadline: deadline, cancellationToken: stop.Token));
-                return new Answer<TResponse>(await call.ResponseAsync, mayHaveApplied);
+                var response = await call.ResponseAsync;
+
+                // Status and the member list need no quorum, so they are quick on a slow cluster too.
+                if (session.IsSlow && request is RangeRequest or TxnRequest && time.GetElapsedTime(began) < options.ProbeTimeout)
+                {
+                    session.IsSlow = false;
+                }
+
+                return new Answer<TResponse>(response, mayHaveApplied);
             }
             catch (ObjectDisposedException)
             {

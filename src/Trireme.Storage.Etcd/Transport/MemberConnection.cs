@@ -36,9 +36,7 @@ internal sealed class MemberConnection(Uri endpoint, EtcdOptions options, TimePr
         var session = Current;
         try
         {
-            var deadline = (time.GetUtcNow() + options.ProbeTimeout).UtcDateTime;
-            await session.Channel.Kv.RangeAsync(s_probe, null, deadline, cancellationToken).ResponseAsync;
-            LastError = null;
+            await ReadAsync(session, session.IsSlow ? SlowProbeTimeout : options.ProbeTimeout, cancellationToken);
             return session;
         }
         catch (RpcException) when (cancellationToken.IsCancellationRequested)
@@ -48,6 +46,7 @@ internal sealed class MemberConnection(Uri endpoint, EtcdOptions options, TimePr
         }
         catch (RpcException e)
         {
+            HasTimedOut = EtcdErrors.Judge(e) == EtcdVerdict.Doubt;
             if (e.StatusCode == StatusCode.DeadlineExceeded)
             {
                 // Perhaps only this connection is dead, behind a proxy that still acknowledges packets.
@@ -60,8 +59,28 @@ internal sealed class MemberConnection(Uri endpoint, EtcdOptions options, TimePr
         }
     }
 
+    /// <summary>A probe that waits as long as a repeated call does. Returns this member if it answers, otherwise null.</summary>
+    public async Task<MemberConnection?> ProbeSlowlyAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await ReadAsync(Current, SlowProbeTimeout, cancellationToken);
+            return this;
+        }
+        catch (Exception e) when (e is RpcException or ObjectDisposedException)
+        {
+            // The ordinary probes that run beside this one report the cause.
+            return null;
+        }
+    }
+
     /// <summary>Why the last probe failed; for messages.</summary>
     public string? LastError { get; private set; }
+
+    /// <summary>Whether the last probe failed by its deadline, so that the member may only be slow.</summary>
+    public bool HasTimedOut { get; private set; }
+
+    private TimeSpan SlowProbeTimeout => TimeSpan.FromTicks(Math.Max(options.ProbeTimeout.Ticks, options.AttemptTimeout.Ticks * 2));
 
     /// <summary>Gives up a connection: streams on it end now, calls in flight run into their deadlines.</summary>
     public void Abandon(Session session)
@@ -92,6 +111,12 @@ internal sealed class MemberConnection(Uri endpoint, EtcdOptions options, TimePr
         last?.End(time, TimeSpan.Zero);
     }
 
+    private async Task ReadAsync(Session session, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        await session.Channel.Kv.RangeAsync(s_probe, null, (time.GetUtcNow() + timeout).UtcDateTime, cancellationToken).ResponseAsync;
+        (LastError, HasTimedOut) = (null, false);
+    }
+
     /// <summary>A connection from its opening until it is given up.</summary>
     internal sealed class Session : IDisposable
     {
@@ -110,6 +135,9 @@ internal sealed class MemberConnection(Uri endpoint, EtcdOptions options, TimePr
 
         /// <summary>Cancelled when the connection is given up: for streams, which have no deadline.</summary>
         public CancellationToken Ended { get; }
+
+        /// <summary>Set when no member answered within the probe timeout, until a call does. Calls and probes get more time meanwhile.</summary>
+        public bool IsSlow { get; set; }
 
         public void Abandon() => Member.Abandon(this);
 

@@ -20,6 +20,9 @@ internal sealed class MemberPool : IDisposable
     private readonly CancellationTokenSource _disposed = new();
     private readonly Lock _lock = new();
 
+    // Used only by the running selection. They outlive its round, so that the ordinary probes keep their pace.
+    private readonly List<Task<MemberConnection?>> _slowProbes = [];
+
     // Guarded by _lock; a list is replaced, never changed.
     private MemberConnection[] _members;
 
@@ -194,6 +197,7 @@ internal sealed class MemberPool : IDisposable
     }
 
     /// <summary>One round: probes the members, the last one that failed at the end, and takes the first that answers.</summary>
+    /// <remarks>After a failed round, members that timed out also get a slow probe. Without it, a cluster that is only slow could not be used at all.</remarks>
     private async Task<MemberConnection.Session?> SelectAsync()
     {
         MemberConnection.Session? selected = null;
@@ -203,6 +207,11 @@ internal sealed class MemberPool : IDisposable
             var members = Volatile.Read(ref _members);
             var waiting = new Queue<MemberConnection>(members.Select((_, i) => members[(_first + i) % members.Length]));
             var probes = new List<Task<MemberConnection.Session?>>();
+            if (_failedAt is not null && _slowProbes.Count == 0)
+            {
+                _slowProbes.AddRange(waiting.Where(m => m.HasTimedOut).Select(m => m.ProbeSlowlyAsync(_disposed.Token)));
+            }
+
             while (selected is null && (waiting.Count > 0 || probes.Count > 0))
             {
                 if (waiting.TryDequeue(out var member))
@@ -211,11 +220,21 @@ internal sealed class MemberPool : IDisposable
                 }
 
                 var pause = waiting.Count > 0 ? Task.Delay(s_stagger, _time, stop.Token) : Task.Delay(Timeout.InfiniteTimeSpan, _time, stop.Token);
-                await Task.WhenAny([pause, .. probes]);
+                await Task.WhenAny([pause, .. probes, .. _slowProbes]);
                 foreach (var probe in probes.Where(p => p.IsCompleted).ToArray())
                 {
                     probes.Remove(probe);
                     selected ??= await probe;
+                }
+
+                foreach (var probe in _slowProbes.Where(p => p.IsCompleted).ToArray())
+                {
+                    _slowProbes.Remove(probe);
+                    if (selected is null && await probe is { } slow)
+                    {
+                        selected = slow.Current;
+                        selected.IsSlow = true;
+                    }
                 }
             }
         }
@@ -226,6 +245,11 @@ internal sealed class MemberPool : IDisposable
         finally
         {
             await stop.CancelAsync();
+            if (selected is not null)
+            {
+                _slowProbes.Clear();
+            }
+
             lock (_lock)
             {
                 _selection = null;
