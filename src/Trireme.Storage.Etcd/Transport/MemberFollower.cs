@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
+using Trireme.Primitives;
 using Trireme.Storage.Etcd.Rpc;
 
 namespace Trireme.Storage.Etcd.Transport;
@@ -40,7 +41,7 @@ internal sealed class MemberFollower(MemberPool pool, EtcdOptions options, TimeP
                 }
             }
 
-            await Task.Delay(seen ? s_interval : s_intervalUntilSeen, time, cancellationToken);
+            await Polling.NextAsync(seen ? s_interval : s_intervalUntilSeen, time, cancellationToken);
         }
     }
 

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
+using Trireme.Primitives;
 using Trireme.Storage.Etcd.Rpc;
 using Trireme.Storage.Etcd.Transport;
 
@@ -14,7 +15,13 @@ namespace Trireme.Storage.Etcd.Watching;
 internal sealed class WatchSession(
     MemberConnection.Session member, Keys keys, Func<TimeSpan> staleAfter, TimeProvider time, Func<long> newestSeen)
 {
+    // A process that did not run has not read its socket either, so elapsed time alone does not show that the member is silent.
+    private const int UnansweredTicksMax = 2;
+
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
+
+    // Less than a tick, because the reply to a request arrives just after one.
+    private static readonly TimeSpan s_askAfter = s_tick * 0.75;
 
     // Members end the stream when they lose their leader, instead of going silent.
     private static readonly Metadata s_requireLeader = new() { { "hasleader", "true" } };
@@ -76,17 +83,19 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>Asks for a sign of life every second, and ends the stream when none comes or when the member stays behind.</summary>
+    /// <summary>Asks for a sign of life while no changes arrive, and ends the stream when none comes or when the member stays behind.</summary>
     private async Task KeepPulseAsync(
         IClientStreamWriter<WatchRequest> requests, Task write, RevisionAssembler revisions, CancellationTokenSource stop)
     {
         var wanted = 0L;
         var wantedTicks = 0;
+        var silentTicks = 0;
+        var lastSince = 0L;
         try
         {
             while (true)
             {
-                await Task.Delay(s_tick, time, stop.Token);
+                await Polling.NextAsync(s_tick, time, stop.Token);
                 var since = Volatile.Read(ref _waitingSince);
                 if (since == 0)
                 {
@@ -101,7 +110,11 @@ internal sealed class WatchSession(
                     wanted = newestSeen();
                 }
 
-                if (time.GetElapsedTime(since) > staleAfter()
+                var silence = time.GetElapsedTime(since);
+                silentTicks = since == lastSince ? silentTicks : 0;
+                silentTicks += silence > s_askAfter ? 1 : 0;
+                lastSince = since;
+                if ((silence > staleAfter() && silentTicks > UnansweredTicksMax)
                     || wantedTicks * s_tick > staleAfter())
                 {
                     IsStale = true;
@@ -110,7 +123,7 @@ internal sealed class WatchSession(
                 }
 
                 // Not awaited: a write that hangs must not stop the clock.
-                if (write.IsCompleted)
+                if (silentTicks > 0 && write.IsCompleted)
                 {
                     await write;
                     write = requests.WriteAsync(

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Trireme.Primitives;
 
 namespace Trireme.Storage.Watching;
 
@@ -53,7 +54,8 @@ public sealed class ChangeFeed : IDisposable
         _head = head.Value;
         _history = history;
         _ring = new ChangeRing(head.Value, capacity, capacityBytes);
-        _progressTimer = time.CreateTimer(_ => WakeForProgress(), null, ProgressInterval, ProgressInterval);
+        _progressTimer = time.CreateTimer(_ => WakeForProgress(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _progressTimer.Change(Polling.Align(ProgressInterval), ProgressInterval);
     }
 
     /// <summary>Adds the changes of whole revisions, in order, all greater than the feed's newest, which becomes <paramref name="revision"/>.</summary>
@@ -218,6 +220,12 @@ public sealed class ChangeFeed : IDisposable
 
     private void WakeForProgress()
     {
+        // A periodic timer drifts away from the shared tick.
+        if (Polling.IsAligned(ProgressInterval))
+        {
+            _progressTimer.Change(Polling.Align(ProgressInterval), ProgressInterval);
+        }
+
         lock (_lock)
         {
             foreach (var follower in _followers)
