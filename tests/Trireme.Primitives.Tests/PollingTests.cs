@@ -19,6 +19,27 @@ public sealed class PollingTests
         }
     }
 
+    [Theory]
+    [InlineData(2500)]
+    [InlineData(30_000)]
+    public void Rare_polls_end_on_the_tick_that_is_nearest_to_their_interval(int interval)
+    {
+        for (var now = 0; now < 2000; now++)
+        {
+            var wait = Polling.UntilNext(TimeSpan.FromMilliseconds(interval), now).TotalMilliseconds;
+
+            Assert.Equal(0, (now + wait) % 1000);
+            Assert.InRange(wait, interval - 500, interval + 500);
+        }
+    }
+
+    [Theory]
+    [InlineData(0, 50)]
+    [InlineData(2000, 200)]
+    [InlineData(60_000, 500)]
+    public void A_command_polls_less_often_the_longer_it_has_waited(int waited, int pause) =>
+        Assert.Equal(pause, Polling.PauseAfter(TimeSpan.FromMilliseconds(waited)).TotalMilliseconds);
+
     [Fact]
     public async Task A_poll_that_overruns_is_followed_at_once_unless_the_loop_is_cancelled()
     {

@@ -20,7 +20,7 @@ namespace Trireme.Component.Lifetime;
 /// </remarks>
 public sealed class HaltWatch : IDisposable
 {
-    private static readonly TimeSpan s_beat = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan s_beat = TimeSpan.FromMilliseconds(500);
 
     /// <summary>A client that waits for less long is rare.</summary>
     private static readonly TimeSpan s_halt = TimeSpan.FromSeconds(2);

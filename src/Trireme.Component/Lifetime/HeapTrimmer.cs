@@ -1,3 +1,5 @@
+using Trireme.Primitives;
+
 namespace Trireme.Component.Lifetime;
 
 /// <summary>Gives back to the machine what a burst of work left behind, once the process is quiet.</summary>
@@ -21,17 +23,21 @@ public sealed class HeapTrimmer(TimeProvider time)
     private const long RestingBytes = 4 << 20;
     private const long WorthAtRestBytes = 6 << 20;
 
+    // Less garbage than this is not worth stopping every thread.
+    private const long TrickleBytes = 1 << 20;
+
     /// <summary>Watches over the process until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var trimmed = Environment.WorkingSet;
         var allocated = GC.GetTotalAllocatedBytes();
         var burst = false;
-        using var timer = new PeriodicTimer(s_interval, time);
+        var collectedAt = allocated;
         try
         {
-            while (await timer.WaitForNextTickAsync(cancellationToken))
+            while (true)
             {
+                await Polling.NextAsync(s_interval, time, cancellationToken);
                 var before = allocated;
                 allocated = GC.GetTotalAllocatedBytes();
                 var now = Environment.WorkingSet;
@@ -44,10 +50,11 @@ public sealed class HeapTrimmer(TimeProvider time)
                     GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
                     trimmed = Environment.WorkingSet;
                 }
-                else if (rests)
+                else if (rests && allocated - collectedAt > TrickleBytes)
                 {
                     // The trickle uses the same pages again, instead of as many new ones as the processor's cache has.
                     GC.Collect(0);
+                    collectedAt = allocated;
                 }
             }
         }

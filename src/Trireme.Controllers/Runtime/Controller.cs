@@ -90,7 +90,7 @@ internal abstract class Controller : IController
                 Logger.LogError(e, "{Controller} failed", Name);
             }
 
-            await Task.Delay(period, Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Polling.NextAsync(period, Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
