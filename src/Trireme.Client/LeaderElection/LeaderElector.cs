@@ -25,6 +25,7 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
     private const int TriesPerDeadline = 3;
 
     private readonly IApiClient _client = client.Impatient(options.RenewDeadline / TriesPerDeadline);
+    private readonly LeaseWatch _watch = new(client, options, logger, time);
     private Lease? _observed;
     private long _observedAt;
     private string? _observedRecord;
@@ -67,15 +68,38 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
     {
         while (!cancellationToken.IsCancellationRequested)
         {
+            var before = _observedRecord;
             if (await TryAcquireOrRenewAsync(options.RenewDeadline, cancellationToken))
             {
                 return true;
+            }
+
+            // While the holder renews, a watch shows that for less than polling costs.
+            var holderIsAlive = before is not null && before != _observedRecord;
+            if (holderIsAlive && _observed is { } lease && IsHeldByAnother(lease)
+                && await _watch.FollowAsync(lease, Duration(lease) / 2, ObserveRenewal, cancellationToken) == WatchOutcome.Changed)
+            {
+                continue;
             }
 
             await PauseAsync(UntilNextTry(), cancellationToken);
         }
 
         return false;
+    }
+
+    /// <summary>Whether the Lease is as a candidate leaves it: another holds it, and need not be asked to yield.</summary>
+    private bool IsHeldByAnother(Lease lease) =>
+        lease.Spec?.HolderIdentity is { Length: > 0 } holder && holder != options.Identity && Seniority.Ask(lease, options) is null;
+
+    private bool ObserveRenewal(Lease lease)
+    {
+        if (_observedRecord != RecordOf(lease))
+        {
+            Observe(lease, time.GetTimestamp());
+        }
+
+        return IsHeldByAnother(lease);
     }
 
     /// <summary>Looks twice per retry period, and at the very moment at which the other's lease runs out: that is what take-over time is made of.</summary>
@@ -118,7 +142,7 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
     private async Task RenewAsync(Task work, CancellationToken cancellationToken)
     {
         var renewedAt = _observedAt;
-        var period = options.RetryPeriod;
+        var period = UntilNextRenewal();
         while (!cancellationToken.IsCancellationRequested && !work.IsCompleted)
         {
             using (var pause = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken))
@@ -142,7 +166,7 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
                 }
 
                 renewedAt = _observedAt;
-                period = options.RetryPeriod;
+                period = UntilNextRenewal();
                 continue;
             }
 
@@ -156,6 +180,14 @@ public sealed class LeaderElector(IApiClient client, LeaderElectionOptions optio
                 return;
             }
         }
+    }
+
+    /// <summary>Renewals share the tick of the process, unless that would make one late.</summary>
+    private TimeSpan UntilNextRenewal()
+    {
+        var due = options.RetryPeriod - time.GetElapsedTime(_observedAt);
+        var latest = Math.Max(due.Ticks, options.RetryPeriod.Ticks / 4);
+        return TimeSpan.FromTicks(Math.Min(latest, Polling.Align(options.RetryPeriod).Ticks));
     }
 
     private async Task EndAsync(Task work)

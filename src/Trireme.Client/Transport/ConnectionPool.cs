@@ -2,6 +2,7 @@ using System.Net.Http.Headers;
 using System.Net.Security;
 using System.Text;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Client.Configuration;
 using Trireme.Primitives;
 
@@ -16,6 +17,10 @@ internal sealed class ConnectionPool : IDisposable
     // A peer that vanished without closing (power cut, partition, SIGSTOP) is given up after delay + timeout.
     private static readonly TimeSpan s_pingDelay = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_pingTimeout = TimeSpan.FromSeconds(3);
+
+    // The machine's own balancer closes connections to a server that fails. Frequent pings would only keep three
+    // processes awake, and replace every connection just when the machine is overloaded.
+    private static readonly TimeSpan s_balancedPingInterval = TimeSpan.FromSeconds(30);
 
     // A request that took the old connections before they were replaced has long been sent by then.
     private static readonly TimeSpan s_farewell = TimeSpan.FromMinutes(1);
@@ -102,6 +107,14 @@ internal sealed class ConnectionPool : IDisposable
         }
     }
 
+    /// <summary>After how much silence a connection is pinged, and how long the answer may take.</summary>
+    internal static (TimeSpan Delay, TimeSpan Timeout) PingsOf(ApiClientOptions options) => options switch
+    {
+        { Pings: false } => (Timeout.InfiniteTimeSpan, s_pingTimeout),
+        { Servers: [{ IsLoopback: true, Port: Ports.Balancer }] } => (s_balancedPingInterval, s_balancedPingInterval),
+        _ => (s_pingDelay, s_pingTimeout),
+    };
+
     /// <summary>The caller holds the lock.</summary>
     private void Renew()
     {
@@ -180,6 +193,7 @@ internal sealed class ConnectionPool : IDisposable
             tls.ClientCertificateContext = SslStreamCertificateContext.Create(certificate.ReadPair(_options.ClientKey ?? certificate), null, offline: true);
         }
 
+        var (pingDelay, pingTimeout) = PingsOf(_options);
         return new HttpMessageInvoker(new SocketsHttpHandler
         {
             UseProxy = _options.Proxy is not null,
@@ -190,8 +204,8 @@ internal sealed class ConnectionPool : IDisposable
             EnableMultipleHttp2Connections = true,
             InitialHttp2StreamWindowSize = 1 << 20,
             ConnectTimeout = _options.ConnectTimeout ?? TimeSpan.FromSeconds(_options switch { { Proxy: not null } => 10, { Servers.Count: > 1 } => 1, _ => 3 }),
-            KeepAlivePingDelay = _options.Pings ? s_pingDelay : Timeout.InfiniteTimeSpan,
-            KeepAlivePingTimeout = s_pingTimeout,
+            KeepAlivePingDelay = pingDelay,
+            KeepAlivePingTimeout = pingTimeout,
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.Always,
             PooledConnectionIdleTimeout = TimeSpan.FromMinutes(2),
             SslOptions = tls,

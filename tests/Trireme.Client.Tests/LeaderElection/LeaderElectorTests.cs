@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api;
@@ -47,12 +48,45 @@ public sealed class LeaderElectorTests : IAsyncDisposable
         await PassAsync(TimeSpan.FromSeconds(2));
 
         await a.DisposeAsync();
-        Assert.Equal("", _api.Peek<Lease>("kube-system", "test")!.Spec!.HolderIdentity ?? "");
-        var stopped = _time.GetUtcNow();
-        await UntilAsync(() => b.Elector.IsLeader);
+        await Eventually.HoldsAsync(() => b.Elector.IsLeader, "the standby leads while the clock stands still");
 
-        Assert.True(_time.GetUtcNow() - stopped <= TimeSpan.FromSeconds(1.1));
+        Assert.Equal("", b.Elector.Previous!.HolderIdentity ?? "");
         Assert.Equal(1, _api.Peek<Lease>("kube-system", "test")!.Spec!.LeaseTransitions > 0 ? 1 : 0);
+    }
+
+    [Fact]
+    public async Task A_standby_reads_nothing_while_the_leader_renews_and_succeeds_it_when_the_lease_ends()
+    {
+        await using var b = await StandbyAsync();
+        await Eventually.HoldsAsync(() => _api.Requests.Any(r => r.Verb == "watch"), "the standby watches");
+        _api.ClearRequests();
+        for (var i = 0; i < 10; i++)
+        {
+            await PassAsync(TimeSpan.FromSeconds(1));
+            _api.Seed(Held($"other-{i}", _time.GetUtcNow()));
+            await Eventually.HoldsAsync(() => b.Elector.Holder == $"other-{i}", "the standby sees the renewal");
+        }
+
+        Assert.Empty(_api.Requests);
+        var died = _time.GetUtcNow();
+        await UntilAsync(() => b.Elector.IsLeader);
+        Assert.InRange((_time.GetUtcNow() - died).TotalSeconds, 4, 4.1);
+    }
+
+    [Fact]
+    public async Task A_standby_that_may_not_watch_asks_once_and_polls()
+    {
+        _api.Intercept = call => call.Verb == "watch" ? ApiException.From(HttpStatusCode.Forbidden, []) : null;
+        await using var b = await StandbyAsync();
+        for (var i = 0; i < 10; i++)
+        {
+            _api.Seed(Held("other", _time.GetUtcNow()));
+            await PassAsync(TimeSpan.FromSeconds(1));
+        }
+
+        Assert.False(b.Elector.IsLeader);
+        Assert.Single(_api.Requests, r => r.Verb == "watch");
+        await UntilAsync(() => b.Elector.IsLeader);
     }
 
     [Fact]
@@ -225,6 +259,16 @@ public sealed class LeaderElectorTests : IAsyncDisposable
     };
 
     private Runner Candidate(string identity, bool fail = false, int minor = 1) => new(this, identity, fail, minor);
+
+    private async Task<Runner> StandbyAsync()
+    {
+        _api.Seed(Held("first", _time.GetUtcNow()));
+        var standby = Candidate("b");
+        await PassAsync(TimeSpan.FromSeconds(1));
+        _api.Seed(Held("other", _time.GetUtcNow()));
+        await UntilAsync(() => standby.Elector.Holder == "other");
+        return standby;
+    }
 
     private Task PassAsync(TimeSpan duration)
     {

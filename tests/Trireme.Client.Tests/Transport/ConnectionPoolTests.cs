@@ -9,6 +9,18 @@ namespace Trireme.Client.Tests.Transport;
 
 public sealed class ConnectionPoolTests
 {
+    [Theory]
+    [InlineData(60, "https://127.0.0.1:7443")]
+    [InlineData(5, "https://127.0.0.1:6443")]
+    [InlineData(5, "https://192.0.2.1:7443")]
+    [InlineData(5, "https://127.0.0.1:7443", "https://192.0.2.1:6443")]
+    public void Only_the_local_balancer_may_be_silent_for_long(int seconds, params string[] servers)
+    {
+        var (delay, timeout) = ConnectionPool.PingsOf(new() { Servers = [.. servers.Select(s => new Uri(s))] });
+
+        Assert.Equal(TimeSpan.FromSeconds(seconds), delay + timeout);
+    }
+
     [Fact]
     public async Task A_request_that_took_its_connections_just_before_they_were_replaced_can_still_be_sent_on_them()
     {
