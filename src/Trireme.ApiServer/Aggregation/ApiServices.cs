@@ -16,18 +16,24 @@ namespace Trireme.ApiServer.Aggregation;
 /// Every API server looks for itself and goes by what it sees, so that one that is cut off from an extension does not take it from the others. What is built in stays ours, but for
 /// the metrics of pods and nodes: those a metrics-server may serve for as long as it answers.
 /// </remarks>
-internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Func<APIServiceSpec, ExtensionServer> connect, TimeProvider time, ILogger<ApiServices> logger)
+internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Func<APIServiceSpec, ExtensionServer> connect, TimeProvider time, ILogger<ApiServices> logger) : IResourceObserver
 {
     private const string Available = "Available";
 
     private static readonly TimeSpan s_tick = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
 
+    // Observers hear of a change before readers can see it, so the list is read again for a while.
+    private static readonly TimeSpan s_settleTime = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_resync = TimeSpan.FromSeconds(10);
+
     // Servers that see it differently would contradict each other without a pause.
     private static readonly TimeSpan s_objectionInterval = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<GroupVersion, ExtensionServer> _servers = new();
+    private readonly Wakeup _changes = new(time);
     private volatile ExtensionVersion[] _versions = [];
+    private long _changedAt = time.GetTimestamp();
 
     /// <summary>Whether all that were there at the start are known. Until then discovery would tell that their objects do not exist.</summary>
     public bool HasSynced { get; private set; }
@@ -42,12 +48,24 @@ internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Fun
     /// <summary>Who serves a version; null when this server does, or nobody.</summary>
     public ExtensionServer? Find(GroupVersion version) => _servers.TryGetValue(version, out var server) && Serves(server) ? server : null;
 
+    /// <inheritdoc/>
+    public void OnChange(ResourceChangeType type, CachedObject obj) => OnSynced();
+
+    /// <inheritdoc/>
+    public void OnSynced()
+    {
+        Volatile.Write(ref _changedAt, time.GetTimestamp());
+        _changes.Call();
+    }
+
     /// <summary>Keeps one loop going for each APIService, and a new one when its spec has changed, until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var loops = new Dictionary<string, Loop>(StringComparer.Ordinal);
+        using var subscription = reader.Subscribe(APIService.Resource.Group, APIService.Resource.Plural, this);
         while (!cancellationToken.IsCancellationRequested)
         {
+            var isSettled = time.GetElapsedTime(Volatile.Read(ref _changedAt)) > s_settleTime;
             var isFilled = reader.HasSynced(APIService.Resource.Group, APIService.Resource.Plural);
             var present = reader.List(APIService.Resource.Group, APIService.Resource.Plural);
             foreach (var (name, gone) in loops.ExceptBy(present.Select(p => p.Name), l => l.Key).ToList())
@@ -70,7 +88,10 @@ internal sealed class ApiServices(IResourceReader reader, Loopback loopback, Fun
             }
 
             HasSynced = isFilled;
-            await Polling.NextAsync(isFilled ? s_tick : TimeSpan.FromMilliseconds(10), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var next = isFilled && isSettled
+                ? _changes.WaitAsync(Polling.Align(s_resync), cancellationToken)
+                : Polling.NextAsync(isFilled ? s_tick : TimeSpan.FromMilliseconds(10), time, cancellationToken);
+            await next.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await Task.WhenAll(loops.Values.Select(l => l.EndAsync()));

@@ -42,6 +42,8 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
     private readonly Lock _lock = new();
     private readonly Dictionary<string, WatchCache[]> _byPrefix = new(StringComparer.Ordinal);
     private long _progress;
+    private long _changedAt = time.GetTimestamp();
+    private long _changedBytes;
     private bool _hasRun;
     private CancellationToken _stopping;
     private Revision? _catchUp; // revision at which caches that were filled from the past are current
@@ -50,6 +52,12 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
 
     /// <summary>Every change up to here has been applied to every cache.</summary>
     public Revision Progress => new(Volatile.Read(ref _progress));
+
+    /// <summary>Time since a committed change arrived, or since the start.</summary>
+    public TimeSpan SinceLastChange => time.GetElapsedTime(Volatile.Read(ref _changedAt));
+
+    /// <summary>Total size of the values that have arrived as changes, from all servers.</summary>
+    public long ChangedBytes => Volatile.Read(ref _changedBytes);
 
     /// <summary>Reads the size of the store in bytes, history included; null when it is not known.</summary>
     public Func<CancellationToken, Task<long>>? StoreBytesAsync { get; init; }
@@ -363,11 +371,13 @@ public sealed class StoreReflector(IRevisionedStore store, string prefix, TimePr
         if (batch.Events.Count > 0)
         {
             Failpoints.Reach(Moment.BeforeCache);
+            Volatile.Write(ref _changedAt, time.GetTimestamp());
             lock (_lock)
             {
                 Dictionary<WatchCache, List<StoreEvent>>? byCache = null;
                 foreach (var change in batch.Events)
                 {
+                    _changedBytes += change.Entry?.Value.Length ?? 0;
                     foreach (var cache in CachesOf(change.Key))
                     {
                         byCache ??= [];

@@ -7,16 +7,26 @@ using Trireme.Storage;
 namespace Trireme.ApiServer.Health;
 
 /// <summary>Asks the store for its newest revision again and again, so that <c>/readyz</c> knows the answer at once.</summary>
+/// <remarks>A committed change shows a quorum too, so it postpones the next probe as a successful probe does.</remarks>
 public sealed class StoreProbe(IRevisionedStore store, MetricsRegistry metrics, TimeProvider time, ILogger<StoreProbe> log)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(2);
+
+    // A member can receive changes and still be unable to reach its leader.
+    private static readonly TimeSpan s_longestInterval = TimeSpan.FromSeconds(5);
+
+    // Timers round down to whole milliseconds, and may fire a little early.
+    private static readonly TimeSpan s_shortestWait = TimeSpan.FromMilliseconds(10);
 
     private readonly Gauge _up = metrics.Gauge("trireme_store_up", "Whether the last linearizable datastore probe succeeded.").With();
     private volatile string? _failure = "the datastore has not been probed yet";
 
     /// <summary>Whether the store has a quorum, as of a second or two ago. Named as Kubernetes names it, whichever store it is.</summary>
     public HealthCheck Check => new("etcd", () => _failure);
+
+    /// <summary>Time since a committed change arrived from the store; null when that is not known.</summary>
+    public Func<TimeSpan>? SinceLastChange { get; init; }
 
     /// <summary>Asks until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -26,12 +36,23 @@ public sealed class StoreProbe(IRevisionedStore store, MetricsRegistry metrics, 
             await ProbeAsync(cancellationToken);
             try
             {
-                await Polling.NextAsync(s_interval, time, cancellationToken);
+                await WaitUntilDueAsync(cancellationToken);
             }
             catch (OperationCanceledException)
             {
                 return;
             }
+        }
+    }
+
+    private async Task WaitUntilDueAsync(CancellationToken cancellationToken)
+    {
+        var probedAt = time.GetTimestamp();
+        await Polling.NextAsync(s_interval, time, cancellationToken);
+        while (_failure is null && time.GetElapsedTime(probedAt) < s_longestInterval && s_interval - SinceLastChange?.Invoke() is { } left && left > s_shortestWait)
+        {
+            // Not on the shared tick: a hung member is replaced before the server turns unready only if the probe starts on time.
+            await Task.Delay(left, time, cancellationToken);
         }
     }
 

@@ -29,6 +29,9 @@ public sealed partial class ResourceRegistry
     public IReadOnlyList<Api.Schema.ResourceDefinition> Definitions => _definitions;
 
     /// <inheritdoc/>
+    public TimeSpan SinceLastChange => _reflector.SinceLastChange;
+
+    /// <inheritdoc/>
     public IEnumerable<(string Resource, int Count)> ObjectCounts => _resources.Values.Select(r => (r.Stored.Name, r.Cache.Read().Snapshot.Count));
 
     /// <inheritdoc/>

@@ -65,7 +65,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         var names = new NameGenerator(random);
         var commits = new FencedCommits(store, () => _resources[("coordination.k8s.io", "v1", "leases")].Cache);
         var room = new NamespaceRoom(options.NamespaceBytesMax, () => _resources.Values.Select(r => r.Cache));
-        _reserve = new StoreReserve(options.StoreSpace, time);
+        _reserve = new StoreReserve(options.StoreSpace, () => _reflector.ChangedBytes, time);
         var lookup = new ResourceLookup(this, store, options.StoreRoot);
         _quotas = new QuotaBook(this, lookup);
         foreach (var definition in _definitions.Where(d => d.Supports("list") && !d.IsComputed))

@@ -16,11 +16,13 @@ public sealed record StoreSpace(long MaxBytes, Func<CancellationToken, Task<long
 /// Keeps the last part of the store for deletes, leases and the cluster's own notes. A store that reaches its quota takes no write at all: no leader is elected, nodes look
 /// dead, and an object with a finalizer or a grace period cannot even be deleted.
 /// </summary>
-/// <remarks>The store is asked once a second; what this server has let through since is added. Thread-safe.</remarks>
-internal sealed class StoreReserve(StoreSpace? space, TimeProvider time)
+/// <remarks>The store is asked once a second while it may be half full, otherwise every 10 s; what this server has let through since is added. Thread-safe.</remarks>
+internal sealed class StoreReserve(StoreSpace? space, Func<long> changedBytes, TimeProvider time)
 {
     // Far more than a Lease needs, unless it is used to store something else.
     private const int LeaseBytesMax = 4096;
+
+    private const int IntervalsAtRest = 10;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
     private static readonly GroupResource s_leases = new("coordination.k8s.io", "leases");
@@ -33,6 +35,7 @@ internal sealed class StoreReserve(StoreSpace? space, TimeProvider time)
     {
         while (space is not null)
         {
+            var changedBefore = changedBytes();
             try
             {
                 Volatile.Write(ref _used, await space.BytesInUseAsync(cancellationToken));
@@ -40,9 +43,18 @@ internal sealed class StoreReserve(StoreSpace? space, TimeProvider time)
             catch (StoreUnavailableException)
             {
                 // Nothing is written meanwhile either.
+                await Polling.NextAsync(s_interval, time, cancellationToken);
+                continue;
             }
 
-            await Polling.NextAsync(s_interval, time, cancellationToken);
+            for (var waited = 0; waited < IntervalsAtRest; waited++)
+            {
+                await Polling.NextAsync(s_interval, time, cancellationToken);
+                if (Volatile.Read(ref _used) + changedBytes() - changedBefore >= space.MaxBytes / 2)
+                {
+                    break;
+                }
+            }
         }
     }
 

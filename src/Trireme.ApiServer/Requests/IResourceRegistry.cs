@@ -24,6 +24,9 @@ public interface IResourceRegistry : IResourceRequestHandler, IResourceReader
     /// <remarks>Another list object whenever it changes (a CustomResourceDefinition), so that what was made of it can be kept as long as it is the same.</remarks>
     IReadOnlyList<ResourceDefinition> Definitions { get; }
 
+    /// <summary>Time since a committed change arrived from the store, or since the start.</summary>
+    TimeSpan SinceLastChange { get; }
+
     /// <summary>How many objects each resource has.</summary>
     IEnumerable<(string Resource, int Count)> ObjectCounts { get; }
 

@@ -1,5 +1,7 @@
+using Microsoft.Extensions.Time.Testing;
 using Trireme.ApiServer.Registry;
 using Trireme.ApiServer.Requests;
+using Trireme.Storage;
 
 namespace Trireme.ApiServer.Tests.Registry;
 
@@ -33,6 +35,47 @@ public sealed class StoreReserveTests
         (await api.MergeAsync("/api/v1/nodes/n", """{"spec":{"unschedulable":true}}""")).Demand(200);
         api.User = new UserInfo("system:kube-controller-manager", UserInfo.AllAuthenticated);
         (await api.PostAsync("/api/v1/namespaces/default/endpoints", """{"metadata":{"name":"web"}}""")).Demand(201);
+    }
+
+    [Theory]
+    [InlineData(100, 0, 2)]
+    [InlineData(500, 0, 20)]
+    [InlineData(100, 400, 20)]
+    public async Task The_size_is_read_every_second_only_while_the_store_may_be_half_full(long used, long changedPerSecond, int expectedReads)
+    {
+        var (time, reads, changed) = (new FakeTimeProvider(), -1, 0L);
+        var space = new StoreSpace(1000, _ =>
+        {
+            reads++;
+            return Task.FromResult(used);
+        });
+        using var stop = new CancellationTokenSource();
+        var running = new StoreReserve(space, () => changed, time).RunAsync(stop.Token);
+
+        for (var second = 0; second < 20; second++)
+        {
+            changed += changedPerSecond;
+            time.Advance(TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Equal(expectedReads, reads);
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);
+    }
+
+    [Fact]
+    public async Task Changes_of_other_servers_count_as_a_sign_of_quorum()
+    {
+        var time = new FakeTimeProvider();
+        await using var api = await new RegistryHarness(time: time).WithNamespaceAsync();
+        await api.Registry.WaitUntilCurrentAsync("", "namespaces", CancellationToken.None);
+        time.Advance(TimeSpan.FromSeconds(3));
+        Assert.Equal(TimeSpan.FromSeconds(3), api.Registry.SinceLastChange);
+
+        await api.Store.CommitAsync(Transaction.Create(new ResourceRegistryOptions().StoreRoot + "other", new byte[1]));
+        await api.Registry.WaitUntilCurrentAsync("", "namespaces", CancellationToken.None);
+
+        Assert.Equal(TimeSpan.Zero, api.Registry.SinceLastChange);
     }
 
     private static string Large(string name, char filler, int bytes) => $$$"""{"metadata":{"name":"{{{name}}}"},"data":{"x":"{{{new string(filler, bytes)}}}"}}""";
