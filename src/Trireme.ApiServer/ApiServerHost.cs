@@ -157,7 +157,7 @@ public sealed class ApiServerHost
 
         // Health and what must happen once.
         var hooks = new BootstrapHooks(_options, _registry, loopback, clientAuthorities, _time, Log<BootstrapHooks>());
-        var probe = new StoreProbe(_store, _metrics, _time, Log<StoreProbe>());
+        var probe = new StoreProbe(_store, _metrics, _time, Log<StoreProbe>()) { SinceLastChange = () => _registry.SinceLastChange };
         var health = new ServerHealth(
             probe,
             [
@@ -166,7 +166,10 @@ public sealed class ApiServerHost
                 new HealthCheck("poststarthook/apiservice-registration-controller", () => extensions.HasSynced ? null : "not finished"),
                 new HealthCheck("shutdown", () => _shutdown),
             ],
-            Log<ServerHealth>());
+            Log<ServerHealth>())
+        {
+            Stream = new ReadinessStream(_time, stopping),
+        };
 
         var kubeletClient = ClientCertificate(_options.KubeletClientCertificateFile, _options.KubeletClientKeyFile);
         using var transport = new KubeletTransport(kubeletClient, Authorities(_options.KubeletCertificateAuthorityFile));
@@ -242,7 +245,7 @@ public sealed class ApiServerHost
             {
                 using var stopped = CancellationTokenSource.CreateLinkedTokenSource(stopping, failed);
                 await Loops.RunTogetherAsync(
-                    stopped.Token, hooks.RunAsync, stop => AnnounceWhenReadyAsync(health, stop), stop => LeasesAsync(loopback, port, peers?.Directory.Digest, stop), FailReadinessOnStopAsync);
+                    stopped.Token, hooks.RunAsync, stop => AnnounceWhenReadyAsync(health, stop), stop => LeasesAsync(loopback, port, peers, stop), FailReadinessOnStopAsync);
                 failed.ThrowIfCancellationRequested();
                 await DrainAsync(listener, draining);
                 await served.CancelAsync();
@@ -291,7 +294,7 @@ public sealed class ApiServerHost
     }
 
     /// <summary>Announces the server to the cluster once it is ready, and takes it out again when it stops.</summary>
-    private async Task LeasesAsync(Loopback loopback, int port, string? resourcesDigest, CancellationToken stopping)
+    private async Task LeasesAsync(Loopback loopback, int port, PeerProxy? peers, CancellationToken stopping)
     {
         if (_options.AdvertiseAddress is not { } address)
         {
@@ -299,7 +302,11 @@ public sealed class ApiServerHost
         }
 
         await _ready.Task.WaitAsync(stopping);
-        var leases = new ServerLeases(new ServerAddress(address, port), loopback, _registry, _time, Log<ServerLeases>()) { ResourcesDigest = resourcesDigest };
+        var leases = new ServerLeases(new ServerAddress(address, port), loopback, _registry, _time, Log<ServerLeases>())
+        {
+            ResourcesDigest = peers?.Directory.Digest,
+            Neighbor = peers is null ? null : new NeighborCheck(peers.Readiness.IsReadyAsync),
+        };
         await leases.RunAsync(stopping);
     }
 

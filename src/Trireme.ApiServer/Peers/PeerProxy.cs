@@ -20,11 +20,15 @@ internal sealed class PeerProxy : IDisposable
         var authorities = new CertificateAuthorityFile(proxies.ClientCaFile, time, loggers.CreateLogger<CertificateAuthorityFile>());
         Identity = new PeerIdentity(new ClientCertificateAuthenticator(authorities, time), proxies.AllowedNames);
         _connections = new HttpMessageInvoker(new PeerTransport(certificate, cluster));
+        Readiness = new PeerReadiness(certificate, cluster, time);
         Directory = new PeerDirectory(registry, _connections, time, loggers.CreateLogger<PeerDirectory>());
     }
 
     /// <summary>Knows for whom a peer asks.</summary>
     public PeerIdentity Identity { get; }
+
+    /// <summary>Asks a peer whether it is ready.</summary>
+    public PeerReadiness Readiness { get; }
 
     /// <summary>Knows who serves what.</summary>
     public PeerDirectory Directory { get; }
@@ -39,5 +43,9 @@ internal sealed class PeerProxy : IDisposable
         new PeerProxyStage(Directory, _registry, _connections, forwarder, metrics, _time, next).InvokeAsync;
 
     /// <inheritdoc/>
-    public void Dispose() => _connections.Dispose();
+    public void Dispose()
+    {
+        _connections.Dispose();
+        Readiness.Dispose();
+    }
 }

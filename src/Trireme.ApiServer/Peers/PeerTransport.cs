@@ -12,7 +12,8 @@ namespace Trireme.ApiServer.Peers;
 
 /// <summary>Connections to the other API servers. They know this one by the front proxy's certificate; it knows them by the cluster's authority and the API's name.</summary>
 /// <remarks>Their addresses come from Leases, which others can write too: an address proves nothing.</remarks>
-internal sealed class PeerTransport(CertificateFiles certificate, CertificateAuthorityFile authorities) : DelegatingHandler(Connections(certificate, authorities))
+internal sealed class PeerTransport(CertificateFiles certificate, CertificateAuthorityFile authorities, Action<SocketsHttpHandler>? configure = null)
+    : DelegatingHandler(Connections(certificate, authorities, configure))
 {
     /// <summary>Marks a request that has been passed on once, as in Kubernetes.</summary>
     public const string ProxiedHeader = "X-Kubernetes-Peer-Proxied";
@@ -56,7 +57,7 @@ internal sealed class PeerTransport(CertificateFiles certificate, CertificateAut
         return response;
     }
 
-    private static SocketsHttpHandler Connections(CertificateFiles certificate, CertificateAuthorityFile authorities)
+    private static SocketsHttpHandler Connections(CertificateFiles certificate, CertificateAuthorityFile authorities, Action<SocketsHttpHandler>? configure)
     {
         var handler = KubeletTransport.PlainHandler();
         handler.SslOptions.LocalCertificateSelectionCallback = (_, _, _, _, _) => certificate.Current.Certificate;
@@ -75,6 +76,7 @@ internal sealed class PeerTransport(CertificateFiles certificate, CertificateAut
 
         // A watch would wait for ever on a peer that hangs, or whose machine is off.
         (handler.KeepAlivePingPolicy, handler.KeepAlivePingDelay, handler.KeepAlivePingTimeout) = (HttpKeepAlivePingPolicy.WithActiveRequests, TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(5));
+        configure?.Invoke(handler);
         return handler;
     }
 }

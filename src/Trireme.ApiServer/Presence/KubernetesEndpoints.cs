@@ -22,13 +22,15 @@ internal sealed class KubernetesEndpoints(Loopback loopback, IResourceReader rea
     /// <param name="cancellationToken">Ends the work.</param>
     public async Task ReconcileAsync(IReadOnlyList<ServerAddress> servers, bool keepOthers, CancellationToken cancellationToken)
     {
-        var present = Cached<Endpoints>("", "endpoints")?.Subsets?.SelectMany(s => s.Addresses ?? []).Select(a => a.Ip ?? "") ?? [];
-        var addresses = servers.Select(s => s.Address.ToString()).Concat(keepOthers ? present : []).Where(a => a.Length > 0)
+        var addresses = servers.Select(s => s.Address.ToString()).Concat(keepOthers ? Listed() : []).Where(a => a.Length > 0)
             .Distinct().Order(StringComparer.Ordinal).ToList();
 
         // One port for all, as Kubernetes has it: servers of a cluster listen on the same one.
         await WriteAsync(addresses, servers[0].Port, cancellationToken);
     }
+
+    /// <summary>The addresses that are endpoints now.</summary>
+    public IEnumerable<string> Listed() => Cached<Endpoints>("", "endpoints")?.Subsets?.SelectMany(s => s.Addresses ?? []).Select(a => a.Ip ?? "") ?? [];
 
     /// <summary>Takes a server that stops out of both objects, unless nobody would be left: an empty list helps no client.</summary>
     public async Task RemoveAsync(ServerAddress self, IReadOnlyList<ServerAddress> others, CancellationToken cancellationToken)

@@ -10,6 +10,7 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.ApiServer.Requests;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Presence;
@@ -21,6 +22,10 @@ namespace Trireme.ApiServer.Presence;
 /// <remarks>
 /// A lease counts as dead when its version has not changed for <see cref="LeaseDuration"/> by this server's own clock: clocks of servers are never
 /// compared. A server that could not renew its own lease for as long judges nobody: then it is the store that was away, not the others.
+/// <para>
+/// At rest, leases are renewed rarely and nobody is judged; each server probes one neighbor instead. A server that has a doubt writes
+/// <see cref="LeaseDuration"/> into its own lease, and then all renew in every round. Older releases always write that duration, so they get the renewals they expect.
+/// </para>
 /// </remarks>
 internal sealed class ServerLeases
 {
@@ -33,7 +38,19 @@ internal sealed class ServerLeases
     public const string Namespace = "kube-system";
     public const string Group = "coordination.k8s.io";
 
+    private const int DurationSecondsAtRest = 30;
+
+    // Rounds that the others get to notice a doubt and renew: a whole lease duration, or half of it for a neighbor that is not ready.
+    private const int GraceRounds = 4;
+    private const int UnreadyGraceRounds = 2;
+
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_intervalAtRest = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_overdueAtRest = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan s_doubtLasts = TimeSpan.FromSeconds(20);
+
+    // Rounds start on a tick, so a whole number of them may measure slightly less than it should.
+    private static readonly TimeSpan s_slack = TimeSpan.FromSeconds(0.5);
     private static readonly TimeSpan s_forgetAfter = TimeSpan.FromSeconds(60);
 
     private readonly Loopback _loopback;
@@ -46,6 +63,9 @@ internal sealed class ServerLeases
     private readonly string _holder;
     private Lease? _own;
     private long _renewingSince;
+    private long _renewedAt;
+    private long _doubtedAt;
+    private int _quickRenewals; // in a row; 0 at rest
     private bool _renewing;
 
     public ServerLeases(ServerAddress self, Loopback loopback, IResourceReader reader, TimeProvider time, ILogger<ServerLeases> log)
@@ -56,7 +76,7 @@ internal sealed class ServerLeases
         _holder = $"{Name}_{Guid.CreateVersion7(time.GetUtcNow())}";
     }
 
-    /// <summary>How long a server that does not renew stays an endpoint.</summary>
+    /// <summary>How long a server that does not renew stays an endpoint, while any server has a doubt.</summary>
     public static TimeSpan LeaseDuration { get; } = TimeSpan.FromSeconds(8);
 
     /// <summary>Name of this server's Lease: the same after a restart.</summary>
@@ -64,6 +84,11 @@ internal sealed class ServerLeases
 
     /// <summary>Tells the other servers whether this one serves the same resources as they; null for a server that takes no requests from them.</summary>
     public string? ResourcesDigest { get; init; }
+
+    /// <summary>Null for a server that cannot probe others. It never lets them rest.</summary>
+    public NeighborCheck? Neighbor { get; init; }
+
+    private bool MayJudge => _renewing && _time.GetElapsedTime(_renewingSince) > LeaseDuration - s_slack;
 
     /// <summary>
     /// Name of the Lease of the server at an address. That is what the lease is about, and no two servers share one; host names are shared by machines that
@@ -80,7 +105,7 @@ internal sealed class ServerLeases
             while (true)
             {
                 await TryAsync(RoundAsync, cancellationToken);
-                await Task.Delay(s_interval, _time, cancellationToken);
+                await Polling.NextAsync(s_interval, _time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -104,46 +129,77 @@ internal sealed class ServerLeases
         }
     }
 
-    private async Task RoundAsync(CancellationToken cancellationToken)
+    internal async Task RoundAsync(CancellationToken cancellationToken)
     {
-        await RenewAsync(cancellationToken);
+        var peers = Peers();
+        Neighbor?.Advance(NeighborAmong(peers), cancellationToken);
+        if (!MayJudge || Neighbor?.Failures > 0 || peers.Exists(RaisesDoubt))
+        {
+            _doubtedAt = _time.GetTimestamp();
+        }
+
+        var hasDoubt = _time.GetElapsedTime(_doubtedAt) < s_doubtLasts;
+        var isAtRest = !hasDoubt && peers.TrueForAll(p => IsAtRest(p.Lease));
+        var isDue = !isAtRest || !IsAtRest(_own) || _reader.Get(Group, "leases", Namespace, Name) is null || _time.GetElapsedTime(_renewedAt) > s_intervalAtRest - s_slack;
+        if (isDue)
+        {
+            await RenewAsync(hasDoubt ? (int)LeaseDuration.TotalSeconds : DurationSecondsAtRest, cancellationToken);
+
+            // A server that was starved or stopped has not seen the others renew, so their grace begins again.
+            var wasAway = _time.GetElapsedTime(_renewedAt) > LeaseDuration;
+            _quickRenewals = wasAway ? 1 : _quickRenewals + 1;
+            _renewedAt = _time.GetTimestamp();
+            peers = Peers();
+        }
+
+        _quickRenewals = isAtRest ? 0 : _quickRenewals;
         if (!_renewing)
         {
             (_renewing, _renewingSince) = (true, _time.GetTimestamp());
         }
 
-        var mayJudge = _time.GetElapsedTime(_renewingSince) > LeaseDuration;
-        var alive = new List<ServerAddress> { _self };
-        foreach (var lease in Leases())
+        foreach (var forgotten in peers.Where(p => p.Age > s_forgetAfter && IsDead(p)))
         {
-            var age = Observe(lease);
-            if (lease.Metadata.Name == Name || AddressOf(lease) is not { } address)
-            {
-                continue;
-            }
-
-            if (!mayJudge || age < LeaseDuration)
-            {
-                alive.Add(address);
-            }
-            else if (age > s_forgetAfter)
-            {
-                await _loopback.DeleteAsync<Lease>(Namespace, lease.Metadata.Name!, cancellationToken);
-            }
+            await _loopback.DeleteAsync<Lease>(Namespace, forgotten.Lease.Metadata.Name!, cancellationToken);
         }
 
         // Before anything was judged an endpoint of unknown standing stays: a restart of all servers must not empty the list.
-        await _endpoints.ReconcileAsync(alive, keepOthers: !mayJudge, cancellationToken);
+        await _endpoints.ReconcileAsync([_self, .. Alive(peers)], keepOthers: !MayJudge, cancellationToken);
     }
+
+    private static bool IsAtRest(Lease? lease) => lease?.Spec?.LeaseDurationSeconds >= DurationSecondsAtRest;
+
+    // Requests are passed on to a server with other resources, and its renewals show whether that is worth trying.
+    private bool RaisesDoubt(PeerLease peer) =>
+        Neighbor is null || peer.Age > s_overdueAtRest || peer.Lease.Metadata.Annotations?.GetValueOrDefault(ResourcesAnnotation) != ResourcesDigest;
+
+    /// <summary>The next server in the ring of lease names. Only a lease as servers write it is worth a connection.</summary>
+    private ServerAddress? NeighborAmong(List<PeerLease> peers) => peers
+        .Where(p => p.Lease.Metadata.Name == NameOf(p.Address))
+        .OrderBy(p => string.CompareOrdinal(p.Lease.Metadata.Name, Name) < 0)
+        .ThenBy(p => p.Lease.Metadata.Name, StringComparer.Ordinal)
+        .FirstOrDefault()?.Address;
+
+    private bool IsLate(PeerLease peer) => _quickRenewals > 0 && peer.Age > LeaseDuration - s_slack;
+
+    private bool IsDead(PeerLease peer)
+    {
+        var isUnready = Neighbor is { Failures: > UnreadyGraceRounds } && Neighbor.Server == peer.Address;
+        return MayJudge && IsLate(peer) && _quickRenewals > (isUnready ? UnreadyGraceRounds : GraceRounds);
+    }
+
+    // A late server that another has removed is not put back.
+    private List<ServerAddress> Alive(List<PeerLease> peers) =>
+        [.. peers.Where(p => !IsLate(p) || (!IsDead(p) && _endpoints.Listed().Contains(p.Address.Address.ToString()))).Select(p => p.Address)];
 
     private async Task LeaveAsync(CancellationToken cancellationToken)
     {
-        var others = Leases().Where(l => l.Metadata.Name != Name && Observe(l) < LeaseDuration).Select(AddressOf).OfType<ServerAddress>().ToList();
+        var others = Alive(Peers());
         await _loopback.DeleteAsync<Lease>(Namespace, Name, cancellationToken);
         await _endpoints.RemoveAsync(_self, others, cancellationToken);
     }
 
-    private async Task RenewAsync(CancellationToken cancellationToken)
+    private async Task RenewAsync(int durationSeconds, CancellationToken cancellationToken)
     {
         var now = _time.GetUtcNow();
         if (_own is null)
@@ -165,7 +221,7 @@ internal sealed class ServerLeases
 
         lease.Spec ??= new LeaseSpec();
         lease.Spec.HolderIdentity = _holder;
-        lease.Spec.LeaseDurationSeconds = (int)LeaseDuration.TotalSeconds;
+        lease.Spec.LeaseDurationSeconds = durationSeconds;
         lease.Spec.RenewTime = now;
         _own = null;
         var answer = exists ? await _loopback.UpdateAsync(lease, cancellationToken) : await _loopback.CreateAsync(lease, cancellationToken);
@@ -178,10 +234,12 @@ internal sealed class ServerLeases
         _own = ModelJson.Read<Lease>(answer.Demand().Body);
     }
 
-    private IEnumerable<Lease> Leases() => _reader.List(Group, "leases", Namespace)
-        .Where(l => l.Name.StartsWith(NamePrefix, StringComparison.Ordinal))
+    private List<PeerLease> Peers() => [.. _reader.List(Group, "leases", Namespace)
+        .Where(l => l.Name != Name && l.Name.StartsWith(NamePrefix, StringComparison.Ordinal))
         .Select(l => ModelJson.Read<Lease>(l.Json.Span))
-        .Where(l => l.Metadata.Labels?.GetValueOrDefault(IdentityLabel) == Identity);
+        .Where(l => l.Metadata.Labels?.GetValueOrDefault(IdentityLabel) == Identity)
+        .Select(l => AddressOf(l) is { } address ? new PeerLease(l, address, Observe(l)) : null)
+        .OfType<PeerLease>()];
 
     /// <summary>How long ago this server saw the lease change.</summary>
     private TimeSpan Observe(Lease lease)
@@ -202,6 +260,8 @@ internal sealed class ServerLeases
             : null;
 
     private sealed record Seen(string Version, long At);
+
+    private sealed record PeerLease(Lease Lease, ServerAddress Address, TimeSpan Age);
 }
 
 /// <summary>Where a server is reached.</summary>

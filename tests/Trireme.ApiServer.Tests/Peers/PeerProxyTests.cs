@@ -11,6 +11,7 @@ using Trireme.ApiServer.Requests;
 using Trireme.ApiServer.Tests.Pipeline;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Certificates;
+using Trireme.Storage;
 using Trireme.Storage.InMemory;
 using Trireme.TestKit;
 using static Trireme.ApiServer.Tests.Pipeline.HostHarness;
@@ -168,6 +169,21 @@ public sealed class PeerProxyTests : IAsyncDisposable
         }
     }
 
+    [Fact]
+    public async Task A_peer_is_ready_only_while_it_says_so()
+    {
+        var store = new UnreliableStore(_store);
+        var host = await StartAsync(store, []);
+        var authorities = new CertificateAuthorityFile(_pki.PathOf("ca.crt"), TimeProvider.System, NullLogger.Instance);
+        using var readiness = new PeerReadiness(Files(ServerCertificates.FrontProxyClient), authorities, TimeProvider.System);
+        var address = new ServerAddress(IPAddress.Loopback, host.Port);
+        await Eventually.HoldsAsync(async () => await readiness.IsReadyAsync(address, CancellationToken.None), "the peer is ready");
+
+        store.IsDown = true;
+
+        await Eventually.HoldsAsync(async () => !await readiness.IsReadyAsync(address, CancellationToken.None), "a peer without a quorum is not");
+    }
+
     private static StringContent Json(string json) => new(json, Encoding.UTF8, "application/json");
 
     private static StringContent Migration(string name) => Json($$"""{"metadata":{"name":"{{name}}"},"spec":{"resource":{"group":"ex.com","resource":"things"} } }""");
@@ -194,7 +210,9 @@ public sealed class PeerProxyTests : IAsyncDisposable
 
     private CertificateFiles Files(string name) => new(_pki.PathOf(name + ".crt"), _pki.PathOf(name + ".key"), TimeProvider.System, NullLogger.Instance);
 
-    private Task<RunningHost> StartAsync(params string[] runtimeConfig) => _harness.StartAsync(_store, options => options with
+    private Task<RunningHost> StartAsync(params string[] runtimeConfig) => StartAsync(_store, runtimeConfig);
+
+    private Task<RunningHost> StartAsync(IRevisionedStore store, string[] runtimeConfig) => _harness.StartAsync(store, options => options with
     {
         AdvertiseAddress = IPAddress.Loopback,
         RuntimeConfig = runtimeConfig,
