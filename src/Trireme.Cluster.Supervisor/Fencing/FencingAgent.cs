@@ -20,6 +20,9 @@ internal sealed class FencingAgent(
     ILogger logger
 )
 {
+    // With TCP's retransmissions, three requests still try to connect about once a second.
+    private const int MaxRequestsPerServer = 3;
+
     private static readonly TimeSpan s_period = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan s_renewalTimeout = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan s_promisesAfter = TimeSpan.FromSeconds(2.5);
@@ -27,7 +30,7 @@ internal sealed class FencingAgent(
     private static readonly TimeSpan s_serverCheck = TimeSpan.FromSeconds(30);
 
     private readonly PermitHolder _holder = new(node, client, state, clock, time);
-    private readonly List<Task> _asking = [];
+    private readonly List<(string Server, Task Task)> _asking = [];
     private volatile string[] _removedServers = [];
     private TimeSpan _nextRenewal;
     private TimeSpan? _otherKubeletSince;
@@ -47,14 +50,19 @@ internal sealed class FencingAgent(
 
     private bool HasPermit => _holder.Permit is { Pods.Length: > 0 } permit && clock() < permit.Expires;
 
+    private bool IsInUse =>
+        _holder.Permit.Pods.Length > 0
+        || state.Request is { Pods.Length: > 0 } or { Releasing.Length: > 0 }
+        || state.Guard is { Pods.Length: > 0 };
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         try
         {
             await Loops.RunTogetherAsync(
                 cancellationToken,
-                stop => Loops.EveryAsync(s_period, time, RenewAsync, stop),
-                stop => Loops.EveryAsync(s_period, time, _ => KeepGuardAsync(), stop),
+                stop => RepeatAsync(RenewAsync, stop),
+                stop => RepeatAsync(_ => KeepGuardAsync(), stop),
                 stop => Loops.EveryAsync(FencingTimings.Renewal, time, AskServersAsync, stop),
                 stop => Loops.EveryAsync(s_serverCheck, time, FindRemovedServersAsync, stop)
             );
@@ -62,7 +70,7 @@ internal sealed class FencingAgent(
         finally
         {
             // A late answer must not overwrite the permit of the next agent.
-            await Task.WhenAll(_asking);
+            await Task.WhenAll(_asking.Select(request => request.Task));
         }
     }
 
@@ -107,6 +115,23 @@ internal sealed class FencingAgent(
         }
     }
 
+    // The wait runs beside the round, so that a renewal that timed out is retried at once.
+    private async Task RepeatAsync(Func<CancellationToken, Task> round, CancellationToken cancellationToken)
+    {
+        var next = Polling.NextAsync(s_period, time, cancellationToken);
+        while (true)
+        {
+            await next;
+            cancellationToken.ThrowIfCancellationRequested();
+            var isInUse = IsInUse;
+            next = Polling.NextAsync(isInUse ? s_period : Polling.Tick, time, cancellationToken);
+            if (isInUse)
+            {
+                await round(cancellationToken);
+            }
+        }
+    }
+
     private FencingRequest? CurrentRequest()
     {
         if (state.Request is not { } request)
@@ -139,19 +164,25 @@ internal sealed class FencingAgent(
         return Task.CompletedTask;
     }
 
-    // Rounds overlap, so that a lost packet costs one round and not a timeout.
-    private async Task AskServersAsync(CancellationToken cancellationToken)
+    // Rounds overlap, so that a lost packet costs one round and not a timeout. Each costs a TLS handshake.
+    internal async Task AskServersAsync(CancellationToken cancellationToken)
     {
-        foreach (var finished in _asking.FindAll(task => task.IsCompleted))
+        foreach (var finished in _asking.FindAll(request => request.Task.IsCompleted))
         {
             _asking.Remove(finished);
-            await finished;
+            await finished.Task;
         }
 
         var permit = _holder.Permit;
         if (HasPermit && permit.Expires - clock() < FencingTimings.Permit - s_promisesAfter)
         {
-            _asking.AddRange(permit.Servers.Select(server => AskAsync(server, cancellationToken)));
+            foreach (var server in permit.Servers)
+            {
+                if (_asking.Count(request => request.Server == server) < MaxRequestsPerServer)
+                {
+                    _asking.Add((server, AskAsync(server, cancellationToken)));
+                }
+            }
         }
     }
 

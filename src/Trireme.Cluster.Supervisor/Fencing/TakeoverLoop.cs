@@ -34,9 +34,12 @@ internal sealed class TakeoverLoop(
     );
     private readonly Dictionary<string, Task> _running = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, string> _errors = new(StringComparer.Ordinal);
+    private readonly Wakeup _added = new(time);
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        _leases.AddEventHandler(new(OnAdd: _ => _added.Call()));
+        _gatedPods.AddEventHandler(new(OnAdd: _ => _added.Call()));
         await Loops.RunTogetherAsync(cancellationToken, informers.RunAsync, stop =>
             Loops.EveryAsync(s_period, time, RoundAsync, stop)
         );
@@ -49,6 +52,11 @@ internal sealed class TakeoverLoop(
         {
             _running.Remove(name);
             await finished;
+        }
+
+        if (_running.Count == 0 && _leases.Indexer.Count == 0 && _gatedPods.Indexer.Count == 0)
+        {
+            await _added.WaitAsync(Timeout.InfiniteTimeSpan, cancellationToken);
         }
 
         foreach (var lease in _leases.Indexer.List())
