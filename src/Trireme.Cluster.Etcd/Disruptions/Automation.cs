@@ -60,7 +60,7 @@ public sealed class Automation(MachineDirectory directory, MachineConfig config,
                 logger.LogDebug("The disruption gate's state is unavailable: {Error}", error.Message);
             }
 
-            await Task.Delay(s_syncInterval, time, cancellationToken);
+            await Polling.NextAsync(s_syncInterval, time, cancellationToken);
         }
     }
 
@@ -83,7 +83,7 @@ public sealed class Automation(MachineDirectory directory, MachineConfig config,
                 published = history;
             }
 
-            await Task.Delay(s_syncInterval, time, cancellationToken);
+            await Polling.NextAsync(s_syncInterval, time, cancellationToken);
         }
     }
 }

@@ -49,6 +49,9 @@ public sealed record EtcdMemberStatus(bool IsLeader, string Version, long Databa
 
     /// <summary>The version of etcd in whose form its data are; empty before 3.6, where that is <see cref="Version"/>.</summary>
     public string StorageVersion { get; init; } = "";
+
+    /// <summary>The newest revision of its data.</summary>
+    internal long Revision { get; init; }
 }
 
 /// <summary>A machine that should, or should no longer, hold a member.</summary>

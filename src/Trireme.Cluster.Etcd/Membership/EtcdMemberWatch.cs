@@ -45,9 +45,14 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
             {
                 try
                 {
-                    await LookForSuccessorAsync(cancellationToken);
+                    var steady = await ListIfSteadyAsync(cancellationToken);
+                    if (steady is null)
+                    {
+                        await LookForSuccessorAsync(cancellationToken);
+                    }
+
                     using var members = EtcdMembers.Connect(directory, endpoints.Known.Members(config().AdvertiseAddress), time);
-                    seen = await LookAsync(members, MachineRecord.Of(directory, config()), cancellationToken);
+                    seen = await LookAsync(members, steady ?? await members.ListAsync(cancellationToken), MachineRecord.Of(directory, config()), cancellationToken);
                     await MeasureAsync(cancellationToken);
                 }
                 catch (Exception e) when (e is MembershipException or IOException or System.Security.Cryptography.CryptographicException)
@@ -64,10 +69,38 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
                 }
             }
 
-            await Task.Delay(seen ? s_interval : s_intervalUntilSeen, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Polling.NextAsync(seen ? s_interval : s_intervalUntilSeen, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await confirming;
+    }
+
+    /// <summary>Whether the same voters are all healthy, and none can belong to a restored etcd cluster.</summary>
+    internal static bool IsSteady(IReadOnlyList<EtcdMember> before, IReadOnlyList<EtcdMember> now) =>
+        now.Count > 0
+        && now.Count == before.Count
+        && now.All(m => m is { IsLearner: false, IsHealthy: true, Status: not null })
+        && now.All(m => before.Any(b => b.Id == m.Id && b.PeerUrls.SequenceEqual(m.PeerUrls) && b.ClientUrls.SequenceEqual(m.ClientUrls)))
+        && now.Max(m => m.Status!.Revision) - now.Min(m => m.Status!.Revision) < StoreSuccession.Margin;
+
+    // While nothing changes, the local member's list and one status of each member replace ten calls.
+    private async Task<IReadOnlyList<EtcdMember>?> ListIfSteadyAsync(CancellationToken cancellationToken)
+    {
+        if (Members is not { } before || !IsSteady(before, before) || config().StandsBy || File.Exists(directory.EtcdSuperseded))
+        {
+            return null;
+        }
+
+        try
+        {
+            using var own = EtcdMembers.Connect(directory, [EtcdAddresses.ClientUrl(config().AdvertiseAddress)], time);
+            var now = await own.ListAsKnownAsync(cancellationToken);
+            return IsSteady(before, now) ? now : null;
+        }
+        catch (MembershipException)
+        {
+            return null;
+        }
     }
 
     private async Task ConfirmAsync(CancellationToken cancellationToken)
@@ -111,9 +144,9 @@ internal sealed class EtcdMemberWatch(MachineDirectory directory, EndpointBook e
         }
     }
 
-    private async Task<bool> LookAsync(IEtcdMembers members, MachineRecord machine, CancellationToken cancellationToken)
+    private async Task<bool> LookAsync(IEtcdMembers members, IReadOnlyList<EtcdMember> list, MachineRecord machine, CancellationToken cancellationToken)
     {
-        var list = Members = await members.ListAsync(cancellationToken);
+        Members = list;
         Remember([.. list.Where(m => !m.IsLearner).SelectMany(m => m.ClientUrls).Select(u => u.GetLeftPart(UriPartial.Authority)).Order(StringComparer.Ordinal)]);
 
         if (list.Any(m => machine.Owns(m) && !m.IsLearner))

@@ -137,6 +137,7 @@ public sealed class EtcdMembers : IEtcdMembers
                         IsCorrupt = status.Errors.Any(e => e.Contains("CORRUPT", StringComparison.Ordinal)),
                         AppliedIndex = (long)status.RaftAppliedIndex,
                         StorageVersion = status.StorageVersion,
+                        Revision = status.Revision.Value,
                     },
                 };
             }

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Audit.Machines;
-using Trireme.Component.Lifetime;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Membership;
 
@@ -21,18 +21,31 @@ internal sealed class SlowLeaderWatch(Func<IEtcdMembers> connect, Func<MachineRe
     private const double SlowSeconds = 0.1;
     private const int SlowLooks = 2;
 
+    // A scrape costs more than all other idle work. It is rare only while so few syncs happen that slow ones raise even a long mean.
+    private const double QuietSeconds = SlowSeconds / 4;
+    private const double QuietSyncsPerSecond = 15;
+
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_quietPeriod = TimeSpan.FromSeconds(10);
 
     private (double Seconds, double Count)? _before;
     private int _slow;
     private long? _handedOver;
+    private long _lookedAt;
+
+    /// <summary>The time to the next look.</summary>
+    public TimeSpan Period { get; private set; } = s_period;
 
     /// <summary>Looks until cancelled.</summary>
     /// <param name="members">As they were last seen; null when they were not.</param>
     /// <param name="cancellationToken">Ends it.</param>
-    public Task RunAsync(Func<IReadOnlyList<EtcdMember>?> members, CancellationToken cancellationToken)
+    public async Task RunAsync(Func<IReadOnlyList<EtcdMember>?> members, CancellationToken cancellationToken)
     {
-        return Loops.EveryAsync(s_period, time, async stop => await LookAsync(MayLead() ? await MachineSurvey.MetricsAsync(stop) : null, stop), cancellationToken);
+        while (true)
+        {
+            await Polling.NextAsync(Period, time, cancellationToken);
+            await LookAsync(MayLead() ? await MachineSurvey.MetricsAsync(cancellationToken) : null, cancellationToken);
+        }
 
         bool MayLead() => members() is not { } seen || (seen.Count > 1 && seen.Any(m => m.Status?.IsLeader == true && own().Owns(m)));
     }
@@ -43,6 +56,8 @@ internal sealed class SlowLeaderWatch(Func<IEtcdMembers> connect, Func<MachineRe
         var before = _before;
         _before = metrics is null ? null : (metrics.Sum(Syncs + "_sum"), metrics.Sum(Syncs + "_count"));
         var mean = (before, _before) is ({ } then, { } now) && now.Count > then.Count ? (now.Seconds - then.Seconds) / (now.Count - then.Count) : 0;
+        var isQuiet = mean < QuietSeconds && _before?.Count - before?.Count < QuietSyncsPerSecond * time.GetElapsedTime(_lookedAt).TotalSeconds;
+        (Period, _lookedAt) = (isQuiet ? s_quietPeriod : s_period, time.GetTimestamp());
         _slow = mean > SlowSeconds ? _slow + 1 : 0;
         if (_slow < SlowLooks || (_handedOver is { } last && time.GetElapsedTime(last) < Rest))
         {

@@ -60,6 +60,20 @@ internal sealed class StoreRoom(long quotaBytes, Func<IEtcdMembers> connect, Tim
     /// <summary>Size of a member's file at which etcd itself refuses all writes.</summary>
     public static long HardLimit(long quotaBytes) => Math.Max(quotaBytes, Usable(quotaBytes) + ReserveBytesMin);
 
+    /// <summary>Takes in the members as another loop saw them. True if <see cref="TendAsync"/> would have nothing to do.</summary>
+    public bool HasRoom(IReadOnlyList<EtcdMember>? members, Uri own)
+    {
+        if (members?.All(m => m.Status is { IsFull: false, IsCorrupt: false } status && status.DatabaseBytes < QuotaBytes * Warning) != true)
+        {
+            return false;
+        }
+
+        var leads = members.Any(m => m.Status!.IsLeader && m.ClientUrls.Contains(own));
+        _leadsSince = leads ? _leadsSince ?? time.GetTimestamp() : null;
+        (_mark, _contents) = (null, null);
+        return true;
+    }
+
     /// <summary>Looks after the store if the member at <paramref name="own"/> leads it: one machine does it for all.</summary>
     /// <returns>What a person should know; null when all is well, or somebody else's to say.</returns>
     public async Task<string?> TendAsync(EtcdClusterClient client, Uri own, CancellationToken cancellationToken)

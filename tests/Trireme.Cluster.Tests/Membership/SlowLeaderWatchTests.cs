@@ -35,6 +35,19 @@ public sealed class SlowLeaderWatchTests
         Assert.Equal(3ul, Leader);
     }
 
+    [Theory]
+    [InlineData(2000, 0.002, 10)]
+    [InlineData(2000, 0.05, 2)]
+    [InlineData(100, 0.002, 2)]
+    public async Task Only_a_leader_with_few_and_fast_syncs_is_scraped_rarely(int milliseconds, double mean, int period)
+    {
+        await SyncsTakeAsync(0.002);
+        _time.Advance(TimeSpan.FromMilliseconds(milliseconds));
+        await SyncsTakeAsync(mean);
+
+        Assert.Equal(TimeSpan.FromSeconds(period), _watch.Period);
+    }
+
     private async Task SyncsTakeAsync(params double[] means)
     {
         foreach (var mean in means)
