@@ -29,7 +29,7 @@ internal static class JoinRoles
         Bind("trireme:node-proxier", "system:node-proxier", WellKnownUsers.Nodes),
         .. Read("kube-system", "trireme:join-config", "configmaps", JoinMaterial.ConfigName, BootstrapToken.Group),
         .. Read("kube-system", "trireme:join-certs", "secrets", JoinMaterial.CertificatesName, BootstrapToken.ServerGroup),
-        .. Read("kube-public", "trireme:authorities", "configmaps", JoinMaterial.AuthoritiesName, WellKnownUsers.Nodes),
+        .. Allow(["get", "list", "watch"], "kube-public", "trireme:authorities", "configmaps", JoinMaterial.AuthoritiesName, WellKnownUsers.Nodes),
         .. ReadUpgrades(),
         .. Allow(["get", "list", "watch"], "kube-system", "trireme:rollout", "configmaps", RolloutName, WellKnownUsers.Nodes),
         .. Allow(["get", "list", "watch"], "kube-system", "trireme:node-settings", "secrets", JoinMaterial.NodeSettingsName, WellKnownUsers.Nodes, BootstrapToken.Group),
@@ -37,7 +37,7 @@ internal static class JoinRoles
     ];
 
     /// <summary>Nodes learn from the cluster which program they are to run.</summary>
-    public static IEnumerable<Manifest> ReadUpgrades() => Read("kube-system", "trireme:upgrade", "configmaps", JoinMaterial.UpgradeName, WellKnownUsers.Nodes);
+    public static IEnumerable<Manifest> ReadUpgrades() => Allow(["get", "list", "watch"], "kube-system", "trireme:upgrade", "configmaps", JoinMaterial.UpgradeName, WellKnownUsers.Nodes);
 
     private static Manifest Bind(string name, string role, string group) => Manifest.Parse($"{Rbac}/clusterrolebindings", $$"""
         {"apiVersion":"{{Group}}/v1","kind":"ClusterRoleBinding","metadata":{"name":"{{name}}"},

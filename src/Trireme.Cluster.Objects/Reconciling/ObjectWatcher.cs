@@ -32,7 +32,7 @@ internal sealed class ObjectWatcher(IApiClient client, TimeProvider time, ILogge
             var running = Loops.RunTogetherAsync(outdated.Token, loops);
             while (ReferenceEquals(current, config()) && !running.IsCompleted)
             {
-                await Task.WhenAny(running, Task.Delay(s_pause, time, CancellationToken.None));
+                await Task.WhenAny(running, Polling.NextAsync(s_pause, time, CancellationToken.None));
             }
 
             await outdated.CancelAsync();

@@ -29,6 +29,9 @@ public sealed class AuthorityConductor(IApiClient admin, PkiDirectory pki, Witne
     // Version of the record at which nothing was left to do.
     private string? _finished;
 
+    /// <summary>Whether the last step left nothing to do until the plan changes.</summary>
+    internal bool IsIdle { get; private set; }
+
     /// <summary>What a machine says when it has taken up a revision.</summary>
     public static string Say(int revision) => revision.ToString(CultureInfo.InvariantCulture);
 
@@ -57,9 +60,11 @@ public sealed class AuthorityConductor(IApiClient admin, PkiDirectory pki, Witne
     /// <summary>Takes the next step if it may be taken.</summary>
     public async Task StepAsync(CancellationToken cancellationToken)
     {
+        IsIdle = false;
         var record = new AuthorityRecord(admin);
         if (await record.ReadAsync(cancellationToken) is not ({ } plan, { } version) || version == _finished)
         {
+            IsIdle = true;
             return;
         }
 

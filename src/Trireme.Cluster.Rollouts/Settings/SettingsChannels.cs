@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Trireme.Client;
 using Trireme.Cluster.Membership;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.Cluster.Settings;
@@ -56,7 +57,7 @@ internal sealed class WitnessSettingsChannel(string member, IRevisionedStore sto
     {
         while ((await ReadAsync(cancellationToken))?.ToJson() == known?.ToJson())
         {
-            await Task.Delay(s_poll, time, cancellationToken);
+            await Polling.NextAsync(s_poll, time, cancellationToken);
         }
     }
 

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using Trireme.Client;
 using Trireme.Cluster.Membership;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.Cluster.Turns;
@@ -72,7 +73,7 @@ internal sealed class WitnessTurnChannel(string machine, IRevisionedStore store,
     }
 
     public Task WaitAsync(long revision, CancellationToken cancellationToken) =>
-        Task.Delay(s_pollInterval, time, cancellationToken);
+        Polling.NextAsync(s_pollInterval, time, cancellationToken);
 
     public Task ReportAsync(TurnReport report, CancellationToken cancellationToken) =>
         store.WriteNoteAsync(

@@ -29,11 +29,14 @@ internal sealed class NodeUpgradeChannel(string machine, IApiClient client, IEve
 
     private (NodeFacts Facts, long Since)? _said;
 
+    /// <summary>Spares the reads while no upgrade is in progress, and then hides a finished order.</summary>
+    public ConfigMapWatch? Watch { get; init; }
+
     public async Task<UpgradeOrder?> ReadAsync(CancellationToken cancellationToken)
     {
         try
         {
-            return (await new UpgradeOrders(client).ReadAsync(cancellationToken)).Order;
+            return UpgradeOrders.IsIdle(Watch) ? null : (await new UpgradeOrders(client).ReadAsync(cancellationToken)).Order;
         }
         catch (ApiException e) when (e.Code == HttpStatusCode.Forbidden)
         {

@@ -6,6 +6,7 @@ using Trireme.Client.Events;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.Cluster.Upgrades;
@@ -35,13 +36,16 @@ internal sealed class UpgradeConductor(
     /// <summary>Opens the store, where witnesses speak; null when it is external.</summary>
     public Func<IRevisionedStore>? OpenStore { get; init; }
 
+    /// <summary>Spares the reads while no upgrade is in progress.</summary>
+    public ConfigMapWatch? Watch { get; init; }
+
     /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         while (true)
         {
             var rolling = await TryLookAsync(cancellationToken);
-            await Task.Delay(rolling ? s_interval : s_idle, time, cancellationToken);
+            await Polling.NextAsync(rolling ? s_interval : s_idle, time, cancellationToken);
         }
     }
 
@@ -49,7 +53,7 @@ internal sealed class UpgradeConductor(
     {
         try
         {
-            _rolling = await LookAsync(cancellationToken);
+            _rolling = !UpgradeOrders.IsIdle(Watch) && await LookAsync(cancellationToken);
         }
         catch (Exception e) when (e is ApiException or ApiUnavailableException or MembershipException or StoreUnavailableException or IOException)
         {

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Client;
 using Trireme.Cluster.Packaging;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.Cluster.Upgrades;
@@ -77,7 +78,7 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
                 logger.LogDebug("Failed to check for a pending upgrade: {Reason}", e.Message);
             }
 
-            await Task.Delay(rolling ? s_interval : s_idle, time, cancellationToken);
+            await Polling.NextAsync(rolling ? s_interval : s_idle, time, cancellationToken);
         }
     }
 

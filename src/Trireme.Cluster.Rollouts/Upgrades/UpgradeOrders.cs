@@ -133,6 +133,10 @@ public sealed class UpgradeOrders(IApiClient client)
     /// <summary>What a Node's machine says of itself; null when it says nothing that makes sense.</summary>
     public static ProgramReport? ReportOf(Node node) => Parse(node.Metadata.Annotations?.GetValueOrDefault(ProgramReport.Annotation), UpgradeJson.Default.ProgramReport);
 
+    /// <summary>Whether a working watch shows that no upgrade is in progress.</summary>
+    internal static bool IsIdle(ConfigMapWatch? watch) =>
+        watch?.Current is { } current && Parse(current.Map?.Data?.GetValueOrDefault(Key), UpgradeJson.Default.UpgradeOrder) is not { State: UpgradeState.Rolling };
+
     internal static T? Parse<T>(string? text, JsonTypeInfo<T> type)
         where T : class
     {

@@ -41,9 +41,9 @@ internal sealed record AddressRecord(string? Device, IReadOnlyDictionary<string,
             : PrivateFile.TryWrite(PathIn(directory), json, durable: true);
     }
 
-    private static string PathIn(MachineDirectory directory) => Path.Combine(directory.Root, "address.json");
+    public byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(this, AddressJson.Default.AddressRecord);
 
-    private byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(this, AddressJson.Default.AddressRecord);
+    private static string PathIn(MachineDirectory directory) => Path.Combine(directory.Root, "address.json");
 }
 
 /// <summary>An automatic change of the advertised address.</summary>

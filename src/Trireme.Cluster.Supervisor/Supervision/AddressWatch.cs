@@ -34,6 +34,9 @@ internal sealed class AddressWatch(
     // Longer than a restart of the components or an election.
     private static readonly TimeSpan s_failureTime = TimeSpan.FromSeconds(30);
 
+    private static readonly TimeSpan s_fileResync = TimeSpan.FromMinutes(1);
+
+    private (byte[] Json, long At)? _saved;
     private AddressRecord _record = Recall(directory, config);
     private List<InterfaceAddress> _addresses = [];
     private long _changedAt = time.GetTimestamp();
@@ -150,7 +153,12 @@ internal sealed class AddressWatch(
             _record = _record with { Device = current.Device, Others = others };
         }
 
-        _ = _record.TrySave(directory); // on a full disk, the next check tries again
+        var json = _record.ToJson();
+        if (_saved is not { } saved || !json.SequenceEqual(saved.Json) || time.GetElapsedTime(saved.At) >= s_fileResync)
+        {
+            // On a full disk, the next check tries again.
+            _saved = _record.TrySave(directory) is null ? (json, time.GetTimestamp()) : null;
+        }
     }
 
     // An address that has worked is not to blame for an outage, unless the peers answer at the former one only.

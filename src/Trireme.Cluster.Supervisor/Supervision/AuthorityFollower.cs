@@ -28,6 +28,10 @@ internal sealed class AuthorityFollower(
 
     private readonly PkiDirectory _pki = new(directory.Pki, time, logger);
     private int _takenUp;
+    private WatchedConfigMap? _settled;
+
+    /// <summary>The watch of the plan, which spares the reads while nothing is left to do.</summary>
+    public ConfigMapWatch? Watch { get; init; }
 
     // The bundle that the store's member has read when it started; etcd never reads it again.
     private string StoreTrust => _pki.PathOf("etcd/ca-in-use.crt");
@@ -38,23 +42,33 @@ internal sealed class AuthorityFollower(
         {
             try
             {
-                if (await channel.ReadAsync(cancellationToken) is { } plan)
-                {
-                    await FollowAsync(plan, cancellationToken);
-                }
-
-                if (conductor is not null)
-                {
-                    await conductor.StepAsync(cancellationToken);
-                }
+                await SyncAsync(cancellationToken);
             }
             catch (Exception e) when (ExpectedFailure.Is(e) || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
             {
                 logger.LogDebug("Failed to sync the cluster's CAs, will retry: {Reason}", e.Message);
             }
 
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
         }
+    }
+
+    /// <summary>Runs one round.</summary>
+    internal async Task SyncAsync(CancellationToken cancellationToken)
+    {
+        var watched = Watch?.Current;
+        if (watched is not null && ReferenceEquals(watched, _settled))
+        {
+            return;
+        }
+
+        var isDone = await channel.ReadAsync(cancellationToken) is not { } plan || await FollowAsync(plan, cancellationToken);
+        if (conductor is not null)
+        {
+            await conductor.StepAsync(cancellationToken);
+        }
+
+        _settled = isDone && conductor is not { IsIdle: false } ? watched : null;
     }
 
     /// <summary>Takes up a plan, and says so.</summary>

@@ -38,7 +38,7 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
                 logger.LogWarning("Certificate renewal failed, retrying in {Interval}: {Reason}", interval, e.Message);
             }
 
-            await (isClockWrong ? WaitForClockAsync(interval, cancellationToken) : Task.Delay(interval, time, cancellationToken));
+            await (isClockWrong ? WaitForClockAsync(interval, cancellationToken) : Polling.NextAsync(interval, time, cancellationToken));
         }
     }
 

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Pki;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -28,7 +29,7 @@ internal sealed class CertificateWatch(MachineDirectory directory, Func<MachineC
                 logger.LogDebug("Failed to report certificate expiry dates to the cluster: {Reason}", e.Message);
             }
 
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
         }
     }
 

@@ -73,12 +73,23 @@ internal sealed class ComponentUnit
     {
         lock (_lock)
         {
-            var alive = _process is { IsAlive: true };
+            return Recorded() with
+            {
+                State = _state == ComponentStatus.Running && _process is { IsStopped: true } ? ComponentStatus.Paused : _state,
+                Pid = _process is { IsAlive: true } alive ? alive.Pid : null,
+            };
+        }
+    }
+
+    /// <summary>The status without asking the kernel: it has no PID, and is never paused.</summary>
+    public ComponentStatus Recorded()
+    {
+        lock (_lock)
+        {
             return new ComponentStatus
             {
                 Name = Name,
-                State = _state == ComponentStatus.Running && _process is { IsStopped: true } ? ComponentStatus.Paused : _state,
-                Pid = alive ? _process!.Value.Pid : null,
+                State = _state,
                 Restarts = Math.Max(0, _starts - 1),
                 Since = _since,
                 LastExit = _lastExit,

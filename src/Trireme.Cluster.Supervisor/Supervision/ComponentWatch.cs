@@ -18,9 +18,19 @@ internal sealed class ComponentWatch(
 {
     private const int RoundsPerProbe = 2;
 
+    private static readonly TimeSpan s_maxQueueDelay = TimeSpan.FromSeconds(1);
+
     private readonly Dictionary<string, Watched> _watched = [];
     private Task<bool>? _permission;
     private long _round;
+
+    /// <summary>False while the supervisor's own thread pool is so far behind that answers may be waiting in it.</summary>
+    public async Task<bool> CanJudgeAsync()
+    {
+        var queuedAt = time.GetTimestamp();
+        await Task.Yield();
+        return time.GetElapsedTime(queuedAt) < s_maxQueueDelay;
+    }
 
     /// <summary>Runs one round, and returns what the node should report.</summary>
     public NodeProblem? Check(IEnumerable<ComponentUnit> units, CancellationToken cancellationToken)

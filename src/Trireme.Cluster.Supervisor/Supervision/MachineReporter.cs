@@ -4,7 +4,7 @@ using Trireme.Client;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
-using Trireme.Cluster.VirtualIp;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -24,12 +24,12 @@ internal sealed class MachineReporter(MachineDirectory directory, Func<MachineCo
             var surveyed = await SurveyAsync(config(), cancellationToken);
             for (var look = 0; look < LooksPerSurvey; look++)
             {
-                await Task.Delay(s_interval, time, cancellationToken);
+                await Polling.NextAsync(s_interval, time, cancellationToken);
                 var facts = surveyed with
                 {
                     Since = said?.Since,
                     Members = watch.Confirmed?.OrderBy(m => m.Id).Select(m => m.ToFacts()).ToList(),
-                    VirtualAddresses = config() is { IsServer: true, VirtualIP: { } address } ? [new($"{address}", FollowsHealth: true, KeepalivedConfig.InterfaceOf(address) is not null)] : null,
+                    VirtualAddresses = config() is { IsServer: true, VirtualIP: { } address } ? [new($"{address}", FollowsHealth: true, InterfaceAddress.All().Any(own => own.Address.Equals(address)))] : null,
                 };
                 said = facts.ToJson() == said?.ToJson() ? facts : facts with { Since = time.GetUtcNow() };
                 try

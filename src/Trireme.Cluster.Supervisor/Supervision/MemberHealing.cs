@@ -58,10 +58,12 @@ internal sealed class MemberHealing(
     {
         var (restarts, from, hadSign) = (-1, MemberDamage.EndOf(Log), false);
         var polledAt = time.GetTimestamp();
+        var isStable = false;
         while (true)
         {
-            await Polling.NextAsync(s_statusPoll, time, cancellationToken);
+            await Polling.NextAsync(isStable ? Polling.Tick : s_statusPoll, time, cancellationToken);
             var status = member();
+            isStable = status is { State: ComponentStatus.Running } && time.GetUtcNow() - status.Since > s_startTimeout;
             _restarts = (status?.Restarts ?? 0) + UncheckedStarts();
             if (status is { State: ComponentStatus.BackOff } failed && failed.Restarts != restarts)
             {
@@ -104,15 +106,24 @@ internal sealed class MemberHealing(
         var retries = new Backoff(s_requestPoll, s_afterHealing);
         string? served = null;
         var (restarts, mayRequest) = (0, true);
+        Storage.Etcd.EtcdOptions? options;
+        while ((options = await TryAsync(() => Task.FromResult(EtcdMembers.Options(directory, [OwnUrl])))) is null)
+        {
+            // A joining machine has no certificate yet.
+            await Polling.NextAsync(s_requestPoll, time, cancellationToken);
+        }
+
+        // Kept open, because a new client first probes the member.
+        await using var store = new Storage.Etcd.EtcdStore(options, time);
         while (true)
         {
-            await Task.Delay(s_requestPoll, time, cancellationToken);
+            await Polling.NextAsync(s_requestPoll, time, cancellationToken);
             if (!MemberData.IsPresent(directory) || File.Exists(directory.EtcdRejoining))
             {
                 continue;
             }
 
-            var request = await TryAsync(() => LatestRequestAsync(cancellationToken)) ?? served;
+            var request = await TryAsync(() => ComparisonRequest.LatestAsync(store, cancellationToken)) ?? served;
             var hasRestarted = restarts != _restarts;
             var isNews = request != served || hasRestarted;
             if (isNews || time.GetElapsedTime(comparedAt) >= pause)
@@ -251,12 +262,6 @@ internal sealed class MemberHealing(
         await using var store = EtcdMembers.OpenStore(directory, config().AdvertiseAddress, time);
         await ComparisonRequest.SendAsync(store, cancellationToken);
         return true;
-    }
-
-    private async Task<string?> LatestRequestAsync(CancellationToken cancellationToken)
-    {
-        await using var store = new Storage.Etcd.EtcdStore(EtcdMembers.Options(directory, [OwnUrl]), time);
-        return await ComparisonRequest.LatestAsync(store, cancellationToken);
     }
 
     private async Task<VoterHashes> HashesAsync(Uri? except, CancellationToken cancellationToken)

@@ -45,7 +45,7 @@ internal sealed class NodeFencing(
     {
         while (true)
         {
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
             await LookAsync(cancellationToken);
         }
     }

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Audit.Machines;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
@@ -25,6 +26,9 @@ internal sealed class PeerPortWatch(Func<CancellationToken, Task<bool>> restart,
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(8);
 
+    private static readonly TimeSpan s_resync = TimeSpan.FromMinutes(5);
+
+    private long _probedAt = time.GetTimestamp();
     private int _deaf;
     private int _requiredLooks = DeafLooks;
 
@@ -61,7 +65,15 @@ internal sealed class PeerPortWatch(Func<CancellationToken, Task<bool>> restart,
 
     /// <summary>Looks until cancelled.</summary>
     public Task RunAsync(MachineDirectory directory, Func<IPAddress> address, CancellationToken cancellationToken) => Loops.EveryAsync(
-        s_period, time, async stop => await LookAsync(await IsDeafAsync(directory, address(), stop), stop), cancellationToken);
+        s_period, time, async stop => await LookAsync(TakeProbe(Ports.EtcdPeer) && await IsDeafAsync(directory, address(), stop), stop), cancellationToken);
+
+    /// <summary>Whether a probe is due, which costs a TLS handshake. The connection that a member failed to accept stays in the kernel's queue.</summary>
+    public bool TakeProbe(int port)
+    {
+        var isDue = _deaf > 0 || _requiredLooks > DeafLooks || time.GetElapsedTime(_probedAt) >= s_resync || !TcpSockets.HasAcceptedAll(port);
+        _probedAt = isDue ? time.GetTimestamp() : _probedAt;
+        return isDue;
+    }
 
     /// <summary>Takes in one look.</summary>
     public async Task LookAsync(bool isDeaf, CancellationToken cancellationToken)

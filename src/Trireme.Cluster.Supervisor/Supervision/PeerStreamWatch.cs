@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Disruptions;
@@ -27,27 +26,19 @@ internal sealed class PeerStreamWatch(int port, TimeSpan silence, ILogger logger
     /// <summary>Where resets are recorded; null for nowhere.</summary>
     public ActionJournal? Journal { get; init; }
 
-    /// <summary>The connections in a listing of <c>ss -HtinO state established</c> that are dead: silent streams, and all to a peer from whom nothing comes.</summary>
+    /// <summary>The connections that are dead: silent streams, and all to a peer from whom nothing comes.</summary>
     /// <remarks>
     /// One that has sent about as much as it has got may rest between requests, or carry a snapshot whose receiver takes his time. But a young stream looks the same.
     /// </remarks>
-    public IReadOnlyList<(IPEndPoint Own, IPEndPoint Peer)> DeadIn(string listing)
+    public IReadOnlyList<(IPEndPoint Own, IPEndPoint Peer)> DeadIn(IEnumerable<TcpConnection> connections)
     {
-        var all = new List<(IPEndPoint Own, IPEndPoint Peer, bool IsSilent, bool IsStream)>();
-        foreach (var words in listing.Split('\n').Select(line => line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)))
-        {
-            // What waits at this machine's own port is the PeerPortWatch, to which the silence is news.
-            if (words is [_, _, var from, var to, ..] && IPEndPoint.TryParse(from, out var own) && IPEndPoint.TryParse(to, out var peer) && !own.Address.Equals(peer.Address))
-            {
-                all.Add((own, peer, Number(words, "lastrcv:") >= silence.TotalMilliseconds, Number(words, "data_segs_in:") > Number(words, "data_segs_out:") + 2));
-            }
-        }
+        // What waits at this machine's own port is the PeerPortWatch, to which the silence is news.
+        var all = connections.Where(c => !c.Own.Address.Equals(c.Peer.Address)).ToList();
+        return [.. all.Where(c => c.Silence >= silence && (IsStream(c) || IsPeerSilent(c.Peer))).Select(c => (c.Own, c.Peer))];
 
-        return [.. all.Where(c => c.IsSilent && (c.IsStream || all.TrueForAll(other => other.IsSilent || !other.Peer.Equals(c.Peer)))).Select(c => (c.Own, c.Peer))];
+        static bool IsStream(TcpConnection connection) => connection.SegmentsIn > connection.SegmentsOut + 2;
 
-        // What is zero is left out.
-        static long Number(string[] words, string name) =>
-            Array.Find(words, w => w.StartsWith(name, StringComparison.Ordinal)) is { } word && long.TryParse(word.AsSpan(name.Length), CultureInfo.InvariantCulture, out var number) ? number : 0;
+        bool IsPeerSilent(IPEndPoint peer) => all.TrueForAll(other => other.Silence >= silence || !other.Peer.Equals(peer));
     }
 
     /// <summary>Looks until cancelled.</summary>
@@ -56,7 +47,7 @@ internal sealed class PeerStreamWatch(int port, TimeSpan silence, ILogger logger
     /// <summary>Looks once.</summary>
     public async Task LookAsync(CancellationToken cancellationToken)
     {
-        var dead = DeadIn((await NetworkTool.ReadAsync("ss", ["-HtinO", "state", "established", "dport", "=", $":{port}"], null, cancellationToken)).Output);
+        var dead = DeadIn(TcpSockets.ConnectionsTo(port));
         if (dead.Count > 0)
         {
             var filter = string.Join(" or\n", dead.Select(c => $"( src {c.Own} and dst {c.Peer} )"));

@@ -3,6 +3,7 @@ using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
+using Trireme.Primitives;
 using Trireme.Storage;
 using Trireme.Storage.Etcd.Membership;
 
@@ -30,7 +31,7 @@ internal sealed class SnapshotKeeper(
         while (true)
         {
             // The last leader's machine may still be at it: a new one waits for a round.
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
             var leads = await LeadsAsync(cancellationToken);
             if (leads && hasLed && !await TendAsync(cancellationToken))
             {

@@ -28,7 +28,7 @@ internal sealed class StandbyKeeper(
         var facts = new NodeFacts(admin, config().Name);
         while (true)
         {
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
             try
             {
                 // Until the API server runs, join is at work.

@@ -168,7 +168,7 @@ public sealed class StorageAgentHost(
             }
 
             var isBusy = time.GetElapsedTime(lastBusy) < s_busyDuration;
-            await Task.Delay(isBusy ? s_busyInterval : s_idleInterval, time, cancellationToken);
+            await Polling.NextAsync(isBusy ? s_busyInterval : s_idleInterval, time, cancellationToken);
         }
     }
 

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
+using Trireme.Primitives;
 using Trireme.Storage;
 using Trireme.Storage.Etcd.Membership;
 
@@ -13,22 +14,36 @@ internal sealed class StoreUpkeep(MachineDirectory directory, EndpointBook endpo
     // A store that is full stands still until the next look.
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
 
+    // The member watch's list is itself up to ten seconds old.
+    private static readonly TimeSpan s_viewInterval = TimeSpan.FromSeconds(2);
+
     // Events are kept for an hour.
     private static readonly TimeSpan s_repetition = TimeSpan.FromMinutes(30);
 
     private string? _said;
     private long _saidAt;
 
+    /// <summary>The members as last seen. etcd is asked only when they are unknown or short of room: listing its alarms is a write.</summary>
+    public Func<IReadOnlyList<EtcdMember>?> Members { get; init; } = static () => null;
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var quota = config().EtcdQuota;
+        var hasRoom = false;
         while (true)
         {
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(hasRoom ? s_viewInterval : s_interval, time, cancellationToken);
             var current = config();
             if (current.EtcdQuota != quota)
             {
                 (quota, room.QuotaBytes) = (current.EtcdQuota, current.EtcdQuotaBytes);
+            }
+
+            hasRoom = room.HasRoom(Members(), EtcdAddresses.ClientUrl(current.AdvertiseAddress));
+            if (hasRoom)
+            {
+                Say(current, null);
+                continue;
             }
 
             if (current.EtcdMember.Length == 0 || !Directory.Exists(directory.Etcd))

@@ -19,10 +19,12 @@ public sealed partial class SupervisorHost
             Loops.EveryAsync(ComponentHealth.Period, _time, CheckAsync, stop)
         );
 
-        Task CheckAsync(CancellationToken stop)
+        async Task CheckAsync(CancellationToken stop)
         {
-            reporter.Set(NodeProblems.Component, watch.Check(Units(), stop));
-            return Task.CompletedTask;
+            if (await watch.CanJudgeAsync())
+            {
+                reporter.Set(NodeProblems.Component, watch.Check(Units(), stop));
+            }
         }
 
         void Record(string component)

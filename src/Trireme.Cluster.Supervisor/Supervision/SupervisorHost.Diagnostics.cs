@@ -16,7 +16,7 @@ public sealed partial class SupervisorHost
 
     private async Task ServeDiagnosticsAsync(CancellationToken cancellationToken)
     {
-        for (var level = LogLevel.Warning; ; await Task.Delay(s_diagnosticsRetry, _time, cancellationToken))
+        for (var level = LogLevel.Warning; ; await Polling.NextAsync(s_diagnosticsRetry, _time, cancellationToken))
         {
             // A joining machine has no certificate yet, and on 127.0.0.1 the plain metrics server has the port.
             var first = _config.IsNode ? MachineComponents.Kubelet : MachineComponents.Etcd;
@@ -71,7 +71,7 @@ public sealed partial class SupervisorHost
         await server.StartAsync(Ports.SupervisorMetrics, cancellationToken);
         while (_config.AdvertiseAddress.Equals(config.AdvertiseAddress))
         {
-            await Task.Delay(s_logInterval, _time, cancellationToken);
+            await Polling.NextAsync(s_logInterval, _time, cancellationToken);
         }
     }
 

@@ -5,8 +5,10 @@ using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Images;
+using Trireme.Cluster.Joining;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Component.Lifetime;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -18,7 +20,7 @@ public sealed partial class SupervisorHost
     private Task TendStoreAsync(CancellationToken cancellationToken)
     {
         var room = new StoreRoom(_config.EtcdQuotaBytes, () => ConnectGuarded("the etcd database is near its quota"), _time, _logger);
-        return WithEventsAsync((events, stop) => new StoreUpkeep(_directory, _endpoints, () => _config, room, events, _time, _logger).RunAsync(stop), cancellationToken);
+        return WithEventsAsync((events, stop) => new StoreUpkeep(_directory, _endpoints, () => _config, room, events, _time, _logger) { Members = () => _members.Members }.RunAsync(stop), cancellationToken);
     }
 
     private async Task FollowAuthoritiesAsync(CancellationToken cancellationToken)
@@ -37,7 +39,9 @@ public sealed partial class SupervisorHost
         var witnesses = admin is null ? null : new Witnesses(_directory, _config, pki, _time);
         var channel = new ApiAuthorityChannel(_config.Name, pki, node, admin, witnesses);
         var conductor = admin is null ? null : new AuthorityConductor(admin, pki, witnesses, _logger);
-        await new AuthorityFollower(_directory, () => _config, channel, conductor, RestartForRotationAsync, _time, _logger).RunAsync(cancellationToken);
+        var watch = new ConfigMapWatch(JoinMaterial.Public, JoinMaterial.AuthoritiesName, _time, _logger);
+        var follower = new AuthorityFollower(_directory, () => _config, channel, conductor, RestartForRotationAsync, _time, _logger) { Watch = watch };
+        await Loops.RunTogetherAsync(cancellationToken, stop => watch.RunAsync(admin ?? node, stop), follower.RunAsync);
     }
 
     private DisruptionGate AutomaticGate() => DisruptionGate.Of(_directory, _config, _time, _logger, isAutomatic: true);
@@ -88,7 +92,7 @@ public sealed partial class SupervisorHost
     private Task ConductUpgradesAsync(CancellationToken cancellationToken) =>
         WithEventsAsync((events, stop) => Upgrades().ConductAsync(_loops, events, stop), cancellationToken);
 
-    private UpgradeKeeper Upgrades() => new(_directory, () => _config, _chosen, _endpoints, _pool, CreateClient, this, _time, _logger);
+    private UpgradeKeeper Upgrades() => new(_directory, () => _config, _chosen, _endpoints, _pool, CreateClient, this, _time, _logger) { Watch = _upgradeOrder };
 
     private async Task WithEventsAsync(Func<IEventRecorder, CancellationToken, Task> run, CancellationToken cancellationToken)
     {

@@ -41,7 +41,7 @@ public sealed partial class SupervisorHost
     {
         while (!File.Exists(new CephDirectory(_directory).Cluster))
         {
-            await Task.Delay(s_metricsInterval, _time, cancellationToken);
+            await Polling.NextAsync(s_metricsInterval, _time, cancellationToken);
         }
 
         using var client = CreateClient(ServerCertificates.Admin);
@@ -58,7 +58,7 @@ public sealed partial class SupervisorHost
                 _logger.LogDebug("The storage health is unavailable: {Error}", error.Message);
             }
 
-            await Task.Delay(StorageReport.MaxAge / 6, _time, cancellationToken);
+            await Polling.NextAsync(StorageReport.MaxAge / 6, _time, cancellationToken);
         }
     }
 }

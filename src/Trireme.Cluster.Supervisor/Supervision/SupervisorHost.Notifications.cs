@@ -24,7 +24,7 @@ public sealed partial class SupervisorHost
         {
             _clusterFacts = await reader.ReadAsync(_config, KnownWitnesses(), cancellationToken);
             var isNotifying = Receiver.Of(_config).Count > 0;
-            await Task.Delay(isNotifying ? Notifier.Interval : s_metricsInterval, _time, cancellationToken);
+            await Polling.NextAsync(isNotifying ? Notifier.Interval : s_metricsInterval, _time, cancellationToken);
         }
     }
 
@@ -53,7 +53,7 @@ public sealed partial class SupervisorHost
             await notifier.RoundAsync(seen, receivers, answers.OfType<NotifierState>(), cancellationToken);
             await Task.WhenAll(
                 heartbeat.SendIfDueAsync(config, _clusterFacts, notifier.State!, cancellationToken),
-                Task.Delay(Notifier.Interval, _time, cancellationToken)
+                Polling.NextAsync(Notifier.Interval, _time, cancellationToken)
             );
         }
 

@@ -112,7 +112,7 @@ public sealed partial class SupervisorHost
     {
         while (true)
         {
-            await Task.Delay(s_staleServerInterval, _time, cancellationToken);
+            await Polling.NextAsync(s_staleServerInterval, _time, cancellationToken);
             try
             {
                 using var client = CreateClient(ServerCertificates.KubeletClient);
@@ -138,7 +138,7 @@ public sealed partial class SupervisorHost
         var detours = new PeerDetours(_logger);
         while (true)
         {
-            await Task.Delay(s_searchInterval, _time, cancellationToken);
+            await Polling.NextAsync(s_searchInterval, _time, cancellationToken);
             var members = _members.Members is { } list && Quorum.Of(list).IsHeld ? list : null;
 
             // One that joins, or has to join anew, is told where; it might find members of a store that was given up.
@@ -254,7 +254,7 @@ public sealed partial class SupervisorHost
             UncheckedStarts = () => Volatile.Read(ref _uncheckedStarts),
         };
         return Loops.RunTogetherAsync(cancellationToken, healing.CompareAsync, stop =>
-            healing.WatchStartsAsync(() => _units.GetValueOrDefault(MachineComponents.Etcd).Unit?.Status(), stop)
+            healing.WatchStartsAsync(() => _units.GetValueOrDefault(MachineComponents.Etcd).Unit?.Recorded(), stop)
         );
     }
 

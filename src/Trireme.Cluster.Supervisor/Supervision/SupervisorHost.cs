@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
+using Trireme.Cluster.Joining;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Settings;
 using Trireme.Cluster.Upgrades;
@@ -42,6 +43,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     private readonly TaskCompletionSource _shutdown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly MachinePrograms _chosen;
     private readonly EtcdMemberWatch _members;
+    private readonly ConfigMapWatch _upgradeOrder;
     private MachineConfig _config;
     private BackendPool _pool = null!; // set before any loop starts
     private ApiBalancer? _balancer;
@@ -59,6 +61,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         _endpoints = new EndpointBook(directory, _logger);
         _loops = new LoopKeeper(time, _logger);
         _members = CreateMemberWatch();
+        _upgradeOrder = new ConfigMapWatch(JoinMaterial.System, JoinMaterial.UpgradeName, time, _logger);
         _settings = new SettingsFollower(new LocalSettings(directory) { Running = () => _config }, this, time, _logger);
         _settingsHealth = new SettingsHealth(directory, time);
         (_engines, _programs) = FindPrograms();
@@ -383,7 +386,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
             // The own one too, unless a service manager keeps it.
             LogFile.Rotate(_directory.LogOf("supervisor"), ComponentSpec.DefaultMaxLogBytes);
 
-            await Task.Delay(s_logInterval, _time, cancellationToken);
+            await Polling.NextAsync(s_logInterval, _time, cancellationToken);
         }
     }
 }

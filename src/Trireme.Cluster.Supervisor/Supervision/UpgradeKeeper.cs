@@ -18,11 +18,15 @@ internal sealed class UpgradeKeeper(
     MachineDirectory directory, Func<MachineConfig> config, MachinePrograms programs, EndpointBook endpoints, BackendPool pool, Func<string, ApiClient> createClient, IUpgradedSupervisor supervisor,
     TimeProvider time, ILogger logger)
 {
+    /// <summary>The watch of the order, which the follower runs and the conductor shares.</summary>
+    public required ConfigMapWatch Watch { get; init; }
+
     /// <summary>Does what orders want of this machine, until cancelled.</summary>
     public async Task FollowAsync(IEventRecorder events, CancellationToken cancellationToken)
     {
         using var client = createClient(ServerCertificates.KubeletClient);
-        await FollowAsync(new NodeUpgradeChannel(config().Name, client, events, time), client, cancellationToken);
+        var channel = new NodeUpgradeChannel(config().Name, client, events, time) { Watch = Watch };
+        await Loops.RunTogetherAsync(cancellationToken, stop => Watch.RunAsync(client, stop), stop => FollowAsync(channel, client, stop));
     }
 
     /// <summary>Does what orders want of this witness, until cancelled.</summary>
@@ -46,7 +50,7 @@ internal sealed class UpgradeKeeper(
         {
             OpenOther = key => config().Engines is null ? EngineOffer.Open(EngineFolder.Of(config()), key) : null,
         };
-        var conductor = new UpgradeConductor(config().Name, client, MembersAsync, IsReady, events, time, logger) { OpenStore = config().HoldsStore ? OpenStore : null };
+        var conductor = new UpgradeConductor(config().Name, client, MembersAsync, IsReady, events, time, logger) { OpenStore = config().HoldsStore ? OpenStore : null, Watch = Watch };
         await Loops.RunTogetherAsync(cancellationToken, conductor.RunAsync, stop => loops.KeepAsync("binary distribution", server.RunAsync, stop));
     }
 

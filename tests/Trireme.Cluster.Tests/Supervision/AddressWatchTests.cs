@@ -47,6 +47,18 @@ public sealed class AddressWatchTests : IDisposable
         Assert.Equal("10.0.0.1", await RunAsync(left, 600));
     }
 
+    [Fact]
+    public async Task An_unchanged_record_is_compared_with_its_file_only_once_a_minute()
+    {
+        await RunAsync(Own, 15);
+        File.Delete(_folder["address.json"]);
+
+        await RunAsync(Own, 15);
+        Assert.False(File.Exists(_folder["address.json"]));
+        await RunAsync(Own, 60);
+        Assert.True(File.Exists(_folder["address.json"]));
+    }
+
     [Theory]
     [InlineData("")]
     [InlineData("{}")]

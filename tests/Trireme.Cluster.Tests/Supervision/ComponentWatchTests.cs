@@ -73,6 +73,18 @@ public sealed class ComponentWatchTests
         Assert.True(ProcessActivity.Read(Environment.ProcessId) is { IsRunnable: true, CpuTime.Ticks: > 0 });
     }
 
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(2, false)]
+    public async Task A_supervisor_that_is_itself_behind_judges_no_component(int queueSeconds, bool canJudge)
+    {
+        using var temporary = new TempDirectory();
+        _time.AutoAdvanceAmount = TimeSpan.FromSeconds(queueSeconds);
+        var watch = new ComponentWatch(new MachineDirectory(temporary.Path), _ => null, _ => { }, _time);
+
+        Assert.Equal(canJudge, await watch.CanJudgeAsync());
+    }
+
     [Fact]
     public void Restarts_back_off()
     {

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using Trireme.Cluster.Supervision;
 using Trireme.TestKit;
 
@@ -24,6 +25,30 @@ public sealed class PeerPortWatchTests
         await Eventually.HoldsAsync(async () => await AskAsync(deaf, TimeSpan.FromMilliseconds(300)), "it is found silent");
 
         static Task<bool> AskAsync(TcpListener port, TimeSpan patience) => PeerPortWatch.IsSilentAsync(new() { UseProxy = false }, new Uri($"https://{port.LocalEndpoint}"), patience, Stop);
+    }
+
+    [Fact]
+    public async Task A_port_is_probed_rarely_unless_a_connection_waits_or_a_probe_failed()
+    {
+        var time = new FakeTimeProvider();
+        var watch = new PeerPortWatch(_ => Task.FromResult(true), time, NullLogger.Instance);
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var port = ((IPEndPoint)listener.LocalEndpoint).Port;
+        Assert.False(watch.TakeProbe(port));
+
+        time.Advance(TimeSpan.FromMinutes(5));
+        Assert.True(watch.TakeProbe(port));
+        Assert.False(watch.TakeProbe(port));
+
+        using var peer = new TcpClient(AddressFamily.InterNetwork);
+        await peer.ConnectAsync(IPAddress.Loopback, port, Stop);
+        await Eventually.HoldsAsync(() => watch.TakeProbe(port), "the waiting connection is seen");
+        using var accepted = await listener.AcceptSocketAsync(Stop);
+        Assert.False(watch.TakeProbe(port));
+
+        await watch.LookAsync(isDeaf: true, Stop);
+        Assert.True(watch.TakeProbe(port));
     }
 
     [Fact]

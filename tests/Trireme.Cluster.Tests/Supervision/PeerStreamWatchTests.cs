@@ -13,18 +13,45 @@ public sealed class PeerStreamWatchTests
     [Fact]
     public void Silent_streams_are_dead_and_so_is_everything_to_a_peer_that_is_silent()
     {
-        const string Listing = """
-            0 0 192.0.2.1:1001 192.0.2.2:2380 cubic segs_in:3040 data_segs_out:4 data_segs_in:3037 lastsnd:149652 lastrcv:5200 lastack:5200
-            0 0 192.0.2.1:1002 192.0.2.2:2380 cubic segs_in:3040 data_segs_out:4 data_segs_in:3037 lastsnd:149652 lastrcv:1600
-            0 0 192.0.2.1:1003 192.0.2.2:2380 cubic segs_in:3040 data_segs_out:4 data_segs_in:3037 lastsnd:149652
-            0 0 192.0.2.1:1004 192.0.2.2:2380 cubic segs_in:25 data_segs_out:23 data_segs_in:22 lastsnd:29000 lastrcv:29000
-            0 0 192.0.2.1:1005 192.0.2.2:2380 cubic segs_in:9000 data_segs_out:70000 data_segs_in:3 lastsnd:8000 lastrcv:60000
-            0 0 192.0.2.1:1007 192.0.2.1:2380 cubic data_segs_out:1 lastrcv:7000
-            0 0 [2001:db8::1]:1006 [2001:db8::2]:2380	cubic data_segs_out:3 data_segs_in:4 lastrcv:5000
+        TcpConnection[] connections =
+        [
+            Connection("192.0.2.1:1001", "192.0.2.2:2380", silence: 5200, received: 3037, sent: 4),
+            Connection("192.0.2.1:1002", "192.0.2.2:2380", silence: 1600, received: 3037, sent: 4),
+            Connection("192.0.2.1:1003", "192.0.2.2:2380", silence: 0, received: 3037, sent: 4),
+            Connection("192.0.2.1:1004", "192.0.2.2:2380", silence: 29000, received: 22, sent: 23),
+            Connection("192.0.2.1:1005", "192.0.2.2:2380", silence: 60000, received: 3, sent: 70000),
+            Connection("192.0.2.1:1007", "192.0.2.1:2380", silence: 7000, received: 0, sent: 1),
+            Connection("[2001:db8::1]:1006", "[2001:db8::2]:2380", silence: 5000, received: 4, sent: 3),
+        ];
 
-            """;
+        Assert.Equal([1001, 1006], new PeerStreamWatch(2380, PeerStreamWatch.Silence, NullLogger.Instance).DeadIn(connections).Select(c => c.Own.Port));
 
-        Assert.Equal([1001, 1006], new PeerStreamWatch(2380, PeerStreamWatch.Silence, NullLogger.Instance).DeadIn(Listing).Select(c => c.Own.Port));
+        static TcpConnection Connection(string own, string peer, int silence, int received, int sent) =>
+            new(IPEndPoint.Parse(own), IPEndPoint.Parse(peer), TimeSpan.FromMilliseconds(silence), received, sent);
+    }
+
+    [Theory]
+    [InlineData("127.0.0.1")]
+    [InlineData("::1")]
+    public async Task The_kernel_tells_the_ends_and_the_segments_of_a_connection(string address)
+    {
+        using var peer = new TcpListener(IPAddress.Parse(address), 0);
+        peer.Start();
+        using var reader = new Socket(peer.LocalEndpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        await reader.ConnectAsync(peer.LocalEndpoint, Stop);
+        using var stream = await peer.AcceptSocketAsync(Stop);
+        for (var i = 0; i < 3; i++)
+        {
+            await stream.SendAsync(new byte[1], Stop);
+            await reader.ReceiveAsync(new byte[1], Stop);
+        }
+
+        var listed = Assert.Single(TcpSockets.ConnectionsTo(((IPEndPoint)peer.LocalEndpoint).Port));
+
+        Assert.Equal(reader.LocalEndPoint, listed.Own);
+        Assert.Equal(peer.LocalEndpoint, listed.Peer);
+        Assert.InRange(listed.SegmentsIn, 3, 6); // a late acknowledgement causes a retransmission
+        Assert.Equal(0, listed.SegmentsOut);
     }
 
     [Fact]

@@ -1,0 +1,161 @@
+using System.Buffers.Binary;
+using System.Net;
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace Trireme.Cluster.Supervision;
+
+/// <summary>An established TCP connection.</summary>
+/// <param name="Own">The local end.</param>
+/// <param name="Peer">The remote end.</param>
+/// <param name="Silence">The time since it last received data.</param>
+/// <param name="SegmentsIn">Segments with data that it has received.</param>
+/// <param name="SegmentsOut">Segments with data that it has sent.</param>
+internal sealed record TcpConnection(
+    IPEndPoint Own,
+    IPEndPoint Peer,
+    TimeSpan Silence,
+    long SegmentsIn,
+    long SegmentsOut
+);
+
+/// <summary>Lists the TCP sockets of this network namespace through sock_diag(7), as <c>ss</c> does.</summary>
+internal static partial class TcpSockets
+{
+    // From linux/netlink.h, sock_diag.h and inet_diag.h.
+    private const int AfNetlink = 16;
+    private const int RawNonBlockingCloseOnExec = 3 | 0x800 | 0x80000;
+    private const int NetlinkSockDiag = 4;
+    private const ushort ByFamily = 20;
+    private const ushort DumpRequest = 0x301;
+    private const byte Inet = 2;
+    private const byte Inet6 = 10;
+    private const byte Tcp = 6;
+    private const int Established = 1;
+    private const int Listening = 10;
+    private const int InfoAttribute = 2;
+    private const int HeaderLength = 16;
+    private const int RequestLength = HeaderLength + 56;
+
+    // Offsets in struct inet_diag_msg.
+    private const int OwnPort = 4;
+    private const int PeerPort = 6;
+    private const int OwnAddress = 8;
+    private const int PeerAddress = 24;
+    private const int ReceiveQueue = 56;
+    private const int Attributes = 72;
+
+    // Offsets in struct tcp_info.
+    private const int LastDataReceived = 52;
+    private const int DataSegmentsIn = 152;
+    private const int DataSegmentsOut = 156;
+
+    /// <summary>The connections to a port of any host; none if the kernel does not tell.</summary>
+    public static List<TcpConnection> ConnectionsTo(int port) =>
+        [
+            .. Dump(Established, ownPort: 0, peerPort: port)
+                .Select(ToConnection)
+                .OfType<TcpConnection>()
+                .Where(connection => connection.Peer.Port == port),
+        ];
+
+    /// <summary>Whether something listens at a port and has accepted every connection.</summary>
+    public static bool HasAcceptedAll(int port) =>
+        Dump(Listening, ownPort: port, peerPort: 0) is [_, ..] listeners
+        && listeners.TrueForAll(listener => BitConverter.ToUInt32(listener, ReceiveQueue) == 0);
+
+    private static TcpConnection? ToConnection(byte[] message)
+    {
+        for (var at = Attributes; at + 4 <= message.Length; )
+        {
+            var length = Math.Clamp(BitConverter.ToUInt16(message, at), 4, message.Length - at);
+            var info = message.AsSpan(at + 4, length - 4);
+            if (BitConverter.ToUInt16(message, at + 2) == InfoAttribute && info.Length >= DataSegmentsOut + 4)
+            {
+                return new(
+                    EndPointAt(OwnAddress, OwnPort),
+                    EndPointAt(PeerAddress, PeerPort),
+                    TimeSpan.FromMilliseconds(BitConverter.ToUInt32(info[LastDataReceived..])),
+                    BitConverter.ToUInt32(info[DataSegmentsIn..]),
+                    BitConverter.ToUInt32(info[DataSegmentsOut..])
+                );
+            }
+
+            at += Align(length);
+        }
+
+        return null;
+
+        IPEndPoint EndPointAt(int address, int port) =>
+            new(
+                new IPAddress(message.AsSpan(address, message[0] == Inet ? 4 : 16)),
+                BinaryPrimitives.ReadUInt16BigEndian(message.AsSpan(port))
+            );
+    }
+
+    // The kernel filters by each port that is not zero.
+    private static List<byte[]> Dump(int state, int ownPort, int peerPort)
+    {
+        List<byte[]> messages = [];
+        var descriptor = Socket(AfNetlink, RawNonBlockingCloseOnExec, NetlinkSockDiag);
+        if (descriptor < 0)
+        {
+            return messages;
+        }
+
+        // A struct nlmsghdr, then a struct inet_diag_req_v2.
+        using var socket = new SafeFileHandle(descriptor, ownsHandle: true);
+        var request = new byte[RequestLength];
+        MemoryMarshal.Write(request, RequestLength);
+        MemoryMarshal.Write(request.AsSpan(4), ByFamily);
+        MemoryMarshal.Write(request.AsSpan(6), DumpRequest);
+        request[HeaderLength + 1] = Tcp;
+        request[HeaderLength + 2] = 1 << (InfoAttribute - 1);
+        MemoryMarshal.Write(request.AsSpan(HeaderLength + 4), 1 << state);
+        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 8), (ushort)ownPort);
+        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 10), (ushort)peerPort);
+        foreach (var family in new[] { Inet, Inet6 })
+        {
+            request[HeaderLength] = family;
+            if (Send(socket, request, request.Length, 0) > 0)
+            {
+                ReadAll(socket, messages);
+            }
+        }
+
+        return messages;
+    }
+
+    // The kernel queues each part of a dump while the previous one is read, so an empty queue is the end.
+    private static void ReadAll(SafeFileHandle socket, List<byte[]> messages)
+    {
+        Span<byte> buffer = stackalloc byte[8 << 10];
+        while ((int)Receive(socket, buffer, buffer.Length, 0) is > 0 and var received)
+        {
+            for (var at = 0; at + HeaderLength <= received; )
+            {
+                var length = Math.Clamp(BitConverter.ToInt32(buffer[at..]), HeaderLength, received - at);
+                if (BitConverter.ToUInt16(buffer[(at + 4)..]) == ByFamily && length >= HeaderLength + Attributes)
+                {
+                    messages.Add(buffer[(at + HeaderLength)..(at + length)].ToArray());
+                }
+
+                at += Align(length);
+            }
+        }
+    }
+
+    private static int Align(int length) => (length + 3) & ~3;
+
+    [LibraryImport("libc", EntryPoint = "socket")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int Socket(int domain, int type, int protocol);
+
+    [LibraryImport("libc", EntryPoint = "send")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial nint Send(SafeFileHandle socket, ReadOnlySpan<byte> buffer, nint length, int flags);
+
+    [LibraryImport("libc", EntryPoint = "recv")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial nint Receive(SafeFileHandle socket, Span<byte> buffer, nint length, int flags);
+}
