@@ -146,7 +146,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         {
             OomScoreAdjust = -999,
             Nice = Urgent,
-            RemovedBeforeStart = new KeepalivedConfig(directory, config).PidFiles,
+            RemovedBeforeStart = new KeepalivedConfig(directory, config).StaleFiles,
         },
         Bird => new ComponentSpec(name, programs.Bird, new BirdConfig(directory, config).Arguments) { OomScoreAdjust = -999, Nice = Urgent },
         _ => throw new ArgumentException($"Unknown component {name}"),
@@ -229,6 +229,9 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
             "--auto-compaction-retention", "0",
             "--quota-backend-bytes", StoreRoom.HardLimit(config.EtcdQuotaBytes).ToString(System.Globalization.CultureInfo.InvariantCulture),
             "--snapshot-count", "10000",
+
+            // The log makes a write durable. The database file can take several at once, and the limit keeps a busy member's batches small.
+            "--backend-batch-interval", "5s", "--backend-batch-limit", "500",
             "--logger", "zap", "--log-level", "warn",
         ];
         arguments.AddRange(programs.EtcdVersion switch
