@@ -43,7 +43,7 @@ internal static class IngressRights
         Metadata = new ObjectMeta { Namespace = "kube-system", Name = Name },
         Rules =
         [
-            new PolicyRule { ApiGroups = ["coordination.k8s.io"], Resources = ["leases"], ResourceNames = [ClusterDefaults.IngressLease], Verbs = ["get", "patch", "update"] },
+            new PolicyRule { ApiGroups = ["coordination.k8s.io"], Resources = ["leases"], ResourceNames = [ClusterDefaults.IngressLease], Verbs = ["get", "patch", "update", "watch"] },
             Rule("coordination.k8s.io", ["leases"], "create"), // what is to be made has no name yet
             Rule("", ["configmaps"], "create", "delete", "get", "list", "update", "watch"), // one for each namespace, and by IngressRestriction no other
         ],

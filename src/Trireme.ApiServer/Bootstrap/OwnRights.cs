@@ -73,7 +73,7 @@ internal static class OwnRights
             Metadata = new ObjectMeta { Namespace = "kube-system", Name = VirtualAddress },
             Rules =
             [
-                new PolicyRule { ApiGroups = ["coordination.k8s.io"], Resources = ["leases"], ResourceNames = ["trireme-virtual-ip"], Verbs = ["get", "update"] },
+                new PolicyRule { ApiGroups = ["coordination.k8s.io"], Resources = ["leases"], ResourceNames = ["trireme-virtual-ip"], Verbs = ["get", "update", "watch"] },
                 new PolicyRule { ApiGroups = ["coordination.k8s.io"], Resources = ["leases"], Verbs = ["create"] }, // what is to be made has no name yet
             ],
         },

@@ -168,9 +168,16 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
             }
 
             // The kernel's timeout means that the machine is gone. Any other error needs a failed probe to confirm it.
-            if (e.GetBaseException() is SocketException { SocketErrorCode: SocketError.TimedOut } || backend.ReportFailure())
+            var isGone = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.TimedOut };
+            if (isGone || backend.ReportFailure())
             {
                 GiveUp(backend, e.GetBaseException().Message);
+            }
+
+            // Even with no better server: TCP's backoff would keep its connections silent long after it returns.
+            if (isGone)
+            {
+                backend.CloseConnections();
             }
         }
     }

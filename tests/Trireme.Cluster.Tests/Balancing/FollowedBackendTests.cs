@@ -1,9 +1,11 @@
 using System.Collections.Concurrent;
 using System.Net;
+using System.Net.Sockets;
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Cluster.Balancing;
+using Trireme.Component.Lifetime;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Balancing;
@@ -74,6 +76,21 @@ public sealed class FollowedBackendTests : IAsyncLifetime
 
         await Eventually.HoldsAsync(() => changed.Task.IsCompleted, "the health changes");
         Assert.Equal(BackendHealth.Unreachable, Health);
+    }
+
+    [Fact]
+    public async Task Connections_to_a_machine_that_is_gone_end_even_without_another_server()
+    {
+        using var client = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        using var server = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        using var halts = HaltWatch.ByClockAlone(_time);
+        using var connection = new BalancedConnection(client, server, halts, _time);
+        _pool.Backends[0].Add(connection);
+
+        _refuses = true;
+        _lines.Writer.Complete(new IOException("timeout", new SocketException((int)SocketError.TimedOut)));
+
+        await Eventually.HoldsAsync(() => client.SafeHandle.IsClosed, "the client is sent away");
     }
 
     public async ValueTask DisposeAsync()
