@@ -105,8 +105,6 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
             throw new LabException($"lab \"{spec.Name}\" already exists: change 'disable' with 'trireme config set' on a server");
         }
 
-        var nodes = new NodeReadiness(client, spec, [.. revived], time, _start, progress) { Disabled = disabled };
-        var ready = nodes.WaitAsync(cancellationToken);
         var others = spec.Machines.Where(m => !IsSetUp(m)).ToList();
         if (begun && others.Count > 0)
         {
@@ -118,12 +116,15 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
             }
         }
 
-        await Task.WhenAll(others.Select(async machine =>
+        var joining = Task.WhenAll(others.Select(async machine =>
         {
             await lab.Machine(machine.Name).RunAsync([lab.Program, "join", .. JoinArguments(machine, first, secrets, images)], cancellationToken);
             await File.WriteAllTextAsync(SetUpMark(machine), "", cancellationToken);
             Report(machine.Name, "has joined");
         }));
+        var nodes = new NodeReadiness(client, spec, [.. revived], time, _start, progress) { Disabled = disabled, Joining = joining };
+        var ready = nodes.WaitAsync(cancellationToken);
+        await joining;
 
         var readyAfter = await ready;
         await lab.Network.RoutePodsAsync(nodes.PodRanges, cancellationToken);

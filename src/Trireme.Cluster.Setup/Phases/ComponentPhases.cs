@@ -6,6 +6,7 @@ using Trireme.Cluster.Engines;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Supervision;
 using Trireme.Cluster.VirtualIp;
+using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Phases;
@@ -13,7 +14,6 @@ namespace Trireme.Cluster.Phases;
 /// <summary>Starts the supervisor and, through it, the components.</summary>
 internal static class ComponentPhases
 {
-    private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan s_patience = PhaseContext.StartupTimeout;
 
     /// <summary>Makes the supervisor run these components beside those that it runs already.</summary>
@@ -120,7 +120,7 @@ internal static class ComponentPhases
                 spawned = true;
             }
 
-            await Task.Delay(TimeSpan.FromMilliseconds(10), context.Time, cancellationToken);
+            await Task.Delay(Polling.PauseAfter(context.Time.GetElapsedTime(start)), context.Time, cancellationToken);
         }
     }
 
@@ -171,7 +171,7 @@ internal static class ComponentPhases
                     CultureInfo.InvariantCulture, $"The API server is not ready after {s_patience.TotalSeconds:0} s: {last} (see {context.Directory.LogOf(MachineComponents.ApiServer)})"));
             }
 
-            await Task.Delay(s_poll, context.Time, cancellationToken);
+            await Task.Delay(Polling.PauseAfter(context.Time.GetElapsedTime(start)), context.Time, cancellationToken);
         }
     }
 }

@@ -7,6 +7,7 @@ using Trireme.Client;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Phases;
 
@@ -121,7 +122,7 @@ internal static class NodeNamePhases
                 }
             }
 
-            await Task.Delay(s_poll, context.Time, cancellationToken);
+            await Task.Delay(Polling.PauseAfter(context.Time.GetElapsedTime(start)), context.Time, cancellationToken);
         }
     }
 }

@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster;
+using Trireme.Primitives;
 
 namespace Trireme.Lab.Readiness;
 
@@ -16,8 +17,6 @@ namespace Trireme.Lab.Readiness;
 public sealed class NodeReadiness(
     IApiClient client, LabSpec lab, IReadOnlyCollection<string> revived, TimeProvider time, long start, Action<LabProgress> progress)
 {
-    private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(100);
-
     /// <summary>Longest time that a lab may take: far beyond what it takes, so that reaching it means a fault.</summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(3);
 
@@ -25,6 +24,9 @@ public sealed class NodeReadiness(
 
     /// <summary>The parts that nodes are not expected to have.</summary>
     public BuiltIn Disabled { get; init; }
+
+    /// <summary>The joins that are under way. They have timeouts of their own, and this one starts after them.</summary>
+    public Task Joining { get; init; } = Task.CompletedTask;
 
     /// <summary>Node name and pod range of the nodes that are Ready.</summary>
     public IEnumerable<(string Machine, string PodRange)> PodRanges => _podRanges.SelectMany(p => p.Value.Select(range => (p.Key, range)));
@@ -37,6 +39,7 @@ public sealed class NodeReadiness(
         var readyAfter = new Dictionary<string, TimeSpan>(StringComparer.Ordinal);
         var last = "the API server has not responded yet";
         var began = time.GetUtcNow() - time.GetElapsedTime(start);
+        var waitingSince = time.GetTimestamp();
         while (true)
         {
             try
@@ -66,12 +69,17 @@ public sealed class NodeReadiness(
                 last = e.Message;
             }
 
-            if (time.GetElapsedTime(start) > s_patience)
+            if (!Joining.IsCompleted)
+            {
+                waitingSince = time.GetTimestamp();
+            }
+
+            if (time.GetElapsedTime(waitingSince) > s_patience)
             {
                 throw new LabException($"not every node is Ready after {s_patience.TotalMinutes:0} minutes: {last}; logs are in each machine's data/logs");
             }
 
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Task.Delay(Polling.PauseAfter(time.GetElapsedTime(start)), time, cancellationToken);
         }
     }
 
