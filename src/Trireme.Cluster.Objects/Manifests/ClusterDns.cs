@@ -128,7 +128,7 @@ internal static class ClusterDns
                  "resources":{"requests":{"cpu":"50m","memory":"64Mi"},"limits":{"memory":"256Mi"}},
                  "lifecycle":{"preStop":{"sleep":{"seconds":3}} },
                  "startupProbe":{"httpGet":{"path":"/healthz","port":8181},"periodSeconds":1,"failureThreshold":180},
-                 "readinessProbe":{"httpGet":{"path":"/readyz","port":8181},"periodSeconds":5,"timeoutSeconds":2,"failureThreshold":2},
+                 "readinessProbe":{"httpGet":{"path":"/readyz","port":8181},"periodSeconds":3,"timeoutSeconds":2,"failureThreshold":2},
                  "livenessProbe":{"httpGet":{"path":"/healthz","port":8181},"periodSeconds":20,"timeoutSeconds":5,"failureThreshold":3}
                }]
              }

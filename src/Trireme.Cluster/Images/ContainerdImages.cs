@@ -11,7 +11,7 @@ public sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationTok
     private const string Pinned = "io.cri-containerd.pinned=pinned";
 
     private static readonly string[] s_references = [TriremeImages.PauseReference, TriremeImages.TriremeReference];
-    private static readonly TimeSpan s_period = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan s_period = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan s_retryPeriod = TimeSpan.FromSeconds(2);
 
     /// <param name="ctr">Path of the tool.</param>
