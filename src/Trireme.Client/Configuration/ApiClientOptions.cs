@@ -44,7 +44,7 @@ public sealed record ApiClientOptions
 
     /// <summary>
     /// How long to wait for a connection before the next server is tried. Null takes 1 s, or 3 s when there is only one server,
-    /// so that a busy machine does not turn into an unreachable one. Through a proxy it takes 10 s.
+    /// so that a busy machine does not turn into an unreachable one. Through a proxy or the local balancer it takes 10 s.
     /// </summary>
     public TimeSpan? ConnectTimeout { get; init; }
 

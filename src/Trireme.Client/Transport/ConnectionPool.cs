@@ -111,9 +111,23 @@ internal sealed class ConnectionPool : IDisposable
     internal static (TimeSpan Delay, TimeSpan Timeout) PingsOf(ApiClientOptions options) => options switch
     {
         { Pings: false } => (Timeout.InfiniteTimeSpan, s_pingTimeout),
-        { Servers: [{ IsLoopback: true, Port: Ports.Balancer }] } => (s_balancedPingInterval, s_balancedPingInterval),
+        _ when IsBalanced(options) => (s_balancedPingInterval, s_balancedPingInterval),
         _ => (s_pingDelay, s_pingTimeout),
     };
+
+    /// <summary>How long connecting may take, with the TLS handshake.</summary>
+    internal static TimeSpan ConnectTimeoutOf(ApiClientOptions options) => options switch
+    {
+        { ConnectTimeout: { } chosen } => chosen,
+
+        // A starved server would keep working on handshakes that their clients have given up.
+        _ when IsBalanced(options) => PeerConnection.ProcessTimeout,
+        { Proxy: not null } => TimeSpan.FromSeconds(10),
+        { Servers.Count: > 1 } => TimeSpan.FromSeconds(1),
+        _ => TimeSpan.FromSeconds(3),
+    };
+
+    private static bool IsBalanced(ApiClientOptions options) => options.Servers is [{ IsLoopback: true, Port: Ports.Balancer }];
 
     /// <summary>The caller holds the lock.</summary>
     private void Renew()
@@ -203,7 +217,7 @@ internal sealed class ConnectionPool : IDisposable
             AllowAutoRedirect = false,
             EnableMultipleHttp2Connections = true,
             InitialHttp2StreamWindowSize = 1 << 20,
-            ConnectTimeout = _options.ConnectTimeout ?? TimeSpan.FromSeconds(_options switch { { Proxy: not null } => 10, { Servers.Count: > 1 } => 1, _ => 3 }),
+            ConnectTimeout = ConnectTimeoutOf(_options),
             KeepAlivePingDelay = pingDelay,
             KeepAlivePingTimeout = pingTimeout,
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.Always,

@@ -293,7 +293,7 @@ internal sealed class CriClient : ICri, IDisposable
     private static Exception Translate(RpcException e, CancellationToken cancellationToken) =>
         e.StatusCode == StatusCode.Cancelled && cancellationToken.IsCancellationRequested
             ? new OperationCanceledException(e.Status.Detail, e, cancellationToken)
-            : new CriException(e.StatusCode, e.Status.Detail, e);
+            : new CriException(e.StatusCode, e.Status.Detail is { Length: > 0 } detail ? detail : e.StatusCode.ToString(), e);
 
     private async Task<T> CallAsync<T>(
         Func<CallOptions, AsyncUnaryCall<T>> call, TimeSpan? timeout, CancellationToken cancellationToken, [CallerMemberName] string caller = "")

@@ -10,15 +10,17 @@ namespace Trireme.Client.Tests.Transport;
 public sealed class ConnectionPoolTests
 {
     [Theory]
-    [InlineData(60, "https://127.0.0.1:7443")]
-    [InlineData(5, "https://127.0.0.1:6443")]
-    [InlineData(5, "https://192.0.2.1:7443")]
-    [InlineData(5, "https://127.0.0.1:7443", "https://192.0.2.1:6443")]
-    public void Only_the_local_balancer_may_be_silent_for_long(int seconds, params string[] servers)
+    [InlineData(60, 10, "https://127.0.0.1:7443")]
+    [InlineData(5, 3, "https://127.0.0.1:6443")]
+    [InlineData(5, 3, "https://192.0.2.1:7443")]
+    [InlineData(5, 1, "https://127.0.0.1:7443", "https://192.0.2.1:6443")]
+    public void Only_the_local_balancer_may_be_silent_for_long(int silence, int connect, params string[] servers)
     {
-        var (delay, timeout) = ConnectionPool.PingsOf(new() { Servers = [.. servers.Select(s => new Uri(s))] });
+        var options = new ApiClientOptions { Servers = [.. servers.Select(s => new Uri(s))] };
+        var (delay, timeout) = ConnectionPool.PingsOf(options);
 
-        Assert.Equal(TimeSpan.FromSeconds(seconds), delay + timeout);
+        Assert.Equal(silence, (delay + timeout).TotalSeconds);
+        Assert.Equal(connect, ConnectionPool.ConnectTimeoutOf(options).TotalSeconds);
     }
 
     [Fact]
