@@ -30,6 +30,7 @@ settings-witness   30 lab | Settings reach a witness, and a server that was off
 situations        150 lab curl openssl mmdebstrap | The shop recovers from each chaos situation without losing an order
 soak              150 root amd64 dotnet | The shop through the loss of each machine, and eight situations in a row
 soak-volumes       60 root dotnet | Ceph keeps its data through removed, wiped and lost machines
+starvation         30 lab | A cluster forms on a quarter of a core for each server, and outlasts a twentieth
 storage-faults    240 lab dotnet ceph-osd | PostgreSQL loses no acknowledged transaction in 50 seeded faults
 storage-lifecycle  90 lab busybox ceph-osd | A replicated volume loses no write through maintenance and a full pool
 storage-planted    45 lab dotnet ceph-osd | storage-faults finds two writers when the blocklist is skipped
@@ -61,6 +62,7 @@ run_settings-witness() { "$system/settings-test" "$binary" "$lab" witness; }
 run_situations() { TRIREME=$binary "$system/situations"; }
 run_soak() { ./test endtoend --soak; }
 run_soak-volumes() { ./test volumes --soak; }
+run_starvation() { "$system/starvation" "$binary" "$lab"; }
 run_storage-faults() { bench/storage faults --binary "$binary"; }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
 run_upgrade-older() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
