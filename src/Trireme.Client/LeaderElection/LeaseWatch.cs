@@ -45,9 +45,10 @@ internal sealed class LeaseWatch(IApiClient client, LeaderElectionOptions option
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var reading = ReadAsync(known, Observe, stop.Token);
 
-        // The timer is set again only when it fires, as each change of it wakes another thread.
+        // The timer is set again only when it fires, as each change of it wakes another thread. A delay of less
+        // than a millisecond would return at once, and spin.
         var remaining = maxSilence;
-        while (remaining > TimeSpan.Zero && !reading.IsCompleted && !stop.IsCancellationRequested)
+        while (remaining.TotalMilliseconds >= 1 && !reading.IsCompleted && !stop.IsCancellationRequested)
         {
             await Task.WhenAny(reading, Task.Delay(remaining, time, stop.Token));
             remaining = maxSilence - time.GetElapsedTime(Volatile.Read(ref changedAt));
