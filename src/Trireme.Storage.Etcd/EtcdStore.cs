@@ -171,7 +171,7 @@ public sealed class EtcdStore : IRevisionedStore
         }
     }
 
-    /// <summary>Bytes that objects and their history take in the file of the member in use; it lags behind writes by a fraction of a second.</summary>
+    /// <summary>Bytes that objects and their history take in the file of the member in use; it lags behind writes by one batch, of up to 5 s.</summary>
     /// <exception cref="StoreUnavailableException">No member says it.</exception>
     public async Task<long> BytesInUseAsync(CancellationToken cancellationToken)
     {

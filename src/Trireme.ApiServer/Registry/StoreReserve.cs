@@ -33,12 +33,16 @@ internal sealed class StoreReserve(StoreSpace? space, Func<long> changedBytes, T
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        (long Bytes, long Changed) committed = (-1, 0);
         while (space is not null)
         {
             var changedBefore = changedBytes();
             try
             {
-                Volatile.Write(ref _used, await space.BytesInUseAsync(cancellationToken));
+                // etcd's figure moves only when it commits a batch, so changes since it last moved are not in it.
+                var reported = await space.BytesInUseAsync(cancellationToken);
+                committed = reported == committed.Bytes ? committed : (reported, changedBefore);
+                Volatile.Write(ref _used, reported + changedBytes() - committed.Changed);
             }
             catch (StoreUnavailableException)
             {

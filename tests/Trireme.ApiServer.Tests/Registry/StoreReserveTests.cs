@@ -64,6 +64,42 @@ public sealed class StoreReserveTests
     }
 
     [Fact]
+    public async Task Writes_count_before_etcd_has_committed_their_batch()
+    {
+        var (time, reported, reads) = (new FakeTimeProvider(), 30_000L, 0);
+        var space = new StoreSpace(50_000, _ =>
+        {
+            Interlocked.Increment(ref reads);
+            return Task.FromResult(reported);
+        });
+        await using var api = await new RegistryHarness(time: time, options: new ResourceRegistryOptions { StoreSpace = space }).WithNamespaceAsync();
+        api.User = new UserInfo("tenant", UserInfo.AllAuthenticated);
+        await AwaitReadsAsync();
+        (await api.PostAsync(ConfigMaps, Large("large", 'x', 25_000))).Demand(201);
+        await api.Registry.WaitUntilCurrentAsync("", "configmaps", CancellationToken.None);
+
+        await AwaitReadsAsync();
+        (await api.PostAsync(ConfigMaps, Large("more", 'x', 1))).Demand(403);
+
+        reported = 31_000;
+        await AwaitReadsAsync();
+        (await api.PostAsync(ConfigMaps, Large("more", 'x', 1))).Demand(201);
+
+        // One read may be under way, and the last may not have been taken in yet.
+        Task AwaitReadsAsync()
+        {
+            var wanted = Volatile.Read(ref reads) + 3;
+            return TestKit.Eventually.HoldsAsync(
+                () =>
+                {
+                    time.Advance(TimeSpan.FromSeconds(1));
+                    return Volatile.Read(ref reads) >= wanted;
+                },
+                "the size is read");
+        }
+    }
+
+    [Fact]
     public async Task Changes_of_other_servers_count_as_a_sign_of_quorum()
     {
         var time = new FakeTimeProvider();
