@@ -116,7 +116,9 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
 
             // Clients are sent away only when there is a server that is better for them.
             var useless = backend.Health == BackendHealth.Unreachable || time.GetElapsedTime(readyOrGone) > s_notReadyGrace;
-            if (useless && pool.HasReady)
+            var staysSilent = backend.Health == BackendHealth.Unreachable && time.GetElapsedTime(failingSince) > s_notReadyGrace;
+            var anotherServesReads = pool.Backends.Any(b => b.Health == BackendHealth.NotReady);
+            if ((useless && pool.HasReady) || (staysSilent && anotherServesReads))
             {
                 backend.CloseConnections();
             }
@@ -168,7 +170,8 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
             }
 
             // The kernel's timeout means that the machine is gone. Any other error needs a failed probe to confirm it.
-            var isGone = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.TimedOut };
+            var isConnecting = e is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError };
+            var isGone = !isConnecting && e.GetBaseException() is SocketException { SocketErrorCode: SocketError.TimedOut };
             if (isGone || backend.ReportFailure())
             {
                 GiveUp(backend, e.GetBaseException().Message);

@@ -93,6 +93,19 @@ public sealed class FollowedBackendTests : IAsyncLifetime
         await Eventually.HoldsAsync(() => client.SafeHandle.IsClosed, "the client is sent away");
     }
 
+    [Fact]
+    public async Task One_slow_connect_does_not_give_a_server_up()
+    {
+        var changes = 0;
+        _pool.HealthChanged += () => Interlocked.Increment(ref changes);
+        var timeout = new SocketException((int)SocketError.TimedOut);
+
+        _lines.Writer.Complete(new HttpRequestException(HttpRequestError.ConnectionError, "timeout", timeout));
+
+        await Eventually.HoldsAsync(() => Volatile.Read(ref _requests) > 2, "a probe follows");
+        Assert.Equal(0, Volatile.Read(ref changes));
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
