@@ -15,8 +15,10 @@ internal static class Headroom
             (long)shortest.TotalMilliseconds,
             (long)longest.TotalMilliseconds
         );
-        return milliseconds < 1000
-            ? TimeSpan.FromMilliseconds(milliseconds)
-            : Polling.Align(TimeSpan.FromSeconds(milliseconds / 1000));
+        var latest = TimeSpan.FromMilliseconds(milliseconds);
+        var onTick = milliseconds < 1000 ? latest : Polling.Align(TimeSpan.FromSeconds(milliseconds / 1000));
+
+        // One earlier tick keeps the phase, where cutting the pause would lose it for good.
+        return onTick > latest ? onTick - Polling.Tick : onTick;
     }
 }

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Cri;
-using Trireme.Kubelet.HealthChecks;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.NodeStatus;

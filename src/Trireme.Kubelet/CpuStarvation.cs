@@ -1,7 +1,7 @@
 using Trireme.Component.Resources;
 using Trireme.Primitives;
 
-namespace Trireme.Kubelet.HealthChecks;
+namespace Trireme.Kubelet;
 
 /// <summary>Finds out whether the whole node is short of CPU, so that a timeout says little about its target.</summary>
 /// <remarks>

@@ -1,9 +1,8 @@
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Component.Resources;
-using Trireme.Kubelet.HealthChecks;
 using Trireme.TestKit;
 
-namespace Trireme.Kubelet.Tests.HealthChecks;
+namespace Trireme.Kubelet.Tests;
 
 public sealed class CpuStarvationTests
 {
