@@ -1,21 +1,26 @@
-# Counts the work of a set of processes, for bench/idle. The caller sets $work, $settle and $seconds.
+# Counts the work of a set of processes, for bench/idle. The caller sets $binary, $work, $settle and $seconds.
 # shellcheck shell=bash disable=SC2154
 
-# Prints "PID OWNER NAME CPU-TICKS WAKE-UPS BYTES-WRITTEN PSS-KIB" for each PID of stdin.
-# The CPU time and the bytes include children that have exited. Wake-ups are voluntary context switches.
+# For each PID of stdin, prints "process PID OWNER NAME CPU-TICKS BYTES-WRITTEN PSS-KIB", and "thread PID ID WAKE-UPS".
+# The CPU time and the bytes include children that have exited. Wake-ups are the voluntary context switches of the
+# threads that still run at the end.
 sample_processes() {
   local pid program command owner stat
   while read -r pid; do
     { read -rd '' program; read -rd '' command || true; } < "/proc/$pid/cmdline" || continue
     program=${program##*/} owner=other
-    [ "$program" != trireme ] || program=$command owner=trireme
+    [[ $program != trireme && $program != "${binary##*/}" ]] || program=$command owner=trireme
     stat=$(< "/proc/$pid/stat") || continue
-    awk -v head="$pid $owner ${program// /_}" -v stat="${stat##*) }" '
-      $1 == "voluntary_ctxt_switches:" { wakeups += $2 }
-      $1 == "write_bytes:" { written = $2 }
-      $1 == "Pss:" { memory = $2 }
-      END { split(stat, field); printf "%s %d %d %.0f %d\n", head, field[12] + field[13] + field[14] + field[15], wakeups, written, memory }
-    ' "/proc/$pid"/{io,smaps_rollup,task/*/status} || true
+    { cat "/proc/$pid"/{io,smaps_rollup,task/*/status} || true; } |
+      awk -v pid="$pid" -v head="$owner ${program// /_}" -v stat="${stat##*) }" '
+        $1 == "write_bytes:" { written = $2 }
+        $1 == "Pss:" { memory = $2 }
+        $1 == "Pid:" { thread = $2 }
+        $1 == "voluntary_ctxt_switches:" { print "thread", pid, thread, $2 }
+        END {
+          split(stat, field)
+          printf "process %s %s %d %.0f %d\n", pid, head, field[12] + field[13] + field[14] + field[15], written, memory
+        }'
   done 2> /dev/null
 }
 
@@ -61,12 +66,16 @@ account() {
       if (owner[pid] == "trireme") sum["trireme", column] += value
     }
     function row(key) {
-      return sprintf("%-24s %9.1f %10.0f %12.1f %12.1f %8.0f", key, sum[key, 4] * 1000 / tick / elapsed, sum[key, 5] / elapsed,
-        sum[key, 0] * 60 / seconds, sum[key, 6] / 1000 / elapsed, sum[key, 7] / 1024)
+      return sprintf("%-24s %9.1f %10.0f %12.1f %12.1f %8.0f", key, sum[key, "cpu"] * 1000 / tick / elapsed,
+        sum[key, "wakeups"] / elapsed, sum[key, "children"] * 60 / seconds, sum[key, "written"] / 1000 / elapsed, sum[key, "memory"] / 1024)
     }
-    FILENAME ~ /before$/ { name[$1] = $3; owner[$1] = $2; for (i = 4; i <= 6; i++) before[$1, i] = $i }
-    FILENAME ~ /after$/ && $1 in name { names[$3]; for (i = 4; i <= 7; i++) add($1, i, $i - before[$1, i]) }
-    FILENAME ~ /forks$/ && $2 in name { name[$1] = name[$2]; owner[$1] = owner[$2]; add($1, 0, 1) }
+    FILENAME ~ /before$/ && $1 == "process" { owner[$2] = $3; name[$2] = $4; cpu[$2] = $5; written[$2] = $6 }
+    FILENAME ~ /before$/ && $1 == "thread" { wakeups[$3] = $4 }
+    FILENAME ~ /after$/ && $2 in name && $1 == "thread" { add($2, "wakeups", $4 - wakeups[$3]) }
+    FILENAME ~ /after$/ && $2 in name && $1 == "process" {
+      names[$4]; add($2, "cpu", $5 - cpu[$2]); add($2, "written", $6 - written[$2]); add($2, "memory", $7)
+    }
+    FILENAME ~ /forks$/ && $2 in name { name[$1] = name[$2]; owner[$1] = owner[$2]; add($1, "children", 1) }
     END { for (key in names) print row(key) | "sort -k2,2nr"; close("sort -k2,2nr"); print row("trireme"); print row("all") }
   ' "$work"/{before,after,forks}
   awk -v elapsed="$elapsed" '
