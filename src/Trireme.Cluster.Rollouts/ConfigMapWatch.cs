@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
@@ -31,7 +32,8 @@ internal sealed class ConfigMapWatch(string @namespace, string name, TimeProvide
             {
                 await WatchAsync(client, round.Token);
             }
-            catch (Exception error) when (error is OperationCanceledException || ExpectedFailure.Is(error))
+            catch (Exception error)
+                when (error is OperationCanceledException or JsonException || ExpectedFailure.Is(error))
             {
                 // Until a server of this version has run, nodes lack the right to watch.
                 logger.LogDebug("The watch of ConfigMap {Name} ended: {Error}", name, error.Message);

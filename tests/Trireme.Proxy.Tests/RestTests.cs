@@ -71,7 +71,20 @@ public sealed class RestTests : IEventRecorder, IAsyncDisposable
         await UntilAsync(() => syncs > 0, TimeSpan.FromMilliseconds(200));
 
         var (listings, began) = (_host.Listings, syncs);
-        await UntilAsync(() => syncs > began + 5, TimeSpan.FromSeconds(5));
+        for (var round = 1; round <= 6; round++)
+        {
+            // However slow the host is, the clock must not reach the resync.
+            var limit = _time.GetUtcNow() + TimeSpan.FromMinutes(4);
+            await Eventually.HoldsAsync(
+                () =>
+                {
+                    _time.Advance(_time.GetUtcNow() < limit ? TimeSpan.FromSeconds(5) : TimeSpan.FromMilliseconds(10));
+                    return syncs >= began + round;
+                },
+                "the proxier has synced"
+            );
+        }
+
         Assert.Equal(listings, _host.Listings);
 
         _machine.Inside("nft", $"add table ip {Ruleset.Table}").Succeeded();

@@ -30,7 +30,7 @@ internal sealed class PeerReadiness(
     {
         using var timeout = new CancellationTokenSource(s_timeout, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-        var url = new Uri($"https://{new IPEndPoint(server.Address, server.Port)}/readyz");
+        var url = new UriBuilder("https", server.Address.ToString(), server.Port, "/readyz").Uri;
         using var request = new HttpRequestMessage(HttpMethod.Get, url);
         PeerTransport.Introduce(request.Headers, UserInfo.ApiServer);
         try

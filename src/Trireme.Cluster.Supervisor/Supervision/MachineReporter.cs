@@ -29,7 +29,9 @@ internal sealed class MachineReporter(MachineDirectory directory, Func<MachineCo
                 {
                     Since = said?.Since,
                     Members = watch.Confirmed?.OrderBy(m => m.Id).Select(m => m.ToFacts()).ToList(),
-                    VirtualAddresses = config() is { IsServer: true, VirtualIP: { } address } ? [new($"{address}", FollowsHealth: true, InterfaceAddress.All().Any(own => own.Address.Equals(address)))] : null,
+                    VirtualAddresses = config() is { IsServer: true, VirtualIP: { } address }
+                        ? [new($"{address}", FollowsHealth: true, InterfaceAddress.All().Any(own => own.Address.Equals(address)))]
+                        : null,
                 };
                 said = facts.ToJson() == said?.ToJson() ? facts : facts with { Since = time.GetUtcNow() };
                 try

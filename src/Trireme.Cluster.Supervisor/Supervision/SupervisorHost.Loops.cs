@@ -20,7 +20,9 @@ public sealed partial class SupervisorHost
     private Task TendStoreAsync(CancellationToken cancellationToken)
     {
         var room = new StoreRoom(_config.EtcdQuotaBytes, () => ConnectGuarded("the etcd database is near its quota"), _time, _logger);
-        return WithEventsAsync((events, stop) => new StoreUpkeep(_directory, _endpoints, () => _config, room, events, _time, _logger) { Members = () => _members.Members }.RunAsync(stop), cancellationToken);
+        return WithEventsAsync(
+            (events, stop) => new StoreUpkeep(_directory, _endpoints, () => _config, room, events, _time, _logger) { Members = () => _members.Members }.RunAsync(stop),
+            cancellationToken);
     }
 
     private async Task FollowAuthoritiesAsync(CancellationToken cancellationToken)
