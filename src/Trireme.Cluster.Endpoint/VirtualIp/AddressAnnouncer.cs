@@ -45,7 +45,7 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
         {
             while (!cancellationToken.IsCancellationRequested && !campaign.IsCompleted && Holding() == device)
             {
-                if (lease.IsHeld)
+                if (lease.IsHeld || lease.IsUnopposed)
                 {
                     Announce(socket);
                 }

@@ -31,13 +31,19 @@ internal sealed class AnnouncerLease(IApiClient client, string identity, TimePro
     private long _renewedAt;
     private long? _challengedAt;
     private long? _watchRefusedAt;
+    private bool _wasAnswered;
     private volatile bool _isHeld;
+    private volatile bool _isUnopposed;
 
     /// <summary>Raised when <see cref="IsHeld"/> turns true.</summary>
     public event Action? Acquired;
 
     /// <summary>Whether this machine is the one to announce. For any thread.</summary>
     public bool IsHeld => _isHeld;
+
+    /// <summary>Whether the holder has not answered this machine's first challenge so far. For any thread.</summary>
+    /// <remarks>A holder that is cut off announces for a few more seconds, and clients would stay with it.</remarks>
+    public bool IsUnopposed => _isUnopposed;
 
     /// <summary>Campaigns until cancelled, then releases the Lease.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -76,6 +82,7 @@ internal sealed class AnnouncerLease(IApiClient client, string identity, TimePro
             _known = await DecideAsync(lease, either.Token);
             var wasHeld = _isHeld;
             _isHeld = IsOwn(_known);
+            _isUnopposed = !_isHeld && !_wasAnswered && _challengedAt is not null;
             if (_isHeld && !wasHeld)
             {
                 logger.LogInformation("Became leader of {Lease} as {Identity}", Name, identity);
@@ -85,7 +92,7 @@ internal sealed class AnnouncerLease(IApiClient client, string identity, TimePro
         catch (Exception error) when (IsTransient(error))
         {
             logger.LogDebug("Lease {Lease} could not be checked: {Reason}", Name, error.Message);
-            _isHeld = false;
+            (_isHeld, _isUnopposed) = (false, false);
         }
     }
 
@@ -118,6 +125,7 @@ internal sealed class AnnouncerLease(IApiClient client, string identity, TimePro
             || _known.Spec?.RenewTime != lease.Spec?.RenewTime
         )
         {
+            _wasAnswered = _known is not null;
             (_known, _renewedAt, _challengedAt) = (lease, time.GetTimestamp(), null);
         }
 
