@@ -3,7 +3,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
 
-/// <summary>Decides, on every tick and when the health of a server changes, how far this machine may answer to the virtual address.</summary>
+/// <summary>Decides whether this machine may hold the virtual IP, on every tick and when an API server's health changes.</summary>
 /// <remarks>
 /// While no other machine can serve better, keepalived may hold the address; it reads this from a file. When no API server is ready and one is out of reach, keepalived
 /// lets go, for that one may be ready on the other side of a partition. If it is not, the address is still worth something: servers without a quorum answer reads, and

@@ -51,6 +51,36 @@ public sealed class AnnouncerLeaseTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_rival_announces_before_it_has_the_lease_if_the_holder_is_silent()
+    {
+        await RunForAsync(1, _holder);
+
+        await RunForAsync(0.5, _rival);
+        Assert.False(_rival.IsUnopposed, "the holder has had no time to answer");
+        await RunForAsync(0.5, _rival);
+        Assert.Equal((true, false), (_rival.IsUnopposed, _rival.IsHeld));
+
+        _api.Unreachable = true;
+        await RunForAsync(0.5, _rival);
+        Assert.False(_rival.IsUnopposed, "a rival that is cut off must not take clients");
+    }
+
+    [Fact]
+    public async Task A_rival_stops_announcing_once_a_slow_holder_has_answered()
+    {
+        await RunForAsync(1, _holder);
+        await RunForAsync(1, _rival);
+        Assert.True(_rival.IsUnopposed);
+
+        for (var answer = 0; answer < 5; answer++)
+        {
+            await RunForAsync(0.5, _holder);
+            await RunForAsync(1, _rival);
+            Assert.Equal((true, false), (_holder.IsHeld, _rival.IsUnopposed));
+        }
+    }
+
+    [Fact]
     public async Task A_candidate_of_the_previous_release_keeps_the_lease_that_it_takes()
     {
         await RunForAsync(1, _holder);
