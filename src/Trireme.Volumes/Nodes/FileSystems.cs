@@ -42,9 +42,22 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
         CancellationToken cancellationToken
     )
     {
-        var existing = await DetectAsync(device, spec.Handle, cancellationToken);
+        var head = await ReadHeadAsync(device, spec.Handle, cancellationToken);
+        var existing = await DetectAsync(device, head, spec.Handle, cancellationToken);
         var type = existing ?? await FormatAsync(device, spec, cancellationToken);
-        if (existing == Ext4 && !spec.IsReadOnly)
+
+        // A clone or a restored image can be larger than its file system. The way to grow it is chosen before
+        // mounting, because a mount cannot be taken back: another process may have copied the mount namespace.
+        var mayBeSmall = existing is not null && !spec.IsReadOnly;
+        var growsOffline = existing == Ext4 && !Ext4Growth.WorksOnline;
+        if (mayBeSmall && growsOffline && Ext4Growth.FileSystemSize(head) < SizeOf(device))
+        {
+            await CheckExt4Async(device, "-pf", cancellationToken);
+
+            // Interrupting an offline resize can damage the file system.
+            WarnIfNotGrown(client, await HostTool.TryAsync(["resize2fs", device], CancellationToken.None));
+        }
+        else if (existing == Ext4 && !spec.IsReadOnly)
         {
             await CheckExt4Async(device, "-p", cancellationToken);
         }
@@ -79,9 +92,9 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
             await FinishFormatAsync(client, cancellationToken);
         }
 
-        if (!spec.IsReadOnly && existing is not null)
+        if (mayBeSmall && !growsOffline)
         {
-            await FillDeviceAsync(client, device, mount, cancellationToken);
+            WarnIfNotGrown(client, await TryGrowAsync(client, device, cancellationToken));
         }
     }
 
@@ -111,21 +124,26 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
     private static IOException NotBlank(VolumeHandle volume) =>
         new($"volume {volume} holds data but no xfs or ext4 file system, so it is not formatted");
 
-    /// <summary>Returns the file system type, or null where a finished superblock was never written.</summary>
-    private static async Task<string?> DetectAsync(
+    private static async Task<byte[]> ReadHeadAsync(
         string device,
         VolumeHandle volume,
         CancellationToken cancellationToken
     )
     {
-        // blkid cannot decide this: it reports a read error and an empty device alike.
         var dump = await HostTool.RunAsync(["od", "-An", "-v", "-tx1", "-N2048", device], cancellationToken);
         var head = Convert.FromHexString(string.Concat(dump.Where(char.IsAsciiHexDigit)));
-        if (head.Length != 2048)
-        {
-            throw new IOException($"cannot read the superblock of volume {volume}");
-        }
+        return head.Length == 2048 ? head : throw new IOException($"cannot read the superblock of volume {volume}");
+    }
 
+    /// <summary>Returns the file system type, or null where a finished superblock was never written.</summary>
+    private static async Task<string?> DetectAsync(
+        string device,
+        byte[] head,
+        VolumeHandle volume,
+        CancellationToken cancellationToken
+    )
+    {
+        // blkid cannot decide this: it reports a read error and an empty device alike.
         var isUnfinishedXfs = head.AsSpan().StartsWith("XFSB"u8) && head[XfsInProgressOffset] != 0;
         if (isUnfinishedXfs || Array.TrueForAll(head, value => value == 0))
         {
@@ -197,25 +215,8 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
         await ceph.RbdAsync(["image-meta", "remove", client.Volume.ImageSpec, FormattingKey], cancellationToken);
     }
 
-    // A clone or a restored image can be larger than its file system.
-    private async Task FillDeviceAsync(
-        ClientDirectory client,
-        string device,
-        string[] mount,
-        CancellationToken cancellationToken
-    )
+    private void WarnIfNotGrown(ClientDirectory client, ProcessResult result)
     {
-        var result = await TryGrowAsync(client, device, cancellationToken);
-        if (GrowsOnlyOffline(result))
-        {
-            await MountEntry.DetachAsync(client.Mount, force: false, cancellationToken);
-            await CheckExt4Async(device, "-pf", cancellationToken);
-
-            // Interrupting an offline resize can damage the file system.
-            result = await HostTool.TryAsync(["resize2fs", device], CancellationToken.None);
-            await HostTool.RunAsync(mount, cancellationToken);
-        }
-
         if (!result.Succeeded)
         {
             logger.LogWarning("Failed to grow volume {Volume}: {Error}", client.Volume, result.LastErrorLine);
