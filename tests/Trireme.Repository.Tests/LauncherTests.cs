@@ -110,6 +110,25 @@ public sealed class LauncherTests : IDisposable
         string[] Builds() => Directory.GetDirectories(Path.Combine(_root, "artifacts"), "quick-*");
     }
 
+    [Theory]
+    [InlineData("echo changed > src/Program.cs", false)]
+    [InlineData("echo changed > Directory.Packages.props", true)]
+    [InlineData("echo changed > artifacts/obj/Trireme/project.assets.json", true)]
+    [InlineData("rm package.sha512", true)]
+    public void Packages_are_restored_again_only_if_that_could_change_them(string change, bool restores)
+    {
+        Script("tools/dotnet", "echo \"$*\" >> calls; mkdir artifacts/trireme.new; cp /bin/true artifacts/trireme.new/trireme");
+        Write("package.sha512", "");
+        Write("artifacts/obj/Trireme/project.nuget.cache", $"\"{_root}/package.sha512\",");
+        Script("change", change);
+
+        Assert.Equal(0, Run("eng/publish", ""));
+        Assert.Equal(0, Run("change", ""));
+        Assert.Equal(0, Run("eng/publish", ""));
+
+        Assert.Equal([true, restores], Calls().Select(call => !call.Contains("--no-restore", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public void A_failed_build_does_not_run_the_old_binary()
     {
