@@ -1,6 +1,6 @@
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
-using Trireme.Cluster.Redaction;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;
 

@@ -1,5 +1,4 @@
 using Trireme.Api;
-using Trireme.Cluster.Redaction;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;

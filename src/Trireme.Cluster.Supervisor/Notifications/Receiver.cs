@@ -2,7 +2,6 @@ using System.Net.Http.Headers;
 using System.Security.Cryptography;
 using System.Text;
 using Trireme.Cluster.Diagnostics;
-using Trireme.Cluster.Redaction;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;

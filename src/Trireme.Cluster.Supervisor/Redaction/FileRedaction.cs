@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using Trireme.Api.Documents;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Redaction;
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text;
 using System.Text.RegularExpressions;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Redaction;
 
@@ -8,7 +9,7 @@ namespace Trireme.Cluster.Redaction;
 /// <remarks>Add all values first. Masking is then thread-safe.</remarks>
 internal sealed partial class KnownSecrets
 {
-    public const string Mask = "[redacted]";
+    public const string Mask = SecretPatterns.Mask;
 
     /// <summary>Shorter values would match ordinary words and numbers.</summary>
     public const int MinLength = 6;

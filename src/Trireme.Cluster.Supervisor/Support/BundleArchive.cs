@@ -6,6 +6,7 @@ using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Redaction;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Support;
 

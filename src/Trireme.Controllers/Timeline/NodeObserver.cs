@@ -2,6 +2,7 @@ using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Timeline;
 using Trireme.Client.Informers;
+using Trireme.Controllers.NodeLifecycle;
 
 namespace Trireme.Controllers.Timeline;
 
@@ -53,12 +54,15 @@ internal sealed class NodeObserver(Observations observations, WorkloadLookup wor
         {
             var entry = Entry(node, reason == Cordoned ? TimelineEntry.Change : TimelineEntry.Failure, reason, message);
             var isJoining = reason == NotReady && old?.IsReady() != true;
+            var cutsPodsOff =
+                reason is NodeProblems.Disk or NodeProblems.Network && ProblemResponse.ProblemOf(node)?.Type == reason;
             observations.Begin(
                 entry with
                 {
                     Approximate = old is null,
                 },
-                isJoining ? node.Metadata.CreationTimestamp + Observations.StartupGrace : null
+                isJoining ? node.Metadata.CreationTimestamp + Observations.StartupGrace : null,
+                cutsPodsOff ? entry.Affects : null
             );
         }
 

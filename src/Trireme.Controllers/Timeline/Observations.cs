@@ -11,6 +11,9 @@ internal sealed class Observations(TimeProvider time)
     // About twice as many as a trim leaves.
     private const int MaxUnsaved = 8192;
 
+    // Evacuation takes less. A workload that is lost later may have left the node long before.
+    private static readonly TimeSpan s_maxBackdating = TimeSpan.FromMinutes(3);
+
     private readonly Lock _lock = new();
     private readonly Dictionary<(TimelineSubject, string), Period> _periods = [];
     private TimelineLog _unsaved = new([]);
@@ -26,7 +29,7 @@ internal sealed class Observations(TimeProvider time)
     {
         lock (_lock)
         {
-            _unsaved.Add(entry with { Message = Shorten(entry.Message) });
+            _unsaved.Add(entry with { Message = Clean(entry.Message) });
             TrimIfLarge();
         }
 
@@ -34,7 +37,7 @@ internal sealed class Observations(TimeProvider time)
     }
 
     /// <summary>Opens a period. It is forgotten if it ends before <paramref name="countsFrom"/>.</summary>
-    public void Begin(TimelineEntry entry, DateTimeOffset? countsFrom)
+    public void Begin(TimelineEntry entry, DateTimeOffset? countsFrom, IEnumerable<string>? cutsOff = null)
     {
         lock (_lock)
         {
@@ -42,14 +45,31 @@ internal sealed class Observations(TimeProvider time)
                 entry with
                 {
                     Ongoing = true,
-                    Message = Shorten(entry.Message),
+                    Message = Clean(entry.Message),
                 },
                 countsFrom ?? default
-            );
+            )
+            {
+                CutOff = [.. cutsOff ?? []],
+            };
             _periods.TryAdd((entry.Subject, entry.Reason), period);
         }
 
         Changed.Call();
+    }
+
+    /// <summary>When a recent failure of its node cut a workload off from its clients. Each failure counts once.</summary>
+    public DateTimeOffset? TakeCutOff(TimelineSubject workload)
+    {
+        var name = workload.ToString();
+        lock (_lock)
+        {
+            var failures = _periods.Values.Where(period => period.CutOff.Contains(name)).ToList();
+            failures.ForEach(failure => failure.CutOff.Remove(name));
+            return failures
+                .Where(failure => Now - failure.Entry.Time <= s_maxBackdating)
+                .Min(failure => (DateTimeOffset?)failure.Entry.Time);
+        }
     }
 
     /// <summary>Notes the present cause of an open period, which keeps a final cause or else the longest one.</summary>
@@ -66,7 +86,7 @@ internal sealed class Observations(TimeProvider time)
             var lasted = isFinal ? TimeSpan.MaxValue : Now - period.Cause.Since;
             if (lasted > period.LongestCause)
             {
-                (period.Entry, period.LongestCause) = (period.Entry with { Message = Shorten(cause) }, lasted);
+                (period.Entry, period.LongestCause) = (period.Entry with { Message = Clean(cause) }, lasted);
             }
         }
     }
@@ -125,6 +145,10 @@ internal sealed class Observations(TimeProvider time)
         }
     }
 
+    // Events expire after an hour, but the timeline keeps their text for a week and in another namespace.
+    private static string Clean(string text) =>
+        Shorten(SecretPatterns.RedactCredentials(SecretPatterns.RedactKeys(text)));
+
     private static string Shorten(string text) =>
         text.Length <= MaxMessageLength ? text : string.Concat(text.EnumerateRunes().Take(MaxMessageLength - 1)) + "…";
 
@@ -133,6 +157,9 @@ internal sealed class Observations(TimeProvider time)
         public TimelineEntry Entry { get; set; } = entry;
 
         public DateTimeOffset CountsFrom => countsFrom;
+
+        /// <summary>The workloads whose pods stay ready during this failure, although they cannot serve.</summary>
+        public required HashSet<string> CutOff { get; init; }
 
         public (string? Text, DateTimeOffset Since) Cause { get; set; }
 

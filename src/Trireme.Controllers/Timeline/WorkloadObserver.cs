@@ -106,13 +106,19 @@ internal sealed class WorkloadObserver(Observations observations)
 
             if (after.IsDown && !before.IsDown)
             {
-                observations.Begin(
-                    Outage(workload),
-                    before.Wanted == 0 ? observations.Now + Observations.StartupGrace : null
-                );
+                // With more replicas, the others may have served until now.
+                var outage = Outage(workload);
+                if (observations.TakeCutOff(outage.Subject) is { } cutOff && before.Wanted == 1)
+                {
+                    outage = outage with { Time = cutOff, Approximate = true };
+                }
+
+                observations.Begin(outage, before.Wanted == 0 ? observations.Now + Observations.StartupGrace : null);
             }
             else if (before.IsDown && !after.IsDown)
             {
+                // A failure that began during this outage does not explain the next one.
+                observations.TakeCutOff(WorkloadLookup.SubjectOf(workload));
                 observations.End(WorkloadLookup.SubjectOf(workload), Unavailable);
             }
         }

@@ -14,6 +14,7 @@ using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Support;
 using Trireme.Cluster.Tests.Diagnostics;
 using Trireme.Component.Checkpoints;
+using Trireme.Primitives;
 using Trireme.TestKit.Client;
 
 namespace Trireme.Cluster.Tests.Support;

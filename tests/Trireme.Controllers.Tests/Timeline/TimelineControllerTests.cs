@@ -45,6 +45,52 @@ public sealed class TimelineControllerTests : IAsyncDisposable
         await _harness.StaysAsync(() => Writes == writes, TimeSpan.FromHours(1), TimeSpan.FromMinutes(2));
     }
 
+    [Theory]
+    [InlineData("NetworkProblem", "ForwardingBlocked", 30, true)]
+    [InlineData("DiskProblem", "Hung", 30, true)]
+    [InlineData("DiskProblem", "Slow", 30, false)]
+    [InlineData("RuntimeProblem", "Unresponsive", 30, false)]
+    [InlineData("NetworkProblem", "ForwardingBlocked", 600, false)]
+    public async Task An_outage_begins_when_the_only_replica_was_cut_off(
+        string type,
+        string reason,
+        int secondsUntilNotReady,
+        bool isBackdated
+    )
+    {
+        await StartAsync();
+        var node = Objects.Node("n1");
+        node.Status!.Conditions!.Add(
+            new()
+            {
+                Type = type,
+                Status = "True",
+                Reason = reason,
+            }
+        );
+        _harness.Api.Seed(node);
+        await UntilAsync(e => e.Reason == type);
+        _harness.Time.Advance(TimeSpan.FromSeconds(secondsUntilNotReady));
+
+        await SetReadyAsync(0);
+
+        await UntilAsync(e => e.Type == TimelineEntry.Outage);
+        var outage = Entries.Single(e => e.Type == TimelineEntry.Outage);
+        Assert.Equal(isBackdated, outage.Time == Entries.Single(e => e.Reason == type).Time);
+        Assert.Equal(isBackdated, outage.Approximate);
+    }
+
+    [Fact]
+    public async Task Credentials_in_an_event_are_not_stored()
+    {
+        await StartAsync();
+
+        Warn("Unhealthy", "Liveness probe failed: cannot reach postgres://app:hunter2@db/shop");
+
+        await UntilAsync(e => e.Reason == "Unhealthy");
+        Assert.EndsWith("postgres://[redacted]@db/shop", Entries.Single().Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Changes_are_named_without_their_values()
     {
@@ -251,7 +297,7 @@ public sealed class TimelineControllerTests : IAsyncDisposable
     private Task UntilAsync(Func<TimelineEntry, bool> matches) =>
         _harness.UntilAsync(() => Entries.Any(matches), s_step);
 
-    private void Warn(string reason) =>
+    private void Warn(string reason, string? message = null) =>
         _harness.Api.Seed(
             new Event
             {
@@ -264,6 +310,7 @@ public sealed class TimelineControllerTests : IAsyncDisposable
                 },
                 Type = "Warning",
                 Reason = reason,
+                Message = message,
                 FirstTimestamp = _harness.Time.GetUtcNow(),
             }
         );

@@ -1,14 +1,16 @@
 using System.Text.RegularExpressions;
 
-namespace Trireme.Cluster.Redaction;
+namespace Trireme.Primitives;
 
 /// <summary>Masks what looks like a credential, for values that are not known: expired, deleted or foreign.</summary>
-internal static partial class SecretPatterns
+public static partial class SecretPatterns
 {
-    private const string KeepPrefix = "${keep}" + KnownSecrets.Mask;
+    public const string Mask = "[redacted]";
+
+    private const string KeepPrefix = "${keep}" + Mask;
 
     /// <summary>Masks private keys, which span lines.</summary>
-    public static string RedactKeys(string text) => PrivateKey().Replace(text, KnownSecrets.Mask);
+    public static string RedactKeys(string text) => PrivateKey().Replace(text, Mask);
 
     public static string Redact(string line) => RedactCredentials(WorkloadText().Replace(line, KeepPrefix));
 
@@ -18,8 +20,8 @@ internal static partial class SecretPatterns
         line = UrlCredential().Replace(line, KeepPrefix);
         line = AuthorizationValue().Replace(line, KeepPrefix);
         line = NamedCredential().Replace(line, KeepPrefix);
-        line = TokenShape().Replace(line, KnownSecrets.Mask);
-        return Base64Run().Replace(line, run => LooksRandom(run.Value) ? KnownSecrets.Mask : run.Value);
+        line = TokenShape().Replace(line, Mask);
+        return Base64Run().Replace(line, run => LooksRandom(run.Value) ? Mask : run.Value);
     }
 
     /// <summary>Also masks long words of letters and digits, for when the Secrets cannot be read.</summary>
@@ -29,7 +31,7 @@ internal static partial class SecretPatterns
             {
                 var isMixed = word.Value.Any(char.IsAsciiDigit) && word.Value.Any(char.IsAsciiLetter);
                 var isEtcdMemberId = word.Length is 15 or 16 && word.Value.All(char.IsAsciiHexDigitLower);
-                return isMixed && !isEtcdMemberId ? KnownSecrets.Mask : word.Value;
+                return isMixed && !isEtcdMemberId ? Mask : word.Value;
             });
 
     // Paths and type names have few capitals; two in five characters of base64 are capitals.
