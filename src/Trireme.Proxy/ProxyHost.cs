@@ -82,6 +82,7 @@ public static class ProxyHost
         {
             Kernel = kernel,
             IsIsolated = () => detection.IsIsolated() || network.IsAtFault,
+            Forwards = () => network.Forwards,
         };
         var metrics = new MetricsRegistry();
         ProcessMetrics.AddTo(metrics);

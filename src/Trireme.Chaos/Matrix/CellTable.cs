@@ -38,11 +38,11 @@ internal sealed class CellTable(SituationContext context, Shop shop)
         Cell[] cells =
         [
             .. ReplicaCells(),
-            .. DnsCells(),
-            .. ComponentCells("proxy", MachineComponents.Proxy, "proxy", Api.NodeProblems.Dns),
+            .. DnsCells().Select(WithLocalDns),
+            .. ComponentCells("proxy", MachineComponents.Proxy, "proxy", Api.NodeProblems.Dns).Select(WithLocalDns),
             .. ComponentCells("kubelet", MachineComponents.Kubelet, "kubelet").Select(WithDatabaseCrash),
             .. ComponentCells("runtime", MachineComponents.Containerd, "containerd", Runtime).Select(WithDatabaseCrash),
-            .. ProcessCells("volume", "the volume's Ceph client", _faults.VolumeClients, [Volume]),
+            .. ProcessCells("volume", "the volume's Ceph client", _faults.VolumeClients, [Volume, "Ceph client"]),
             .. ComponentCells("osd", PartFaults.Osd, "osd", Api.NodeProblems.Storage),
             .. LinkCells(),
             .. DiskCells(),
@@ -149,6 +149,21 @@ internal sealed class CellTable(SituationContext context, Shop shop)
             },
         ];
         return cells.Select(cell => cell with { Causes = causes });
+    }
+
+    // After an earlier cell, the node's DNS server may still be bypassed, and its failure would affect nobody.
+    private Cell WithLocalDns(Cell cell)
+    {
+        return cell with { AimAsync = AimAsync };
+
+        async Task<string> AimAsync(CancellationToken stop)
+        {
+            var machine = await shop.NodeOfAsync(ShopClients.Database, stop);
+            var family = context.Lab.Spec.Addresses.IsIPv6 ? "ip6" : "ip";
+            var script = $"for name in held failed silent; do nft flush set {family} trireme-dns $name; done";
+            await context.ShellAsync(machine, script, stop);
+            return machine;
+        }
     }
 
     // Running containers need neither the kubelet nor the runtime, so clients notice only when one must restart.

@@ -7,6 +7,7 @@ internal enum PathHealth
     Unknown,
 
     Healthy,
+    Slow,
     Lossy,
     Flapping,
 

@@ -26,12 +26,14 @@ internal sealed class PathTracker(IPNetwork destination, PathStatus? saved, IPro
     private const int CopiesPerRetry = 4;
 
     private readonly IPAddress _target = Peer.AddressIn(destination);
+    private readonly PathDelay _delay = new();
     private IPAddress? _source = saved?.Source;
     private IPAddress? _pod;
     private ulong _nonce;
     private int _misses;
     private int _holdDown = HoldDown.Min;
     private long _probedAt = int.MinValue;
+    private long _firstProbedAt;
     private long _returnedAt = int.MinValue;
     private long _fullSizeAt = int.MinValue;
     private bool _isFullSize;
@@ -99,6 +101,7 @@ internal sealed class PathTracker(IPNetwork destination, PathStatus? saved, IPro
             (_nonce, _controls, _unanswered) = (0, null, 0);
             _isLossy = BitOperations.PopCount(_lossHistory) >= (_isLossy ? LossyUntil + 1 : LossyFrom);
             _lossHistory <<= 1;
+            _delay.Record(now - _firstProbedAt);
             _returnedAt = _verdict == Verdict.Unreachable ? now : _returnedAt;
             _verdict = now - _returnedAt >= _holdDown ? Verdict.Reachable : Verdict.Recovering;
             UpdateStatus(now);
@@ -126,6 +129,9 @@ internal sealed class PathTracker(IPNetwork destination, PathStatus? saved, IPro
             null when EndsInPod && _unanswered >= NeverAnsweredAfterProbes => PathHealth.NeverAnswered,
             null => PathHealth.Unknown,
             _ when !EndsInPod && !Peer.IsHost(destination) => PathHealth.Unknown,
+
+            // A late reply also counts as a lost probe.
+            Verdict.Reachable when _delay.IsSlow => PathHealth.Slow,
 
             // Control probes are lost by chance too, and would name any cause.
             _ when _isLossy => PathHealth.Lossy,
@@ -158,6 +164,7 @@ internal sealed class PathTracker(IPNetwork destination, PathStatus? saved, IPro
             _fullSizeAt = _isFullSize ? now : _fullSizeAt;
         }
 
+        _firstProbedAt = _nonce == 0 ? now : _firstProbedAt;
         (_probedAt, _nonce) = (now, _nonce == 0 ? network.NewNonce() : _nonce);
         var probe = new ProbePacket(PacketKind.Probe, peer.Id, _nonce);
         for (var left = _misses > 0 ? CopiesPerRetry : 1; left > 0; left--)

@@ -21,7 +21,11 @@ internal static class NetworkDiagnosis
             .Peers.SelectMany(status => status.CurrentPaths)
             .Where(path => !Peer.IsHost(path.Network))
             .GroupBy(path => path.Network.Family(), path => path.Health)
-            .Where(paths => !paths.Any(path => path is PathHealth.Healthy or PathHealth.Lossy or PathHealth.Flapping))
+            .Where(paths =>
+                !paths.Any(path =>
+                    path is PathHealth.Healthy or PathHealth.Slow or PathHealth.Lossy or PathHealth.Flapping
+                )
+            )
             .OrderBy(paths => paths.Key);
         foreach (var paths in families)
         {
@@ -78,6 +82,7 @@ internal static class NetworkDiagnosis
     private static string? Describe(PathHealth health) =>
         health switch
         {
+            PathHealth.Slow => $"round trips now take over {PathDelay.LateAfter} ms. Check the link and the load",
             PathHealth.Lossy => "many packets are lost. Check the link for errors and congestion",
             PathHealth.Flapping => "it keeps failing and returning. Check the link and both machines",
             PathHealth.LargePacketsDropped => "large packets are lost. Check the MTU along it",

@@ -55,6 +55,9 @@ public sealed class Speaker(
     /// <summary>Whether IP no longer reaches the other nodes. The election's frames pass filters that IP does not.</summary>
     public Func<bool> IsIsolated { get; init; } = () => false;
 
+    /// <summary>Whether the node forwards packets to pods. Its ingress proxy works without that.</summary>
+    public Func<bool> Forwards { get; init; } = () => true;
+
     private DriftWatch Table => field ??= Kernel.WatchTable(LoadBalancers.FilterTable);
 
     private DriftWatch Routing => field ??= Kernel.WatchRouting();
@@ -132,8 +135,8 @@ public sealed class Speaker(
             null => Math.Min(_ingressMisses + 1, 2),
             false => 2,
         };
-        var rules = hasRules();
-        IReadOnlyList<Offer> wanted = [.. _offers.Select(o => (rules ?? WasHeld(o.Address)) && (!o.NeedsIngress || _ingressMisses < 2) ? o : o with { Rank = null })];
+        var (rules, forwards) = (hasRules(), Forwards());
+        IReadOnlyList<Offer> wanted = [.. _offers.Select(o => (rules ?? WasHeld(o.Address)) && (o.NeedsIngress ? _ingressMisses < 2 : forwards) ? o : o with { Rank = null })];
         if (rules is null)
         {
             // A restart moves nothing: what was held stays so, and so do the routes. Nothing is added, for the machine may just have been switched on.

@@ -10,6 +10,7 @@ namespace Trireme.Proxy.Services;
 /// That is decided packet by packet: nobody has to notice that the server has ended, or was killed.
 /// A server that hangs keeps its socket, so the rules also watch its answers. It is <c>silent</c> once a query has outlasted its
 /// <c>grace</c> and nothing was <c>answered</c> lately. It then gets only a trial query now and then, until it answers any.
+/// Each time costs some seconds of lookups, so one that has <c>failed</c> before is <c>held</c> out of use for a while first.
 /// </remarks>
 public static class NodeLocalDns
 {
@@ -40,15 +41,22 @@ public static class NodeLocalDns
             set grace { type inet_service; size 16; flags dynamic,timeout; timeout 1s; }
             set answered { type inet_service; size 16; flags dynamic,timeout; timeout 6s; }
             set silent { type inet_service; size 16; flags dynamic,timeout; timeout 1m; }
+            set failed { type inet_service; size 16; flags dynamic,timeout; timeout 10m; }
+            set held { type inet_service; size 16; flags dynamic,timeout; timeout 3m; }
             chain bypass {
             update @silent { udp dport }
             limit rate 2/minute burst 1 packets notrack
             }
+            chain failure {
+            udp dport @failed update @held { udp dport }
+            update @failed { udp dport } goto bypass
+            }
             chain query {
+            udp dport @held update @silent { udp dport } accept
             udp dport @answered notrack accept
             udp dport @silent goto bypass
             udp dport != @asked update @grace { udp dport } update @asked { udp dport }
-            udp dport @asked udp dport != @grace goto bypass
+            udp dport @asked udp dport != @grace goto failure
             notrack
             }
             chain prerouting {

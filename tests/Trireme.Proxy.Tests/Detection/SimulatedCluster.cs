@@ -17,7 +17,7 @@ internal sealed class SimulatedCluster
 {
     private readonly Random _random;
     private readonly Dictionary<ulong, Machine> _byId;
-    private readonly Queue<(Machine From, Machine To, ProbePacket Packet)> _packets = new();
+    private readonly Queue<(Machine From, Machine To, ProbePacket Packet, int Due)> _packets = new();
     private readonly Queue<(Machine Asker, Peer Subject, Opinion Opinion)> _opinions = new();
     private int _now;
 
@@ -41,6 +41,9 @@ internal sealed class SimulatedCluster
 
     public double Loss { get; set; }
 
+    /// <summary>How long a datagram takes in each direction.</summary>
+    public int Delay { get; set; }
+
     public int UnreachableVerdicts { get; private set; }
 
     public int PathVerdicts { get; private set; }
@@ -61,8 +64,9 @@ internal sealed class SimulatedCluster
                 machine.StepUnlessIdle();
             }
 
-            while (_packets.TryDequeue(out var sent))
+            while (_packets.TryPeek(out var sent) && sent.Due <= _now)
             {
+                _packets.Dequeue();
                 if (sent.To.Detector.Receive(sent.Packet) is { } reply)
                 {
                     sent.To.Send(sent.From.Peer, reply);
@@ -156,7 +160,7 @@ internal sealed class SimulatedCluster
             var to = _cluster._byId[peer.Id];
             if (Reaches(to) && !Loses(to, packet) && to.Proxy == Daemon.Running && _cluster.Passes())
             {
-                _cluster._packets.Enqueue((this, to, packet));
+                _cluster._packets.Enqueue((this, to, packet, _cluster._now + _cluster.Delay));
             }
         }
 

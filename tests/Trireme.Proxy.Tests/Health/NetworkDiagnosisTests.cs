@@ -88,6 +88,34 @@ public sealed class NetworkDiagnosisTests
         Assert.Null(Problem(cluster[0]));
     }
 
+    [Theory]
+    [InlineData(50)]
+    [InlineData(200)]
+    public void A_path_that_becomes_slow_is_reported_and_stays_in_use(int delay)
+    {
+        var cluster = Start(2);
+        cluster.Run(30_000);
+
+        cluster.Delay = delay;
+        cluster.Run(40_000);
+        AssertNames(cluster[0], cluster[1], "round trips");
+        Assert.Equal(0, cluster.PathVerdicts);
+
+        cluster.Delay = 0;
+        cluster.Run(30_000);
+        Assert.Null(Problem(cluster[0]));
+    }
+
+    [Fact]
+    public void A_path_that_was_always_slow_is_normal()
+    {
+        var cluster = Start(2, fresh => fresh.Delay = 50);
+
+        cluster.Run(60_000);
+
+        Assert.Null(Problem(cluster[0]));
+    }
+
     [Fact]
     public void A_flapping_link_is_reported_until_it_has_been_stable_for_a_minute()
     {

@@ -30,6 +30,7 @@ public sealed class SpeakerTests : IEventRecorder, IAsyncDisposable
     private readonly ConcurrentQueue<string> _events = new();
     private readonly bool?[] _ingress = [true, true];
     private readonly bool?[] _hasRules = [true, true];
+    private readonly bool[] _forwards = [true, true];
     private readonly (CancellationTokenSource Stop, Task Running)?[] _speakers = new (CancellationTokenSource, Task)?[2];
 
     public SpeakerTests()
@@ -127,6 +128,24 @@ public sealed class SpeakerTests : IEventRecorder, IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_machine_that_does_not_forward_keeps_only_the_routes_of_its_ingress()
+    {
+        Serve(0, 1);
+        _forwards[0] = false;
+        Start(0);
+        Start(1);
+        await OffersAsync(3, 3);
+
+        var service = _api.Peek<Service>("default", "web")!;
+        service.Metadata.Labels = null;
+        _api.Seed(service);
+        await OffersAsync(0, 3);
+
+        _forwards[0] = true;
+        await OffersAsync(3, 3);
+    }
+
+    [Fact]
     public async Task A_restart_keeps_addresses_and_routes()
     {
         Serve(0);
@@ -176,7 +195,10 @@ public sealed class SpeakerTests : IEventRecorder, IAsyncDisposable
         var options = new ProxyOptions { NodeName = $"n{machine}", ClusterCidr = IPNetwork.Parse("10.201.0.0/16"), StateFolder = Path.Combine(_directory.Path, $"n{machine}") };
         var informers = new InformerFactory(_api, NullLoggerFactory.Instance, TimeProvider.System);
         var host = new HostTools(NullLogger<HostTools>.Instance) { Families = [AddressFamily.InterNetwork, AddressFamily.InterNetworkV6] };
-        var speaker = new Speaker(options, informers, host, () => _hasRules[machine], _ => Task.FromResult(_ingress[machine]), this, time ?? TimeProvider.System, NullLogger<Speaker>.Instance);
+        var speaker = new Speaker(options, informers, host, () => _hasRules[machine], _ => Task.FromResult(_ingress[machine]), this, time ?? TimeProvider.System, NullLogger<Speaker>.Instance)
+        {
+            Forwards = () => _forwards[machine],
+        };
         var stop = new CancellationTokenSource();
         _speakers[machine] = (stop, Component.Lifetime.Loops.RunTogetherAsync(stop.Token, informers.RunAsync, token => _machines[machine].RunWithinAsync(() => speaker.RunAsync(token))));
     }

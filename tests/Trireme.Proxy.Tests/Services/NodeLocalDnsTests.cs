@@ -11,7 +11,7 @@ namespace Trireme.Proxy.Tests.Services;
 public sealed class NodeLocalDnsTests
 {
     [Fact]
-    public async Task A_server_that_hangs_is_bypassed_until_it_answers()
+    public async Task A_server_that_hangs_is_bypassed_until_it_answers_and_for_longer_the_next_time()
     {
         var services = IPNetwork.Parse("10.96.0.0/16");
         var address = new IPEndPoint(ClusterDefaults.NodeLocalDnsFor(services), 53);
@@ -52,5 +52,18 @@ public sealed class NodeLocalDnsTests
         );
         await client.SendAsync(new byte[2], address, deadline.Token);
         Assert.Equal(2, (await local.ReceiveAsync(deadline.Token)).Buffer.Length);
+
+        while (replica.Available > 0)
+        {
+            await replica.ReceiveAsync(deadline.Token);
+        }
+
+        await Eventually.HoldsAsync(() => client.Send([1], address) > 0 && replica.Available > 0, "it fails again");
+        await local.SendAsync(first.Buffer, first.RemoteEndPoint, deadline.Token);
+        await client.SendAsync(new byte[3], address, deadline.Token);
+        while ((await replica.ReceiveAsync(deadline.Token)).Buffer.Length != 3)
+        {
+            // An earlier query.
+        }
     }
 }
