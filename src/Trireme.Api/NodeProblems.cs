@@ -47,8 +47,11 @@ public static class NodeProblems
     /// <summary>A reason of <see cref="Disk"/> that load cannot cause: the file system is read-only.</summary>
     public const string ReadOnly = "ReadOnly";
 
-    /// <summary>The only reason of <see cref="Storage"/> with which the node's own volumes do not work.</summary>
+    /// <summary>A reason of <see cref="Storage"/> with which none of the node's own volumes work.</summary>
     public const string LinkBroken = "LinkBroken";
+
+    /// <summary>A reason of <see cref="Storage"/>: the node cannot mount volumes, but mounted ones may work.</summary>
+    public const string ClientsFailing = "ClientsFailing";
 
     /// <summary>The key of the NoSchedule taint of a node with a problem. Its value is the problem's type.</summary>
     public const string Taint = "trireme.dev/unhealthy";

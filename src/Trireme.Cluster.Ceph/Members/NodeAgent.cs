@@ -37,8 +37,10 @@ internal sealed class NodeAgent(
     private readonly long _memory = MachineResources.Capacity().MemoryBytes;
     private string? _lastError;
 
-    /// <summary>Publishes the leader's findings about this node.</summary>
+    /// <summary>Publishes the leader's findings about this node, or else <see cref="ClientProblem"/>.</summary>
     public NodeProblemReporter Problems { get; } = new(machine.Name, client, time, logger);
+
+    public Func<NodeProblem?> ClientProblem { get; init; } = static () => null;
 
     /// <inheritdoc cref="Assignment.SuspendedOsds"/>
     public int[]? SuspendedOsds { get; private set; }
@@ -230,14 +232,10 @@ internal sealed class NodeAgent(
     private void AcceptFindings(Assignment assignment)
     {
         SuspendedOsds = assignment.SuspendedOsds;
-        if (assignment.Problem is { } problem)
-        {
-            Problems.Report(problem);
-        }
-        else
-        {
-            Problems.Clear(NodeProblems.Storage);
-        }
+
+        // A broken link explains failing clients, and those matter more to this node's pods than its disks do.
+        var isCutOff = assignment.Problem?.Reason == NodeProblems.LinkBroken;
+        Problems.Set(NodeProblems.Storage, isCutOff ? assignment.Problem : ClientProblem() ?? assignment.Problem);
     }
 
     private Task ApplyStatelessAsync(string type, Assignment assignment, CancellationToken cancellationToken)

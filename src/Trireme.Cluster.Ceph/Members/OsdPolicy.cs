@@ -25,7 +25,7 @@ internal sealed record OsdView(IReadOnlyList<OsdEntry> Osds, IReadOnlyList<Stora
 /// <summary>Judges each OSD against those of other nodes. It does no I/O.</summary>
 internal sealed class OsdPolicy(TimeProvider time)
 {
-    public static readonly TimeSpan SlowWrite = TimeSpan.FromMilliseconds(500);
+    public static readonly TimeSpan SlowWrite = TimeSpan.FromMilliseconds(250);
     public static readonly TimeSpan HungWrite = TimeSpan.FromSeconds(3);
 
     private const int FlappingRestarts = 3;

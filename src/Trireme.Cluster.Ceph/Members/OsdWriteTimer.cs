@@ -6,11 +6,23 @@ namespace Trireme.Cluster.Members;
 /// <remarks>Ceph's statistics miss a hung disk: it completes nothing, and all OSDs that wait for it complain.</remarks>
 internal sealed class OsdWriteTimer(CephClient ceph, TimeProvider time)
 {
+    private const int Samples = 5;
+
     private static readonly TimeSpan s_statisticsInterval = TimeSpan.FromSeconds(15);
 
+    private readonly Dictionary<int, List<TimeSpan>> _recent = [];
     private long _statisticsReadAt = time.GetTimestamp();
+    private int _roundsLeft;
 
-    /// <returns>The times by OSD, of at most <see cref="OsdPolicy.HungWrite"/>.</returns>
+    /// <summary>A failing disk is fast now and then, so one quick write must not clear it.</summary>
+    public static TimeSpan Smooth(List<TimeSpan> recent, TimeSpan latest)
+    {
+        recent.Add(latest);
+        recent.RemoveRange(0, Math.Max(0, recent.Count - Samples));
+        return TimeSpan.FromTicks(Math.Max(latest.Ticks, (long)recent.Average(taken => taken.Ticks)));
+    }
+
+    /// <returns>The smoothed times by OSD, of at most <see cref="OsdPolicy.HungWrite"/>.</returns>
     public async Task<Dictionary<int, TimeSpan>> MeasureAsync(
         OsdView view,
         bool hasSuspect,
@@ -18,8 +30,11 @@ internal sealed class OsdWriteTimer(CephClient ceph, TimeProvider time)
     )
     {
         var running = view.Osds.Where(osd => osd.IsUp).Select(osd => osd.Id).ToList();
-        if (!hasSuspect && !view.HasSlowRequests && !await HasSlowCommitsAsync(running, cancellationToken))
+        var looksSlow = hasSuspect || view.HasSlowRequests || await HasSlowCommitsAsync(running, cancellationToken);
+        _roundsLeft = looksSlow ? Samples : Math.Max(0, _roundsLeft - 1);
+        if (_roundsLeft == 0)
         {
+            _recent.Clear();
             return [];
         }
 
@@ -27,8 +42,10 @@ internal sealed class OsdWriteTimer(CephClient ceph, TimeProvider time)
         return running
             .Zip(times)
             .Where(pair => pair.Second is not null)
-            .ToDictionary(pair => pair.First, pair => pair.Second.GetValueOrDefault());
+            .ToDictionary(pair => pair.First, pair => Smooth(RecentOf(pair.First), pair.Second.GetValueOrDefault()));
     }
+
+    private List<TimeSpan> RecentOf(int osd) => _recent.GetValueOrDefault(osd) ?? (_recent[osd] = []);
 
     private async Task<bool> HasSlowCommitsAsync(List<int> running, CancellationToken cancellationToken)
     {

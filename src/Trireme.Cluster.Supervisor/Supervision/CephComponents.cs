@@ -28,6 +28,8 @@ public static class CephComponents
         return [.. hasAgent ? daemons.Append(Agent) : daemons];
     }
 
+    internal static bool IsDaemon(string component) => component.StartsWith("ceph-", StringComparison.Ordinal);
+
     /// <summary>The memory that this machine's daemons keep from pods, in addition to <c>reservedMemory</c>.</summary>
     internal static long ReservedBytes(MachineDirectory directory) =>
         CephDaemon.Enabled(new CephDirectory(directory)).Sum(daemon => daemon.ReservedBytes);

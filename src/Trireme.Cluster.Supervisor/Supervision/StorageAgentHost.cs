@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api;
 using Trireme.Ceph;
 using Trireme.Client;
 using Trireme.Client.LeaderElection;
@@ -36,6 +37,9 @@ public sealed class StorageAgentHost(
     /// <summary>Runs on every node, with the node's identities.</summary>
     public required StoragePart NodePart { get; init; }
 
+    /// <summary>What <see cref="NodePart"/> has found wrong with this node's Ceph clients.</summary>
+    public required Func<NodeProblem?> ClientProblem { get; init; }
+
     /// <summary>Run on the elected server, as administrator.</summary>
     public required IReadOnlyList<StoragePart> LeaderParts { get; init; }
 
@@ -56,7 +60,10 @@ public sealed class StorageAgentHost(
             new SupervisedDaemons(directory),
             time,
             _logger
-        );
+        )
+        {
+            ClientProblem = ClientProblem,
+        };
         var verdicts = new VerdictFile(VerdictFile.DefaultPath, time);
         var links = new LinkWatch(_ceph, machine.Address, () => verdicts.Current.UnreachableHosts, time, _logger);
         var guard = new SuspensionGuard(_ceph, ceph, _logger);
@@ -71,7 +78,7 @@ public sealed class StorageAgentHost(
             ),
             _loops.KeepAsync(
                 "metrics server",
-                stop => LoopbackMetrics.ServeAsync(Api.Ports.StorageMetrics, new(), loggers, time, stop),
+                stop => LoopbackMetrics.ServeAsync(Ports.StorageMetrics, new(), loggers, time, stop),
                 cancellationToken
             ),
             _loops.KeepAsync("local daemons", stop => RepeatAsync(agent.RoundAsync, stop), cancellationToken),

@@ -40,7 +40,7 @@ public sealed partial class SupervisorHost
         }
     }
 
-    // Restarts of etcd and Ceph need the gate, and the fencing guard has its watchdog.
+    // Restarts of etcd need the gate, and the fencing guard has its watchdog.
     private Func<CancellationToken, Task<bool>>? ProbeOf(string component)
     {
         return component switch
@@ -53,6 +53,10 @@ public sealed partial class SupervisorHost
             MachineComponents.Proxy => At(_config.ProxyHealthPort),
             MachineComponents.Ingress => At(Ports.IngressHealthz),
             CephComponents.Agent => At(Ports.StorageMetrics),
+
+            // Ceph's daemons have no probe that answers while the rest of Ceph is down, and abort on their own deadlocks.
+            // One that was stopped is already out of service, so its restart needs no gate.
+            _ when CephComponents.IsDaemon(component) => _ => Task.FromResult(false),
             _ => null,
         };
 

@@ -89,6 +89,7 @@ internal sealed class EvacuationPlanner(ControllerContext context, NodeDisruptio
         response.Problem!.Type switch
         {
             _ when BelongsToNode(pod) => false,
+            NodeProblems.Storage when response.Problem.Reason == NodeProblems.ClientsFailing && pod.IsReady() => false,
             NodeProblems.Storage => VolumesOf(pod).Any(volume => volume.Spec?.Csi?.Driver == ReplicatedStorage.Driver),
 
             // The runtime answers, and only fails to start containers.

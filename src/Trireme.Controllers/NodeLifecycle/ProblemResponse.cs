@@ -63,7 +63,7 @@ internal sealed record ProblemResponse(string Type, bool AvoidsTraffic, TimeSpan
         problem switch
         {
             { Reason: NodeProblems.Slow or NodeProblems.DependencyFailing } => false,
-            { Type: NodeProblems.Storage } => problem.Reason == NodeProblems.LinkBroken,
+            { Type: NodeProblems.Storage } => problem.Reason is NodeProblems.LinkBroken or NodeProblems.ClientsFailing,
             _ => For(problem.Type) is not null,
         };
 }

@@ -27,6 +27,9 @@ public sealed record NodePluginOptions
     /// <summary>A program, with its arguments, that runs <see cref="ProbeWorker"/> on its standard streams.</summary>
     public required IReadOnlyList<string> ProbeCommand { get; init; }
 
+    /// <summary>Is told how the node's clients fare.</summary>
+    public required ClientHealth Health { get; init; }
+
     /// <summary>Whether to prefer the kernel's RBD and CephFS clients where they exist.</summary>
     public bool UseKernelClients { get; init; } = true;
 

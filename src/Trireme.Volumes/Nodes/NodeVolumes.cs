@@ -167,12 +167,18 @@ internal sealed class NodeVolumes(
             client.IsRawBlock = spec.IsBlock;
             client.IsWritable = MountEntry.At(client.Mount) is { IsWritable: true };
             client.IsReady = true;
+            options.Health.Started();
             var kind = client.UsesKernel ? "kernel" : "userspace";
             logger.LogInformation("Staged volume {Volume} with {Kind} client {Address}", spec.Handle, kind, address);
             return client;
         }
         catch (Exception e) when (ExpectedFailure.Is(e))
         {
+            if (e is not CephException && !client.UsesKernel && client.FindProcesses().Count == 0)
+            {
+                options.Health.FailedToStart();
+            }
+
             await CloseAsync(client, cancellationToken);
             throw;
         }

@@ -44,11 +44,10 @@ internal sealed class VolumeMonitor(
         try
         {
             var check = CheckAsync(client, cancellationToken);
-            if (!await CompletesAsync(check, PeriodsUntilStalled))
+            if (!await CompletesAsync(check, periods: 1))
             {
-                volumes.Stalled[client] = true;
                 await Task.WhenAll(
-                    WatchFencingAsync(client, check, cancellationToken),
+                    WatchStallAsync(client, check, cancellationToken),
                     AbortIfFrozenAsync(client, check)
                 );
             }
@@ -111,6 +110,11 @@ internal sealed class VolumeMonitor(
             var activity = client.IsReady ? client.ReadActivity() : null;
             idlePeriods = activity is not null && activity == previous ? idlePeriods + 1 : 0;
             previous = activity;
+            if (idlePeriods == 1)
+            {
+                options.Health.Froze(minGap: options.ProbePeriod * 3);
+            }
+
             if (options.ProbePeriod * idlePeriods >= options.FrozenAfter)
             {
                 logger.LogWarning("Killing the frozen Ceph client of volume {Volume}", client.Volume);
@@ -120,12 +124,17 @@ internal sealed class VolumeMonitor(
         } while (!await CompletesAsync(check, periods: 1));
     }
 
-    private async Task WatchFencingAsync(ClientDirectory client, Task check, CancellationToken cancellationToken)
+    private async Task WatchStallAsync(ClientDirectory client, Task check, CancellationToken cancellationToken)
     {
-        do
+        for (
+            var periods = PeriodsUntilStalled - 1;
+            !await CompletesAsync(check, periods);
+            periods = PeriodsUntilStalled
+        )
         {
+            volumes.Stalled[client] = true;
             await AbortIfFencedAsync(client, cancellationToken);
-        } while (!await CompletesAsync(check, PeriodsUntilStalled));
+        }
     }
 
     // A hung client never learns that it is blocklisted, and whoever holds the lock may be waiting for its I/O.

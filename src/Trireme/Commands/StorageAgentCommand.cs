@@ -53,7 +53,11 @@ internal static class StorageAgentCommand
             ?? throw new ConfigurationException(
                 $"{directory.Config} does not exist: run 'trireme init' or 'trireme join' first"
             );
-        return new StorageAgentHost(directory, config, loggers, time) { NodePart = new("node plugin", (_, ceph, stop) =>
+        var clients = new ClientHealth(time);
+        return new StorageAgentHost(directory, config, loggers, time)
+        {
+            ClientProblem = () => clients.Problem,
+            NodePart = new("node plugin", (_, ceph, stop) =>
             {
                 var options = new NodePluginOptions
                 {
@@ -62,9 +66,21 @@ internal static class StorageAgentCommand
                     CephConfig = ceph.Credentials.ConfigFile,
                     CephUser = ceph.Credentials.User["client.".Length..],
                     CephKeyring = ceph.Credentials.KeyringFile,
+                    Health = clients,
                     ProbeCommand = [.. Programs.This(), CephComponents.Agent, ProbeFlag],
                 };
                 return NodePlugin.RunAsync(options, time, loggers, stop);
-            }), LeaderParts = [new("volume controllers", (api, ceph, stop) => VolumeControllers.RunAsync(new(api, ceph, time, new Random(), loggers), stop)), new("volume backups", (api, _, stop) => VolumeBackupHost.RunAsync(directory, api, time, loggers, stop)), new("health report", (api, ceph, stop) => HealthReporter.RunAsync(api, ceph, time, loggers.CreateLogger("Health"), stop))] };
+            }),
+            LeaderParts =
+            [
+                new("volume controllers", (api, ceph, stop) =>
+                    VolumeControllers.RunAsync(new(api, ceph, time, new Random(), loggers), stop)
+                ),
+                new("volume backups", (api, _, stop) => VolumeBackupHost.RunAsync(directory, api, time, loggers, stop)),
+                new("health report", (api, ceph, stop) =>
+                    HealthReporter.RunAsync(api, ceph, time, loggers.CreateLogger("Health"), stop)
+                ),
+            ],
+        };
     }
 }

@@ -128,6 +128,18 @@ public sealed partial class VolumeFailoverTests
     }
 
     [Fact]
+    public async Task Only_pods_that_lack_their_volume_leave_a_node_whose_ceph_clients_fail()
+    {
+        Run("mounted");
+        Run("waiting");
+        _harness.SetReady(_harness.Api.Peek<Pod>(Objects.Ns, "waiting")!, ready: false);
+        _harness.SetReady(RunStateless("starting"), ready: false);
+        await FallIllAsync(NodeProblems.Storage, "True", NodeProblems.ClientsFailing);
+        await PassAsync(20);
+        Assert.Equal(["waiting"], Evicted);
+    }
+
+    [Fact]
     public async Task Pods_that_cannot_move_stay_and_are_told_why_once()
     {
         Run("foreign", driver: "disks.example.com");

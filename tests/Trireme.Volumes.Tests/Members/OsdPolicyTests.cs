@@ -43,6 +43,22 @@ public sealed class OsdPolicyTests
     }
 
     [Theory]
+    [InlineData(new[] { 600, 400, 100 }, "osd.2 Slow")]
+    [InlineData(new[] { 2000, 20, 20, 20, 20, 20, 20 }, "")]
+    public void A_disk_is_slow_by_its_average_and_not_by_a_rare_stall(int[] cycle, string expected)
+    {
+        List<TimeSpan> recent = [];
+        var faults = "";
+        for (var round = 0; round < 24 && faults.Length == 0; round++)
+        {
+            var smoothed = OsdWriteTimer.Smooth(recent, TimeSpan.FromMilliseconds(cycle[round % cycle.Length]));
+            faults = Observe(ViewWithSlowDisk(2, (int)smoothed.TotalMilliseconds), rounds: 1);
+        }
+
+        Assert.Equal(expected, faults);
+    }
+
+    [Theory]
     [InlineData(1, 1, false, "osd.0 OsdFlapping")]
     [InlineData(1, 1, true, "")]
     [InlineData(1, 100, false, "")]

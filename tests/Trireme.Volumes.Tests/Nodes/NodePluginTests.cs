@@ -51,7 +51,13 @@ public sealed class NodePluginTests
         using var volume = await TestVolume.CreateImageAsync();
         await using var node = await TestNode.CreateAsync();
         volume.Spec.MountOptions = ["mistyped"];
-        Assert.Contains("mistyped", await node.MountErrorAsync(volume), StringComparison.Ordinal);
+        for (var attempt = 0; attempt < 3; attempt++)
+        {
+            Assert.Contains("mistyped", await node.MountErrorAsync(volume), StringComparison.Ordinal);
+        }
+
+        // One volume's mistake is not the node's fault.
+        Assert.Null(node.Health.Problem);
         volume.Spec.MountOptions = [];
         var path = await node.MountAsync(volume);
         Assert.Equal("ext4", MountEntry.At(path)?.Type);

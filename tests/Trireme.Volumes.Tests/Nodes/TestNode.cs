@@ -20,6 +20,8 @@ internal sealed class TestNode(string name, string folder) : IAsyncDisposable
 
     public TimeSpan FrozenAfter { get; init; } = TimeSpan.FromDays(1);
 
+    public ClientHealth Health { get; } = new(TimeProvider.System);
+
     public Driver Driver { get; private set; } = null!;
 
     public List<ClientDirectory> Clients => ClientDirectory.List(Root);
@@ -47,6 +49,7 @@ internal sealed class TestNode(string name, string folder) : IAsyncDisposable
             CephKeyring = ceph.AdminKeyring,
             UseKernelClients = false,
             ProbeCommand = TestProbeWorker.Command,
+            Health = Health,
             FrozenAfter = FrozenAfter,
             ProbePeriod = monitors ? TimeSpan.FromMilliseconds(200) : TimeSpan.FromDays(1),
         };
