@@ -103,6 +103,11 @@ groups:
         labels: {severity: warning}
         annotations:
           description: "A disk of replicated storage is at least 70% full. Run 'trireme notifications status'."
+      - alert: TriremeVolumeFilling
+        expr: max(trireme_alert_firing{alert="TriremeVolumeFilling"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "A claim has used at least 90% of its space or inodes. Run 'trireme notifications status'."
       - alert: TriremeVolumeBackupFailed
         expr: max(trireme_alert_firing{alert="TriremeVolumeBackupFailed"}) == 1
         labels: {severity: warning}

@@ -18,6 +18,7 @@ public enum OutageKind
     ReplicaFailing,
     StorageDegraded,
     StorageFilling,
+    VolumeFilling,
     NodeDegraded,
     VolumeBackupFailed,
     ManyOutages,

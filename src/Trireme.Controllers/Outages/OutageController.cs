@@ -21,6 +21,7 @@ internal sealed class OutageController : Controller
     private readonly NodeDiagnosis _nodes;
     private readonly StorageDiagnosis _storage;
     private readonly RouteDiagnosis _routes;
+    private readonly PodWarnings _warnings;
     private readonly ISharedInformer<Pod> _pods;
     private readonly ISharedInformer<Namespace> _namespaces;
     private readonly ISharedInformer<ConfigMap> _published;
@@ -43,6 +44,7 @@ internal sealed class OutageController : Controller
         _nodes = new(context, Wake);
         _storage = new(context, Wake);
         _routes = new(context, Wake);
+        _warnings = new(context, Wake);
     }
 
     internal override async Task<ReconcileResult> ReconcileAsync(
@@ -59,10 +61,17 @@ internal sealed class OutageController : Controller
             .. _workloads.Unavailable(),
             .. _workloads.Stuck(),
             .. _routes.Symptoms(),
+            .. _warnings.Symptoms(),
         ];
         var wanted = symptoms
             .Where(symptom => IsWanted(symptom.Subject))
-            .Select(symptom => symptom with { Dependents = [.. symptom.Dependents.Where(IsWanted)] });
+            .Select(symptom =>
+                symptom with
+                {
+                    Cause = _warnings.Explain(symptom.Cause),
+                    Dependents = [.. symptom.Dependents.Where(IsWanted)],
+                }
+            );
         var json = new OutageReport(
             Context.Options.Election.Identity,
             _tracker.Update(wanted, _nodes.InMaintenance())

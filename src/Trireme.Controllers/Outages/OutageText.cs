@@ -31,6 +31,7 @@ internal static class OutageText
         var nextStep = symptom.Kind switch
         {
             OutageKind.StorageFilling => "Add disks, or delete claims or snapshots.",
+            OutageKind.VolumeFilling => "Enlarge the claim, or delete files.",
             OutageKind.StorageUnavailable or OutageKind.StorageDegraded or OutageKind.VolumeBackupFailed =>
                 "Run 'trireme storage status'.",
             _ => unavailable.FirstOrDefault(root).NextStep,

@@ -32,7 +32,7 @@ internal sealed class PodDiagnosis(InformerFactory informers)
         var cause = NodeDiagnosis.FailureOf(_nodes.Get(null, pod.Spec?.NodeName ?? ""));
         var isRelated = cause?.Reason switch
         {
-            NodeProblems.Volume => cause.Mentions($"{pod.Metadata.Namespace}/{pod.Metadata.Name}"),
+            NodeProblems.Volume => VolumeNamesOf(pod).Any(cause.Mentions),
             NodeProblems.Storage => VolumeClaims.NamesOf(pod).Any(),
             _ => true,
         };
@@ -84,10 +84,11 @@ internal sealed class PodDiagnosis(InformerFactory informers)
             { } failed
         )
         {
-            return failed;
+            return failed with { Pod = pod };
         }
 
         var claims = string.Join(", ", VolumeClaims.NamesOf(pod));
+        var listed = claims.Length > 0 ? $" ({claims})" : "";
         return pod.Status?.Phase switch
         {
             PodPhase.Running => new(Cause.NotReady, $"{name} runs but is not ready"),
@@ -95,8 +96,7 @@ internal sealed class PodDiagnosis(InformerFactory informers)
                 Cause.Initializing,
                 $"{name} waits for its init containers"
             ),
-            _ when claims.Length > 0 => new("Starting", $"{name} waits for its image, network or volumes ({claims})"),
-            _ => new("Starting", $"{name} waits for its image, network or volumes"),
+            _ => new(Cause.Starting, $"{name} waits for its image, network or volumes{listed}") { Pod = pod },
         };
     }
 
@@ -118,4 +118,12 @@ internal sealed class PodDiagnosis(InformerFactory informers)
             _ => new("CannotStart", $"{name} cannot start ({waiting})"),
         };
     }
+
+    /// <summary>What the kubelet calls the pod's volumes in a <see cref="NodeProblems.Volume"/> condition.</summary>
+    private IEnumerable<string> VolumeNamesOf(Pod pod) =>
+        from volume in pod.Spec?.Volumes ?? []
+        let claim = _claims.Get(pod.Metadata.Namespace, VolumeClaims.NameOf(pod, volume) ?? "")
+        select claim?.Spec?.VolumeName
+            ?? volume.HostPath?.Path
+            ?? $"{pod.Metadata.Namespace}/{pod.Metadata.Name}/{volume.Name}";
 }

@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
 
 namespace Trireme.Controllers.Outages;
 
@@ -50,6 +51,7 @@ internal sealed record Cause(string Reason, string Message, string? Node = null)
     public const string CrashLoop = "CrashLoop";
     public const string Initializing = "Initializing";
     public const string NotReady = "NotReady";
+    public const string Starting = "Starting";
     public const string Terminating = "Terminating";
 
     private const int MaxLength = 400;
@@ -59,6 +61,9 @@ internal sealed record Cause(string Reason, string Message, string? Node = null)
         (Message.Length > MaxLength ? string.Concat(Message.EnumerateRunes().Take(MaxLength)) : Message)
             .ReplaceLineEndings(" ")
             .TrimEnd('.', ' ');
+
+    /// <summary>The pod whose events may say more.</summary>
+    public Pod? Pod { get; init; }
 
     public bool Mentions(string name) =>
         Message.Split(' ').Any(word => word.Trim('.', ',', ':', ';', '(', ')') == name);

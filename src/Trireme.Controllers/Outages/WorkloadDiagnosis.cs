@@ -99,10 +99,11 @@ internal sealed class WorkloadDiagnosis
     {
         var cause = _diagnosis.CauseOf(pod);
 
-        // Batch pods queue for room, retry, and need not become ready.
+        // Batch pods queue for room, retry, and need not become ready. A scheduler that ignores them is a fault.
+        var waitsForRoom = cause.Reason == Cause.Unschedulable && pod.Condition("PodScheduled") is not null;
         var isBatchRoutine =
             pod.Spec?.RestartPolicy is "Never" or "OnFailure"
-            && cause.Reason is Cause.Unschedulable or Cause.CrashLoop or Cause.Initializing or Cause.NotReady;
+            && (waitsForRoom || cause.Reason is Cause.CrashLoop or Cause.Initializing or Cause.NotReady);
         if (isBatchRoutine || cause.Node is not null || pod.Condition("PodScheduled")?.Reason == "SchedulingGated")
         {
             return null;

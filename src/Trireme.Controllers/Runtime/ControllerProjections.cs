@@ -30,7 +30,7 @@ internal static class ControllerProjections
               resources{requests}
               containers[]{name ports restartPolicy resources{requests}}
               initContainers[]{name ports restartPolicy resources{requests}}
-              volumes[]{name persistentVolumeClaim{claimName} ephemeral image{}}
+              volumes[]{name persistentVolumeClaim{claimName} hostPath{path} ephemeral image{}}
             }
             status{
               phase podIP podIPs startTime conditions resourceClaimStatuses extendedResourceClaimStatus

@@ -1,4 +1,6 @@
 using Trireme.Api.Models.Core.V1;
+using Trireme.Component.Mounts;
+using Trireme.Component.Resources;
 using Trireme.Kubelet.Os;
 
 namespace Trireme.Kubelet.Volumes;
@@ -39,6 +41,12 @@ internal static class HostPaths
             throw new VolumeException($"hostPath type check failed: {path} is not a {Describe(type)}");
         }
     }
+
+    /// <summary>Whether a path is a directory on another disk or file server than the data disk, which has its own check.</summary>
+    public static bool IsOnOtherStorage(string path, ulong? dataDevice) =>
+        Linux.KindOf(path) == FileKind.Directory
+        && MountPoints.RealPath(path).Split('/') is [_, "run", "media", ..] or not [_, "proc" or "sys" or "dev" or "run", ..]
+        && FileStatus.Cached(path)?.Device != dataDevice;
 
     private static string Describe(string? type) => type switch
     {

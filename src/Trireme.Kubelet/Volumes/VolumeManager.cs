@@ -180,6 +180,11 @@ internal sealed class VolumeManager(
         if (volume.HostPath is { Path: { } hostPath } host)
         {
             HostPaths.Ensure(paths.Meant(hostPath), host.Type);
+            if (HostPaths.IsOnOtherStorage(paths.Meant(hostPath), Linux.DeviceOf(paths.Root)))
+            {
+                Health?.Add(new(pod, hostPath, MountPoints.RealPath(paths.Meant(hostPath)), IsWritten(pod, volume)));
+            }
+
             return paths.Meant(hostPath);
         }
 

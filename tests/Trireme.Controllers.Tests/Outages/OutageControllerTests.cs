@@ -99,6 +99,142 @@ public sealed class OutageControllerTests : IAsyncDisposable
         );
     }
 
+    [Theory]
+    [InlineData("ContainerCreating", "FailedMount", "secret login not found", "volumes: secret login not found.")]
+    [InlineData("CrashLoopBackOff", "Unhealthy", "Liveness probe failed: private", ": its liveness probe fails.")]
+    [InlineData("CrashLoopBackOff", "Unhealthy", "Readiness probe failed: private", "(out of memory).")]
+    public async Task A_warning_of_the_pod_completes_the_cause(
+        string state,
+        string reason,
+        string warning,
+        string cause
+    )
+    {
+        SeedApplication("app", 0, pod =>
+        {
+            Wait(pod, state);
+            pod.Status!.Phase = "Pending";
+        });
+        SeedWarning("app", reason, warning);
+
+        await ExpectAsync("WorkloadUnavailable Deployment default/app");
+
+        Assert.Contains($"{cause} Run", Outages![0].Description, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_filling_claim_is_reported_with_its_application()
+    {
+        SeedApplication("db", 2, pod =>
+        {
+            MakeReady(pod);
+            pod.Spec!.Volumes =
+            [
+                new()
+                {
+                    Name = "v",
+                    PersistentVolumeClaim = new() { ClaimName = "data" },
+                },
+            ];
+        });
+        SeedWarning("db", VolumeFilling.Reason, VolumeFilling.Describe("data", "space"));
+        SeedWarning("db", VolumeFilling.Reason, VolumeFilling.Describe("unused", "space"));
+
+        await ExpectAsync("VolumeFilling PersistentVolumeClaim default/data");
+
+        Assert.Contains("Affected: Deployment default/db. Enlarge", Outages![0].Description, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_failed_volume_affects_only_the_applications_that_use_it()
+    {
+        Seed(Objects.Node("n1"), node => node.Status!.Conditions!.Add(
+                new()
+                {
+                    Type = NodeProblems.Volume,
+                    Status = "True",
+                    Reason = "Stale",
+                    Message = "Volume pv-1 has a stale mount; Volume /mnt has a stale mount",
+                }
+            ));
+        Seed(
+            new PersistentVolumeClaim
+            {
+                Metadata = new() { Namespace = Objects.Ns, Name = "data" },
+                Spec = new()
+                {
+                    AccessModes = ["ReadWriteOnce"],
+                    Resources = new() { Requests = Size },
+                    VolumeName = "pv-1",
+                },
+                Status = new() { Phase = "Bound" },
+            }
+        );
+        SeedUser(
+            "claim",
+            new()
+            {
+                Name = "v",
+                PersistentVolumeClaim = new() { ClaimName = "data" },
+            }
+        );
+        SeedUser(
+            "host",
+            new()
+            {
+                Name = "v",
+                HostPath = new() { Path = "/mnt" },
+            }
+        );
+        SeedUser(
+            "other",
+            new()
+            {
+                Name = "v",
+                HostPath = new() { Path = "/srv" },
+            }
+        );
+
+        await ExpectAsync("NodeUnhealthy Node n1");
+
+        Assert.Contains(
+            "Affected: Deployment default/claim, Deployment default/host. ",
+            Outages![0].Description,
+            StringComparison.Ordinal
+        );
+
+        void SeedUser(string name, Volume volume) => SeedApplication(name, 2, pod =>
+            {
+                MakeReady(pod);
+                pod.Spec!.Volumes = [volume];
+            });
+    }
+
+    [Fact]
+    public async Task A_job_may_wait_for_room_but_not_for_a_scheduler()
+    {
+        SeedJob("ignored", []);
+        SeedJob(
+            "queued",
+            [
+                new()
+                {
+                    Type = "PodScheduled",
+                    Status = "False",
+                    Reason = "Unschedulable",
+                },
+            ]
+        );
+
+        await ExpectAsync("PodStuck Pod default/ignored");
+
+        void SeedJob(string name, List<PodCondition> conditions) => Seed(Objects.Pod(name, ready: false), pod =>
+            {
+                (pod.Spec!.RestartPolicy, pod.Spec.NodeName) = ("Never", null);
+                pod.Status = new() { Phase = "Pending", Conditions = conditions };
+            });
+    }
+
     [Fact]
     public async Task References_are_reported_as_plain_names_of_limited_length()
     {
@@ -315,6 +451,25 @@ public sealed class OutageControllerTests : IAsyncDisposable
                     Name = name,
                 },
                 Source = new() { Component = "trireme-ingress", Host = "n1" },
+                Reason = reason,
+                Message = message,
+                LastTimestamp = _harness.Time.GetUtcNow(),
+            }
+        );
+
+    private void SeedWarning(string pod, string reason, string message) =>
+        Seed(
+            new Event
+            {
+                Metadata = new() { Namespace = Objects.Ns, Name = $"{pod}.{message.Length}" },
+                InvolvedObject = new()
+                {
+                    Kind = "Pod",
+                    Namespace = Objects.Ns,
+                    Name = pod,
+                    Uid = _harness.Api.Peek<Pod>(Objects.Ns, pod)!.Metadata.Uid,
+                },
+                Type = "Warning",
                 Reason = reason,
                 Message = message,
                 LastTimestamp = _harness.Time.GetUtcNow(),

@@ -73,6 +73,25 @@ public sealed class CsiUpkeepTests : IAsyncDisposable
         Assert.Empty(_rig.Csi.Upkeep.Usage);
     }
 
+    [Theory]
+    [InlineData(UsageUnit.Bytes, 89, 11, null)]
+    [InlineData(UsageUnit.Bytes, 50, 0, null)]
+    [InlineData(UsageUnit.Bytes, 86, 9, "space")]
+    [InlineData(UsageUnit.Inodes, 100, 0, "inodes")]
+    internal async Task A_nearly_full_claim_gets_one_warning(UsageUnit unit, long used, long available, string? resource)
+    {
+        _rig.Claim("disk");
+        Driver.Abilities.Add(Ability.GetVolumeStats);
+        Driver.Stats.Usage.Add(new VolumeUsage { Unit = unit, Total = 100, Used = used, Available = available });
+        await _rig.StartAsync();
+        await _rig.MountAsync(_rig.Pod("a"));
+
+        await LookAsync();
+        await LookAsync();
+
+        Assert.Equal(resource is null ? [] : [("VolumeFilling", $"Claim disk has used at least 90% of its {resource}")], _rig.Events);
+    }
+
     [Fact]
     public async Task A_file_system_follows_its_disk_when_it_is_mounted_and_while_it_is()
     {

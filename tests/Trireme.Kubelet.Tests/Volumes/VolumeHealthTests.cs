@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Tests.HealthChecks;
 using Trireme.Kubelet.Tests.Workers;
 using Trireme.Kubelet.Volumes;
@@ -91,12 +92,19 @@ public sealed class VolumeHealthTests : IAsyncLifetime
         Assert.Null(await CheckTwiceAsync());
     }
 
-    [Fact]
-    public async Task A_local_directory_that_hangs_or_fails_is_only_reported()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_local_directory_that_hangs_or_fails_is_only_reported(bool isHostPath)
     {
         await using var disk = await MountedDisk.CreateAsync(_directory["disk"]);
         _rig.Api.AddClaim("local", new() { Local = new() { Path = disk.Path } });
-        await _rig.MountAsync(_rig.Pod("a", "local"));
+        var hostPath = new Volume
+        {
+            Name = "data",
+            HostPath = new() { Path = disk.Path },
+        };
+        await _rig.MountAsync(_rig.Pod("a", "local", isHostPath ? spec => spec.Volumes = [hostPath] : null));
         Assert.Null(await CheckTwiceAsync());
 
         await disk.WhileFrozenAsync(() => Eventually.HoldsAsync(IsHungAsync, "the volume is hung"));
@@ -113,6 +121,15 @@ public sealed class VolumeHealthTests : IAsyncLifetime
             return (await check)?.Reason == "Hung";
         }
     }
+
+    [Theory]
+    [InlineData("/proc/self")]
+    [InlineData("/sys/fs/cgroup")]
+    [InlineData("/var/run")]
+    [InlineData("/etc/passwd")]
+    [InlineData("/missing")]
+    public void Host_paths_without_storage_are_not_probed(string path) =>
+        Assert.False(HostPaths.IsOnOtherStorage(path, dataDevice: 0));
 
     private Task MakeReadOnlyAsync() =>
         Task.WhenAll(_rig.Driver.Mounts.Select(path => LoopDisk.RunAsync("mount", "-o", "remount,bind,ro", path)));

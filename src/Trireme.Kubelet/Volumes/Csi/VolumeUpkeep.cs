@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Storage.V1;
+using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Component.Lifetime;
@@ -91,6 +92,7 @@ internal sealed class VolumeUpkeep(
             var stats = await driver.CallAsync((d, o) => d.NodeGetVolumeStatsAsync(request, o), cancellationToken);
             var (bytes, files) = (stats.Usage.FirstOrDefault(u => u.Unit == UsageUnit.Bytes), stats.Usage.FirstOrDefault(u => u.Unit == UsageUnit.Inodes));
             kept.Figures = bytes is null ? null : files is null ? [bytes.Total, bytes.Used, bytes.Available] : [bytes.Total, bytes.Used, bytes.Available, files.Total, files.Used, files.Available];
+            WarnIfFilling(kept, bytes, files);
             kept.Abnormal = driver.Abilities.Contains(Ability.VolumeCondition) && stats.VolumeCondition is { Abnormal: true } condition
                 ? $"Volume {volume.Name}: {DriverException.Shorten(condition.Message)}"
                 : null;
@@ -100,6 +102,21 @@ internal sealed class VolumeUpkeep(
             }
         }
     }
+
+    private void WarnIfFilling(Kept kept, VolumeUsage? bytes, VolumeUsage? files)
+    {
+        var isDue = kept.WarnedAt is not { } warned || time.GetElapsedTime(warned) >= VolumeFilling.Interval;
+        var isFilling = IsFilling(bytes) || IsFilling(files);
+        if (isDue && isFilling && kept.Volume is { IsReadOnly: false, Claim.Name: var claim })
+        {
+            events.Event(kept.Volume.Pod, "Warning", VolumeFilling.Reason, VolumeFilling.Describe(claim, IsFilling(bytes) ? "space" : "inodes"));
+            kept.WarnedAt = time.GetTimestamp();
+        }
+    }
+
+    // CSI requires only the total. What is available also leaves out the blocks that are reserved for root.
+    private static bool IsFilling(VolumeUsage? usage) =>
+        usage is { Total: > 0 } && 100.0 * usage.Used / (usage.Available > 0 ? usage.Used + usage.Available : usage.Total) >= VolumeFilling.WarningPercent;
 
     private async Task RepublishAsync(PodVolume volume, Publication publication, Driver driver, CSIDriverSpec spec, CancellationToken cancellationToken)
     {
@@ -144,5 +161,7 @@ internal sealed class VolumeUpkeep(
         public long[]? Figures { get; set; }
 
         public string? Abnormal { get; set; }
+
+        public long? WarnedAt { get; set; }
     }
 }
