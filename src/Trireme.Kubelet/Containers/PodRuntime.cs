@@ -126,7 +126,9 @@ internal sealed class PodRuntime(
         var placed = WithAddresses(pod, PodRuntimeStatus.InOrderOf(ips, pod.Status?.HostIP));
         foreach (var container in actions.EphemeralContainersToStart.Concat(actions.InitContainersToStart).Concat(actions.ContainersToStart))
         {
-            var outcome = await StartAsync(placed, container, runtime, sandboxId, sandboxConfig, volumes, cancellationToken);
+            var failedProbe = actions.ContainersToKill.Any(kill =>
+                kill.Container.Name == container.Name && kill.Reason is ContainerKillReason.LivenessProbe or ContainerKillReason.StartupProbe);
+            var outcome = await StartAsync(placed, container, failedProbe, runtime, sandboxId, sandboxConfig, volumes, cancellationToken);
             if (outcome.Waiting is { } reason)
             {
                 waiting[container.Name!] = reason;
@@ -289,6 +291,7 @@ internal sealed class PodRuntime(
     private async Task<(WaitingReason? Waiting, TimeSpan? RetryAfter)> StartAsync(
         Pod pod,
         Container container,
+        bool failedProbe,
         PodRuntimeStatus runtime,
         string sandboxId,
         Cri.V1.PodSandboxConfig sandboxConfig,
@@ -303,14 +306,15 @@ internal sealed class PodRuntime(
         var latest = runtime.Latest(container.Name!);
         var key = $"{pod.Uid()}/{container.Name}/{ContainerHash.Of(container)}";
         var path = PathOf(pod, container.Name!);
-        if (latest is { HasExited: true })
+        if (latest is not null && (latest.HasExited || failedProbe))
         {
-            if (BackOff(pod, container.Name!, key, latest.FinishedAt) is { } wait)
+            // One that was just killed still shows as running. The time that it ran counts towards its back-off.
+            if (BackOff(pod, container.Name!, key, failedProbe ? latest.StartedAt : latest.FinishedAt) is { } wait)
             {
                 return wait;
             }
 
-            _backOff.Next(key, latest.FinishedAt);
+            _backOff.Next(key, failedProbe ? time.GetUtcNow() : latest.FinishedAt);
         }
 
         var image = await images.EnsureAsync(pod, container, sandboxConfig, cancellationToken);

@@ -1,6 +1,7 @@
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Containers;
+using Trireme.TestKit;
 
 namespace Trireme.Kubelet.Tests.Workers;
 
@@ -103,6 +104,30 @@ public sealed class PodSyncerTests : IAsyncDisposable
         }
 
         static TimeSpan Round(TimeSpan? time) => TimeSpan.FromSeconds(Math.Round(time!.Value.TotalSeconds));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_container_that_its_probe_keeps_killing_backs_off(bool isLiveness)
+    {
+        var pod = Pods.Make("main");
+        var probe = new Probe { PeriodSeconds = 1, FailureThreshold = 1 };
+        pod.Spec!.Containers![0].LivenessProbe = isLiveness ? probe : null;
+        pod.Spec.Containers[0].StartupProbe = isLiveness ? null : probe;
+        _rig.ProbesPass = false;
+
+        await Eventually.HoldsAsync(BacksOffAsync, "the container backs off");
+
+        Assert.False(_rig.Main.Ready);
+        Assert.NotEqual(0, _rig.Main.RestartCount);
+
+        async ValueTask<bool> BacksOffAsync()
+        {
+            _rig.Time.Advance(TimeSpan.FromSeconds(1));
+            await _rig.SyncAsync(pod);
+            return _rig.Main.State!.Waiting?.Reason == "CrashLoopBackOff";
+        }
     }
 
     [Fact]

@@ -94,6 +94,8 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
 
     public string? NetworkProblem { get; set; }
 
+    public bool ProbesPass { get; set; } = true;
+
     public Dictionary<string, ConfigMap> ConfigMaps { get; } = [];
 
     public Dictionary<string, Secret> Secrets { get; } = [];
@@ -152,7 +154,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
         }
     }
 
-    public Task<ProbeAttempt> ProbeAsync(Probe probe, ProbeTarget target, CancellationToken cancellationToken) => Task.FromResult(new ProbeAttempt(true, ""));
+    public Task<ProbeAttempt> ProbeAsync(Probe probe, ProbeTarget target, CancellationToken cancellationToken) => Task.FromResult(new ProbeAttempt(ProbesPass, ""));
 
     public async ValueTask DisposeAsync()
     {
