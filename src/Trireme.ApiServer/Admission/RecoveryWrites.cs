@@ -54,8 +54,12 @@ internal static class RecoveryWrites
     // delete any webhook. It only keeps admission in force for a person who uses that certificate with kubectl.
     private static bool IsFromSupervisor(AdmissionRequest request) =>
         request.User.IsIn(ClusterIdentities.Administrators)
-        && request.UserAgent.StartsWith("trireme-cluster/", StringComparison.Ordinal)
-        && request.Namespace is null or "kube-system" or "kube-public" or "kube-node-lease";
+        && request.UserAgent.Split('/')[0] switch
+        {
+            "trireme-cluster" => request.Namespace is null or "kube-system" or "kube-public" or "kube-node-lease",
+            "trireme-storage-agent" => request.Namespace is "kube-system",
+            _ => false,
+        };
 
     private static bool IsSystemLease(AdmissionRequest request)
     {

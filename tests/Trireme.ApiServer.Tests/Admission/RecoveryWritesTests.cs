@@ -89,6 +89,10 @@ public sealed class RecoveryWritesTests
         Assert.Equal(HttpStatusCode.Created, await PostAsync(admin, Leases));
         Assert.Equal(HttpStatusCode.BadRequest, await PostAsync(admin, "/api/v1/namespaces/default/secrets"));
         Assert.Equal(HttpStatusCode.BadRequest, await PostAsync(other, Leases));
+        admin.DefaultRequestHeaders.Remove("User-Agent");
+        admin.DefaultRequestHeaders.Add("User-Agent", "trireme-storage-agent/1");
+        Assert.Equal(HttpStatusCode.Created, await PostAsync(admin, Leases));
+        Assert.Equal(HttpStatusCode.BadRequest, await PostAsync(admin, "/api/v1/namespaces/default/secrets"));
         other.DefaultRequestHeaders.Add("Impersonate-User", ClusterIdentities.Scheduler);
         Assert.Equal(HttpStatusCode.BadRequest, await PostAsync(other, Leases));
 
