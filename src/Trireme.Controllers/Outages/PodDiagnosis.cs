@@ -32,7 +32,7 @@ internal sealed class PodDiagnosis(InformerFactory informers)
         var cause = NodeDiagnosis.FailureOf(_nodes.Get(null, pod.Spec?.NodeName ?? ""));
         var isRelated = cause?.Reason switch
         {
-            NodeProblems.Volume => VolumeNamesOf(pod).Any(cause.Mentions),
+            NodeProblems.Volume => NamesVolumeOf(pod, cause),
             NodeProblems.Storage => VolumeClaims.NamesOf(pod).Any(),
             _ => true,
         };
@@ -59,7 +59,8 @@ internal sealed class PodDiagnosis(InformerFactory informers)
 
         if (pod.Metadata.DeletionTimestamp is not null)
         {
-            return new(Cause.Terminating, $"{name} is still terminating");
+            var held = pod.Metadata.Finalizers is [var finalizer, ..] ? $", held by the finalizer {finalizer}" : "";
+            return new(Cause.Terminating, $"{name} is still terminating{held}");
         }
 
         var unbound = VolumeClaims
@@ -119,11 +120,13 @@ internal sealed class PodDiagnosis(InformerFactory informers)
         };
     }
 
-    /// <summary>What the kubelet calls the pod's volumes in a <see cref="NodeProblems.Volume"/> condition.</summary>
-    private IEnumerable<string> VolumeNamesOf(Pod pod) =>
-        from volume in pod.Spec?.Volumes ?? []
-        let claim = _claims.Get(pod.Metadata.Namespace, VolumeClaims.NameOf(pod, volume) ?? "")
-        select claim?.Spec?.VolumeName
-            ?? volume.HostPath?.Path
-            ?? $"{pod.Metadata.Namespace}/{pod.Metadata.Name}/{volume.Name}";
+    /// <summary>The kubelet names a volume by its PersistentVolume, its host path or, if it is inline, its pod.</summary>
+    private bool NamesVolumeOf(Pod pod, Cause cause)
+    {
+        var space = pod.Metadata.Namespace;
+        var persistent = VolumeClaims.NamesOf(pod).Select(claim => _claims.Get(space, claim)?.Spec?.VolumeName);
+        var hostPaths = (pod.Spec?.Volumes ?? []).Select(volume => volume.HostPath?.Path);
+        return persistent.Concat(hostPaths).OfType<string>().Any(cause.Mentions)
+            || cause.Message.Contains($" {space}/{pod.Metadata.Name}/", StringComparison.Ordinal);
+    }
 }

@@ -27,8 +27,15 @@ internal sealed class WorkloadDiagnosis
         Add<DaemonSet>(WorkloadState.Of);
     }
 
-    public static bool IsTroubled(Pod pod) =>
-        !pod.IsTerminal() && (!pod.IsReady() || pod.Metadata.DeletionTimestamp is not null);
+    public static bool IsTroubled(Pod pod)
+    {
+        var isDeleted = pod.Metadata.DeletionTimestamp is not null;
+
+        // A StatefulSet cannot replace a pod that has ended for as long as it exists.
+        return pod.IsTerminal()
+            ? isDeleted && OwnerReferences.ControllerOf(pod)?.Kind == "StatefulSet"
+            : isDeleted || !pod.IsReady();
+    }
 
     /// <summary>Calls back when a workload changes that lacks or lacked replicas.</summary>
     public void OnChange(Action act)

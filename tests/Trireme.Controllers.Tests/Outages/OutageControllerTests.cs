@@ -154,7 +154,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
                     Type = NodeProblems.Volume,
                     Status = "True",
                     Reason = "Stale",
-                    Message = "Volume pv-1 has a stale mount; Volume /mnt has a stale mount",
+                    Message = "Volume pv-1 has a stale mount; Volume /mnt is slow; Volume default/inline/v is slow",
                 }
             ));
         Seed(
@@ -187,6 +187,14 @@ public sealed class OutageControllerTests : IAsyncDisposable
             }
         );
         SeedUser(
+            "inline",
+            new()
+            {
+                Name = "v",
+                Nfs = new() { Server = "nas", Path = "/" },
+            }
+        );
+        SeedUser(
             "other",
             new()
             {
@@ -198,7 +206,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
         await ExpectAsync("NodeUnhealthy Node n1");
 
         Assert.Contains(
-            "Affected: Deployment default/claim, Deployment default/host. ",
+            "Affected: Deployment default/claim, Deployment default/host, Deployment default/inline. ",
             Outages![0].Description,
             StringComparison.Ordinal
         );
@@ -208,6 +216,46 @@ public sealed class OutageControllerTests : IAsyncDisposable
                 MakeReady(pod);
                 pod.Spec!.Volumes = [volume];
             });
+    }
+
+    [Fact]
+    public async Task An_ended_pod_that_blocks_its_stateful_set_is_named_with_its_finalizer()
+    {
+        var set = new StatefulSet
+        {
+            Metadata = new()
+            {
+                Namespace = Objects.Ns,
+                Name = "db",
+                Generation = 1,
+            },
+            Spec = new()
+            {
+                Replicas = 1,
+                Selector = new() { MatchLabels = Objects.Web },
+                Template = Objects.Template(),
+            },
+            Status = new()
+            {
+                Replicas = 1,
+                UpdatedReplicas = 1,
+                ObservedGeneration = 1,
+            },
+        };
+        Seed(Objects.Pod("db-0", ready: false), pod =>
+        {
+            pod.Metadata.OwnerReferences = [OwnerReferences.ToController(Seed(set))];
+            (pod.Metadata.DeletionTimestamp, pod.Metadata.Finalizers) = (_harness.Time.GetUtcNow(), ["example.com/x"]);
+            pod.Status!.Phase = "Succeeded";
+        });
+
+        await ExpectAsync("WorkloadUnavailable StatefulSet default/db");
+
+        Assert.Contains(
+            "db-0 is still terminating, held by the finalizer example.com/x",
+            Outages![0].Description,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
