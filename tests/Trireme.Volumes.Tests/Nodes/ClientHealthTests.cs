@@ -8,6 +8,7 @@ public sealed class ClientHealthTests
     private readonly FakeTimeProvider _time = new();
 
     [Theory]
+    [InlineData("fail fail", false)]
     [InlineData("fail fail fail", true)]
     [InlineData("fail fail start fail", false)]
     [InlineData("fail fail fail start", false)]
