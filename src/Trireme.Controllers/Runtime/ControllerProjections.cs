@@ -45,7 +45,14 @@ internal static class ControllerProjections
 
     private static void DropOfPod(Pod pod)
     {
+        // Notifications name the applications that use a failed host path.
+        var hostPaths = pod.Spec?.Volumes?.FindAll(volume => volume.HostPath is not null);
         NodeMatters.Drop(pod);
+        if (pod.Spec is { } spec && hostPaths is [_, ..])
+        {
+            spec.Volumes = [.. spec.Volumes ?? [], .. hostPaths];
+        }
+
         if (pod.Status is { PodIPs: [var only] } && only.Ip == pod.Status.PodIP)
         {
             pod.Status.PodIPs = null; // podIP says it all
