@@ -172,4 +172,7 @@ public sealed record MachineDirectory(string Root)
 
     /// <summary>Process id and start time of a component.</summary>
     public string PidFileOf(string component) => Path.Combine(Run, component + ".pid");
+
+    /// <summary>Exists while a loop of the component is stuck.</summary>
+    public string StuckLoopFileOf(string component) => Path.Combine(Run, component + ".stuck");
 }

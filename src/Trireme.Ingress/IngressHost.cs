@@ -149,6 +149,7 @@ public sealed class IngressHost
     /// <returns>Whether there is nothing to do until an object changes.</returns>
     private async Task<bool> ReplanAsync(CancellationToken cancellationToken)
     {
+        using var round = LoopWatch.Begin();
         Plan plan;
         var isRecalled = _saved.IsInUse;
         try

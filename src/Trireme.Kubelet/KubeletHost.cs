@@ -166,7 +166,7 @@ public static class KubeletHost
             Fencing = fenced,
         };
         await using var csi = new CsiHost(options.NodeName, paths, plugins, client, objects, events, time, loggers);
-        var volumeHealth = new VolumeHealth(events, time) { Abnormal = () => csi.Upkeep.Abnormal };
+        var volumeHealth = new VolumeHealth(events, time) { Abnormal = () => csi.Upkeep.Abnormal, IsPaused = options.IsAutomationPaused };
         var volumes = new VolumeManager(
             paths, new VolumePayload(objects, () => allocatable) { Certificates = podCertificates, TrustBundles = trustBundles },
             persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())

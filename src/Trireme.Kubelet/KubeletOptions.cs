@@ -65,6 +65,9 @@ public sealed record KubeletOptions
     /// <summary>Where the supervisor grants fencing permits. Without it, self-fenced pods do not start.</summary>
     public string? FencingDirectory { get; init; }
 
+    /// <summary>While it holds, failed volumes are only reported.</summary>
+    public Func<bool> IsAutomationPaused { get; init; } = () => false;
+
     public int MaxPods { get; init; } = 110;
 
     /// <summary>Directory of container logs.</summary>

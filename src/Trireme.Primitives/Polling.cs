@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Trireme.Primitives;
 
 /// <summary>Lets polling loops share their wake-ups, which cost more CPU than most polls do.</summary>
@@ -32,7 +34,8 @@ public static class Polling
         TimeSpan interval,
         TimeProvider time,
         Func<CancellationToken, Task> poll,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        [CallerFilePath] string loop = ""
     )
     {
         var next = NextAsync(interval, time, cancellationToken);
@@ -43,6 +46,7 @@ public static class Polling
 
             // The wait runs beside the poll, so that a renewal that timed out is retried at once.
             next = NextAsync(interval, time, cancellationToken);
+            using var round = LoopWatch.Begin(loop);
             await poll(cancellationToken);
         }
     }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 
 namespace Trireme.Primitives;
@@ -144,7 +145,8 @@ public sealed class WorkQueue<T> : IDisposable
     /// <summary>Is one worker: takes key after key until cancelled, or until the queue is shut down and empty.</summary>
     /// <param name="work">Has the key to itself while it runs, and says by <see cref="Forget"/> or <see cref="AddRateLimited"/> how it went. What it throws ends the worker.</param>
     /// <param name="cancellationToken">Ends the worker, which is no failure.</param>
-    public async Task WorkAsync(Func<T, CancellationToken, Task> work, CancellationToken cancellationToken)
+    /// <param name="loop">Its name for <see cref="LoopWatch"/>.</param>
+    public async Task WorkAsync(Func<T, CancellationToken, Task> work, CancellationToken cancellationToken, [CallerFilePath] string loop = "")
     {
         while (!cancellationToken.IsCancellationRequested)
         {
@@ -160,6 +162,7 @@ public sealed class WorkQueue<T> : IDisposable
 
             try
             {
+                using var round = LoopWatch.Begin(loop);
                 await work(key, cancellationToken);
             }
             catch (Exception) when (cancellationToken.IsCancellationRequested)

@@ -258,6 +258,7 @@ public sealed class Proxier(
     /// <summary>One sync. Null when all of it succeeded, else what did not.</summary>
     private async Task<string?> SyncAsync(bool isCheck, CancellationToken cancellationToken)
     {
+        using var round = LoopWatch.Begin();
         // (1)
         // Endpoints that are in no rule today may be needed after a verdict.
         _unsaved |= isCheck && Interlocked.Exchange(ref _haveInputsChanged, false);

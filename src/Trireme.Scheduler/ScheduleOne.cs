@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Primitives;
 using Trireme.Scheduler.Cache;
 using Trireme.Scheduler.Framework;
 using Trireme.Scheduler.Queue;
@@ -91,6 +92,7 @@ internal sealed class ScheduleOne(
         var binding = Task.CompletedTask;
         try
         {
+            using var round = LoopWatch.Begin();
             binding = SchedulingCycle(queued, cancellationToken);
         }
         finally

@@ -32,6 +32,11 @@ try
 
     // Most commands end before it looks for the first time; components live for months.
     _ = new HeapTrimmer(TimeProvider.System).RunAsync(stopping);
+    if (Environment.GetEnvironmentVariable(LoopWatch.FileVariable) is { Length: > 0 } stuckLoops)
+    {
+        _ = new LoopWatch().RunAsync(stuckLoops, TimeProvider.System, stopping);
+    }
+
     return Interruption.Run(parsed.CommandResult.Command, () => InvokeAsync(parsed, stopping), Console.Error, stopping);
 }
 catch (Exception e)

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models;
+using Trireme.Primitives;
 
 namespace Trireme.Client.Informers;
 
@@ -56,6 +57,7 @@ internal sealed class SharedInformer<T> : ISharedInformer<T>, IInformer, IReflec
 
     void IReflectorSink<T>.Replace(IReadOnlyList<T> objects, IEnumerable<NamespacedName> unreadable)
     {
+        using var round = LoopWatch.Begin();
         lock (_dispatch)
         {
             var gone = _indexer.Keys().Except(unreadable).ToHashSet();
@@ -76,6 +78,7 @@ internal sealed class SharedInformer<T> : ISharedInformer<T>, IInformer, IReflec
 
     void IReflectorSink<T>.Apply(WatchEventType type, T obj)
     {
+        using var round = LoopWatch.Begin();
         lock (_dispatch)
         {
             if (type == WatchEventType.Deleted)

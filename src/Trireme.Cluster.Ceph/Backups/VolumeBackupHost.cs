@@ -73,7 +73,8 @@ public static class VolumeBackupHost
         }
 
         Func<CancellationToken, Task> Repeat(Func<CancellationToken, Task> round) =>
-            stop => Loops.EveryAsync(s_period, time, token => TryAsync(round, logger, token), stop);
+            stop =>
+                Loops.EveryAsync(s_period, time, token => TryAsync(round, logger, token), stop, LoopWatch.Unbounded);
     }
 
     private static async Task TryAsync(

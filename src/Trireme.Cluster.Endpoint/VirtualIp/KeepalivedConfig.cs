@@ -34,7 +34,7 @@ internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig
     private string WatchdogPath => Path.Combine(directory.Keepalived, "watchdog.sh");
 
     // keepalived splits a script's name into words once more.
-    private string WatchdogCommand => $"'{WatchdogPath}'";
+    private string WatchdogCommand => Quote(Quote(WatchdogPath, "'", other: "\""), "\"", other: "'");
 
     /// <summary>Command line that runs keepalived in the foreground with every file of its own in the data directory.</summary>
     public IReadOnlyList<string> Arguments =>
@@ -82,7 +82,7 @@ internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig
               vrrp_garp_lower_prio_repeat 3
               vrrp_higher_prio_send_advert true
               vrrp_notify_fifo "{{Path.Combine(directory.Run, "keepalived.notify")}}"
-              vrrp_notify_fifo_script "{{WatchdogCommand}}"
+              vrrp_notify_fifo_script {{WatchdogCommand}}
             }
             track_file ready {
               file "{{BeatPath}}"
@@ -111,6 +111,10 @@ internal sealed class KeepalivedConfig(MachineDirectory directory, MachineConfig
     /// <summary>The network interface that has an address; null when none has.</summary>
     public static string? InterfaceOf(IPAddress address) => NetworkInterface.GetAllNetworkInterfaces()
         .FirstOrDefault(i => i.GetIPProperties().UnicastAddresses.Any(a => a.Address.Equals(address)))?.Name;
+
+    // keepalived joins adjacent quoted strings, as a shell does.
+    private static string Quote(string text, string mark, string other) =>
+        mark + text.Replace(mark, mark + other + mark + other + mark, StringComparison.Ordinal) + mark;
 
     // Two clusters on one network must not share a router id; the virtual address sets them apart.
     private static int RouterId(IPAddress virtualIP) => Math.Max((int)virtualIP.GetAddressBytes()[^1], 1);

@@ -3,8 +3,11 @@ namespace Trireme.Cluster.Disruptions;
 /// <summary>A local copy of whether automation is paused, so that a pause holds while etcd cannot be read.</summary>
 public static class PauseMarker
 {
-    /// <summary>Gives the controller manager the marker's path. An older version would refuse a flag.</summary>
+    /// <summary>Gives components the marker's path. An older version would refuse a flag.</summary>
     public const string PathVariable = "TRIREME_AUTOMATION_PAUSE_FILE";
+
+    /// <summary>For a component, whose supervisor has set <see cref="PathVariable"/>.</summary>
+    public static bool IsSetForComponent() => File.Exists(Environment.GetEnvironmentVariable(PathVariable));
 
     public static bool IsSet(MachineDirectory directory) => File.Exists(PathIn(directory));
 

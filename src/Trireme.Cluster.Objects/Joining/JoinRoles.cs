@@ -9,6 +9,9 @@ internal static class JoinRoles
     /// <summary>The ConfigMap of reboots and settings rollouts.</summary>
     public const string RolloutName = "trireme-rollout";
 
+    /// <summary>The ConfigMap that exists while automation is paused.</summary>
+    public const string PauseName = "trireme-automation-pause";
+
     private const string Rbac = "/apis/rbac.authorization.k8s.io/v1";
     private const string Group = "rbac.authorization.k8s.io";
 
@@ -32,6 +35,7 @@ internal static class JoinRoles
         .. Allow(["get", "list", "watch"], "kube-public", "trireme:authorities", "configmaps", JoinMaterial.AuthoritiesName, WellKnownUsers.Nodes),
         .. ReadUpgrades(),
         .. Allow(["get", "list", "watch"], "kube-system", "trireme:rollout", "configmaps", RolloutName, WellKnownUsers.Nodes),
+        .. Allow(["get", "list", "watch"], "kube-system", "trireme:automation-pause", "configmaps", PauseName, WellKnownUsers.Nodes),
         .. Allow(["get", "list", "watch"], "kube-system", "trireme:node-settings", "secrets", JoinMaterial.NodeSettingsName, WellKnownUsers.Nodes, BootstrapToken.Group),
         .. Read("kube-public", "trireme:cluster-info", "configmaps", JoinMaterial.ClusterInfoName, WellKnownUsers.Unauthenticated, WellKnownUsers.Authenticated),
     ];

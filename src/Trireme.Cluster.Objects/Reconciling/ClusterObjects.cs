@@ -57,7 +57,9 @@ internal sealed class ClusterObjects(IApiClient client, string caFile)
         List<RequiredObject> candidates = settings is null ? [] : Optional(config);
 
         // Those versions did not have these roles, so nobody has removed them.
-        candidates.RemoveAll(required => required.Name is "trireme:rollout" or "trireme:node-settings");
+        candidates.RemoveAll(required =>
+            required.Name is "trireme:rollout" or "trireme:node-settings" or "trireme:automation-pause"
+        );
         if (settings?.Metadata.Annotations?.ContainsKey(DefaultStorage.Note) == true)
         {
             candidates.Add(LocalStorage());

@@ -2,6 +2,7 @@ using System.Net;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Engines;
 using Trireme.Component.Resources;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -32,6 +33,10 @@ public static class CephComponents
 
     internal static bool IsDaemon(string component) => component.StartsWith("ceph-", StringComparison.Ordinal);
 
+    /// <summary>A daemon's admin socket. An OSD's has Ceph's default name.</summary>
+    internal static string SocketOf(string component, MachineDirectory directory) =>
+        Path.Combine(directory.Run, component.Replace("-osd-", "-osd.", StringComparison.Ordinal) + ".asok");
+
     /// <summary>The memory that this machine's daemons keep from pods, in addition to <c>reservedMemory</c>.</summary>
     internal static long ReservedBytes(MachineDirectory directory) =>
         CephDaemon.Enabled(new CephDirectory(directory)).Sum(daemon => daemon.ReservedBytes);
@@ -61,6 +66,7 @@ public static class CephComponents
             Environment = new Dictionary<string, string>
             {
                 ["DOTNET_HOSTBUILDER__RELOADCONFIGONCHANGE"] = "false",
+                [LoopWatch.FileVariable] = directory.StuckLoopFileOf(Agent),
                 [RevisionVariable] = $"{config.RoleName} {config.AdvertiseAddress}",
             },
         };

@@ -36,6 +36,9 @@ internal sealed class ComponentHealth(string name, TimeProvider time)
     /// <summary>One thread has waited in the kernel for 20 s without running once. On a slow disk, it would run.</summary>
     public bool IsStuckOnDisk => _blockedRounds.Values.Any(rounds => rounds >= BlockedRoundsUntilStuck) && HasBackedOff;
 
+    /// <summary>True from one round before <see cref="IsStuckOnDisk"/>.</summary>
+    public bool IsWaitingForDisk => _blockedRounds.Values.Any(rounds => rounds >= BlockedRoundsUntilStuck - 1);
+
     public NodeProblem? Problem
     {
         get

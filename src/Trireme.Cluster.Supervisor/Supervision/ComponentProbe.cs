@@ -28,12 +28,12 @@ internal static class ComponentProbe
         }
     }
 
-    /// <summary>Asks a Ceph monitor for its status, which needs its main lock but no quorum.</summary>
-    public static async Task<bool> MonitorAsync(string socketPath, CancellationToken cancellationToken)
+    /// <summary>Asks a Ceph daemon for its status, which needs its main lock but no other daemon.</summary>
+    public static async Task<bool> CephAsync(string socketPath, string command, CancellationToken cancellationToken)
     {
         try
         {
-            await AdminSocket.RunAsync(socketPath, new("mon_status"), Timeout.InfiniteTimeSpan, cancellationToken);
+            await AdminSocket.RunAsync(socketPath, new(command), Timeout.InfiniteTimeSpan, cancellationToken);
             return true;
         }
         catch (Exception e) when (e is SocketException or IOException or OperationCanceledException)

@@ -1,18 +1,20 @@
 using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster.Disruptions;
 using Trireme.Component.Mounts;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
 /// <summary>Kills components that hang, so that their units start them again.</summary>
 /// <param name="directory">The data directory.</param>
 /// <param name="probeOf">A component's probe, which ends when it answers; null if it must never be killed.</param>
-/// <param name="restarted">Told the name of each component that was killed.</param>
+/// <param name="restarted">Told the name and the symptom of each component that was killed.</param>
 /// <param name="time">The clock of the backoff.</param>
 internal sealed class ComponentWatch(
     MachineDirectory directory,
     Func<string, Func<CancellationToken, Task<bool>>?> probeOf,
-    Action<string> restarted,
+    Action<string, string> restarted,
     TimeProvider time
 )
 {
@@ -22,7 +24,17 @@ internal sealed class ComponentWatch(
 
     private readonly Dictionary<string, Watched> _watched = [];
     private Task<bool>? _permission;
+    private Task<bool>? _diskVerdict;
     private long _round;
+
+    /// <summary>
+    /// Whether a component that waits for a hung disk still accepts clients from other nodes, which wait with it.
+    /// They choose another one once it is killed, although it cannot start again until the disk works.
+    /// </summary>
+    public Func<string, bool> BlocksOtherNodes { get; init; } = _ => false;
+
+    /// <summary>Reads this machine's Node from a quorum.</summary>
+    public Func<CancellationToken, Task<Node>> ReadNodeAsync { get; init; } = _ => Task.FromResult(new Node());
 
     /// <summary>False while the supervisor's own thread pool is so far behind that answers may be waiting in it.</summary>
     public async Task<bool> CanJudgeAsync()
@@ -40,10 +52,24 @@ internal sealed class ComponentWatch(
         if (_permission is { IsCompleted: true, Result: var mayRestart })
         {
             _permission = null;
-            components.FindAll(component => mayRestart && component.Health.IsRestartDue).ForEach(Kill);
+            components
+                .FindAll(component => mayRestart && component.Health.IsRestartDue)
+                .ForEach(component => Kill(component, component.Symptom));
         }
 
-        components.FindAll(component => component.Health.IsStuckOnDisk && !PauseMarker.IsSet(directory)).ForEach(Kill);
+        var stuckOnDisk = components.FindAll(component => component.Health.IsStuckOnDisk);
+        if (_diskVerdict is { IsCompleted: true, Result: var isOwnFault })
+        {
+            _diskVerdict = null;
+            stuckOnDisk
+                .FindAll(_ => isOwnFault && !PauseMarker.IsSet(directory))
+                .ForEach(component => Kill(component, "waited for a hung disk"));
+        }
+
+        if (components.Exists(component => component.Health.IsWaitingForDisk))
+        {
+            _diskVerdict ??= IsTaintedForDiskAsync(cancellationToken);
+        }
 
         if (components.Exists(component => component.Health.IsSilent))
         {
@@ -65,12 +91,25 @@ internal sealed class ComponentWatch(
     private bool MayRestart() =>
         FileSystemProbe.Check(directory.Root) == FileSystemFault.None && !PauseMarker.IsSet(directory);
 
-    private void Kill(Watched component)
+    // The controller manager compares nodes before it taints one. A stall of shared storage taints none.
+    private async Task<bool> IsTaintedForDiskAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return NodeProblems.TaintOf(await ReadNodeAsync(cancellationToken))?.Value == NodeProblems.Disk;
+        }
+        catch (Exception error) when (ExpectedFailure.Is(error) || error is OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    private void Kill(Watched component, string symptom)
     {
         if (component.Process?.Send(Signal.Kill) == true)
         {
             component.Health.RecordRestart();
-            restarted(component.Name);
+            restarted(component.Name, symptom);
         }
     }
 
@@ -89,13 +128,9 @@ internal sealed class ComponentWatch(
             watched.Health.EndSilence();
         }
 
-        // A Ceph monitor that waits for a hung disk still accepts clients from all nodes, and they wait with it.
-        // They choose another one once it is killed, although it cannot start again until the disk works.
-        if (unit.Name == CephComponents.Monitor)
+        if (BlocksOtherNodes(unit.Name))
         {
-            watched.Health.ObserveBlocked(
-                current is { } monitor ? ProcessActivity.ReadBlockedThreads(monitor.Pid) : []
-            );
+            watched.Health.ObserveBlocked(current is { } server ? ProcessActivity.ReadBlockedThreads(server.Pid) : []);
         }
 
         if (current is not { } process || probeOf(unit.Name) is not { } probe)
@@ -105,9 +140,15 @@ internal sealed class ComponentWatch(
 
         // A probe has no timeout: a component that answers late is slow, not hung.
         var hasAnswered = watched.Probe is null or { IsCompletedSuccessfully: true, Result: true };
-        if (watched.Probe is { IsCompleted: false } || (!hasAnswered && process.IsStopped))
+        var isSilent = watched.Probe is { IsCompleted: false } || (!hasAnswered && process.IsStopped);
+        var stuckLoops = LoopWatch.Read(directory.StuckLoopFileOf(unit.Name), process.Pid);
+        if (isSilent || stuckLoops is not null)
         {
-            watched.Health.ObserveSilence(ProcessActivity.Read(process.Pid));
+            watched.Symptom = stuckLoops is null ? "did not respond" : $"was stuck in {stuckLoops}";
+
+            // The other loops of a process that answers run on the same tick as this one.
+            var activity = ProcessActivity.Read(process.Pid);
+            watched.Health.ObserveSilence(isSilent ? activity : activity with { IsRunnable = false });
         }
         else
         {
@@ -123,5 +164,7 @@ internal sealed class ComponentWatch(
         public LinuxProcess? Process { get; set; }
 
         public Task<bool>? Probe { get; set; }
+
+        public string Symptom { get; set; } = "";
     }
 }

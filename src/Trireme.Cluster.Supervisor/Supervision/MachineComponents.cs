@@ -8,6 +8,7 @@ using Trireme.Cluster.Pki;
 using Trireme.Cluster.Registries;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Component.Resources;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -192,6 +193,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 [SecretsKeyVariable] = config.KeepsPodSecrets ? Pki(name == Ingress ? PkiDirectory.IngressSecretsKey : PkiDirectory.PodSecretsKey) : "",
                 [LogDirectoryVariable] = directory.Logs,
                 [FencingDirectoryVariable] = directory.Run,
+                [LoopWatch.FileVariable] = directory.StuckLoopFileOf(name),
                 [PauseMarker.PathVariable] = PauseMarker.PathIn(directory),
                 [ImageMirrorVariable] = name == Kubelet && config.ImageMirror ? directory.Root : "",
                 [RegistryFiles.CredentialsVariable] = RegistryFiles.CredentialsPath(directory),

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
-using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Lifetime;
 
@@ -15,7 +15,11 @@ public sealed partial class SupervisorHost
     {
         using var client = CreateClient(ServerCertificates.KubeletClient);
         var reporter = new NodeProblemReporter(_config.Name, client, _time, _logger);
-        var watch = new ComponentWatch(_directory, ProbeOf, Record, _time);
+        var watch = new ComponentWatch(_directory, ProbeOf, Record, _time)
+        {
+            BlocksOtherNodes = component => component == CephComponents.Monitor,
+            ReadNodeAsync = stop => client.Confirmed().GetAsync<Node>(null, _config.Name, stop),
+        };
         await Loops.RunTogetherAsync(cancellationToken, reporter.RunAsync, stop =>
             Loops.EveryAsync(ComponentHealth.Period, _time, CheckAsync, stop)
         );
@@ -28,22 +32,28 @@ public sealed partial class SupervisorHost
             }
         }
 
-        void Record(string component)
+        void Record(string component, string symptom)
         {
-            _logger.LogWarning("Component {Name} does not respond: restarting it", component);
-            events.OfNode(
-                _config.Name,
-                "Warning",
-                "ComponentRestarted",
-                $"Restarted {component}, which did not respond"
-            );
+            _logger.LogWarning("Restarting {Name}, which {Symptom}", component, symptom);
+            events.OfNode(_config.Name, "Warning", "ComponentRestarted", $"Restarted {component}, which {symptom}");
 
             // The journal is on the disk, which may be what hangs.
             _ = Task.Run(
-                () => RecordRepair("RestartComponent", $"{component} did not respond", "killed, to be started again"),
+                () => RecordRepair("RestartComponent", $"{component} {symptom}", "killed, to be started again"),
                 CancellationToken.None
             );
         }
+    }
+
+    private async Task RelayPauseAsync(CancellationToken cancellationToken)
+    {
+        using var client = CreateClient(_config.IsServer ? ServerCertificates.Admin : ServerCertificates.KubeletClient);
+        var relay = new PauseRelay(client, _time, _logger);
+        await (
+            _config.HoldsStore
+                ? relay.PublishAsync(() => _automation, cancellationToken)
+                : relay.FollowAsync(_directory, cancellationToken)
+        );
     }
 
     // Restarts of etcd need the gate, and the fencing guard has its watchdog.
@@ -59,15 +69,16 @@ public sealed partial class SupervisorHost
             MachineComponents.Proxy => At(_config.ProxyHealthPort),
             MachineComponents.Ingress => At(Ports.IngressHealthz),
             CephComponents.Agent => At(Ports.StorageMetrics),
-            CephComponents.Monitor => stop =>
-                ComponentProbe.MonitorAsync(new CephDirectory(_directory).MonitorSocket, stop),
 
-            // Ceph's other daemons have no probe that answers while the rest of Ceph is down, and Ceph replaces them.
             // A daemon that hangs or was stopped is already out of service, so its restart needs no gate.
-            _ when CephComponents.IsDaemon(component) => _ => Task.FromResult(false),
+            CephComponents.Monitor => Ceph("mon_status"),
+            _ when CephComponents.IsDaemon(component) => Ceph("status"),
             _ => null,
         };
 
         Func<CancellationToken, Task<bool>> At(int port) => stop => ComponentProbe.PortAsync(port, _time, stop);
+
+        Func<CancellationToken, Task<bool>> Ceph(string command) =>
+            stop => ComponentProbe.CephAsync(CephComponents.SocketOf(component, _directory), command, stop);
     }
 }

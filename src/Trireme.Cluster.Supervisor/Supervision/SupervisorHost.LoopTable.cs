@@ -38,6 +38,7 @@ public sealed partial class SupervisorHost
             new("storage components", node, SuperviseStorageAsync),
             new("etcd member watch", etcd, _members.RunAsync),
             new("disruption gate sync", etcd, SyncAutomationAsync),
+            new("pause relay", node, RelayPauseAsync),
             new("etcd disk watch", etcd, WatchLeaderDiskAsync),
             new("etcd peer port watch", etcd, WatchPeerPortAsync),
             new("etcd peer stream watch", etcd, ResetPeerStreamsAsync),

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Trireme.Primitives;
 
 namespace Trireme.Component.Lifetime;
@@ -32,13 +33,13 @@ public static class Loops
 
     /// <summary>Does a round in each period until cancelled, the first after about one. Rounds never overlap: after one that takes longer the next begins at once.</summary>
     /// <exception cref="Exception">What a round failed with. Being cancelled is no failure.</exception>
-    public static async Task EveryAsync(TimeSpan period, TimeProvider time, Func<CancellationToken, Task> round, CancellationToken cancellationToken)
+    public static async Task EveryAsync(TimeSpan period, TimeProvider time, Func<CancellationToken, Task> round, CancellationToken cancellationToken, [CallerFilePath] string loop = "")
     {
         try
         {
             if (Polling.IsAligned(period))
             {
-                await Polling.EveryAsync(period, time, round, cancellationToken);
+                await Polling.EveryAsync(period, time, round, cancellationToken, loop);
                 return;
             }
 

@@ -61,7 +61,7 @@ public static partial class FileSystemProbe
         }
     }
 
-    private static FileSystemFault FaultOf(int errno) =>
+    internal static FileSystemFault FaultOf(int errno) =>
         errno switch
         {
             30 => FileSystemFault.ReadOnly, // EROFS

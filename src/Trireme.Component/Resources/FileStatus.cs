@@ -25,6 +25,10 @@ public readonly partial struct FileStatus
     [field: FieldOffset(48)]
     public long Blocks { get; }
 
+    /// <summary>The major and minor number that a device file stands for; 0 for other files.</summary>
+    [field: FieldOffset(128)]
+    public ulong SpecialDevice { get; }
+
     /// <summary>The major and minor number of the file system.</summary>
     [field: FieldOffset(136)]
     public ulong Device { get; }

@@ -52,7 +52,7 @@ internal abstract class Controller : IController
         var workers = new List<Task> { RunBackgroundAsync(cancellationToken) };
         for (var i = 0; i < _workers; i++)
         {
-            workers.Add(Task.Run(() => Queue.WorkAsync(ProcessAsync, cancellationToken), CancellationToken.None));
+            workers.Add(Task.Run(() => Queue.WorkAsync(ProcessAsync, cancellationToken, Name), CancellationToken.None));
         }
 
         await Task.WhenAll(workers);
@@ -78,6 +78,7 @@ internal abstract class Controller : IController
         {
             try
             {
+                using var round = LoopWatch.Begin(Name);
                 await action(cancellationToken);
             }
             catch (Exception e) when (e is ApiException or ApiUnavailableException || (e is OperationCanceledException && cancellationToken.IsCancellationRequested))

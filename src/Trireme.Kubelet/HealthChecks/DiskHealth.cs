@@ -8,16 +8,11 @@ namespace Trireme.Kubelet.HealthChecks;
 /// <remarks>It syncs what others have written, and writes a file of its own only while there is a doubt.</remarks>
 internal sealed class DiskHealth(string directory, TimeProvider time)
 {
-    private const int StallsUntilFlapping = 3;
-    private const int RoundsToForgetStalls = 12;
-
     private readonly FileSystemWatch _watch = new(directory, new(NodeHealth.Period, TimeSpan.FromMinutes(2)), time);
     private DeviceActivity? _activity;
     private DiskHealth? _images;
     private NodeProblem? _failure;
     private bool _hasFailedWrite;
-    private int _stalls;
-    private int _roundsSinceStall = RoundsToForgetStalls;
 
     /// <summary>Returns the runtime's directory, once it is known to be on another disk.</summary>
     public Func<string?> FindImageDisk { get; set; } = () => null;
@@ -42,7 +37,7 @@ internal sealed class DiskHealth(string directory, TimeProvider time)
     {
         var activity = _watch.Activity;
         var isDeviceStuck = activity?.InFlight > 0 && activity.Writes == _activity?.Writes;
-        CountStalls(isStalled: _watch.IsBlocked && activity?.HasProgressedSince(_activity) != true);
+        _watch.Stalls.CountRound(isStalled: _watch.IsBlocked && activity?.HasProgressedSince(_activity) != true);
         _activity = activity;
         var isInDoubt =
             Interlocked.Exchange(ref _hasFailedWrite, false)
@@ -54,7 +49,7 @@ internal sealed class DiskHealth(string directory, TimeProvider time)
         var hasFailed = _watch.Fault != FileSystemFault.None;
         var advice = hasFailed ? "check 'dmesg', repair the disk and reboot" : "check its load and 'dmesg'";
         var (reason, symptom) = (_watch.Reason, _watch.Symptom);
-        if (reason is null or NodeProblems.Slow && _stalls >= StallsUntilFlapping)
+        if (reason is null or NodeProblems.Slow && _watch.Stalls.KeepsStalling)
         {
             // Without the device's counters, load could explain the stalls.
             (reason, symptom) = (activity is null ? NodeProblems.Slow : "Flapping", "keeps stalling");
@@ -65,13 +60,5 @@ internal sealed class DiskHealth(string directory, TimeProvider time)
             : new NodeProblem(NodeProblems.Disk, reason, $"The disk of {directory} {symptom}: {advice}");
         _failure = hasFailed ? problem : null;
         return problem;
-    }
-
-    // A stall is a whole round in which a probe waited and the device completed nothing. One that lasts counts once.
-    private void CountStalls(bool isStalled)
-    {
-        _stalls += isStalled && _roundsSinceStall > 0 ? 1 : 0;
-        _roundsSinceStall = isStalled ? 0 : Math.Min(_roundsSinceStall + 1, RoundsToForgetStalls);
-        _stalls = _roundsSinceStall == RoundsToForgetStalls ? 0 : _stalls;
     }
 }

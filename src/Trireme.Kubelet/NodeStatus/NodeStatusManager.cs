@@ -56,6 +56,7 @@ internal sealed class NodeStatusManager(
             var period = s_fastPeriod;
             try
             {
+                using var round = LoopWatch.Begin();
                 period = await ReportAsync(cancellationToken) ? Polling.Align(options.NodeStatusUpdateFrequency) : s_fastPeriod;
                 failed = false;
             }

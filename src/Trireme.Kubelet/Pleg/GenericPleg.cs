@@ -45,6 +45,7 @@ internal sealed class GenericPleg(ICri cri, Action<string> wake, TimeSpan period
     /// <summary>Looks once and wakes the workers of what has changed.</summary>
     public async Task RelistAsync(CancellationToken cancellationToken)
     {
+        using var round = LoopWatch.Begin();
         var began = time.GetTimestamp();
         var sandboxes = cri.ListPodSandboxAsync(null, cancellationToken);
         var containers = cri.ListContainersAsync(null, cancellationToken);

@@ -212,6 +212,7 @@ internal sealed class StatusManager(IApiClient client, PodCheckpoints checkpoint
             var again = false;
             try
             {
+                using var round = LoopWatch.Begin();
                 again = await SendAsync(entry, cancellationToken);
             }
             catch (Exception e) when (e is ApiException or ApiUnavailableException or JsonException)

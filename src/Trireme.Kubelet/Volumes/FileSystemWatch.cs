@@ -4,7 +4,7 @@ using Trireme.Component.Resources;
 
 namespace Trireme.Kubelet.Volumes;
 
-/// <summary>Follows the health of one file system, with at most one thread waiting for it.</summary>
+/// <summary>Follows the health of one file system or raw device, with at most one thread waiting for it.</summary>
 internal sealed class FileSystemWatch(string directory, StallDetector stalls, TimeProvider time)
 {
     private const int MaxThreads = 256;
@@ -24,6 +24,8 @@ internal sealed class FileSystemWatch(string directory, StallDetector stalls, Ti
 
     /// <summary>The fault, once two probes in a row have failed.</summary>
     public FileSystemFault Fault { get; private set; }
+
+    public StallDetector Stalls => stalls;
 
     public bool IsWaiting => _probe is not null;
 
@@ -72,7 +74,11 @@ internal sealed class FileSystemWatch(string directory, StallDetector stalls, Ti
         Interlocked.Increment(ref s_threads);
         try
         {
-            Volatile.Write(ref _device, FileStatus.Cached(directory)?.Device ?? _device);
+            if (FileStatus.Cached(directory) is { } status)
+            {
+                Volatile.Write(ref _device, status.SpecialDevice == 0 ? status.Device : status.SpecialDevice);
+            }
+
             return probe(directory);
         }
         finally

@@ -55,7 +55,7 @@ internal sealed class LocalVolumeProvisioner
         using (_queue)
         {
             await Task.WhenAll(_claims.WaitForSyncAsync(cancellationToken), _volumes.WaitForSyncAsync(cancellationToken));
-            await Task.WhenAll(Enumerable.Range(0, Workers).Select(_ => Task.Run(() => _queue.WorkAsync(ProcessAsync, cancellationToken), CancellationToken.None)));
+            await Task.WhenAll(Enumerable.Range(0, Workers).Select(_ => Task.Run(() => _queue.WorkAsync(ProcessAsync, cancellationToken, LoopWatch.Unbounded), CancellationToken.None)));
         }
     }
 

@@ -29,6 +29,9 @@ internal sealed class StallDetector(TimeSpan period, TimeSpan limitWithoutDevice
 {
     public const string Hung = "Hung";
 
+    private const int StallsUntilFlapping = 3;
+    private const int RoundsToForgetStalls = 12;
+
     private static readonly TimeSpan s_slowAfter = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_idleDeviceLimit = TimeSpan.FromSeconds(15);
 
@@ -38,6 +41,19 @@ internal sealed class StallDetector(TimeSpan period, TimeSpan limitWithoutDevice
     private DeviceActivity? _previous;
     private TimeSpan _late;
     private TimeSpan _withoutProgress;
+    private int _stalls;
+    private int _roundsSinceStall = RoundsToForgetStalls;
+
+    public bool KeepsStalling => _stalls >= StallsUntilFlapping;
+
+    /// <summary>A stall is a whole round in which a probe waited and the device completed nothing.</summary>
+    /// <remarks>One that lasts counts once.</remarks>
+    public void CountRound(bool isStalled)
+    {
+        _stalls += isStalled && _roundsSinceStall > 0 ? 1 : 0;
+        _roundsSinceStall = isStalled ? 0 : Math.Min(_roundsSinceStall + 1, RoundsToForgetStalls);
+        _stalls = _roundsSinceStall == RoundsToForgetStalls ? 0 : _stalls;
+    }
 
     public void Reset() => (_late, _withoutProgress) = (TimeSpan.Zero, TimeSpan.Zero);
 

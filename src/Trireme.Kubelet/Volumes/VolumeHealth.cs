@@ -18,6 +18,9 @@ internal sealed record WatchedVolume(Pod Pod, string Name, string Path, bool IsW
 
     /// <summary>Its I/O errors mean that the server is away, and end when it returns.</summary>
     public bool IsNfs { get; init; }
+
+    /// <summary>The path is a device that the pod uses without a file system.</summary>
+    public bool IsBlock { get; init; }
 }
 
 /// <summary>Probes mounted volumes, and decides which of them to mount again.</summary>
@@ -37,6 +40,9 @@ internal sealed class VolumeHealth(IEventRecorder events, TimeProvider time)
 
     /// <summary>Describes the volumes that their CSI drivers call abnormal.</summary>
     public Func<IEnumerable<string>> Abnormal { get; init; } = () => [];
+
+    /// <summary>While it holds, nothing is mounted again.</summary>
+    public Func<bool> IsPaused { get; init; } = () => false;
 
     public void Add(WatchedVolume volume) =>
         _mounts.TryAdd((volume.Pod.Uid(), volume.Path), new(volume, new(volume.Path, new(Period, s_hungAfter), time)));
@@ -85,7 +91,7 @@ internal sealed class VolumeHealth(IEventRecorder events, TimeProvider time)
             }
 
             mount.Reported = symptom;
-            if (mount.NeedsRemount && TryCountRemount(mount.Volume.Name))
+            if (mount.NeedsRemount && !IsPaused() && TryCountRemount(mount.Volume.Name))
             {
                 MarkLost(mounts.Where(m => m.Volume.Name == mount.Volume.Name && m.HasError), mount.Watch.Symptom);
             }
@@ -133,6 +139,7 @@ internal sealed class VolumeHealth(IEventRecorder events, TimeProvider time)
     private sealed class Mount(WatchedVolume volume, FileSystemWatch watch)
     {
         private bool _hasWorked;
+        private DeviceActivity? _activity;
 
         public WatchedVolume Volume => volume;
 
@@ -163,13 +170,22 @@ internal sealed class VolumeHealth(IEventRecorder events, TimeProvider time)
 
         public FileSystemFault Probe(string path)
         {
-            var fault = FileSystemProbe.Check(path);
+            var fault = volume.IsBlock ? ProbeDevice(path) : FileSystemProbe.Check(path);
             HasError = fault != FileSystemFault.None;
             _hasWorked |= !HasError;
             var isIntended =
                 fault == FileSystemFault.ReadOnly
                 && (!volume.IsWritten || (!_hasWorked && MountPoints.IsMountedReadOnly(path)));
             return isIntended ? FileSystemFault.None : fault;
+        }
+
+        // A read would keep an unused disk from spinning down.
+        private FileSystemFault ProbeDevice(string path)
+        {
+            var isUnused = !HasError && _activity is { InFlight: 0 } && watch.Activity == _activity;
+            var fault = isUnused ? FileSystemFault.None : BlockDeviceProbe.Check(path);
+            _activity = isUnused ? _activity : watch.Activity;
+            return fault;
         }
     }
 }

@@ -216,10 +216,10 @@ internal sealed class VolumeManager(
         var path = await drivers.SetUpAsync(driven, cancellationToken);
 
         // The storage agent probes replicated volumes itself.
-        if (!driven.IsBlock && driven.Id.Driver != ReplicatedStorage.Driver)
+        if (driven.Id.Driver != ReplicatedStorage.Driver)
         {
             var isWritten = !driven.IsReadOnly && IsWritten(driven.Pod, volume);
-            Health?.Add(new(driven.Pod, driven.Name, path, isWritten) { Unmount = stop => drivers.TearDownAsync(driven, stop) });
+            Health?.Add(new(driven.Pod, driven.Name, path, isWritten) { IsBlock = driven.IsBlock, Unmount = stop => drivers.TearDownAsync(driven, stop) });
         }
 
         return path;
@@ -238,10 +238,10 @@ internal sealed class VolumeManager(
         var path = await Local.SetUpAsync(pod, volume, source, cancellationToken);
 
         // The data disk has its own check.
-        if (!source.IsBlock && FileStatus.Cached(path)?.Device != Linux.DeviceOf(paths.Root))
+        if (source.IsBlock || FileStatus.Cached(path)?.Device != Linux.DeviceOf(paths.Root))
         {
             var isMountedDevice = path != source.Path;
-            Health?.Add(new(pod, source.VolumeName, path, IsWritten(pod, volume)) { Unmount = isMountedDevice ? _ => Local.TearDownAsync(pod.Uid()) : null });
+            Health?.Add(new(pod, source.VolumeName, path, IsWritten(pod, volume)) { IsBlock = source.IsBlock, Unmount = isMountedDevice ? _ => Local.TearDownAsync(pod.Uid()) : null });
         }
 
         return path;

@@ -123,6 +123,8 @@ internal sealed class PolicyEnforcer(ProxyOptions options, IApiClient client, II
     /// <summary>Null when all of it succeeded, else the first thing that did not.</summary>
     private async Task<string?> ApplyAsync(PolicyPlan plan, Sandboxes sandboxes, CancellationToken cancellationToken)
     {
+        using var round = LoopWatch.Begin();
+
         // (2)
         var check = Interlocked.Exchange(ref _check, 0) == 1 && (Links.TakeDrift() || !Kernel.IsReliable);
         if (Tables.TakeDrift())

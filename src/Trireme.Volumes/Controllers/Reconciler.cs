@@ -39,7 +39,13 @@ internal abstract class Reconciler<T>
     {
         using var queue = _queue;
         await _informers.WaitForSyncAsync(cancellationToken);
-        await Task.WhenAll(Enumerable.Range(0, Workers).Select(_ => queue.WorkAsync(ProcessAsync, cancellationToken)));
+
+        // Copying or deleting a large volume can take hours.
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, Workers)
+                .Select(_ => queue.WorkAsync(ProcessAsync, cancellationToken, LoopWatch.Unbounded))
+        );
     }
 
     /// <summary>Returns when to look again even without a change; null for never.</summary>

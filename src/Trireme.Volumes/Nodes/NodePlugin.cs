@@ -30,6 +30,9 @@ public sealed record NodePluginOptions
     /// <summary>Is told how the node's clients fare.</summary>
     public required ClientHealth Health { get; init; }
 
+    /// <summary>While it holds, a volume that pods use keeps its client, even a failed one.</summary>
+    public Func<bool> IsAutomationPaused { get; init; } = () => false;
+
     /// <summary>Whether to prefer the kernel's RBD and CephFS clients where they exist.</summary>
     public bool UseKernelClients { get; init; } = true;
 

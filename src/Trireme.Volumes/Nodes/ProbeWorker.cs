@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
-using Microsoft.Win32.SafeHandles;
 using Trireme.Component.Mounts;
 
 namespace Trireme.Volumes.Nodes;
@@ -18,16 +17,12 @@ internal enum ProbeCall
 
 /// <summary>Makes the system calls of volume probes, each of which may block for ever.</summary>
 /// <remarks>A request is the line "ID CALL OFFSET PATH", and its answer is "ID ERRNO OUTPUT".</remarks>
-public static unsafe partial class ProbeWorker
+public static partial class ProbeWorker
 {
-    private const int BlockSize = 4096;
-    private const int CloseOnExec = 0x80000;
     private const int CurrentDirectory = -100;
     private const int SizeField = 0x200;
     private const int InputOutputError = 5;
     private const int ReadOnlyFileSystem = 30;
-
-    private static int Direct => RuntimeInformation.ProcessArchitecture == Architecture.Arm64 ? 0x10000 : 0x4000;
 
     /// <summary>Answers requests in any order, until the input ends.</summary>
     /// <exception cref="IOException">A line is not a request.</exception>
@@ -60,7 +55,7 @@ public static unsafe partial class ProbeWorker
         var fields = new long[32];
         var errno = call switch
         {
-            ProbeCall.Read => ReadBlock(path, offset),
+            ProbeCall.Read => BlockDeviceProbe.Read(path, offset, out _),
             ProbeCall.Stat => ErrnoOf(Stat(CurrentDirectory, path, 0, SizeField, fields)),
             ProbeCall.Write => CheckWritable(path),
             _ => ErrnoOf(StatFileSystem(path, fields)),
@@ -78,28 +73,7 @@ public static unsafe partial class ProbeWorker
             _ => InputOutputError,
         };
 
-    private static int ReadBlock(string device, long offset)
-    {
-        var descriptor = Open(device, Direct | CloseOnExec);
-        if (descriptor < 0)
-        {
-            return ErrnoOf(descriptor);
-        }
-
-        using var owner = new SafeFileHandle(descriptor, ownsHandle: true);
-        var buffer = NativeMemory.AlignedAlloc(BlockSize, BlockSize);
-        var errno = ErrnoOf(Read(descriptor, buffer, BlockSize, offset));
-        NativeMemory.AlignedFree(buffer);
-        return errno;
-    }
-
     private static int ErrnoOf(nint result) => result < 0 ? Marshal.GetLastPInvokeError() : 0;
-
-    [LibraryImport("libc", EntryPoint = "open", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
-    private static partial int Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "pread", SetLastError = true)]
-    private static partial nint Read(int descriptor, void* buffer, nuint count, long offset);
 
     [LibraryImport("libc", EntryPoint = "statx", StringMarshalling = StringMarshalling.Utf8, SetLastError = true)]
     private static partial int Stat(int directory, string path, int flags, int mask, [Out] long[] fields);

@@ -68,7 +68,7 @@ internal sealed class VolumeMonitor(
 
     private async Task CheckAsync(ClientDirectory client, CancellationToken cancellationToken)
     {
-        if (await FindFailureAsync() is not null)
+        if (await FindFailureAsync() is not null && !(client.IsReady && options.IsAutomationPaused()))
         {
             await locks.RunAsync(client.Volume, ConfirmAndRetireAsync, cancellationToken);
         }
@@ -117,7 +117,7 @@ internal sealed class VolumeMonitor(
                 options.Health.Froze(minGap: options.ProbePeriod * 3);
             }
 
-            if (options.ProbePeriod * idlePeriods >= options.FrozenAfter)
+            if (options.ProbePeriod * idlePeriods >= options.FrozenAfter && !options.IsAutomationPaused())
             {
                 logger.LogWarning("Killing the frozen Ceph client of volume {Volume}", client.Volume);
                 VolumeCleanup.Abort(client);

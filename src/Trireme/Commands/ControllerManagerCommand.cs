@@ -182,7 +182,7 @@ internal static class ControllerManagerCommand
         ApiServerCertFile = result.GetValue(s_apiServerCertFile),
         ClusterSigningDuration = result.GetValue(s_signingDuration),
         NodeMonitorGracePeriod = result.GetValue(s_nodeGrace),
-        IsAutomationPaused = () => File.Exists(Environment.GetEnvironmentVariable(PauseMarker.PathVariable)),
+        IsAutomationPaused = PauseMarker.IsSetForComponent,
         RecordsOutages = true,
         NodeMonitorPeriod = result.GetValue(s_nodePeriod),
         TerminatedPodGcThreshold = result.GetValue(s_podGcThreshold),

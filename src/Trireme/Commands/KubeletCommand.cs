@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster;
+using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Registries;
 using Trireme.Cluster.Supervision;
@@ -210,6 +211,7 @@ internal static class KubeletCommand
             KubeReserved = ReservedOf(parsed.GetValue(s_reserved) ?? ""),
             SandboxImage = parsed.GetValue(s_sandboxImage) is { Length: > 0 } image ? image : null,
             FencingDirectory = Environment.GetEnvironmentVariable(MachineComponents.FencingDirectoryVariable) is { Length: > 0 } fencing ? fencing : null,
+            IsAutomationPaused = PauseMarker.IsSetForComponent,
             ImageMirror = parsed.GetValue(s_imageMirror) is { Length: > 0 } data ? MirrorOf(new(Path.GetFullPath(data))) : null,
             RegistryCredentialsFile = Environment.GetEnvironmentVariable(RegistryFiles.CredentialsVariable),
             CredentialProviderConfigFile = parsed.GetValue(s_providerConfig),

@@ -2,6 +2,7 @@ using System.CommandLine;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster;
 using Trireme.Cluster.Backups;
+using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Supervision;
@@ -67,6 +68,7 @@ internal static class StorageAgentCommand
                     CephUser = ceph.Credentials.User["client.".Length..],
                     CephKeyring = ceph.Credentials.KeyringFile,
                     Health = clients,
+                    IsAutomationPaused = () => PauseMarker.IsSet(directory),
                     ProbeCommand = [.. Programs.This(), CephComponents.Agent, ProbeFlag],
                 };
                 return NodePlugin.RunAsync(options, time, loggers, stop);

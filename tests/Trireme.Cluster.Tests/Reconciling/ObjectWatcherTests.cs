@@ -111,7 +111,9 @@ public sealed class ObjectWatcherTests : IAsyncDisposable
         foreach (
             var manifest in JoinRoles
                 .All()
-                .Where(role => role.Name is not ("trireme:rollout" or "trireme:node-settings"))
+                .Where(role =>
+                    role.Name is not ("trireme:rollout" or "trireme:node-settings" or "trireme:automation-pause")
+                )
                 .Concat(ClusterDns.Manifests(s_config))
                 .Append(Manifest.Of(JoinMaterial.Config(s_config)))
         )

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Api;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Health;
@@ -16,16 +17,17 @@ public sealed class ComponentWatchTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_stopped_or_silent_process_is_reported_during_a_pause_and_restarted_after_it(bool isStopped)
+    [InlineData("stopped", "did not respond")]
+    [InlineData("silent", "did not respond")]
+    [InlineData("stuck", "was stuck in StatusManager")]
+    public async Task A_hung_process_is_reported_during_a_pause_and_restarted_after_it(string fault, string symptom)
     {
         using var temporary = new TempDirectory();
         var machine = new MachineDirectory(temporary.Path);
         Directory.CreateDirectory(machine.Run);
         PauseMarker.Set(machine, true);
         var unit = new ComponentUnit(
-            new("kubelet", "sleep", ["600"]),
+            fault == "stuck" ? new("kubelet", "sh", ["-c", "while :; do :; done"]) : new("kubelet", "sleep", ["600"]),
             machine,
             TimeProvider.System,
             NullLogger.Instance
@@ -33,11 +35,14 @@ public sealed class ComponentWatchTests
         using var stop = new CancellationTokenSource();
         var running = unit.RunAsync(stop.Token);
         List<string> restarted = [];
-        var answer = isStopped ? Task.FromResult(false) : new TaskCompletionSource<bool>().Task;
-        var watch = new ComponentWatch(machine, _ => _ => answer, restarted.Add, _time);
+        var isStopped = fault == "stopped";
+        var answer = fault == "silent" ? new TaskCompletionSource<bool>().Task : Task.FromResult(!isStopped);
+        var watch = new ComponentWatch(machine, _ => _ => answer, (name, why) => restarted.Add($"{name} {why}"), _time);
         try
         {
             await Eventually.HoldsAsync(() => unit.Send(isStopped ? Signal.Stop : Signal.Continue), "it runs");
+            var writer = fault == "stuck" ? unit.Status().Pid : 1;
+            await File.WriteAllTextAsync(machine.StuckLoopFileOf("kubelet"), $"{writer} StatusManager", Token);
             await Eventually.HoldsAsync(() => watch.Check([unit], Token)?.Reason == "Hung", "it is reported");
             Assert.Empty(restarted);
 
@@ -45,7 +50,7 @@ public sealed class ComponentWatchTests
 
             await Eventually.HoldsAsync(() => watch.Check([unit], Token) is null, "it is killed");
             await Eventually.HoldsAsync(() => unit.Status() is { Restarts: 1, Pid: not null }, "it runs again");
-            Assert.Equal(["kubelet"], restarted);
+            Assert.Equal([$"kubelet {symptom}"], restarted);
             Assert.Equal(1, unit.Observe().Exits);
         }
         finally
@@ -57,16 +62,20 @@ public sealed class ComponentWatchTests
     }
 
     [Fact]
-    public async Task Only_a_Ceph_monitor_is_killed_on_a_hung_disk_and_not_during_a_pause()
+    public async Task On_a_hung_disk_only_what_blocks_other_nodes_is_killed_and_only_on_a_tainted_node()
     {
         using var temporary = new TempDirectory();
         var machine = new MachineDirectory(temporary.Path);
         Directory.CreateDirectory(machine.Run);
-        PauseMarker.Set(machine, true);
         await using var disk = await MountedDisk.CreateAsync(temporary["disk"]);
         ComponentUnit[] units = [Writer("ceph-mon"), Writer("kubelet")];
         List<string> killed = [];
-        var watch = new ComponentWatch(machine, _ => _ => Task.FromResult(true), killed.Add, _time);
+        var node = new Api.Models.Core.V1.Node { Spec = new() };
+        var watch = new ComponentWatch(machine, _ => _ => Task.FromResult(true), (name, _) => killed.Add(name), _time)
+        {
+            BlocksOtherNodes = name => name == "ceph-mon",
+            ReadNodeAsync = _ => Task.FromResult(node),
+        };
         using var stop = new CancellationTokenSource();
         Task[] running = [];
         try
@@ -75,6 +84,19 @@ public sealed class ComponentWatchTests
             {
                 running = [.. units.Select(unit => unit.RunAsync(stop.Token))];
                 await Eventually.HoldsAsync(() => units.All(IsBlocked), "both wait for the disk");
+                Assert.All(Enumerable.Range(0, 10), _ => Assert.Null(watch.Check(units, Token)));
+                Assert.Empty(killed);
+
+                PauseMarker.Set(machine, true);
+                node.Spec.Taints =
+                [
+                    new()
+                    {
+                        Key = NodeProblems.Taint,
+                        Value = NodeProblems.Disk,
+                        Effect = "NoSchedule",
+                    },
+                ];
                 Assert.All(Enumerable.Range(0, 10), _ => Assert.Null(watch.Check(units, Token)));
                 Assert.Empty(killed);
 
@@ -149,7 +171,7 @@ public sealed class ComponentWatchTests
     {
         using var temporary = new TempDirectory();
         _time.AutoAdvanceAmount = TimeSpan.FromSeconds(queueSeconds);
-        var watch = new ComponentWatch(new MachineDirectory(temporary.Path), _ => null, _ => { }, _time);
+        var watch = new ComponentWatch(new MachineDirectory(temporary.Path), _ => null, (_, _) => { }, _time);
 
         Assert.Equal(canJudge, await watch.CanJudgeAsync());
     }

@@ -27,6 +27,14 @@ public sealed partial class KeepalivedConfigTests
     }
 
     [Fact]
+    public void The_script_may_lie_in_a_directory_with_an_apostrophe()
+    {
+        var config = new MachineConfig { Name = "a", AdvertiseAddress = IPAddress.Loopback, VirtualIP = IPAddress.Parse("10.0.1.100") };
+
+        Assert.Contains("\"'/bob'\"'\"'\"'\"'\"'\"'s data/keepalived/watchdog.sh'\"", new KeepalivedConfig(new("/bob's data"), config).Configuration("eth0"));
+    }
+
+    [Fact]
     public void A_server_that_returns_moves_nothing()
     {
         Assert.Contains("state BACKUP", Text);

@@ -12,11 +12,13 @@ public sealed class VolumeHealthTests : IAsyncLifetime
     private readonly TempDirectory _directory = new();
     private readonly CsiRig _rig = new();
 
+    private bool _isPaused;
+
     private VolumeHealth Health => _rig.Health!;
 
     public async ValueTask InitializeAsync()
     {
-        _rig.Health = new(_rig, _time);
+        _rig.Health = new(_rig, _time) { IsPaused = () => _isPaused };
         _rig.Claim("disk");
         await _rig.StartAsync();
     }
@@ -37,7 +39,11 @@ public sealed class VolumeHealthTests : IAsyncLifetime
         await kubelet.SyncAsync(reader);
         Assert.Null(await CheckTwiceAsync());
 
+        _isPaused = true;
         await MakeReadOnlyAsync();
+        Assert.Equal("ReadOnly", await CheckTwiceAsync());
+        Assert.Empty(_rig.Volumes.LostOf(writer.Uid()));
+        _isPaused = false;
         Assert.Equal("ReadOnly", await CheckTwiceAsync());
         Assert.Contains(("VolumeUnhealthy", "Volume pv-disk is read-only"), _rig.Events);
         await kubelet.SyncAsync(writer);
@@ -119,6 +125,42 @@ public sealed class VolumeHealthTests : IAsyncLifetime
             _time.Advance(VolumeHealth.Period);
             return (await check)?.Reason == "Hung";
         }
+    }
+
+    [Fact]
+    public async Task A_raw_device_is_probed_after_use_and_reported_while_it_fails()
+    {
+        await using var disk = await LoopDisk.CreateAsync(_directory["disk"]);
+        _rig.Api.AddClaim(
+            "raw",
+            new()
+            {
+                Local = new() { Path = disk.Device },
+                VolumeMode = "Block",
+            }
+        );
+        var pod = _rig.Pod("a", "raw", spec =>
+        {
+            spec.Containers![0].VolumeMounts = null;
+            spec.Containers[0].VolumeDevices = [new() { Name = "data", DevicePath = "/dev/disk" }];
+        });
+        await _rig.MountAsync(pod);
+        var counters = $"/sys/block/{Path.GetFileName(disk.Device)}/stat";
+        await Eventually.HoldsAsync(
+            async () =>
+            {
+                var before = await LoopDisk.RunAsync("cat", counters);
+                return await CheckTwiceAsync() is null && await LoopDisk.RunAsync("cat", counters) == before;
+            },
+            "probes leave an unused device alone"
+        );
+
+        await LoopDisk.RunAsync("dd", $"if={disk.Device}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1");
+        await disk.ResizeAsync("0");
+        Assert.Equal("Stale", await CheckTwiceAsync());
+
+        await disk.ResizeAsync("16M");
+        Assert.Null(await CheckTwiceAsync());
     }
 
     [Theory]

@@ -56,12 +56,18 @@ public sealed class NodeRecoveryTests
     [InlineData("16M", "xfs_io -x -c shutdown $0")]
     [InlineData("320M", "xfs_io -x -c shutdown $0")]
     [InlineData("16M", "kill -STOP $1")]
-    public async Task A_volume_that_its_pod_cannot_write_gets_a_new_mount(string size, string fault)
+    public async Task A_volume_that_its_pod_cannot_write_gets_a_new_mount_after_a_pause(string size, string fault)
     {
+        const int DecisionsInPause = 3;
         using var volume = await TestVolume.CreateImageAsync(size);
 
         // The timers of the test cluster's clients run every 5 s.
-        await using var node = new TestNode("a", "kubelet") { FrozenAfter = TimeSpan.FromSeconds(6) };
+        var decisions = 0;
+        await using var node = new TestNode("a", "kubelet")
+        {
+            FrozenAfter = TimeSpan.FromSeconds(6),
+            IsPaused = () => Interlocked.Increment(ref decisions) <= DecisionsInPause,
+        };
 
         // A monitor could remove the volume while the command that breaks it still runs, and so fail that command.
         await node.RestartAsync(monitors: false);
@@ -74,6 +80,8 @@ public sealed class NodeRecoveryTests
         await Eventually.HoldsAsync(() => MountEntry.At(path) is null, "the volume is unmounted");
         await node.MountAsync(volume);
 
+        Assert.True(decisions > DecisionsInPause, "the volume was unmounted during a pause");
+        Assert.Null(node.Health.Problem); // One stall counts once, however long it lasts.
         Assert.Equal("acknowledged", await ReadAsync($"{path}/file"));
         await WriteAsync($"{path}/file", "later");
     }

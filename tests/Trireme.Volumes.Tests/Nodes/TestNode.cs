@@ -20,6 +20,8 @@ internal sealed class TestNode(string name, string folder) : IAsyncDisposable
 
     public TimeSpan FrozenAfter { get; init; } = TimeSpan.FromDays(1);
 
+    public Func<bool> IsPaused { get; init; } = () => false;
+
     public ClientHealth Health { get; } = new(TimeProvider.System);
 
     public Driver Driver { get; private set; } = null!;
@@ -50,6 +52,7 @@ internal sealed class TestNode(string name, string folder) : IAsyncDisposable
             UseKernelClients = false,
             ProbeCommand = TestProbeWorker.Command,
             Health = Health,
+            IsAutomationPaused = IsPaused,
             FrozenAfter = FrozenAfter,
             ProbePeriod = monitors ? TimeSpan.FromMilliseconds(200) : TimeSpan.FromDays(1),
         };

@@ -136,6 +136,7 @@ internal sealed class RecordController : IDisposable
             while (true)
             {
                 var key = await _queue.GetAsync(cancellationToken);
+                using var round = LoopWatch.Begin();
                 Sync(key);
                 _queue.Done(key);
             }

@@ -5,6 +5,7 @@ using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Component.Lifetime;
 using Trireme.Kubelet.Volumes.Csi;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes.Local;
 
@@ -22,7 +23,7 @@ internal sealed class LocalVolumeExpansion(
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(30);
 
     public Task RunAsync(CancellationToken cancellationToken) =>
-        Loops.EveryAsync(s_period, time, ExpandAllAsync, cancellationToken);
+        Loops.EveryAsync(s_period, time, ExpandAllAsync, cancellationToken, LoopWatch.Unbounded);
 
     internal async Task ExpandAllAsync(CancellationToken cancellationToken)
     {
