@@ -2,18 +2,22 @@ using System.Globalization;
 using System.Text.Json;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
+using Trireme.Ceph;
 
 namespace Trireme.Bench.Storage;
 
 /// <summary>Runs the same fio and pgbench jobs on a local and a replicated volume, one at a time.</summary>
 internal sealed class SpeedRun(StorageLab storage, int seconds)
 {
+    private const string SyncedWrites = "--rw=randwrite --bs=4k --fdatasync=1";
+    private const string QueuedWrites = "--rw=randwrite --bs=4k --iodepth=16";
+
     private static readonly (string Name, string Options)[] s_fioJobs =
     [
         ("1 MiB sequential writes, depth 4 (MiB/s)", "--rw=write --bs=1m --iodepth=4"),
         ("1 MiB sequential reads, depth 4 (MiB/s)", "--rw=read --bs=1m --iodepth=4"),
-        ("4 KiB random writes with fdatasync (IOPS)", "--rw=randwrite --bs=4k --fdatasync=1"),
-        ("4 KiB random writes, depth 16 (IOPS)", "--rw=randwrite --bs=4k --iodepth=16"),
+        ("4 KiB random writes with fdatasync (IOPS)", SyncedWrites),
+        ("4 KiB random writes, depth 16 (IOPS)", QueuedWrites),
         ("4 KiB random reads, depth 16 (IOPS)", "--rw=randread --bs=4k --iodepth=16"),
     ];
 
@@ -41,20 +45,57 @@ internal sealed class SpeedRun(StorageLab storage, int seconds)
     private async Task CompareAllAsync(CancellationToken cancellationToken)
     {
         Console.WriteLine("| Job | local | replicated | Ratio |\n|---|---|---|---|");
+        Dictionary<string, double> replicated = [];
         foreach (var (name, options) in s_fioJobs)
         {
-            await CompareAsync($"fio: {name}", database => FioAsync(database, options, cancellationToken));
+            replicated[options] = await CompareAsync($"fio: {name}", database =>
+                FioAsync(database, options, cancellationToken)
+            );
         }
 
         await CompareAsync("pgbench: 1 client (TPS)", database => PgbenchAsync(database, 1, cancellationToken));
         await CompareAsync("pgbench: 8 clients (TPS)", database => PgbenchAsync(database, 8, cancellationToken));
+
+        Console.WriteLine("\n| 4 KiB random writes (IOPS) | rbd bench | replicated | Ratio |\n|---|---|---|---|");
+        foreach (var (depth, options) in new[] { (1, SyncedWrites), (16, QueuedWrites) })
+        {
+            var (floor, own) = (await RbdBenchAsync(depth, cancellationToken), replicated[options]);
+            Console.WriteLine($"| Depth {depth} | {floor:0} | {own:0} | {own / floor:0.00} |");
+        }
     }
 
-    private async Task CompareAsync(string job, Func<Database, Task<double>> measure)
+    // What the pool gives a client without a device or a file system, on the same machine and without a cache.
+    private async Task<double> RbdBenchAsync(int depth, CancellationToken cancellationToken)
+    {
+        const string Image = "bench-floor";
+        var pod = await _replicated.AwaitPodAsync(cancellationToken);
+        var machine = _lab.Host.Machine(pod.Spec!.NodeName!);
+        await RbdAsync($"create {Image} --size=256M --thick-provision --no-progress");
+        var output = await RbdAsync(
+            $"bench {Image} --io-type=write --io-pattern=rand --io-size=4K --io-threads={depth} --io-total={4 * seconds}M"
+        );
+        await RbdAsync($"rm {Image} --no-progress");
+        return double.Parse(output.Split("ops/sec: ")[^1].Split(' ')[0], CultureInfo.InvariantCulture);
+
+        Task<string> RbdAsync(string arguments) =>
+            machine.RunAsync(
+                [
+                    "rbd",
+                    $"--conf={machine.DataDirectory}/ceph/ceph.conf",
+                    $"--pool={CephNames.VolumePool}",
+                    "--rbd_cache=false",
+                    .. arguments.Split(' '),
+                ],
+                cancellationToken
+            );
+    }
+
+    private async Task<double> CompareAsync(string job, Func<Database, Task<double>> measure)
     {
         var local = await measure(_local);
         var replicated = await measure(_replicated);
         Console.WriteLine($"| {job} | {local:0} | {replicated:0} | {replicated / local:0.000} |");
+        return replicated;
     }
 
     // The image has no fio, so the host's runs on the pod's machine, in the directory that the pod has mounted.

@@ -157,7 +157,8 @@ public sealed class ApiServerHost
 
         // Health and what must happen once.
         var hooks = new BootstrapHooks(_options, _registry, loopback, clientAuthorities, _time, Log<BootstrapHooks>());
-        var probe = new StoreProbe(_store, _metrics, _time, Log<StoreProbe>()) { SinceLastChange = () => _registry.SinceLastChange };
+        var readiness = new ReadinessStream(_time, stopping);
+        var probe = new StoreProbe(_store, _metrics, _time, Log<StoreProbe>()) { SinceLastChange = () => _registry.SinceLastChange, Failed = readiness.OnFailure };
         var health = new ServerHealth(
             probe,
             [
@@ -168,7 +169,7 @@ public sealed class ApiServerHost
             ],
             Log<ServerHealth>())
         {
-            Stream = new ReadinessStream(_time, stopping),
+            Stream = readiness,
         };
 
         var kubeletClient = ClientCertificate(_options.KubeletClientCertificateFile, _options.KubeletClientKeyFile);

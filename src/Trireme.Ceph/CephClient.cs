@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Ceph;
@@ -80,7 +81,7 @@ public sealed partial class CephClient(CephCredentials credentials) : IDisposabl
         {
             // librados enforces the deadline itself, except while it waits for a map.
             var connection = await opening.WaitAsync(Timeout * 2, cancellationToken);
-            return await OnOwnThreadAsync(() => call(connection)).WaitAsync(Timeout * 2, cancellationToken);
+            return await BlockingCall.RunAsync(() => call(connection)).WaitAsync(Timeout * 2, cancellationToken);
         }
         catch (Exception e) when (e is TimeoutException or ObjectDisposedException)
         {
@@ -95,9 +96,6 @@ public sealed partial class CephClient(CephCredentials credentials) : IDisposabl
             throw;
         }
     }
-
-    private static Task<T> OnOwnThreadAsync<T>(Func<T> call) =>
-        Task.Factory.StartNew(call, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     /// <summary>Reads the JSON output of a command.</summary>
     public static JsonElement Parse(string output, string command)
@@ -125,7 +123,7 @@ public sealed partial class CephClient(CephCredentials credentials) : IDisposabl
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             if (_connection is null or { IsFaulted: true })
             {
-                _connection = OnOwnThreadAsync(() => RadosConnection.Open(credentials, Timeout));
+                _connection = BlockingCall.RunAsync(() => RadosConnection.Open(credentials, Timeout));
             }
 
             return _connection;

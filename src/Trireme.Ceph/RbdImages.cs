@@ -7,11 +7,31 @@ namespace Trireme.Ceph;
 public sealed class RbdImages(CephClient ceph) : IVolumeStore
 {
     private const int HasClones = 39;
+    private const ulong NoSnapshot = ulong.MaxValue - 1;
     private const string NoProgress = "--no-progress";
     private const string Features = $"--image-feature={CephNames.ImageFeatures}";
 
     // For commands that visit every object of an image.
     private static readonly TimeSpan s_bulkTimeout = TimeSpan.FromHours(12);
+
+    // Images expire while the trash does not change.
+    private const int PurgesToSkip = 59;
+
+    private (ulong Version, List<string> Names)? _listed;
+    private (ulong Version, int Skipped)? _purged;
+
+    /// <summary>The names of all images. It runs <c>rbd</c> only if they have changed since the last call.</summary>
+    public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+    {
+        var version = await VersionOfAsync("rbd_directory", cancellationToken);
+        if (_listed is not { } listed || listed.Version != version)
+        {
+            var images = await ceph.QueryRbdAsync(["ls", CephNames.VolumePool], cancellationToken);
+            _listed = listed = (version, [.. images.EnumerateArray().Select(name => $"{name.GetString()}")]);
+        }
+
+        return listed.Names;
+    }
 
     public async Task<Dictionary<string, string>?> CreateAsync(
         string name,
@@ -118,6 +138,13 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
         var isFilling = checks.Exists(check =>
             check is "OSD_NEARFULL" or "OSD_BACKFILLFULL" or "OSD_FULL" or "POOL_FULL"
         );
+        var version = await VersionOfAsync("rbd_trash", cancellationToken);
+        if (!isFilling && _purged is { Skipped: < PurgesToSkip } last && last.Version == version)
+        {
+            _purged = (version, last.Skipped + 1);
+            return;
+        }
+
         var before = isFilling ? "now" : "24 hours ago";
         await ceph.RbdAsync(
                 ["trash", "purge", CephNames.VolumePool, "--expired-before", before, NoProgress],
@@ -125,9 +152,16 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
                 cancellationToken
             )
             .IgnoreAsync(HasClones);
+        _purged = (version, 0);
     }
 
     private static string Spec(string name) => new VolumeHandle(VolumeKind.Rbd, name).ImageSpec;
+
+    private Task<ulong> VersionOfAsync(string index, CancellationToken cancellationToken) =>
+        ceph.CallAsync(
+            connection => connection.InPool(CephNames.VolumePool, pool => pool.ReadVersions([index], NoSnapshot)[0]),
+            cancellationToken
+        );
 
     private async Task CloneAsync(string source, string target, CancellationToken cancellationToken)
     {

@@ -10,7 +10,7 @@ public sealed class LoopWatch
     /// <summary>Names the file in which a component tells its supervisor of a stuck loop.</summary>
     public const string FileVariable = "TRIREME_STUCK_LOOP_FILE";
 
-    /// <summary>Pass it as the name of a loop whose rounds may take any time, such as a backup.</summary>
+    /// <summary>Pass it as the name of a loop whose rounds may take any time: a backup, or one that sleeps.</summary>
     public const string Unbounded = "";
 
     private const int ChecksUntilStuck = 10;

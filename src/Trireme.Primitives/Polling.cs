@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.CompilerServices;
 
 namespace Trireme.Primitives;
@@ -16,7 +17,7 @@ public static class Polling
 
     /// <summary>About one interval, ending on a tick. It may be up to one tick shorter, so it is no timeout.</summary>
     public static TimeSpan Align(TimeSpan interval) =>
-        IsAligned(interval) ? UntilNext(interval, Environment.TickCount64) : interval;
+        IsAligned(interval) ? UntilNext(interval, (long)Stopwatch.GetElapsedTime(0).TotalMilliseconds) : interval;
 
     /// <summary>Waits one interval on average. It may return early, so it is no timeout.</summary>
     public static Task NextAsync(TimeSpan interval, TimeProvider time, CancellationToken cancellationToken) =>

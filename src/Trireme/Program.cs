@@ -27,14 +27,21 @@ try
     MachineClock.ObeyLab();
     Polling.HasRealTimers = true;
 
+    // .NET measures a connection with a ping every 2 s while data arrives, to widen its window. These processes keep
+    // watches open for months, and their clients ask for a wide window from the start.
+    if (parsed.CommandResult.Command.Name is "supervisor" or "apiserver" or "controller-manager" or "scheduler" or "kubelet" or "proxy" or "dns" or "storage-agent")
+    {
+        AppContext.SetSwitch("System.Net.SocketsHttpHandler.Http2FlowControl.DisableDynamicWindowSizing", true);
+    }
+
     // A fragmented heap is no reason to stop a busy server. HeapTrimmer compacts it when the process is quiet.
     GCSettings.LatencyMode = GCLatencyMode.SustainedLowLatency;
 
     // Most commands end before it looks for the first time; components live for months.
-    _ = new HeapTrimmer(TimeProvider.System).RunAsync(stopping);
+    _ = new HeapTrimmer(MachineClock.Time).RunAsync(stopping);
     if (Environment.GetEnvironmentVariable(LoopWatch.FileVariable) is { Length: > 0 } stuckLoops)
     {
-        _ = new LoopWatch().RunAsync(stuckLoops, TimeProvider.System, stopping);
+        _ = new LoopWatch().RunAsync(stuckLoops, MachineClock.Time, stopping);
     }
 
     return Interruption.Run(parsed.CommandResult.Command, () => InvokeAsync(parsed, stopping), Console.Error, stopping);

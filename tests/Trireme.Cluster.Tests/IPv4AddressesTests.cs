@@ -6,6 +6,22 @@ namespace Trireme.Cluster.Tests;
 public class IPv4AddressesTests
 {
     [Fact]
+    public void A_view_lists_the_addresses_only_after_a_change()
+    {
+        using var machine = new NetworkNamespace();
+        machine.Ip("link add eth0 type bridge");
+        machine.Ip("addr add 10.9.0.1/24 dev eth0");
+        using var view = machine.Within(() => new Component.Kernel.AddressView(InterfaceAddress.All));
+        var first = machine.Within(view.All);
+        Assert.Same(first, machine.Within(view.All));
+
+        machine.Ip("addr add fd00::1/64 dev eth0 nodad");
+        Assert.Equal(["10.9.0.1", "fd00::1"], machine.Within(view.All).Select(own => $"{own.Address}"));
+        machine.Ip("addr del 10.9.0.1/24 dev eth0");
+        Assert.Equal(["fd00::1"], machine.Within(view.All).Select(own => $"{own.Address}"));
+    }
+
+    [Fact]
     public void Aliases_and_point_to_point_addresses_are_listed_under_their_interface()
     {
         using var network = new NetworkNamespace();

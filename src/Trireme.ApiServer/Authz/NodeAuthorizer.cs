@@ -43,7 +43,7 @@ public sealed class NodeAuthorizer(NodeGraph graph, IReadOnlyList<PolicyRule> no
     /// <summary><see cref="Allowed"/>, or why not; null for a resource that all nodes may use alike, where the role's rules decide.</summary>
     private string? Judge(string node, AuthorizationAttributes attributes) => (attributes.Group, attributes.Resource, attributes.Subresource) switch
     {
-        ("", "secrets", "") when attributes is { Verb: "get", Namespace: "kube-system" }
+        ("", "secrets", "") when attributes is { Verb: "get" or "list" or "watch", Namespace: "kube-system" }
             && attributes.Name == ReplicatedStorage.NodeSecretPrefix + node => Allowed,
         ("", "secrets" or "configmaps", _) => Referenced(node, attributes, "get", "list", "watch"),
         ("", "persistentvolumeclaims", "status") => Referenced(node, attributes with { Subresource = "" }, "update", "patch"),

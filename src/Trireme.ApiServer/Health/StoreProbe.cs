@@ -28,6 +28,9 @@ public sealed class StoreProbe(IRevisionedStore store, MetricsRegistry metrics, 
     /// <summary>Time since a committed change arrived from the store; null when that is not known.</summary>
     public Func<TimeSpan>? SinceLastChange { get; init; }
 
+    /// <summary>Called when the check has begun to fail.</summary>
+    public Action? Failed { get; init; }
+
     /// <summary>Asks until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -91,7 +94,12 @@ public sealed class StoreProbe(IRevisionedStore store, MetricsRegistry metrics, 
             log.LogWarning("The datastore is unavailable, serving reads from the cache: {Cause}", failure);
         }
 
-        _failure = failure;
+        var wasWorking = Interlocked.Exchange(ref _failure, failure) is null;
+        if (wasWorking && failure is not null)
+        {
+            Failed?.Invoke();
+        }
+
         _up.Set(failure is null ? 1 : 0);
     }
 }

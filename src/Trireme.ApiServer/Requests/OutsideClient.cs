@@ -14,6 +14,7 @@ internal static class OutsideClient
         {
             UseProxy = false,
             UseCookies = false,
+            InitialHttp2StreamWindowSize = 1 << 20,
             AllowAutoRedirect = false,
             ConnectTimeout = TimeSpan.FromSeconds(30),
             PooledConnectionLifetime = TimeSpan.FromMinutes(5), // a busy connection would never follow a DNS change

@@ -9,10 +9,11 @@ public sealed partial class MetricsText(string text)
     /// <summary>The values of a metric, each with that of one label (empty where it has none).</summary>
     public IEnumerable<(string Label, double Value)> Samples(string name, string label = "")
     {
-        using var lines = new StringReader(text);
-        while (lines.ReadLine() is { } line)
+        // etcd's page has thousands of lines, of which only these are copied.
+        for (var at = text.IndexOf(name, StringComparison.Ordinal); at >= 0; at = text.IndexOf(name, at + 1, StringComparison.Ordinal))
         {
-            if (line.StartsWith(name, StringComparison.Ordinal) && Sample().Match(line) is { Success: true, Groups: var parts } && parts[1].Value == name
+            var line = text.AsSpan(at).IndexOfAny('\r', '\n') is >= 0 and var length ? text.Substring(at, length) : text[at..];
+            if ((at == 0 || text[at - 1] == '\n') && Sample().Match(line) is { Success: true, Groups: var parts } && parts[1].Value == name
                 && double.TryParse(parts[4].Value, CultureInfo.InvariantCulture, out var value))
             {
                 yield return (parts[2].Captures.Zip(parts[3].Captures).FirstOrDefault(p => p.First.Value == label).Second?.Value ?? "", value);

@@ -2,14 +2,24 @@ using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using Trireme.Api;
+using Trireme.Component.Kernel;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Daemons;
 
 /// <summary>Resets connections to Ceph from an address that this machine no longer has.</summary>
 /// <remarks>A mounted volume would otherwise stall until TCP gives up, after about 15 minutes.</remarks>
-internal sealed class StaleConnections
+internal sealed class StaleConnections(AddressView addresses)
 {
     private string? _applied;
+
+    /// <summary>Every address, link-local ones too. It fails rather than leave one out.</summary>
+    public static IReadOnlyList<InterfaceAddress> ListAddresses() =>
+        [
+            .. from link in NetworkInterface.GetAllNetworkInterfaces()
+            from own in link.GetIPProperties().UnicastAddresses
+            select new InterfaceAddress(link.Name, own.Address, own.PrefixLength),
+        ];
 
     /// <summary>Selects those connections in the syntax of <c>ss</c>.</summary>
     public static string FilterFor(IEnumerable<IPAddress> current)
@@ -25,10 +35,7 @@ internal sealed class StaleConnections
     /// <returns>Whether the addresses have changed since the last call.</returns>
     public async Task<bool> ResetAsync(CancellationToken cancellationToken)
     {
-        var addresses = NetworkInterface
-            .GetAllNetworkInterfaces()
-            .SelectMany(link => link.GetIPProperties().UnicastAddresses);
-        var filter = FilterFor(addresses.Select(entry => entry.Address));
+        var filter = FilterFor(addresses.All().Select(entry => entry.Address));
         if (filter == _applied)
         {
             return false;

@@ -144,7 +144,7 @@ public sealed class HealthReporter(
                 logger.LogWarning("Failed to publish the storage health: {Error}", error.Message);
             }
 
-            await Task.Delay(s_interval, time, cancellationToken);
+            await Polling.NextAsync(s_interval, time, cancellationToken);
         }
     }
 

@@ -16,6 +16,7 @@ internal sealed class VolumeScan(IApiClient client, CephClient ceph)
     private const int MaxWarnings = 50;
 
     private readonly IApiClient _api = client.Confirmed();
+    private readonly RbdImages _images = new(ceph);
     private readonly Dictionary<VolumeHandle, OrphanedVolume> _orphans = [];
 
     public IReadOnlyList<OrphanedVolume> Orphans =>
@@ -76,8 +77,7 @@ internal sealed class VolumeScan(IApiClient client, CephClient ceph)
 
     private async Task<HashSet<VolumeHandle>> ListAsync(CancellationToken cancellationToken)
     {
-        var images = await ceph.QueryRbdAsync(["ls", CephNames.VolumePool], cancellationToken);
-        var handles = images.EnumerateArray().Select(name => $"rbd/{name.GetString()}").ToList();
+        var handles = (await _images.ListAsync(cancellationToken)).Select(name => $"rbd/{name}").ToList();
         var fileSystems = await ceph.QueryAsync(new("fs ls"), cancellationToken);
         if (fileSystems.EnumerateArray().Any(fileSystem => Text(fileSystem, "name") == CephNames.FileSystem))
         {

@@ -7,6 +7,7 @@ using Trireme.Api.Volumes;
 using Trireme.Ceph;
 using Trireme.Client;
 using Trireme.Cluster.Daemons;
+using Trireme.Component.Lifetime;
 using Trireme.Component.Resources;
 using Trireme.Primitives;
 
@@ -35,6 +36,19 @@ internal sealed class NodeAgent(
     private readonly LocalDaemons _daemons = new(machine.Directory, supervisor);
     private readonly CephPrograms _programs = new();
     private readonly long _memory = MachineResources.Capacity().MemoryBytes;
+    private readonly ObjectWatch<Node> _node = new(null, machine.Name, time, logger);
+    private readonly ObjectWatch<Secret> _shared = new(
+        StorageRecords.Namespace,
+        StorageSecrets.ClusterName,
+        time,
+        logger
+    );
+    private readonly ObjectWatch<Secret> _assignment = new(
+        StorageRecords.Namespace,
+        ReplicatedStorage.NodeSecretPrefix + machine.Name,
+        time,
+        logger
+    );
     private string? _lastError;
 
     /// <summary>Publishes the leader's findings about this node, or else <see cref="ClientProblem"/>.</summary>
@@ -48,6 +62,15 @@ internal sealed class NodeAgent(
     private MonitorStore Store => new(_directory, machine.Name, _daemons);
 
     private LocalDisks Disks => new(_directory, _daemons, time, logger);
+
+    /// <summary>While it runs, rounds make no requests unless something changes.</summary>
+    public Task WatchAsync(CancellationToken cancellationToken) =>
+        Loops.RunTogetherAsync(
+            cancellationToken,
+            stop => _node.RunAsync(client, stop),
+            stop => _assignment.RunAsync(client, stop),
+            stop => admin is null ? Task.CompletedTask : _shared.RunAsync(admin, stop)
+        );
 
     /// <summary>One round of work. A step that fails is reported, and does not hold up the others.</summary>
     /// <returns>Whether the report changed.</returns>
@@ -96,7 +119,7 @@ internal sealed class NodeAgent(
         }
 
         var type = MembersJson.Default.CephCluster;
-        var secret = await StorageSecrets.FindAsync(admin, StorageSecrets.ClusterName, cancellationToken);
+        var secret = await _shared.FindAsync(admin, cancellationToken);
         var shared = StorageSecrets.Read(secret, type);
         if (
             NodeState.LoadCluster(_directory) is { MonitorKey: not null } own
@@ -180,11 +203,7 @@ internal sealed class NodeAgent(
     {
         var state = NodeState.Load(_directory);
         SuspendedOsds ??= state.SuspendedOsds;
-        var secret = await StorageSecrets.FindAsync(
-            client,
-            ReplicatedStorage.NodeSecretPrefix + machine.Name,
-            cancellationToken
-        );
+        var secret = await _assignment.FindAsync(client, cancellationToken);
         if (
             StorageSecrets.Read(secret, MembersJson.Default.Assignment) is not { } assignment
             || assignment.Token != TokenOf(state)
@@ -319,8 +338,8 @@ internal sealed class NodeAgent(
         }
 
         var json = JsonSerializer.Serialize(report, MembersJson.Default.NodeReport);
-        var annotations = (await client.GetAsync<Node>(null, machine.Name, cancellationToken)).Metadata.Annotations
-            ?? [];
+        var own = _node.Current?.Value ?? await client.GetAsync<Node>(null, machine.Name, cancellationToken);
+        var annotations = own.Metadata.Annotations ?? [];
         var isWanted = report.Fsid is not null || annotations.ContainsKey(StorageRecords.AgentAnnotation);
         return isWanted
             && annotations.GetValueOrDefault(StorageRecords.ReportAnnotation) != json

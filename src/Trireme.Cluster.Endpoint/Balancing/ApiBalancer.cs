@@ -21,6 +21,9 @@ internal sealed class ApiBalancer : IDisposable
 
     // How often the list is read again. A server that joined gets connections this much later; one that died is noticed by the probes.
     private static readonly TimeSpan s_learnInterval = TimeSpan.FromSeconds(5);
+
+    // With three ready servers and none that is in doubt, no failure depends on knowing of another at once.
+    private static readonly TimeSpan s_learnIntervalAtRest = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_learnTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_credentialInterval = TimeSpan.FromSeconds(5);
 
@@ -99,6 +102,7 @@ internal sealed class ApiBalancer : IDisposable
     private async Task LearnAsync(CancellationToken cancellationToken)
     {
         long? checkedCredentials = null;
+        long? learnedAt = null;
         while (!cancellationToken.IsCancellationRequested)
         {
             if (_http is null || checkedCredentials is not { } last || _time.GetElapsedTime(last) > s_credentialInterval - Polling.Tick)
@@ -107,8 +111,11 @@ internal sealed class ApiBalancer : IDisposable
                 checkedCredentials = _time.GetTimestamp();
             }
 
-            var learned = Pool.Backends.FirstOrDefault(b => b.Health == BackendHealth.Ready) is { } backend
-                && await LearnFromAsync(backend, cancellationToken);
+            var isAtRest = Pool.Backends is { Count: >= 3 } all && all.All(b => b.Health == BackendHealth.Ready)
+                && learnedAt is { } then && _time.GetElapsedTime(then) < s_learnIntervalAtRest - Polling.Tick;
+            var learned = isAtRest
+                || (Pool.Backends.FirstOrDefault(b => b.Health == BackendHealth.Ready) is { } backend && await LearnFromAsync(backend, cancellationToken));
+            learnedAt = learned && !isAtRest ? _time.GetTimestamp() : learnedAt;
             var delay = learned ? s_learnInterval : TimeSpan.FromMilliseconds(_http is null ? 50 : 500);
             await Polling.NextAsync(delay, _time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Client;
 using Trireme.Client.LeaderElection;
 using Trireme.Cluster.Balancing;
+using Trireme.Component.Kernel;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
@@ -21,19 +22,20 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
     /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        using var view = new AddressView(IPv4Addresses.Read);
         while (!cancellationToken.IsCancellationRequested)
         {
-            if (Holding() is { } device)
+            if (Holding(view) is { } device)
             {
                 Failpoints.Reach(Moment.VirtualAddressTaken);
-                await CampaignAsync(device, cancellationToken);
+                await CampaignAsync(view, device, cancellationToken);
             }
 
             await PauseAsync(cancellationToken);
         }
     }
 
-    private async Task CampaignAsync(string device, CancellationToken cancellationToken)
+    private async Task CampaignAsync(AddressView view, string device, CancellationToken cancellationToken)
     {
         var lease = new AnnouncerLease(client, LeaderElectionOptions.NewIdentity(config.Name), time, logger);
         var wakeup = new Wakeup(time);
@@ -43,7 +45,7 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
         var campaign = lease.RunAsync(holds.Token);
         try
         {
-            while (!cancellationToken.IsCancellationRequested && !campaign.IsCompleted && Holding() == device)
+            while (!cancellationToken.IsCancellationRequested && !campaign.IsCompleted && Holding(view) == device)
             {
                 if (lease.IsHeld || lease.IsUnopposed)
                 {
@@ -74,17 +76,11 @@ internal sealed class AddressAnnouncer(IPAddress virtualIP, MachineConfig config
     }
 
     /// <summary>The network's interface, if the virtual address is on it and an API server is ready behind it.</summary>
-    private string? Holding()
+    private string? Holding(AddressView view)
     {
-        // The bind spares the other servers a listing of all interfaces.
-        if (!pool.HasReady || !SocketOptions.IsOwn(virtualIP))
-        {
-            return null;
-        }
-
-        var addresses = IPv4Addresses.Read();
-        var device = addresses.Find(a => a.Address.Equals(config.AdvertiseAddress))?.Device;
-        return addresses.Exists(a => a.Device == device && a.Address.Equals(virtualIP)) ? device : null;
+        var addresses = view.All();
+        var device = addresses.FirstOrDefault(a => a.Address.Equals(config.AdvertiseAddress))?.Device;
+        return pool.HasReady && addresses.Any(a => a.Device == device && a.Address.Equals(virtualIP)) ? device : null;
     }
 
     private async Task PauseAsync(CancellationToken cancellationToken) =>

@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Balancing;
+using Trireme.Component.Kernel;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
@@ -9,17 +10,16 @@ namespace Trireme.Cluster.VirtualIp;
 /// <remarks>It is given for a few seconds at a time, so that the kernel takes it from a supervisor that hangs or has died, and not from one that only starts anew.</remarks>
 internal sealed class RoutedAddress(IPAddress address, BackendPool pool, TimeProvider time, ILogger logger)
 {
-    private const string LifetimeSeconds = "4";
+    private const uint LifetimeSeconds = 4;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        string[] renew = ["addr", "replace", address.ToString(), "dev", "lo", "valid_lft", LifetimeSeconds, "preferred_lft", LifetimeSeconds];
         string? said = null;
         while (true)
         {
-            var complaint = pool.HasReady ? await NetworkTool.RunAsync("ip", renew, null, cancellationToken) : "no API server is ready";
+            var complaint = pool.HasReady ? LoopbackAddress.Renew(address, LifetimeSeconds) : "no API server is ready";
             if (complaint is not null && complaint != said)
             {
                 logger.LogWarning("This machine is not advertising {Address}: {Reason}", address, complaint);

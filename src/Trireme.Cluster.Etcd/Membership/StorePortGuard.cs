@@ -16,10 +16,17 @@ internal sealed class StorePortGuard(EndpointBook endpoints, Func<MachineConfig>
         using var kernel = KernelMonitor.Open(config().ReconcileNetwork, logger);
         var table = kernel.WatchTable(StorePortRules.Table);
         string? said = null;
+        string? script = null;
+        (KnownEndpoints? Known, MachineConfig? Config) source = default;
         while (true)
         {
             // Only a change, or what somebody else has flushed: new rules count each client's connections from nothing.
-            var script = StorePortRules.Script(Servers(endpoints.Known, config()), config().PodRanges);
+            var (known, current) = (endpoints.Known, config());
+            if (!ReferenceEquals(known, source.Known) || !ReferenceEquals(current, source.Config))
+            {
+                (script, source) = (StorePortRules.Script(Servers(known, current), current.PodRanges), (known, current));
+            }
+
             if (script is not null)
             {
                 var complaint = await table.EnsureAsync(script, rules => NetworkTool.RunAsync("nft", ["-f", "-"], rules, cancellationToken));

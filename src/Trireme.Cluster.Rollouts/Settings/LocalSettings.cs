@@ -147,13 +147,12 @@ internal sealed class LocalSettings(MachineDirectory directory)
     /// <summary>Writes the cluster's files that are missing: deleting a local version ends the override.</summary>
     public void RestoreMissingFiles()
     {
-        var role = Config.Role;
         foreach (var (key, value) in Load().Values.Where(entry => entry.Value is { Length: > 0 }))
         {
             if (
                 ClusterSetting.Find(key) is { FileName: { } name } setting
-                && setting.IsSentTo(role)
                 && !File.Exists(directory.Within(name))
+                && setting.IsSentTo(Config.Role)
             )
             {
                 PrivateFile.Write(directory.Within(name), value, durable: true);

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Membership;
@@ -30,7 +31,7 @@ internal sealed class NodeUpgradeChannel(string machine, IApiClient client, IEve
     private (NodeFacts Facts, long Since)? _said;
 
     /// <summary>Spares the reads while no upgrade is in progress, and then hides a finished order.</summary>
-    public ConfigMapWatch? Watch { get; init; }
+    public ObjectWatch<ConfigMap>? Watch { get; init; }
 
     public async Task<UpgradeOrder?> ReadAsync(CancellationToken cancellationToken)
     {

@@ -37,7 +37,7 @@ internal sealed class UpgradeConductor(
     public Func<IRevisionedStore>? OpenStore { get; init; }
 
     /// <summary>Spares the reads while no upgrade is in progress.</summary>
-    public ConfigMapWatch? Watch { get; init; }
+    public ObjectWatch<ConfigMap>? Watch { get; init; }
 
     /// <summary>Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)

@@ -134,8 +134,8 @@ public sealed class UpgradeOrders(IApiClient client)
     public static ProgramReport? ReportOf(Node node) => Parse(node.Metadata.Annotations?.GetValueOrDefault(ProgramReport.Annotation), UpgradeJson.Default.ProgramReport);
 
     /// <summary>Whether a working watch shows that no upgrade is in progress.</summary>
-    internal static bool IsIdle(ConfigMapWatch? watch) =>
-        watch?.Current is { } current && Parse(current.Map?.Data?.GetValueOrDefault(Key), UpgradeJson.Default.UpgradeOrder) is not { State: UpgradeState.Rolling };
+    internal static bool IsIdle(ObjectWatch<ConfigMap>? watch) =>
+        watch?.Current is { } current && Parse(current.Value?.Data?.GetValueOrDefault(Key), UpgradeJson.Default.UpgradeOrder) is not { State: UpgradeState.Rolling };
 
     internal static T? Parse<T>(string? text, JsonTypeInfo<T> type)
         where T : class

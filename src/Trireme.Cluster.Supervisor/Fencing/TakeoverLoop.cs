@@ -41,7 +41,7 @@ internal sealed class TakeoverLoop(
         _leases.AddEventHandler(new(OnAdd: _ => _added.Call()));
         _gatedPods.AddEventHandler(new(OnAdd: _ => _added.Call()));
         await Loops.RunTogetherAsync(cancellationToken, informers.RunAsync, stop =>
-            Loops.EveryAsync(s_period, time, RoundAsync, stop)
+            Loops.EveryAsync(s_period, time, RoundAsync, stop, LoopWatch.Unbounded)
         );
         await Task.WhenAll(_running.Values);
     }

@@ -36,6 +36,8 @@ internal sealed class AddressEvidence(
     Func<bool> isWorking
 ) : IAddressEvidence
 {
+    public Func<IReadOnlyList<InterfaceAddress>> List { get; init; } = InterfaceAddress.All;
+
     public bool HasPeers => !config.IsServer || (config.HoldsStore && endpoints.Known.EtcdServers.Count > 1);
 
     public bool IsWorking => isWorking();
@@ -45,7 +47,7 @@ internal sealed class AddressEvidence(
     public IReadOnlyList<InterfaceAddress> Addresses()
     {
         // Loopback and link-local addresses are not listed, but an operator may have chosen one.
-        var (listed, own) = (InterfaceAddress.All(), config.AdvertiseAddress);
+        var (listed, own) = (List(), config.AdvertiseAddress);
         var isUnlisted =
             !listed.Any(a => a.Address.Equals(own))
             && (IPAddress.IsLoopback(own) || MachineAddresses.All().Contains(own));

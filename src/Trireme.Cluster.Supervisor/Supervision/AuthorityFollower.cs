@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
 using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
@@ -28,10 +30,10 @@ internal sealed class AuthorityFollower(
 
     private readonly PkiDirectory _pki = new(directory.Pki, time, logger);
     private int _takenUp;
-    private WatchedConfigMap? _settled;
+    private WatchedObject<ConfigMap>? _settled;
 
     /// <summary>The watch of the plan, which spares the reads while nothing is left to do.</summary>
-    public ConfigMapWatch? Watch { get; init; }
+    public ObjectWatch<ConfigMap>? Watch { get; init; }
 
     // The bundle that the store's member has read when it started; etcd never reads it again.
     private string StoreTrust => _pki.PathOf("etcd/ca-in-use.crt");

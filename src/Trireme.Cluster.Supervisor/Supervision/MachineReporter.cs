@@ -4,6 +4,7 @@ using Trireme.Client;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
+using Trireme.Component.Kernel;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
@@ -16,6 +17,7 @@ internal sealed class MachineReporter(MachineDirectory directory, Func<MachineCo
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        using var addresses = new AddressView(InterfaceAddress.All);
         MachineFacts? said = null;
         while (true)
         {
@@ -30,7 +32,7 @@ internal sealed class MachineReporter(MachineDirectory directory, Func<MachineCo
                     Since = said?.Since,
                     Members = watch.Confirmed?.OrderBy(m => m.Id).Select(m => m.ToFacts()).ToList(),
                     VirtualAddresses = config() is { IsServer: true, VirtualIP: { } address }
-                        ? [new($"{address}", FollowsHealth: true, InterfaceAddress.All().Any(own => own.Address.Equals(address)))]
+                        ? [new($"{address}", FollowsHealth: true, addresses.All().Any(own => own.Address.Equals(address)))]
                         : null,
                 };
                 said = facts.ToJson() == said?.ToJson() ? facts : facts with { Since = time.GetUtcNow() };

@@ -105,7 +105,8 @@ internal sealed class MemberHealing(
         var (comparedAt, pause) = (time.GetTimestamp(), s_first);
         var retries = new Backoff(s_requestPoll, s_afterHealing);
         string? served = null;
-        var (restarts, mayRequest) = (0, true);
+        const int PollsPerRead = 3;
+        var (restarts, mayRequest, polls) = (0, true, 0);
         Storage.Etcd.EtcdOptions? options;
         while ((options = await TryAsync(() => Task.FromResult(EtcdMembers.Options(directory, [OwnUrl])))) is null)
         {
@@ -123,8 +124,14 @@ internal sealed class MemberHealing(
                 continue;
             }
 
-            var request = await TryAsync(() => ComparisonRequest.LatestAsync(store, cancellationToken)) ?? served;
             var hasRestarted = restarts != _restarts;
+            var isDue = hasRestarted || time.GetElapsedTime(comparedAt) >= pause;
+            if (!isDue && ++polls % PollsPerRead != 0)
+            {
+                continue;
+            }
+
+            var request = await TryAsync(() => ComparisonRequest.LatestAsync(store, cancellationToken)) ?? served;
             var isNews = request != served || hasRestarted;
             if (isNews || time.GetElapsedTime(comparedAt) >= pause)
             {

@@ -13,7 +13,7 @@ internal sealed class PauseRelay(IApiClient client, TimeProvider time, ILogger l
 {
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(5);
 
-    private readonly ConfigMapWatch _watch = new(JoinMaterial.System, JoinRoles.PauseName, time, logger);
+    private readonly ObjectWatch<ConfigMap> _watch = new(JoinMaterial.System, JoinRoles.PauseName, time, logger);
 
     /// <summary>On a server: keeps the ConfigMap in line with etcd's state, which is null while it is unknown.</summary>
     public Task PublishAsync(Func<AutomationStatus?> state, CancellationToken cancellationToken) =>
@@ -59,7 +59,7 @@ internal sealed class PauseRelay(IApiClient client, TimeProvider time, ILogger l
             {
                 if (_watch.Current is { } seen)
                 {
-                    await apply(seen.Map is not null, stop);
+                    await apply(seen.Value is not null, stop);
                 }
             }
             catch (Exception error) when (ExpectedFailure.Is(error))

@@ -10,6 +10,7 @@ using Trireme.Cluster.Links;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Fencing;
+using Trireme.Component.Kernel;
 using Trireme.Component.Reachability;
 using Trireme.Primitives;
 
@@ -66,10 +67,12 @@ public sealed class StorageAgentHost(
         };
         var verdicts = new VerdictFile(VerdictFile.DefaultPath, time);
         var links = new LinkWatch(_ceph, machine.Address, () => verdicts.Current.UnreachableHosts, time, _logger);
+        using var addresses = new AddressView(StaleConnections.ListAddresses);
         var guard = new SuspensionGuard(_ceph, ceph, _logger);
         await Task.WhenAll(
             KeepAsync(NodePart, node, ceph, cancellationToken),
             _loops.KeepAsync("links", links.RunAsync, cancellationToken),
+            _loops.KeepAsync("watches", agent.WatchAsync, cancellationToken),
             _loops.KeepAsync("node conditions", agent.Problems.RunAsync, cancellationToken),
             _loops.KeepAsync(
                 "suspended disks",
@@ -84,7 +87,7 @@ public sealed class StorageAgentHost(
             _loops.KeepAsync("local daemons", stop => RepeatAsync(agent.RoundAsync, stop), cancellationToken),
             _loops.KeepAsync(
                 "stale connections",
-                stop => RepeatAsync(new StaleConnections().ResetAsync, stop),
+                stop => RepeatAsync(new StaleConnections(addresses).ResetAsync, stop),
                 cancellationToken
             ),
             admin is null
@@ -104,6 +107,7 @@ public sealed class StorageAgentHost(
             // Outlasts an etcd election, which would otherwise interrupt a backup.
             LeaseDuration = TimeSpan.FromSeconds(8),
             RenewDeadline = TimeSpan.FromSeconds(6),
+            RetryPeriod = TimeSpan.FromSeconds(2),
         };
         var elector = new LeaderElector(admin, options, _logger, time);
         await elector.RunAsync(stop => LeadAsync(admin.InTerm(() => elector.Term), stop), cancellationToken);

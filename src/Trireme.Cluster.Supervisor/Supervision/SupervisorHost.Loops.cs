@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Authorities;
@@ -41,7 +42,7 @@ public sealed partial class SupervisorHost
         var witnesses = admin is null ? null : new Witnesses(_directory, _config, pki, _time);
         var channel = new ApiAuthorityChannel(_config.Name, pki, node, admin, witnesses);
         var conductor = admin is null ? null : new AuthorityConductor(admin, pki, witnesses, _logger);
-        var watch = new ConfigMapWatch(JoinMaterial.Public, JoinMaterial.AuthoritiesName, _time, _logger);
+        var watch = new ObjectWatch<ConfigMap>(JoinMaterial.Public, JoinMaterial.AuthoritiesName, _time, _logger);
         var follower = new AuthorityFollower(_directory, () => _config, channel, conductor, RestartForRotationAsync, _time, _logger) { Watch = watch };
         await Loops.RunTogetherAsync(cancellationToken, stop => watch.RunAsync(admin ?? node, stop), follower.RunAsync);
     }

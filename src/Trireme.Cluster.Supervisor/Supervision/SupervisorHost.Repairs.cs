@@ -5,6 +5,7 @@ using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Component.Kernel;
 using Trireme.Component.Lifetime;
 using Trireme.Primitives;
 
@@ -48,7 +49,8 @@ public sealed partial class SupervisorHost
     private async Task FollowAddressAsync(CancellationToken cancellationToken)
     {
         var search = new ServerSearch(_directory, _endpoints, _config, _time, _logger);
-        var evidence = new AddressEvidence(_config, _endpoints, search, IsAddressWorking);
+        using var addresses = new AddressView(InterfaceAddress.All);
+        var evidence = new AddressEvidence(_config, _endpoints, search, IsAddressWorking) { List = addresses.All };
         var watch = new AddressWatch(_directory, _config, evidence, _time, _logger);
         var former = _config.AdvertiseAddress;
         watch.Verified += () =>

@@ -9,7 +9,8 @@ namespace Trireme.Cluster.Supervision;
 /// <content>Runs the storage agent and Ceph's daemons.</content>
 public sealed partial class SupervisorHost
 {
-    private static readonly TimeSpan s_storageInterval = TimeSpan.FromSeconds(1);
+    // The storage agent announces its changes on the control socket.
+    private static readonly TimeSpan s_storageInterval = TimeSpan.FromSeconds(3);
 
     // Daemons are added in quick succession, and one restart of the kubelet should cover them.
     private static readonly TimeSpan s_reservationDelay = TimeSpan.FromSeconds(10);

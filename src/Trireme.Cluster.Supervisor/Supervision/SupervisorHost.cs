@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Joining;
@@ -43,7 +45,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     private readonly TaskCompletionSource _shutdown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly MachinePrograms _chosen;
     private readonly EtcdMemberWatch _members;
-    private readonly ConfigMapWatch _upgradeOrder;
+    private readonly ObjectWatch<ConfigMap> _upgradeOrder;
     private MachineConfig _config;
     private BackendPool _pool = null!; // set before any loop starts
     private ApiBalancer? _balancer;
@@ -61,7 +63,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         _endpoints = new EndpointBook(directory, _logger);
         _loops = new LoopKeeper(time, _logger);
         _members = CreateMemberWatch();
-        _upgradeOrder = new ConfigMapWatch(JoinMaterial.System, JoinMaterial.UpgradeName, time, _logger);
+        _upgradeOrder = new ObjectWatch<ConfigMap>(JoinMaterial.System, JoinMaterial.UpgradeName, time, _logger);
         _settings = new SettingsFollower(new LocalSettings(directory) { Running = () => _config }, this, time, _logger);
         _settingsHealth = new SettingsHealth(directory, time);
         (_engines, _programs) = FindPrograms();

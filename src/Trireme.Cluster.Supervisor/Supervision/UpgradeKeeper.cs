@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;
@@ -19,7 +20,7 @@ internal sealed class UpgradeKeeper(
     TimeProvider time, ILogger logger)
 {
     /// <summary>The watch of the order, which the follower runs and the conductor shares.</summary>
-    public required ConfigMapWatch Watch { get; init; }
+    public required ObjectWatch<ConfigMap> Watch { get; init; }
 
     /// <summary>Does what orders want of this machine, until cancelled.</summary>
     public async Task FollowAsync(IEventRecorder events, CancellationToken cancellationToken)

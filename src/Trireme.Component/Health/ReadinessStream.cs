@@ -21,6 +21,12 @@ public sealed class ReadinessStream(TimeProvider time, CancellationToken stoppin
     // Credentials are checked only when a request starts.
     private static readonly TimeSpan s_lifetime = TimeSpan.FromMinutes(5);
 
+    private TaskCompletionSource _failure = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Has all streams look at the checks now, instead of on the next tick.</summary>
+    public void OnFailure() =>
+        Interlocked.Exchange(ref _failure, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+
     /// <summary>Whether a request asks for the stream.</summary>
     public static bool IsRequested(string method, string path, IQueryCollection query) =>
         path == Path && HttpMethods.IsGet(method) && query.ContainsKey(Parameter);
@@ -64,17 +70,9 @@ public sealed class ReadinessStream(TimeProvider time, CancellationToken stoppin
                 return;
             }
 
-            // Checks raise no events. Looking between ticks bounds the delay of a failure to half a tick.
-            var tick = Polling.NextAsync(Polling.Tick, time, end.Token);
-            var halfTick = Polling.NextAsync(Polling.Tick / 2, time, end.Token);
+            var tick = Task.WhenAny(Volatile.Read(ref _failure).Task, Polling.NextAsync(Polling.Tick, time, end.Token));
             await response.WriteAsync($"{Ready}\n", aborted);
-            await halfTick.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!IsServing())
-            {
-                break;
-            }
-
-            await tick.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await tick;
         }
 
         await response.WriteAsync("failed\n", aborted);

@@ -78,6 +78,24 @@ internal sealed partial class NetlinkSubscription : IDisposable
         }
     }
 
+    /// <summary>Sends a request that asks for an acknowledgement, and returns its errno.</summary>
+    /// <remarks>The kernel carries it out during the call, so the answer is already queued.</remarks>
+    public int Request(ushort type, ushort flags, ReadOnlySpan<byte> payload)
+    {
+        byte[] message = [.. new byte[HeaderLength], .. payload];
+        MemoryMarshal.Write(message, message.Length);
+        MemoryMarshal.Write(message.AsSpan(4), type);
+        MemoryMarshal.Write(message.AsSpan(6), flags);
+        if (Send(_socket, message, message.Length, 0) < 0)
+        {
+            return Marshal.GetLastPInvokeError();
+        }
+
+        var errno = NoBufferSpace;
+        _ = Drain((_, answer) => errno = -BitConverter.ToInt32(answer));
+        return errno;
+    }
+
     /// <summary>The value of the first attribute of a type; empty if there is none.</summary>
     public static ReadOnlySpan<byte> FindAttribute(ReadOnlySpan<byte> attributes, ushort type)
     {
@@ -107,6 +125,9 @@ internal sealed partial class NetlinkSubscription : IDisposable
 
     [LibraryImport("libc", EntryPoint = "bind", SetLastError = true)]
     private static partial int Bind(SafeFileHandle socket, ReadOnlySpan<byte> address, int length);
+
+    [LibraryImport("libc", EntryPoint = "send", SetLastError = true)]
+    private static partial nint Send(SafeFileHandle socket, ReadOnlySpan<byte> buffer, nint length, int flags);
 
     [LibraryImport("libc", EntryPoint = "recv", SetLastError = true)]
     private static partial nint Receive(SafeFileHandle socket, Span<byte> buffer, nint length, int flags);

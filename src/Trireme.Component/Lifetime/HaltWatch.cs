@@ -1,4 +1,6 @@
 using System.Globalization;
+using Microsoft.Win32.SafeHandles;
+using Trireme.Component.Resources;
 using Trireme.Primitives;
 
 namespace Trireme.Component.Lifetime;
@@ -27,6 +29,9 @@ public sealed class HaltWatch : IDisposable
 
     /// <summary>The thread answers at once, or the machine is so busy that nobody can wait for it.</summary>
     private static readonly TimeSpan s_answer = TimeSpan.FromSeconds(1);
+
+    [ThreadStatic]
+    private static SafeFileHandle? s_schedulerStatistics;
 
     private readonly TimeProvider _time;
     private readonly Func<TimeSpan> _processorTime;
@@ -100,14 +105,9 @@ public sealed class HaltWatch : IDisposable
     // The second number of three, in nanoseconds: Documentation/scheduler/sched-stats.rst of the kernel.
     private static TimeSpan QueueTime()
     {
-        try
-        {
-            return TimeSpan.FromTicks(long.Parse(File.ReadAllText("/proc/thread-self/schedstat").Split(' ')[1], CultureInfo.InvariantCulture) / TimeSpan.NanosecondsPerTick);
-        }
-        catch (IOException)
-        {
-            return TimeSpan.Zero; // a kernel that does not count it
-        }
+        return KernelFile.Text(s_schedulerStatistics ??= KernelFile.Open("/proc/thread-self/schedstat")).Split(' ') is [_, var nanoseconds, ..]
+            ? TimeSpan.FromTicks(long.Parse(nanoseconds, CultureInfo.InvariantCulture) / TimeSpan.NanosecondsPerTick)
+            : TimeSpan.Zero; // a kernel that does not count it
     }
 
     private void Watch(Func<TimeSpan> queueTime)

@@ -24,7 +24,7 @@ public sealed class HeapTrimmer(TimeProvider time)
     private const long WorthAtRestBytes = 6 << 20;
 
     // Less garbage than this is not worth stopping every thread.
-    private const long TrickleBytes = 1 << 20;
+    private const long TrickleBytes = 2 << 20;
 
     /// <summary>Watches over the process until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.Component.Resources;
 
 namespace Trireme.Component.Resolver;
 
@@ -23,17 +24,7 @@ public sealed record ResolvConf(IReadOnlyList<string> Nameservers, IReadOnlyList
     public IEnumerable<IPAddress> Addresses => Nameservers.Select(s => IPAddress.TryParse(s, out var address) ? address : null).OfType<IPAddress>();
 
     /// <summary>Reads a resolv.conf; one that is missing or unreadable is empty.</summary>
-    public static ResolvConf Read(string path)
-    {
-        try
-        {
-            return Parse(File.ReadAllLines(path));
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return new ResolvConf([], [], []);
-        }
-    }
+    public static ResolvConf Read(string path) => Parse(KernelFile.Text(path).Split('\n', StringSplitOptions.TrimEntries));
 
     public static ResolvConf Parse(IEnumerable<string> lines)
     {

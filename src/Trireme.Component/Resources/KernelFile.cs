@@ -11,14 +11,21 @@ public static class KernelFile
     /// <summary>The file's text; empty when it cannot be read.</summary>
     public static string Text(string path)
     {
-        const int ReadOnlyCloseOnExec = 0x80000;
-        if (!OperatingSystem.IsLinux())
-        {
-            return "";
-        }
+        using var file = Open(path);
+        return Text(file);
+    }
 
-        // File.ReadAllText also locks and stats the file, and throws if it is missing. Polls cannot afford that.
-        using var file = new SafeFileHandle(DiskBlocks.Open(path, ReadOnlyCloseOnExec), ownsHandle: true);
+    /// <summary>Opens a file for repeated reads. The handle is invalid if that fails.</summary>
+    /// <remarks>.NET also locks and stats the file, and throws if it is missing. Polls cannot afford that.</remarks>
+    public static SafeFileHandle Open(string path)
+    {
+        const int ReadOnlyCloseOnExec = 0x80000;
+        return new(OperatingSystem.IsLinux() ? DiskBlocks.Open(path, ReadOnlyCloseOnExec) : -1, ownsHandle: true);
+    }
+
+    /// <summary>The current text of an open file; empty when it cannot be read.</summary>
+    public static string Text(SafeFileHandle file)
+    {
         if (file.IsInvalid)
         {
             return "";

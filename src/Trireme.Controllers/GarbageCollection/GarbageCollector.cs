@@ -29,6 +29,7 @@ internal sealed class GarbageCollector : IController
 {
     private const int MaxAbsent = 4096;
     private static readonly TimeSpan s_discoveryPeriod = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan s_discoveryPeriodAtRest = TimeSpan.FromMinutes(4);
     private static readonly TimeSpan s_syncPoll = TimeSpan.FromMilliseconds(100);
 
     // Definitions come in bunches, and another API server learns of one a moment later. One that is later still is found in the next period.
@@ -65,6 +66,7 @@ internal sealed class GarbageCollector : IController
         private readonly OwnerGraph _graph = new();
         private readonly WorkQueue<string> _queue = new(collector._context.TimeProvider);
         private readonly Wakeup _discovery = new(collector._context.TimeProvider);
+        private bool _haveKindsChanged;
         private readonly ResourceMonitors _monitors =
             new(collector._context.Informers, new DiscoveryClient(collector._context.Client), collector._context.TimeProvider, collector._logger);
 
@@ -93,12 +95,15 @@ internal sealed class GarbageCollector : IController
 
         private async Task RefreshAsync(CancellationToken cancellationToken)
         {
+            var pause = TimeSpan.Zero;
             while (!cancellationToken.IsCancellationRequested)
             {
-                var pause = s_discoveryPeriod;
                 try
                 {
-                    await _monitors.RefreshAsync(OnChange, meta => Look(_graph.Remove(meta.Uid ?? "")), cancellationToken);
+                    // Discovery takes a request for each group, so it gets rarer while no group changes or fails.
+                    var isComplete = await _monitors.RefreshAsync(OnChange, meta => Look(_graph.Remove(meta.Uid ?? "")), cancellationToken);
+                    var isSettled = !Interlocked.Exchange(ref _haveKindsChanged, false) && isComplete;
+                    pause = TimeSpan.FromTicks(Math.Clamp(isSettled ? 4 * pause.Ticks : 0, s_discoveryPeriod.Ticks, s_discoveryPeriodAtRest.Ticks));
                 }
                 catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
                 {
@@ -119,8 +124,9 @@ internal sealed class GarbageCollector : IController
         private void OnChange(ResourceInfo resource, ObjectMeta meta)
         {
             Look(_graph.Put(new ObjectLocation(resource, new NamespacedName(meta.Namespace ?? "", meta.Name ?? "")), meta, Locate));
-            if (resource is { Group: "apiextensions.k8s.io", Plural: "customresourcedefinitions" })
+            if (resource is { Group: "apiextensions.k8s.io", Plural: "customresourcedefinitions" } or { Group: "apiregistration.k8s.io" })
             {
+                Volatile.Write(ref _haveKindsChanged, true);
                 _discovery.Call();
             }
         }

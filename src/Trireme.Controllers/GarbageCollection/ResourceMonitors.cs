@@ -45,8 +45,9 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
     /// <param name="onChange">Called for each object that comes or changes.</param>
     /// <param name="onDelete">Called for each object that goes.</param>
     /// <param name="cancellationToken">Ends discovery, and every monitor that it started.</param>
+    /// <returns>Whether every group answered.</returns>
     /// <exception cref="ApiException">Discovery was refused.</exception>
-    public async Task RefreshAsync(Action<ResourceInfo, ObjectMeta> onChange, Action<ObjectMeta> onDelete, CancellationToken cancellationToken)
+    public async Task<bool> RefreshAsync(Action<ResourceInfo, ObjectMeta> onChange, Action<ObjectMeta> onDelete, CancellationToken cancellationToken)
     {
         var found = await discovery.DiscoverAsync(cancellationToken);
         var wanted = found.Resources.Where(r => r.Can("list", "watch", "delete") && !s_ignored.Contains((r.Info.Group, r.Info.Plural)))
@@ -98,6 +99,8 @@ internal sealed class ResourceMonitors(InformerFactory informers, DiscoveryClien
         {
             onDelete(gone);
         }
+
+        return found.FailedGroups.Count == 0;
 
         // A version whose server is down at the moment is still there.
         bool Failed(ResourceInfo resource) => found.FailedGroups.Contains(resource.ApiVersion);

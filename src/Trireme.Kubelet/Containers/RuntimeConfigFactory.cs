@@ -9,6 +9,7 @@ using Trireme.Kubelet.Cri.V1;
 using Trireme.Kubelet.Devices;
 using Trireme.Kubelet.Variables;
 using Trireme.Kubelet.Volumes;
+using Trireme.Primitives;
 using Container = Trireme.Api.Models.Core.V1.Container;
 
 namespace Trireme.Kubelet.Containers;

@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Component.Mounts;
 using Trireme.Component.Resources;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes;
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
+using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Kubelet.Volumes;

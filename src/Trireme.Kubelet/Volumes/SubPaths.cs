@@ -1,6 +1,7 @@
 using System.Globalization;
 using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes;
 

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 
 namespace Trireme.Proxy.Detection;
@@ -25,6 +26,8 @@ internal sealed class ProbeSockets(IPEndPoint listen, Func<Peer, (IPEndPoint Pro
     private readonly List<SecondOpinion> _opinions = [];
     private readonly byte[] _buffer = new byte[ProbePacket.MaxMtu];
     private readonly List<Socket> _readable = [];
+    private readonly ulong[] _nonces = new ulong[256];
+    private int _unusedNonces;
     private volatile Socket[] _podSockets = [];
     private volatile RotatingSender? _fromPod;
     private volatile int _podMtu;
@@ -112,7 +115,17 @@ internal sealed class ProbeSockets(IPEndPoint listen, Func<Peer, (IPEndPoint Pro
         _opinions[^1].Start(kubelet, probes);
     }
 
-    public ulong NewNonce() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
+    // A call to the generator costs about as much as sending a probe, whatever it asks for.
+    public ulong NewNonce()
+    {
+        if (_unusedNonces == 0)
+        {
+            RandomNumberGenerator.Fill(MemoryMarshal.AsBytes(_nonces.AsSpan()));
+            _unusedNonces = _nonces.Length;
+        }
+
+        return _nonces[--_unusedNonces];
+    }
 
     /// <summary>Waits for a datagram, then delivers and answers all that have arrived.</summary>
     public void DeliverDatagrams(FailureDetector detector, TimeSpan timeout)

@@ -73,7 +73,7 @@ public sealed class Speaker(
         try
         {
             await RoundAsync(cancellationToken);
-            await Loops.EveryAsync(s_period, time, RoundOrSleepAsync, cancellationToken);
+            await Loops.EveryAsync(s_period, time, RoundOrSleepAsync, cancellationToken, LoopWatch.Unbounded);
         }
         finally
         {
@@ -114,6 +114,7 @@ public sealed class Speaker(
 
     private async Task RoundAsync(CancellationToken cancellationToken)
     {
+        using var round = LoopWatch.Begin();
         var before = _offers;
         var isKnown = _services.HasSynced && _slices.HasSynced && _nodes.HasSynced;
         if (isKnown && Interlocked.Exchange(ref _changed, 0) == 1)

@@ -71,6 +71,8 @@ public sealed class OverlayKeeper
 
     private DriftWatch Table => field ??= Kernel.WatchTable(TunnelRules.Table);
 
+    private bool HasDoubt => HasTunnels(_plan) && _probe.HasDoubt;
+
     private TunnelDevices Devices => field ??= new(_wireGuard, Table);
 
     /// <summary>Whether a range of pods is reached through a tunnel, and must have no plain route.</summary>
@@ -91,11 +93,18 @@ public sealed class OverlayKeeper
         string? last = null;
         while (true)
         {
-            _ = Interlocked.Exchange(ref haveNodesChanged, false);
-            var hasDrift = Table.TakeDrift() | routing.TakeDrift();
-            var isCheck = hasDrift || _time.GetElapsedTime(checkedAt) >= (_plan is null ? s_checkPeriod : s_probePeriod) - TimeSpan.FromSeconds(1);
-            checkedAt = isCheck ? _time.GetTimestamp() : checkedAt;
-            var complaint = await RoundAsync(nodes.HasSynced ? nodes.Indexer.List() : null, isCheck, cancellationToken);
+            // A round starts processes. Changes to WireGuard's peers and VXLAN's entries are not announced, but they silence a tunnel.
+            var isAtRest = last is null && _plan is not null && IsUpToDate() && !Table.HasDrift && !HasDoubt;
+            var complaint = isAtRest ? await ProbeAtRestAsync(cancellationToken) : null;
+            if (!isAtRest || HasDoubt)
+            {
+                _ = Interlocked.Exchange(ref haveNodesChanged, false);
+                var hasDrift = Table.TakeDrift() | routing.TakeDrift();
+                var isCheck = hasDrift || _time.GetElapsedTime(checkedAt) >= (_plan is null ? s_checkPeriod : s_probePeriod) - TimeSpan.FromSeconds(1);
+                checkedAt = isCheck ? _time.GetTimestamp() : checkedAt;
+                complaint = await RoundAsync(nodes.HasSynced ? nodes.Indexer.List() : null, isCheck, cancellationToken);
+            }
+
             if (complaint is not null && complaint != last)
             {
                 _logger.LogWarning("Failed to sync the tunnels to other nodes, will retry: {Reason}", complaint);
@@ -152,20 +161,38 @@ public sealed class OverlayKeeper
             var complaint = await ApplyAsync(isCheck, cancellationToken);
             var ofOffer = _isPlanned ? await OfferAsync(own!, cancellationToken) : null;
             _eagerRounds = Math.Max(0, _eagerRounds - 1);
-            if (HasTunnels(_plan))
-            {
-                var before = _plan!;
-                _plan = await _probe.TryAsync(before, cancellationToken);
-                Tell(before, _plan);
-                complaint = _plan.ToText() == before.ToText() ? complaint : await ApplyAsync(isCheck: false, cancellationToken);
-            }
-
-            return complaint ?? ofOffer;
+            return await ProbeAsync(complaint, cancellationToken) ?? ofOffer;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or SocketException)
         {
             return e.Message;
         }
+    }
+
+    private async Task<string?> ProbeAtRestAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await ProbeAsync(complaint: null, cancellationToken);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or SocketException)
+        {
+            return e.Message;
+        }
+    }
+
+    /// <returns>The complaint, unless the probe changed the plan and applied it again.</returns>
+    private async Task<string?> ProbeAsync(string? complaint, CancellationToken cancellationToken)
+    {
+        if (!HasTunnels(_plan))
+        {
+            return complaint;
+        }
+
+        var before = _plan!;
+        _plan = await _probe.TryAsync(before, cancellationToken);
+        Tell(before, _plan);
+        return _plan.ToText() == before.ToText() ? complaint : await ApplyAsync(isCheck: false, cancellationToken);
     }
 
     private static bool HasTunnels(OverlayPlan? plan) => plan?.Peers.Any(p => p.Way != Way.Plain) == true;

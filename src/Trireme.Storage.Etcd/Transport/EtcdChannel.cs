@@ -9,7 +9,7 @@ namespace Trireme.Storage.Etcd.Transport;
 internal sealed class EtcdChannel : IDisposable
 {
     // Members close connections that ping more often than every 5 s, or that ping without an open call (--grpc-keepalive-min-time).
-    private static readonly TimeSpan s_keepAlivePingDelay = TimeSpan.FromSeconds(6);
+    private static readonly TimeSpan s_keepAlivePingDelay = TimeSpan.FromSeconds(10);
 
     private readonly GrpcChannel _channel;
 

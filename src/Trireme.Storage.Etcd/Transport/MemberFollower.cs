@@ -9,6 +9,9 @@ namespace Trireme.Storage.Etcd.Transport;
 internal sealed class MemberFollower(MemberPool pool, EtcdOptions options, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(5);
+
+    // With three voters, one of them on this machine, the loss of one leaves a member that knows the others.
+    private static readonly TimeSpan s_intervalAtRest = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_intervalUntilSeen = TimeSpan.FromSeconds(0.5);
 
     private ulong _local; // id of the member that is reached on the loopback; 0 until it has answered
@@ -17,7 +20,7 @@ internal sealed class MemberFollower(MemberPool pool, EtcdOptions options, TimeP
     {
         while (true)
         {
-            var seen = false;
+            var pause = s_intervalUntilSeen;
             if (pool.Current is { } session)
             {
                 try
@@ -25,7 +28,8 @@ internal sealed class MemberFollower(MemberPool pool, EtcdOptions options, TimeP
                     var deadline = (time.GetUtcNow() + options.AttemptTimeout).UtcDateTime;
                     var list = await session.Channel.Cluster.MemberListAsync(new MemberListRequest(), null, deadline, cancellationToken).ResponseAsync;
                     pool.Update(Endpoints(session.Member.Endpoint, list));
-                    seen = true;
+                    var isAtRest = list.Members.Count >= 3 && list.Members.All(m => !m.IsLearner) && list.Members.Any(m => m.Id == _local);
+                    pause = isAtRest ? s_intervalAtRest : s_interval;
                 }
                 catch (RpcException e) when (!cancellationToken.IsCancellationRequested)
                 {
@@ -41,7 +45,7 @@ internal sealed class MemberFollower(MemberPool pool, EtcdOptions options, TimeP
                 }
             }
 
-            await Polling.NextAsync(seen ? s_interval : s_intervalUntilSeen, time, cancellationToken);
+            await Polling.NextAsync(pause, time, cancellationToken);
         }
     }
 

@@ -2,14 +2,17 @@ using System.Text;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Storage.V1;
 using Trireme.Api.Volumes;
+using Trireme.Client.Informers;
+using Trireme.Component.Lifetime;
 using Trireme.Component.Reconciling;
 
 namespace Trireme.Volumes.Controllers;
 
 /// <summary>Creates the driver's classes and CRDs when they are missing. Existing ones are never changed.</summary>
-internal sealed class DriverObjects(VolumeContext context)
+internal sealed class DriverObjects(VolumeContext context, InformerFactory informers)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_resync = TimeSpan.FromMinutes(2);
 
     private static readonly RequiredObject[] s_required =
     [
@@ -32,18 +35,43 @@ internal sealed class DriverObjects(VolumeContext context)
         ),
     ];
 
+    private static readonly ResourceInfo[] s_kinds =
+    [
+        new("apiextensions.k8s.io", "v1", "CustomResourceDefinition", "customresourcedefinitions", Namespaced: false),
+        CSIDriver.Resource,
+        StorageClass.Resource,
+        VolumeSnapshotClass.Resource,
+    ];
+
     private readonly TaskCompletionSource _installed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private long? _checkedAt;
 
     /// <summary>Completes after the first attempt to create every object.</summary>
     public Task Installed => _installed.Task;
 
-    public Task RunAsync(CancellationToken cancellationToken) =>
-        context.RepeatAsync(
-            "create the storage classes",
-            s_interval,
-            () => InstallAsync(cancellationToken),
-            cancellationToken
+    public Task RunAsync(CancellationToken cancellationToken)
+    {
+        var watches = s_kinds.Select(informers.ForMetadata).ToList();
+        return Loops.RunTogetherAsync(
+            cancellationToken,
+            [
+                stop => context.RepeatAsync("create the storage classes", s_interval, () => CheckAsync(stop), stop),
+                .. watches.Select(watch => (Func<CancellationToken, Task>)watch.RunAsync),
+            ]
         );
+
+        Task CheckAsync(CancellationToken stop)
+        {
+            var arePresent = s_required.All(required =>
+                watches[Array.FindIndex(s_kinds, kind => kind.Path(null) == required.Collection)]
+                    .Informer.Indexer.Get(null, required.Name)
+                    is not null
+            );
+            return arePresent && _checkedAt is { } last && context.Time.GetElapsedTime(last) < s_resync
+                ? Task.CompletedTask
+                : InstallAsync(stop);
+        }
+    }
 
     private static RequiredObject Required(ResourceInfo resource, string name, string fields, string annotations = "")
     {
@@ -82,6 +110,7 @@ internal sealed class DriverObjects(VolumeContext context)
             }
         }
 
+        _checkedAt = context.Time.GetTimestamp();
         _installed.TrySetResult();
         if (refusal is not null)
         {

@@ -78,7 +78,7 @@ internal sealed class VolumeContext(
                 logger.LogWarning("Failed to {Action}: {Error}", description, e.Message);
             }
 
-            await Task.Delay(interval, Time, cancellationToken);
+            await Polling.NextAsync(interval, Time, cancellationToken);
         }
     }
 

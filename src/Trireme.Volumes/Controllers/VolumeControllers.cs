@@ -28,7 +28,7 @@ public static class VolumeControllers
 
         // These never sync while the CRDs are missing, which must not hold up a failover.
         var snapshotInformers = NewInformers();
-        var objects = new DriverObjects(context);
+        var objects = new DriverObjects(context, NewInformers());
         var cleanup = new Housekeeping(context);
         return Loops.RunTogetherAsync(
             cancellationToken,

@@ -1,3 +1,4 @@
+using Trireme.Component.Lifetime;
 using Trireme.Primitives;
 
 namespace Trireme.Commands;
@@ -6,7 +7,7 @@ namespace Trireme.Commands;
 internal static class MachineClock
 {
     /// <summary>The system's; on a lab's machine it is as wrong as the lab says.</summary>
-    public static TimeProvider Time { get; private set; } = TimeProvider.System;
+    public static TimeProvider Time { get; private set; } = CoalescingTimers.Start();
 
     /// <summary>On a lab's machine, subjects clock and failpoints to its switchboard. Elsewhere it does nothing.</summary>
     /// <exception cref="ConfigurationException">The variable names something else than a switchboard.</exception>
@@ -16,7 +17,7 @@ internal static class MachineClock
         {
             var board = Switchboard.Open(path);
             Failpoints.Obey(board);
-            Time = new SkewedClock(board, TimeProvider.System);
+            Time = new SkewedClock(board, Time);
         }
     }
 }

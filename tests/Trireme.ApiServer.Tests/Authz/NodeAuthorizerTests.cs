@@ -22,6 +22,9 @@ public sealed class NodeAuthorizerTests
     public void A_node_reads_its_own_storage_secret_and_no_other()
     {
         Assert.True(May("a", "get", "secrets", "kube-system", "trireme-storage-node-a"));
+        Assert.True(May("a", "watch", "secrets", "kube-system", "trireme-storage-node-a"));
+        Assert.False(May("a", "list", "secrets", "kube-system", ""));
+        Assert.False(May("b", "watch", "secrets", "kube-system", "trireme-storage-node-a"));
         Assert.False(May("b", "get", "secrets", "kube-system", "trireme-storage-node-a"));
         Assert.False(May("a", "update", "secrets", "kube-system", "trireme-storage-node-a"));
         Assert.False(May("a", "get", "secrets", "ns", "trireme-storage-node-a"));

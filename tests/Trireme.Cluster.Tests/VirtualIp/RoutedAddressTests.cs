@@ -10,6 +10,18 @@ namespace Trireme.Cluster.Tests.VirtualIp;
 public sealed class RoutedAddressTests
 {
     [Fact]
+    public void An_IPv6_address_is_renewed_and_a_refusal_is_told()
+    {
+        using var machine = new NetworkNamespace();
+        var address = IPAddress.Parse("fd00::9");
+
+        Assert.Null(machine.Within(() => Component.Kernel.LoopbackAddress.Renew(address, 400) ?? Component.Kernel.LoopbackAddress.Renew(address, 9000)));
+
+        Assert.Matches(@"fd00::9/128 scope global.*\s+valid_lft [89]\d\d\dsec", machine.Inside("ip", "addr show dev lo").Succeeded());
+        Assert.NotNull(machine.Within(() => Component.Kernel.LoopbackAddress.Renew(address, 0)));
+    }
+
+    [Fact]
     public async Task The_address_is_offered_only_while_a_server_is_ready_and_somebody_says_so()
     {
         using var machine = new NetworkNamespace();

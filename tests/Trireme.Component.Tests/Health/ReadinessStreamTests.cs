@@ -20,7 +20,8 @@ public sealed class ReadinessStreamTests
         var context = new DefaultHttpContext { Response = { Body = pipe.Writer.AsStream() } };
         using var stopping = new CancellationTokenSource();
         var isReady = true;
-        var writing = new ReadinessStream(time, stopping.Token).WriteAsync(context.Response, () => isReady);
+        var stream = new ReadinessStream(time, stopping.Token);
+        var writing = stream.WriteAsync(context.Response, () => isReady);
         using var server = new OneResponse(HttpStatusCode.OK, pipe.Reader.AsStream());
         using var http = new HttpClient(server);
         using var deadline = TestKit.Eventually.Deadline();
@@ -38,7 +39,7 @@ public sealed class ReadinessStreamTests
         else
         {
             isReady = false;
-            time.Advance(TimeSpan.FromSeconds(0.5));
+            stream.OnFailure();
         }
 
         Assert.True(await answers.MoveNextAsync());

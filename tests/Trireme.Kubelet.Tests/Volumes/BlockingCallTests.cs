@@ -1,4 +1,4 @@
-using Trireme.Kubelet.Volumes;
+using Trireme.Primitives;
 using Trireme.TestKit;
 
 namespace Trireme.Kubelet.Tests.Volumes;

@@ -24,6 +24,20 @@ public sealed class HealthReporterTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _api.DisposeAsync();
 
     [Fact]
+    public async Task Images_are_listed_again_only_after_a_change()
+    {
+        var cluster = await TestCeph.GetAsync();
+        using var ceph = new CephClient(new(cluster.ConfigFile, "client.admin", cluster.AdminKeyring));
+        var (images, name) = (new RbdImages(ceph), TestCeph.UniqueName("listed"));
+        Assert.Same(await images.ListAsync(Token), await images.ListAsync(Token));
+
+        await cluster.RunAsync("rbd", "create", $"volumes/{name}", "--size=4M");
+        Assert.Contains(name, await images.ListAsync(Token));
+        await cluster.RunAsync("rbd", "trash", "mv", $"volumes/{name}");
+        Assert.DoesNotContain(name, await images.ListAsync(Token));
+    }
+
+    [Fact]
     public async Task The_report_has_copies_orphans_missing_volumes_and_the_reserve()
     {
         var cluster = await TestCeph.GetAsync();

@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Events;
 using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes.Local;
 

@@ -1,25 +1,32 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
-using Trireme.Api.Models.Core.V1;
-using Trireme.Client;
+using Trireme.Api.Models;
 using Trireme.Primitives;
 
-namespace Trireme.Cluster;
+namespace Trireme.Client;
 
-/// <summary>A ConfigMap as its watch last showed it; null if it does not exist.</summary>
-internal sealed record WatchedConfigMap(ConfigMap? Map);
+/// <summary>An object as its watch last showed it; null if it does not exist.</summary>
+public sealed record WatchedObject<T>(T? Value)
+    where T : class;
 
-/// <summary>Tells loops that a ConfigMap needs no read. They act only on what they have read themselves.</summary>
+/// <summary>Spares loops the reads of one object while it does not change.</summary>
 /// <remarks>Unlike an informer, it admits when it is out of touch, so that the loops poll again.</remarks>
-internal sealed class ConfigMapWatch(string @namespace, string name, TimeProvider time, ILogger logger)
+public sealed class ObjectWatch<T>(string? @namespace, string name, TimeProvider time, ILogger logger)
+    where T : class, IKubernetesObject<T>
 {
-    /// <summary>Limits how long a stalled watch can hide a change.</summary>
-    public static readonly TimeSpan Resync = TimeSpan.FromMinutes(2);
+    private volatile WatchedObject<T>? _current;
 
-    private volatile WatchedConfigMap? _current;
+    /// <summary>Limits how long a stalled watch can hide a change.</summary>
+    public TimeSpan Resync { get; } = TimeSpan.FromMinutes(2);
 
     /// <summary>A new instance after each change and each resync; null while there is no watch.</summary>
-    public WatchedConfigMap? Current => _current;
+    public WatchedObject<T>? Current => _current;
+
+    /// <summary>A copy of what the watch shows. Without a watch, it reads the object.</summary>
+    public Task<T?> FindAsync(IApiClient client, CancellationToken cancellationToken) =>
+        _current is { } seen
+            ? Task.FromResult(seen.Value?.Clone())
+            : client.FindAsync<T>(@namespace, name, cancellationToken);
 
     public async Task RunAsync(IApiClient client, CancellationToken cancellationToken)
     {
@@ -36,7 +43,7 @@ internal sealed class ConfigMapWatch(string @namespace, string name, TimeProvide
                 when (error is OperationCanceledException or JsonException || ExpectedFailure.Is(error))
             {
                 // Until a server of this version has run, nodes lack the right to watch.
-                logger.LogDebug("The watch of ConfigMap {Name} ended: {Error}", name, error.Message);
+                logger.LogDebug("The watch of {Kind} {Name} ended: {Error}", T.Resource.Kind, name, error.Message);
             }
             finally
             {
@@ -57,10 +64,10 @@ internal sealed class ConfigMapWatch(string @namespace, string name, TimeProvide
     private async Task WatchAsync(IApiClient client, CancellationToken cancellationToken)
     {
         var options = new ListOptions { FieldSelector = $"metadata.name={name}" };
-        var list = await client.Confirmed().ListAsync<ConfigMap>(@namespace, options, cancellationToken);
+        var list = await client.Confirmed().ListAsync<T>(@namespace, options, cancellationToken);
         _current = new(list.Items.FirstOrDefault());
         options = options with { ResourceVersion = list.Metadata.ResourceVersion };
-        await foreach (var change in client.WatchAsync<ConfigMap>(@namespace, options, cancellationToken))
+        await foreach (var change in client.WatchAsync<T>(@namespace, options, cancellationToken))
         {
             if (change.Type != WatchEventType.Bookmark)
             {

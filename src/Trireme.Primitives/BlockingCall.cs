@@ -1,10 +1,10 @@
-namespace Trireme.Kubelet.Volumes;
+namespace Trireme.Primitives;
 
 /// <summary>
-/// Runs system calls on a volume in a thread of their own. They block for as long as its server is down, and in the
-/// thread pool a few of them would delay every other pod and the node's heartbeat.
+/// Runs calls to a volume or to Ceph in a thread of their own. They block for as long as a server is down, and in the
+/// thread pool a few of them would delay everything else, such as a heartbeat.
 /// </summary>
-internal static class BlockingCall
+public static class BlockingCall
 {
     // Longer than the pause between two probes of a file system, so that they start no threads.
     private static readonly TimeSpan s_idleTimeout = TimeSpan.FromSeconds(15);

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
 using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Pki;
@@ -12,7 +13,7 @@ using Trireme.TestKit.Client;
 
 namespace Trireme.Cluster.Tests.Upgrades;
 
-public sealed class ConfigMapWatchTests : IAsyncDisposable
+public sealed class ObjectWatchTests : IAsyncDisposable
 {
     private readonly TestApi _api = new();
     private readonly FakeTimeProvider _time = new();
@@ -96,16 +97,16 @@ public sealed class ConfigMapWatchTests : IAsyncDisposable
                 Metadata = new() { Namespace = JoinMaterial.Public, Name = JoinMaterial.AuthoritiesName },
             }
         );
-        await Eventually.HoldsAsync(() => watch.Current?.Map is not null, "the change arrives");
+        await Eventually.HoldsAsync(() => watch.Current?.Value is not null, "the change arrives");
 
         // The plan is empty, so each read of it fails.
         await Assert.ThrowsAsync<ConfigurationException>(() => follower.SyncAsync(_stop.Token));
         await Assert.ThrowsAsync<ConfigurationException>(() => follower.SyncAsync(_stop.Token));
     }
 
-    private async Task<ConfigMapWatch> StartAsync(string @namespace, string name)
+    private async Task<ObjectWatch<ConfigMap>> StartAsync(string @namespace, string name)
     {
-        var watch = new ConfigMapWatch(@namespace, name, _time, NullLogger.Instance);
+        var watch = new ObjectWatch<ConfigMap>(@namespace, name, _time, NullLogger.Instance);
         _running = watch.RunAsync(_api, _stop.Token);
         await Eventually.HoldsAsync(() => _api.Requests.Any(request => request.Verb == "watch"), "it watches");
         return watch;
