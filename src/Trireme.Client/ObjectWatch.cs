@@ -34,6 +34,7 @@ public sealed class ObjectWatch<T>(string? @namespace, string name, TimeProvider
         while (true)
         {
             using var resync = new CancellationTokenSource(Resync, time);
+            var began = time.GetTimestamp();
             using var round = CancellationTokenSource.CreateLinkedTokenSource(resync.Token, cancellationToken);
             try
             {
@@ -50,7 +51,7 @@ public sealed class ObjectWatch<T>(string? @namespace, string name, TimeProvider
                 _current = null;
             }
 
-            if (resync.IsCancellationRequested)
+            if (time.GetElapsedTime(began) > Resync / 2)
             {
                 retries.Reset();
             }
@@ -66,7 +67,10 @@ public sealed class ObjectWatch<T>(string? @namespace, string name, TimeProvider
         var options = new ListOptions { FieldSelector = $"metadata.name={name}" };
         var list = await client.Confirmed().ListAsync<T>(@namespace, options, cancellationToken);
         _current = new(list.Items.FirstOrDefault());
-        options = options with { ResourceVersion = list.Metadata.ResourceVersion };
+
+        // The server ends it first. When a request is cancelled, .NET formats a stack trace, for which it loads all names.
+        var timeoutSeconds = (int)Resync.TotalSeconds - 10;
+        options = options with { ResourceVersion = list.Metadata.ResourceVersion, TimeoutSeconds = timeoutSeconds };
         await foreach (var change in client.WatchAsync<T>(@namespace, options, cancellationToken))
         {
             if (change.Type != WatchEventType.Bookmark)

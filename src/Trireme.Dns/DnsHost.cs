@@ -144,7 +144,9 @@ public static class DnsHost
         ForwardPlugin forward, LoopPlugin loop, Func<List<IUpstream>> read, TimeProvider time, ILogger logger, CancellationToken cancellationToken, Action? onTick = null)
     {
         await loop.ProbeAsync(cancellationToken);
-        await Loops.EveryAsync(HostResolver.PollInterval, time, UpdateAsync, cancellationToken);
+
+        // A replica has no other reason to wake every second, and its readiness probe comes every third.
+        await Loops.EveryAsync(onTick is null ? 3 * HostResolver.PollInterval : HostResolver.PollInterval, time, UpdateAsync, cancellationToken);
 
         // An empty file is being rewritten, or waits for a lease: the last servers are better than none.
         async Task UpdateAsync(CancellationToken stop)

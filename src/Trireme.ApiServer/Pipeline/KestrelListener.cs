@@ -27,7 +27,7 @@ internal sealed class KestrelListener : IListener
         var builder = Listening.CreateBuilder(loggers, time);
         builder.Services.AddHttpForwarder();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
-        builder.WebHost.ConfigureKestrel(kestrel => ServerListener.Configure(kestrel, options, certificate, _halted, time));
+        builder.WebHost.UseInlineScheduling().ConfigureKestrel(kestrel => ServerListener.Configure(kestrel, options, certificate, _halted, time));
         _app = builder.Build();
     }
 

@@ -28,6 +28,11 @@ public static class Listening
     public static IWebHostBuilder UsePausingSockets(this IWebHostBuilder host, ILoggerFactory loggers, TimeProvider time) => host.ConfigureServices(services =>
         services.AddSingleton<IConnectionListenerFactory>(built => new PausingTransport(built.GetRequiredService<IOptions<SocketTransportOptions>>(), loggers, time)));
 
+    /// <summary>Has the pool thread that read a request handle it too, instead of waking another.</summary>
+    /// <remarks>A handler that blocks delays only the reads of its own connection: the threads that poll sockets run none.</remarks>
+    public static IWebHostBuilder UseInlineScheduling(this IWebHostBuilder host) =>
+        host.ConfigureServices(services => services.Configure<SocketTransportOptions>(sockets => sockets.UnsafePreferInlineScheduling = true));
+
     /// <summary>Starts a server; when this returns, it answers.</summary>
     /// <exception cref="AddressUnavailableException">One of its addresses cannot be had.</exception>
     public static async Task ListenAsync(this IHost server, CancellationToken cancellationToken)

@@ -34,7 +34,7 @@ internal sealed class WebServer : IHttpApplication<HttpContext>
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => kestrel.AddServerHeader = false).ConfigureKestrel(configure);
 
         // Strangers choose how many connections there are: each may have a sixteenth of Kestrel's megabyte unread.
-        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = 64 << 10).UsePausingSockets(loggers, time);
+        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = 64 << 10).UseInlineScheduling().UsePausingSockets(loggers, time);
         if (withHttp3)
         {
             builder.WebHost.UseQuic();

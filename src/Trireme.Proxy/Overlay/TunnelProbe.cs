@@ -22,7 +22,7 @@ internal sealed class TunnelProbe(TimeSpan patience, TimeProvider time)
     private long _measuredAt = time.GetTimestamp();
     private bool _isRequested;
 
-    /// <summary>Whether the last round found a silent tunnel to a machine that answers, or one that has never worked.</summary>
+    /// <summary>Whether the last round found a silent tunnel.</summary>
     public bool HasDoubt { get; private set; }
 
     /// <summary>Has the next round measure all paths. For any thread.</summary>
@@ -36,7 +36,7 @@ internal sealed class TunnelProbe(TimeSpan patience, TimeProvider time)
         var works = tunnels.ToLookup(p => ends.Contains((EndOf(plan, p), Echo.Small)));
         var machines = await AskAsync(works[false].Where(p => p.PathMtu > 0).Select(p => (p.Address, Echo.Small)), cancellationToken);
         _misses = works[false].Where(p => machines.Contains((p.Address, Echo.Small))).ToDictionary(p => (object)p.Identity, p => _misses.GetValueOrDefault(p.Identity) + 1);
-        HasDoubt = _misses.Count > 0 || works[false].Any(p => p.PathMtu == 0);
+        HasDoubt = works[false].Any();
 
         var isDue = Interlocked.Exchange(ref _isRequested, false) || time.GetElapsedTime(_measuredAt) >= s_measurePeriod;
         _measuredAt = isDue ? time.GetTimestamp() : _measuredAt;
