@@ -1,5 +1,5 @@
-// Writes docs/conformance.md from what Kubernetes' conformance suite reports (ginkgo's --junit-report):
-//   dotnet run eng/conformance.cs -- REPORT.xml... > docs/conformance.md
+// Writes docs/test-results/conformance.md from what Kubernetes' conformance suite reports (ginkgo's --junit-report):
+//   dotnet run eng/conformance.cs -- REPORT.xml... > docs/test-results/conformance.md
 // Of a test that ran more than once the last report counts, and the page says that it had failed before.
 #:property PublishAot=false
 using System.Text.RegularExpressions;
@@ -24,8 +24,8 @@ Console.WriteLine($"""
     # Conformance
 
     Kubernetes' own suite against a lab of three servers, on {reports.SelectMany(r => r.Descendants("testsuite")).Max(s => (string?)s.Attribute("timestamp"))?[..10]}. Written by `eng/conformance.cs`;
-    [CONTRIBUTING.md](../CONTRIBUTING.md#conformance) says how the suite was run, [limits.md](limits.md) what is missing. This is no certification.
-    What the suite does not see: [differences.md](differences.md).
+    [CONTRIBUTING.md](../../CONTRIBUTING.md#conformance) says how the suite was run, [limits.md](../reference/limits.md) what is missing. This is no certification.
+    What the suite does not see: [differences.md](../reference/differences.md).
 
     | group | passed | failed | not run |
     |---|---|---|---|

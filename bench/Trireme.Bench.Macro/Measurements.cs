@@ -4,7 +4,7 @@ using System.Text;
 
 namespace Trireme.Bench.Macro;
 
-/// <summary>What is measured; the figures of Kubernetes to compare with are in docs/performance.md.</summary>
+/// <summary>What is measured; the figures of Kubernetes to compare with are in docs/test-results/performance.md.</summary>
 internal static class Measurements
 {
     public const string Space = "bench";

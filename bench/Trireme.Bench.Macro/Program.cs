@@ -26,7 +26,7 @@ static async Task UsingAsync(ClusterUnderTest cluster, Func<ClusterUnderTest, Ta
     }
 }
 
-// Each prints a line per figure; docs/performance.md has those of Kubernetes to compare with.
+// Each prints a line per figure; docs/test-results/performance.md has those of Kubernetes to compare with.
 Task? measurement = args switch
 {
     ["create", var kubeconfig, ..] => OnClusterAsync(kubeconfig, c => Measurements.CreateAsync(c, Number(2, 3000), Number(3, 32))),

@@ -32,7 +32,7 @@ public abstract record LoadStep(string Name)
     public sealed record Delete() : LoadStep("delete");
 }
 
-/// <summary>What <c>trireme load</c> does; docs/scale.md has the fields of the file.</summary>
+/// <summary>What <c>trireme load</c> does; docs/guides/scale.md has the fields of the file.</summary>
 public sealed record Scenario(string Name, IReadOnlyList<LoadStep> Steps)
 {
     private const int MaxPods = 10_000_000;

@@ -68,7 +68,7 @@ public class AuditTests
         await lab.AwaitAsync(voters: 3, servers: 3);
         await lab.RefusedAsync("--i-know-what-i-break server-1", "server-1", "chaos", "run");
         var before = await File.ReadAllTextAsync(lab.PathOn("server-1", "logs/supervisor.log"));
-        var report = await lab.TypeAsync("server-1", PageCommand.Of("docs/chaos.md", "trireme chaos run").And($"--i-know-what-i-break server-1 --report {folder["report"]} -o json"));
+        var report = await lab.TypeAsync("server-1", PageCommand.Of("docs/guides/chaos.md", "trireme chaos run").And($"--i-know-what-i-break server-1 --report {folder["report"]} -o json"));
         Assert.Contains("scheduler", (await File.ReadAllTextAsync(lab.PathOn("server-1", "logs/supervisor.log")))[before.Length..]);
         Assert.Equal(4, JsonElement.Parse(report).GetProperty("faults").GetArrayLength());
 

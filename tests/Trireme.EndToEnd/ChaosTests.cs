@@ -30,9 +30,9 @@ public class ChaosTests(ChaosLab fixture) : IClassFixture<ChaosLab>
         var kept = Path.Combine(Repository.Root, "artifacts", "labs", Name, "report");
         await Shell.RunAsync("rm", ["-rf", kept]);
         var lab = fixture.Lab;
-        Assert.Contains("power-cut", await PageCommand.Of("docs/chaos.md", "trireme chaos faults").TypeAsync(folder.Path, lab.Kubeconfig));
-        Assert.Contains("No fault was injected", await PageCommand.Of("docs/chaos.md", "trireme chaos plan").TypeAsync(folder.Path, lab.Kubeconfig));
-        Assert.Matches("(?s)etcd-killed.*disk-full", await PageCommand.Of("docs/chaos.md", "trireme chaos run '").With(" run ", " plan ").And("-o json").TypeAsync(folder.Path, lab.Kubeconfig));
+        Assert.Contains("power-cut", await PageCommand.Of("docs/guides/chaos.md", "trireme chaos faults").TypeAsync(folder.Path, lab.Kubeconfig));
+        Assert.Contains("No fault was injected", await PageCommand.Of("docs/guides/chaos.md", "trireme chaos plan").TypeAsync(folder.Path, lab.Kubeconfig));
+        Assert.Matches("(?s)etcd-killed.*disk-full", await PageCommand.Of("docs/guides/chaos.md", "trireme chaos run '").With(" run ", " plan ").And("-o json").TypeAsync(folder.Path, lab.Kubeconfig));
         await File.WriteAllTextAsync(folder["plan.yaml"], Plan, TestContext.Current.CancellationToken);
 
         var said = await Shell.TryAsync(Repository.Program, ["chaos", "run", folder["plan.yaml"], "--name", Name, "--report", kept, "-o", "json"], timeout: TimeSpan.FromMinutes(10));

@@ -7,7 +7,7 @@ using Trireme.TestKit.Containerd;
 
 namespace Trireme.EndToEnd;
 
-/// <summary>docs/ip-families.md: a pod on one machine, and all ways to it from a pod on another and from outside.</summary>
+/// <summary>docs/guides/ip-families.md: a pod on one machine, and all ways to it from a pod on another and from outside.</summary>
 [Collection<OwnLabs>]
 public class IpFamilyTests
 {
@@ -27,7 +27,7 @@ public class IpFamilyTests
     [InlineData("ipv6", new[] { AddressFamily.InterNetworkV6 })]
     public async Task Pods_services_and_names_work_in_each_family(string kind, AddressFamily[] families)
     {
-        var shape = PageCommand.Of("docs/ip-families.md", "trireme up").With("dual", kind).Arguments[1..];
+        var shape = PageCommand.Of("docs/guides/ip-families.md", "trireme up").With("dual", kind).Arguments[1..];
         await using var lab = await OwnLab.UpAsync("e2e-" + kind, [.. shape, "--servers", "1", "--workers", "1"]);
         using var directory = new TempDirectory();
         BusyboxImage.Write(directory["image.tar"], Image, "sh");
@@ -101,8 +101,8 @@ public class IpFamilyTests
     private static async Task InitAnewAsync(OwnLab lab, AddressFamily[] families)
     {
         var init = families.Length == 2
-            ? PageCommand.Of("docs/ip-families.md", "trireme init --pod-cidr 10.")
-            : PageCommand.Of("docs/ip-families.md", "trireme init --pod-cidr fd00:").With("2001:db8::11", lab.AddressOf("server-1"));
+            ? PageCommand.Of("docs/guides/ip-families.md", "trireme init --pod-cidr 10.")
+            : PageCommand.Of("docs/guides/ip-families.md", "trireme init --pod-cidr fd00:").With("2001:db8::11", lab.AddressOf("server-1"));
         await lab.WipeAsync();
         await lab.TypeAsync("server-1", init.And("--no-service --no-install"));
         await LabFixture.EventuallyAsync("the node has a pod range of each family", TimeSpan.FromMinutes(2), async () =>

@@ -5,7 +5,7 @@ namespace Trireme.EndToEnd;
 /// <summary>What tests that break the shared lab look at, and how they leave it whole.</summary>
 internal static class LabFaults
 {
-    /// <summary>Far above what is measured (docs/performance.md): a gap beyond it means that fail-over did not happen, not that it was slow.</summary>
+    /// <summary>Far above what is measured (docs/test-results/performance.md): a gap beyond it means that fail-over did not happen, not that it was slow.</summary>
     public static TimeSpan GapBound { get; } = TimeSpan.FromSeconds(30);
 
     /// <summary>For scenarios that start many processes at once, which can starve the clients on a slow host.</summary>

@@ -57,7 +57,7 @@ public class OtherStoreTests
         var etcd = await lab.ProgramOfAsync("server-1", "etcd");
         await lab.WipeAsync();
         var (url, file) = ($"https://{host}:2379", lab.PathOn("server-1", "../cluster.yaml"));
-        await lab.TypeAsync("worker-1", PageCommand.Of("docs/configuration.md", "trireme config print").With("machine.yaml", file));
+        await lab.TypeAsync("worker-1", PageCommand.Of("docs/guides/configuration.md", "trireme config print").With("machine.yaml", file));
         await File.AppendAllTextAsync(file, $"""
 
             virtualIP: {host}00
@@ -66,8 +66,8 @@ public class OtherStoreTests
             etcdCertFile: {tls}/healthcheck-client.crt
             etcdKeyFile: {tls}/healthcheck-client.key
             """);
-        await lab.TypeAsync("worker-1", PageCommand.Of("docs/configuration.md", "trireme config validate").With("machine.yaml", file));
-        string[] init = [.. PageCommand.Of("docs/configuration.md", "trireme init --config").With("machine.yaml", file).Arguments, "--no-service", "--no-install"];
+        await lab.TypeAsync("worker-1", PageCommand.Of("docs/guides/configuration.md", "trireme config validate").With("machine.yaml", file));
+        string[] init = [.. PageCommand.Of("docs/guides/configuration.md", "trireme init --config").With("machine.yaml", file).Arguments, "--no-service", "--no-install"];
         await lab.RefusedAsync("Cannot use the external etcd", "worker-1", init);
         _ = lab.ExecAsync(
             "server-1", etcd, "--data-dir", $"{tls}/data", "--listen-client-urls", url, "--advertise-client-urls", url,

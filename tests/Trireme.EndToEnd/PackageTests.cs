@@ -39,7 +39,7 @@ public sealed class ReleaseFixture : IAsyncLifetime
     {
         AppDomain.CurrentDomain.ProcessExit += (_, _) => s_folder.Dispose();
         await Shell.RunAsync("bash", ["-c", "eng/release --fast --with-dependencies \"$0\"", Folder["release"]], Date, timeout: TimeSpan.FromMinutes(15));
-        await PageCommand.Of("docs/install.md", "tar").With("/usr/local", Directory.CreateDirectory(Folder["local"]).FullName).TypeAsync(Folder["release"]);
+        await PageCommand.Of("docs/get-started/install.md", "tar").With("/usr/local", Directory.CreateDirectory(Folder["local"]).FullName).TypeAsync(Folder["release"]);
     }
 }
 
@@ -225,11 +225,11 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
         await File.WriteAllTextAsync(_scratch["deploy.yaml"], LonelyShop.Manifest, TestContext.Current.CancellationToken);
         var script = $"""
             cd "$0"
-            {PageCommand.Of("docs/install.md", "podman load").Text}
-            {PageCommand.Of("docs/install.md", "podman run --rm").With("VERSION", release.Version).Text} || [ $? = 5 ]
-            {PageCommand.Of("docs/install.md", "mkdir").Text}
-            {PageCommand.Of("docs/install.md", "podman run -d").With("VERSION", release.Version).Text}
-            until {PageCommand.Of("docs/install.md", "kubectl").Text} | grep kube-system; do sleep 0.5; done
+            {PageCommand.Of("docs/get-started/install.md", "podman load").Text}
+            {PageCommand.Of("docs/get-started/install.md", "podman run --rm").With("VERSION", release.Version).Text} || [ $? = 5 ]
+            {PageCommand.Of("docs/get-started/install.md", "mkdir").Text}
+            {PageCommand.Of("docs/get-started/install.md", "podman run -d").With("VERSION", release.Version).Text}
+            until {PageCommand.Of("docs/get-started/install.md", "kubectl").Text} | grep kube-system; do sleep 0.5; done
             """;
 
         var said = await Shell.RunAsync(
@@ -268,7 +268,7 @@ public sealed class PackageTests(ReleaseFixture release) : IClassFixture<Release
     [InlineData("fish")]
     public async Task A_shell_completes_without_an_installation(string shell)
     {
-        var load = shell == "bash" ? PageCommand.Of("docs/install.md", "source <(") : PageCommand.Of("docs/install.md", "trireme completion fish");
+        var load = shell == "bash" ? PageCommand.Of("docs/get-started/install.md", "source <(") : PageCommand.Of("docs/get-started/install.md", "trireme completion fish");
 
         // In the place of the script's first line, which reads the installed file.
         var words = s_tabKeys[shell].Select(word => word.Split('\n', 2) is [_, var rest] ? $"{load.Text}\n{rest}" : word);

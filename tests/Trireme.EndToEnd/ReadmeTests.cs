@@ -43,7 +43,7 @@ public partial class ReadmeTests
     [Fact]
     public async Task The_conformance_figure_matches_the_report_and_failed_or_skipped_tests_are_found()
     {
-        var passed = AssertConformanceFigure(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs", "conformance.md")));
+        var passed = AssertConformanceFigure(await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs/test-results/conformance.md")));
 
         using var folder = new TempDirectory();
         string[] states = ["failed", "skipped", .. Enumerable.Repeat("passed", passed - 2)];

@@ -5,7 +5,7 @@ using Trireme.TestKit;
 
 namespace Trireme.EndToEnd;
 
-/// <summary>The runbooks of docs/disaster-recovery.md for the days on which the store is lost, step by step.</summary>
+/// <summary>The runbooks of docs/guides/disaster-recovery.md for the days on which the store is lost, step by step.</summary>
 public class RecoveryTests(LabFixture lab)
 {
     [Fact]
@@ -20,7 +20,7 @@ public class RecoveryTests(LabFixture lab)
         await LabFixture.LabAsync("poweroff", "server-2");
         await LabFixture.LabAsync("poweroff", "server-3");
 
-        await LabFaults.RunOnAsync("server-1", [.. PageCommand.Of("docs/disaster-recovery.md", "trireme recover").Arguments, "--others-are-gone"]);
+        await LabFaults.RunOnAsync("server-1", [.. PageCommand.Of("docs/guides/disaster-recovery.md", "trireme recover").Arguments, "--others-are-gone"]);
 
         // Writes go on, nothing is lost, and whoever watched from before has to list anew.
         await SaveAsync("after-recovery");
@@ -77,8 +77,8 @@ public class RecoveryTests(LabFixture lab)
         var machine = (await Attacks.LabMachineFiles.AllAsync()).Single(m => m.Name == "server-1");
         using var backups = new TempDirectory();
         await lab.AskAsync(["apply", "-f", "-"], """{"apiVersion":"v1","kind":"Secret","metadata":{"name":"precious"},"stringData":{"word":"trireme"}}""");
-        await LabFaults.RunOnAsync(machine.Name, [.. PageCommand.Of("docs/backup-restore.md", "trireme snapshot save").Arguments, "--to", backups.Path]);
-        var key = (await LabFaults.RunOnAsync(machine.Name, PageCommand.Of("docs/backup-restore.md", "trireme snapshot key").Arguments)).Trim();
+        await LabFaults.RunOnAsync(machine.Name, [.. PageCommand.Of("docs/guides/backup-restore.md", "trireme snapshot save").Arguments, "--to", backups.Path]);
+        var key = (await LabFaults.RunOnAsync(machine.Name, PageCommand.Of("docs/guides/backup-restore.md", "trireme snapshot key").Arguments)).Trim();
         foreach (var server in LabFaults.Servers)
         {
             await LabFixture.LabAsync("poweroff", server);
@@ -86,7 +86,7 @@ public class RecoveryTests(LabFixture lab)
 
         Directory.Delete(machine.DataDirectory, recursive: true);
         await LabFixture.LabAsync("poweron", machine.Name);
-        var restore = PageCommand.Of("docs/disaster-recovery.md", "trireme restore").With("192.0.2.11", $"{machine.Address}").With("KEY", key)
+        var restore = PageCommand.Of("docs/guides/disaster-recovery.md", "trireme restore").With("192.0.2.11", $"{machine.Address}").With("KEY", key)
             .With("restore FILE", $"restore {Directory.EnumerateFiles(backups.Path).Single()}");
         await LabFaults.RunOnAsync(machine.Name, [.. restore.Arguments, "--zone", "zone-a", "--others-are-gone"]);
         Assert.Equal("dHJpcmVtZQ==", (await lab.AskAsync(["get", "secret", "precious", "-o", "jsonpath={.data.word}"])).Trim());

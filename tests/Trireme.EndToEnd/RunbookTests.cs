@@ -175,12 +175,12 @@ public class RunbookTests
         // A file from before there was such a setting.
         var config = lab.PathOn(Server, "config.yaml");
         await File.WriteAllLinesAsync(config, (await File.ReadAllLinesAsync(config)).Where(line => !line.StartsWith("snapshotKeep:", StringComparison.Ordinal)));
-        Assert.Contains("snapshotKeep: \"28\"", await lab.TypeAsync(Server, PageCommand.Of("docs/configuration.md", "trireme config migrate").With("old.yaml", config)));
+        Assert.Contains("snapshotKeep: \"28\"", await lab.TypeAsync(Server, PageCommand.Of("docs/guides/configuration.md", "trireme config migrate").With("old.yaml", config)));
 
-        var practice = PageCommand.Of("docs/labs.md", "trireme lab exec").With("--name N", $"--name {Name}").With("/usr/bin/trireme", Repository.Executable)
+        var practice = PageCommand.Of("docs/get-started/labs.md", "trireme lab exec").With("--name N", $"--name {Name}").With("/usr/bin/trireme", Repository.Executable)
             .With("/var/lib/trireme-labs/N", LabStore.Default(TimeProvider.System).FolderOf(Name));
         await practice.TypeAsync(Repository.Root);
-        Assert.Contains(Server, await lab.TypeAsync(Server, PageCommand.Of("docs/backup-restore.md", "trireme snapshot ls")));
+        Assert.Contains(Server, await lab.TypeAsync(Server, PageCommand.Of("docs/guides/backup-restore.md", "trireme snapshot ls")));
 
         var place = lab.PathOn(Server, "../elsewhere");
         lab.Set(Server, "snapshotKeep", "1");
@@ -189,7 +189,7 @@ public class RunbookTests
         Assert.Contains("the earlier one", await lab.RunAsync(Server, "snapshot", "ls", "--from", place));
         await lab.RunAsync(Server, "snapshot", "prune", "--from", place);
         Assert.DoesNotContain("the earlier one", await lab.RunAsync(Server, "snapshot", "ls", "--from", place));
-        await lab.TypeAsync(Server, PageCommand.Of("docs/backup-restore.md", "trireme snapshot verify").And($"--from {place}"));
+        await lab.TypeAsync(Server, PageCommand.Of("docs/guides/backup-restore.md", "trireme snapshot verify").And($"--from {place}"));
     }
 
     private static async Task ChangeEnginesAsync(OwnLab lab)
@@ -227,7 +227,7 @@ public class RunbookTests
     {
         var ways = Regex.Matches(await lab.RunAsync(Server, "token", "create", "--print-join-command"), @"--(server|ca-cert-hash) \S+").SelectMany(m => m.Value.Split(' '));
         var secrets = (await lab.RunAsync(Server, "certs", "upload")).Trim().Split('\n')[^1].Split(' ');
-        await JoinAsync(lab, PageCommand.Of("docs/install.md", "trireme join --server").With("--zone b", "--zone zone-b"), [.. ways, .. secrets]);
+        await JoinAsync(lab, PageCommand.Of("docs/get-started/install.md", "trireme join --server").With("--zone b", "--zone zone-b"), [.. ways, .. secrets]);
         await lab.WipeAsync(Server);
 
         await lab.RefusedAsync($"An etcd member at {lab.AddressOf(Worker)} still lists this machine", Server, "init", "--no-service", "--no-install", "--advertise-address", lab.AddressOf(Server));
@@ -237,7 +237,7 @@ public class RunbookTests
     private static async Task BeginAnewAsync(OwnLab lab)
     {
         await lab.WipeAsync(Worker);
-        var init = PageCommand.Of("docs/install.md", "trireme init --advertise-address").With("192.0.2.11", lab.AddressOf(Server)).With("192.0.2.10", lab.Addresses.Virtual);
+        var init = PageCommand.Of("docs/get-started/install.md", "trireme init --advertise-address").With("192.0.2.11", lab.AddressOf(Server)).With("192.0.2.10", lab.Addresses.Virtual);
         var printed = OwnLab.JoinIn(await lab.TypeAsync(Server, init.And("--no-service --no-install")));
         lab.Kubeconfig = lab.PathOn(Server, "admin.conf");
         await AwakeAsync(lab);
@@ -245,16 +245,16 @@ public class RunbookTests
         var address = lab.Addresses.Balancers.Split('-')[0];
         using var certificate = Gateways.Certificate("shop.example.com");
         (await CreateAsync(lab, $"{LonelyShop.Manifest}\n---\n{Gateways.Secret("shop-tls", certificate)}")).Succeeded("the shop");
-        await PageCommand.Of("docs/load-balancer.md", "kubectl").With("192.0.2.10-192.0.2.49", $"{address}-{address}").TypeAsync(Repository.Root, lab.Kubeconfig);
-        await PageCommand.Of("docs/ingress.md", "kubectl create").TypeAsync(Repository.Root, lab.Kubeconfig);
+        await PageCommand.Of("docs/guides/load-balancer.md", "kubectl").With("192.0.2.10-192.0.2.49", $"{address}-{address}").TypeAsync(Repository.Root, lab.Kubeconfig);
+        await PageCommand.Of("docs/guides/ingress.md", "kubectl create").TypeAsync(Repository.Root, lab.Kubeconfig);
         await LabFixture.EventuallyAsync("the shop answers at the address of the pool, which its Ingress shows", TimeSpan.FromMinutes(2), async () =>
         {
-            var shown = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, .. PageCommand.Of("docs/ingress.md", "kubectl get").Arguments]);
+            var shown = await Shell.TryAsync("kubectl", ["--kubeconfig", lab.Kubeconfig, .. PageCommand.Of("docs/guides/ingress.md", "kubectl get").Arguments]);
             var answer = await Shell.TryAsync("curl", ["-sSk", "--noproxy", "*", "--max-time", "2", "--resolve", $"shop.example.com:443:{address}", "https://shop.example.com/"]);
             return (shown.Output.Contains(address, StringComparison.Ordinal) && answer.Output.StartsWith("Hello from shop-", StringComparison.Ordinal), $"{shown} {answer}");
         });
 
-        await JoinAsync(lab, PageCommand.Of("docs/topologies.md", "trireme join --witness"), printed);
+        await JoinAsync(lab, PageCommand.Of("docs/concepts/topologies.md", "trireme join --witness"), printed);
         await lab.AwaitAsync(voters: 2, servers: 1);
     }
 

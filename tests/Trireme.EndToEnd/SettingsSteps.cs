@@ -21,7 +21,7 @@ internal static class SettingsSteps
 
         await File.WriteAllTextAsync(policy, Policy);
         writer.Begin();
-        var set = PageCommand.Of("docs/configuration.md", "trireme config set").With("policy.yaml", policy);
+        var set = PageCommand.Of("docs/guides/configuration.md", "trireme config set").With("policy.yaml", policy);
         await lab.TypeAsync(Server, set);
         await lab.KubectlAsync(
             "wait",

@@ -16,10 +16,10 @@ public class SimulatedLabTests
         await Shell.RunAsync("chown", ["-R", "nobody", home.Path]);
         try
         {
-            (await TryAsync(PageCommand.Of("docs/scale.md", "trireme up").With("10000", "300").Arguments)).Succeeded("up");
+            (await TryAsync(PageCommand.Of("docs/guides/scale.md", "trireme up").With("10000", "300").Arguments)).Succeeded("up");
 
             // Whether times were kept is the machine's matter.
-            var run = await TryAsync([.. PageCommand.Of("docs/scale.md", "trireme load run").Arguments, home["scenario.yaml"], "-o", "json"]);
+            var run = await TryAsync([.. PageCommand.Of("docs/guides/scale.md", "trireme load run").Arguments, home["scenario.yaml"], "-o", "json"]);
             Assert.True(run.Output.StartsWith('{'), run.ToString());
             var report = JsonElement.Parse(run.Output);
             Assert.Equal((300, null), (report.GetProperty("nodes").GetInt32(), report.GetProperty("brokenOff").GetString()));
@@ -32,7 +32,7 @@ public class SimulatedLabTests
                 await File.WriteAllTextAsync(home[$"{nodes}.json"], run.Output.Replace("\"nodes\": 300", $"\"nodes\": {nodes}", StringComparison.Ordinal), TestContext.Current.CancellationToken);
             }
 
-            (await TryAsync(PageCommand.Of("docs/scale.md", "trireme load draw").Arguments)).Succeeded("draw");
+            (await TryAsync(PageCommand.Of("docs/guides/scale.md", "trireme load draw").Arguments)).Succeeded("draw");
             Assert.Contains("<polyline", await File.ReadAllTextAsync(home["curves.svg"], TestContext.Current.CancellationToken));
 
             Assert.Contains("already exists with", (await TryAsync("up", "--simulate-nodes", "301")).Errors);
@@ -42,7 +42,7 @@ public class SimulatedLabTests
         }
         finally
         {
-            (await TryAsync(PageCommand.Of("docs/scale.md", "trireme down").Arguments)).Succeeded("down");
+            (await TryAsync(PageCommand.Of("docs/guides/scale.md", "trireme down").Arguments)).Succeeded("down");
         }
 
         Task<ShellResult> TryAsync(params string[] arguments) => Shell.TryAsync(

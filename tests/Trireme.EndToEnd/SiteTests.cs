@@ -46,6 +46,10 @@ public class SiteTests
         await page.GetByRole(AriaRole.Searchbox).FillAsync("fencing");
         await page.Locator(".VPLocalSearchBox a.result[href$='fencing.html#fencing']").ClickAsync();
         await Expect(page.Locator("main")).ToContainTextAsync("fenceProgram");
+
+        // An address of an earlier release leads to the same heading.
+        await page.GotoAsync($"{Origin}/docs/fencing.html#fencing", new() { WaitUntil = WaitUntilState.Commit });
+        await Expect(page).ToHaveURLAsync($"{Origin}/docs/guides/fencing.html#fencing");
         Assert.Empty(errors);
     }
 

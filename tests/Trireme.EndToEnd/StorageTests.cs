@@ -49,9 +49,9 @@ public class StorageTests(LabFixture lab)
             var stage = driver.Last<Kubelet.Volumes.Csi.V1.NodeStageVolumeRequest>();
             Assert.Equal(("7", "open"), (stage.PublishContext["lun"], stage.Secrets["key"]));
             await lab.AskAsync(["wait", "csinode/" + Machine, "--for=create", "--timeout=120s"]);
-            Assert.Contains(Machine, await lab.AskAsync(PageCommand.Of("docs/storage.md", "kubectl get csinodes").Arguments));
-            Assert.Contains(driver.Name, await lab.AskAsync(PageCommand.Of("docs/storage.md", "kubectl get volumeattachments").Arguments));
-            Assert.Contains("ClaimName:", await lab.AskAsync([.. PageCommand.Of("docs/storage.md", "kubectl describe").With("NAME", "csi").Arguments, "-n", "default"]));
+            Assert.Contains(Machine, await lab.AskAsync(PageCommand.Of("docs/guides/storage.md", "kubectl get csinodes").Arguments));
+            Assert.Contains(driver.Name, await lab.AskAsync(PageCommand.Of("docs/guides/storage.md", "kubectl get volumeattachments").Arguments));
+            Assert.Contains("ClaimName:", await lab.AskAsync([.. PageCommand.Of("docs/guides/storage.md", "kubectl describe").With("NAME", "csi").Arguments, "-n", "default"]));
             await lab.KubectlAsync("delete", "-n", "default", "pod/csi", "--timeout=120s");
             Assert.Empty(driver.Mounts);
             await lab.AskAsync(["wait", attachment, "--for=delete", "--timeout=120s"]);

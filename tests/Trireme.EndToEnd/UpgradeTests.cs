@@ -27,10 +27,10 @@ public sealed class UpgradeTests(LabFixture lab, ITestOutputHelper output) : IDi
 
         await LabFixture.EventuallyAsync("the plan names every machine", TimeSpan.FromMinutes(2), async () =>
         {
-            var plan = await LabFaults.TryOnAsync("server-1", _other, PageCommand.Of("docs/upgrades.md", "./trireme-NEW upgrade plan").Arguments);
+            var plan = await LabFaults.TryOnAsync("server-1", _other, PageCommand.Of("docs/guides/upgrades.md", "./trireme-NEW upgrade plan").Arguments);
             return (plan.ExitCode == 0 && LabFaults.Servers.All(plan.Output.Contains), plan.ToString());
         });
-        output.WriteLine(await LabFaults.RunProgramOnAsync("server-1", _other, PageCommand.Of("docs/upgrades.md", "./trireme-NEW upgrade apply").Arguments));
+        output.WriteLine(await LabFaults.RunProgramOnAsync("server-1", _other, PageCommand.Of("docs/guides/upgrades.md", "./trireme-NEW upgrade apply").Arguments));
         await AssertRunsAsync(Hash(_other));
         await writer.AwaitWritesAsync(20);
 

@@ -25,7 +25,7 @@ public partial class DocumentTests
     public void Every_message_on_the_troubleshooting_page_is_in_the_source()
     {
         var sources = string.Join('\n', Checkout.Sources("src").Select(File.ReadAllText));
-        var page = File.ReadAllText(Path.Combine(Checkout.Root, "docs", "troubleshooting.md"));
+        var page = File.ReadAllText(Path.Combine(Checkout.Root, "docs/guides/troubleshooting.md"));
         var fragments = QuotedMessage().Matches(page)
             .SelectMany(m => m.Groups[1].Value.Split('…', StringSplitOptions.TrimEntries)).ToList();
 
@@ -88,10 +88,15 @@ public partial class DocumentTests
         string[] elsewhere = ["phase service", "supervisor", "reboot"];
         var tests = string.Join('\n', Checkout.Sources("tests/Trireme.EndToEnd").Select(File.ReadAllText));
         var ofPages = PageCommandTests.TakenByTests().Select(taken => Step().Match(taken.Command).Groups[1].Value);
-        var index = File.ReadAllText(Path.Combine(Checkout.Root, "docs", "operations.md"));
-        var runbooks = Link().Matches(index).Select(m => m.Groups[1].Value.Split('#')[0]).Distinct()
-            .Select(page => File.ReadAllText(Path.Combine(Checkout.Root, "docs", page))).ToList();
-        Assert.NotEmpty(runbooks);
+        string[] pages =
+        [
+            "concepts/automation", "concepts/reconciliation", "concepts/topologies", "get-started/air-gap",
+            "get-started/install", "get-started/labs", "guides/backup-restore", "guides/certificates",
+            "guides/configuration", "guides/disaster-recovery", "guides/engines", "guides/etcd", "guides/fencing",
+            "guides/nodes", "guides/reboots", "guides/resources", "guides/secrets-encryption", "guides/troubleshooting",
+            "guides/uninstall", "guides/upgrades",
+        ];
+        var runbooks = pages.Select(page => File.ReadAllText(Path.Combine(Checkout.Root, "docs", $"{page}.md")));
         var missing = Step().Matches(string.Join('\n', runbooks)).Select(m => m.Groups[1].Value).Distinct().Except([.. elsewhere, .. ofPages])
             .Where(step => !tests.Contains($"\"{step.Replace(" ", "\", \"", StringComparison.Ordinal)}\"", StringComparison.Ordinal));
 

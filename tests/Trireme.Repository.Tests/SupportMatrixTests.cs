@@ -14,7 +14,7 @@ public partial class SupportMatrixTests
             .Select(match => match.Groups[1].Value)
             .Concat(await SystemTestSandbox.ListTestsAsync())
             .ToHashSet();
-        var rows = File.ReadLines(Path.Combine(Checkout.Root, "docs/support-matrix.md"))
+        var rows = File.ReadLines(Path.Combine(Checkout.Root, "docs/test-results/support-matrix.md"))
             .SkipWhile(line => !line.StartsWith("## ", StringComparison.Ordinal))
             .Where(line => line.StartsWith("| ", StringComparison.Ordinal))
             .Where(line => !line.Contains("| Status |", StringComparison.Ordinal))

@@ -1,4 +1,4 @@
-# The library of the system tests: see docs/system-tests.md. Sourcing it also answers --help.
+# The library of the system tests: see docs/test-results/system-tests.md. Sourcing it also answers --help.
 # No function relies on 'set -e', which bash ignores inside conditions and command substitutions.
 # shellcheck shell=bash disable=SC2154
 set -o pipefail

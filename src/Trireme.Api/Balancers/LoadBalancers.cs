@@ -7,7 +7,7 @@ using Trireme.Api.Validation;
 
 namespace Trireme.Api.Balancers;
 
-/// <summary>What those who give Services their addresses and the machines that hold them agree on (docs/load-balancer.md).</summary>
+/// <summary>What those who give Services their addresses and the machines that hold them agree on (docs/guides/load-balancer.md).</summary>
 public static class LoadBalancers
 {
     /// <summary>The <c>loadBalancerClass</c> that means Trireme's, as none does.</summary>

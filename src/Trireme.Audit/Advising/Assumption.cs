@@ -2,7 +2,7 @@ using Trireme.Api.Pods;
 
 namespace Trireme.Audit.Advising;
 
-/// <summary>A figure that the advice rests on. The defaults are our estimates for ordinary machines, not statistics; docs/advise.md has the model.</summary>
+/// <summary>A figure that the advice rests on. The defaults are our estimates for ordinary machines, not statistics; docs/guides/advise.md has the model.</summary>
 /// <param name="Name">By which people set it.</param>
 /// <param name="Default">Where they do not.</param>
 /// <param name="Meaning">With its unit.</param>

@@ -24,7 +24,7 @@ public sealed record Downtime(double Hours, double LongOutages)
     public double Availability => Math.Max(1 - (Hours / AvailabilityModel.HoursOfYear), 0);
 }
 
-/// <summary>Faults come independently of each other. Every combination of them is weighed by its probability (docs/advise.md).</summary>
+/// <summary>Faults come independently of each other. Every combination of them is weighed by its probability (docs/guides/advise.md).</summary>
 internal sealed class AvailabilityModel
 {
     public const double HoursOfYear = 8766;

@@ -4,7 +4,7 @@ namespace Trireme.Audit.Findings;
 
 /// <summary>One way to have a weak point. It says nothing where it cannot know: a false alarm is a bug.</summary>
 /// <param name="name">What people ignore it by; never changed.</param>
-/// <param name="why">What it looks for and why that matters, for docs/rules.md.</param>
+/// <param name="why">What it looks for and why that matters, for docs/reference/rules.md.</param>
 public abstract class Rule(string name, string why)
 {
     private protected const string UntilRepair = "until it is repaired";

@@ -5,7 +5,7 @@ using Trireme.Lab.Damage;
 
 namespace Trireme.Chaos.Faults;
 
-/// <summary>Data that are lost or wrong. Undoing does what docs/operations.md asks of a person; what a machine promises to heal is left to it.</summary>
+/// <summary>Data that are lost or wrong. Undoing does what the manual asks of a person; what a machine promises to heal is left to it.</summary>
 public sealed class DataFaults
 {
     private readonly LabHost _lab;

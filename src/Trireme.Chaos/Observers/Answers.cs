@@ -10,7 +10,7 @@ internal sealed record Answers(string Way, string? Machine, IReadOnlyList<Sample
 {
     /// <summary>
     /// The longest time without an answer, in seconds. No backend waits for the control plane, and an address that has to move does so within 6.2 s, give or take
-    /// half (docs/ha-guarantees.md). Single requests may fail for longer: a dead machine's pods get their share until it counts as lost.
+    /// half (docs/test-results/ha-guarantees.md). Single requests may fail for longer: a dead machine's pods get their share until it counts as lost.
     /// </summary>
     public const double Bound = 10;
 

@@ -7,7 +7,7 @@ using static Trireme.Api.Documents.FileFields;
 
 namespace Trireme.Chaos.Planning;
 
-/// <summary>A plan as YAML or JSON; docs/chaos.md has the fields. What is written reads back the same.</summary>
+/// <summary>A plan as YAML or JSON; docs/guides/chaos.md has the fields. What is written reads back the same.</summary>
 public static class PlanFile
 {
     /// <summary>How an aim or a spread is spelt.</summary>

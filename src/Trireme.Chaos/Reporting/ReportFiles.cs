@@ -10,7 +10,7 @@ public static class ReportFiles
     /// <summary>The name of the page in a run's folder.</summary>
     public const string Page = "report.html";
 
-    /// <summary>As <c>docs/json.md</c> has it.</summary>
+    /// <summary>As <c>docs/reference/json.md</c> has it.</summary>
     public static string Json(RunReport report) => JsonSerializer.Serialize(report, ReportJson.Default.RunReport);
 
     /// <summary>A test for each invariant, one for each fault, and one for the run itself, so that there is a failure whenever the run has not passed.</summary>

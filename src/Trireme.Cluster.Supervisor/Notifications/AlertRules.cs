@@ -4,7 +4,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;
 
-/// <summary>Decides from facts which problems a cluster has. docs/notifications.md lists the rules.</summary>
+/// <summary>Decides from facts which problems a cluster has. docs/guides/notifications.md lists the rules.</summary>
 internal sealed class AlertRules(TimeProvider time)
 {
     public const string QuorumLost = "TriremeQuorumLost";

@@ -10,7 +10,7 @@ internal sealed record NodeFailure(IReadOnlyList<string> Reporters, TimeSpan Sil
 }
 
 /// <summary>Decides from peer reports and heartbeats whether a node has failed. Not thread-safe.</summary>
-/// <remarks>All times are those of the observer's monotonic clock. docs/failover.md explains the rules.</remarks>
+/// <remarks>All times are those of the observer's monotonic clock. docs/concepts/failover.md has the rules.</remarks>
 internal sealed class FailureEvidence
 {
     private static readonly TimeSpan s_renewInterval = TimeSpan.FromSeconds(4);

@@ -30,7 +30,7 @@ internal sealed record ResponseInput(IReadOnlyCollection<Node> Nodes, DateTimeOf
 }
 
 /// <summary>Decides the response to nodes that report problems. It has no clock and does no I/O.</summary>
-/// <remarks>Only durations are kept in memory, so a new leader waits again. See docs/node-health.md.</remarks>
+/// <remarks>Only durations are kept in memory, so a new leader waits again. See docs/concepts/node-health.md.</remarks>
 internal sealed class ResponsePolicy
 {
     // Two nodes can fail alike by chance. A third suggests that the moved pods cause it.

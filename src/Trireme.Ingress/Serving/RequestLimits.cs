@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace Trireme.Ingress.Serving;
 
-/// <summary>The limits that clients can run into, as documented in docs/ingress.md.</summary>
+/// <summary>The limits that clients can run into, as documented in docs/guides/ingress.md.</summary>
 internal static class RequestLimits
 {
     public const int IdleMinutes = 5;

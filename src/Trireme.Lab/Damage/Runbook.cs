@@ -3,7 +3,7 @@ using Trireme.Lab.Machines;
 
 namespace Trireme.Lab.Damage;
 
-/// <summary>Losses that no machine mends by itself, and what docs/operations.md asks of a person then.</summary>
+/// <summary>Losses that no machine mends by itself, and what the manual asks of a person then.</summary>
 /// <param name="lab">The lab.</param>
 /// <param name="time">Of the pauses between attempts.</param>
 public sealed class Runbook(LabHost lab, TimeProvider time)

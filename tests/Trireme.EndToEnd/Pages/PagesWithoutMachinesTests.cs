@@ -17,11 +17,11 @@ public sealed class PagesWithoutMachinesTests : IDisposable
     [Fact]
     public async Task Advise_asks_six_questions_at_a_terminal_and_none_that_flags_answer()
     {
-        var asking = PageCommand.Of("docs/advise.md", "trireme advise").With("trireme", Repository.Executable);
+        var asking = PageCommand.Of("docs/guides/advise.md", "trireme advise").With("trireme", Repository.Executable);
         var dialogue = await Shell.RunAsync("script", ["--quiet", "--return", "--command", asking.Text, "/dev/null"], input: new string('\n', 6));
         Assert.Equal(6, dialogue.Split("? [").Length - 1);
 
-        Assert.Matches(@"breakdowns\W+0\.3 ", await PageCommand.Of("docs/advise.md", "trireme advise --machines").TypeAsync(_folder.Path));
+        Assert.Matches(@"breakdowns\W+0\.3 ", await PageCommand.Of("docs/guides/advise.md", "trireme advise --machines").TypeAsync(_folder.Path));
     }
 
     [Fact]
@@ -31,7 +31,7 @@ public sealed class PagesWithoutMachinesTests : IDisposable
         await File.WriteAllTextAsync(_folder["chart/Chart.yaml"], "{apiVersion: v2, name: shop, version: 1.0.0}");
         await File.WriteAllTextAsync(_folder["chart/templates/shop.yaml"], LonelyShop.Manifest);
 
-        Assert.Contains("single-replica", await PageCommand.Of("docs/check.md", "helm template").TypeAsync(_folder.Path, exitCode: 5));
+        Assert.Contains("single-replica", await PageCommand.Of("docs/guides/check.md", "helm template").TypeAsync(_folder.Path, exitCode: 5));
     }
 
     [Fact]
@@ -40,10 +40,10 @@ public sealed class PagesWithoutMachinesTests : IDisposable
         await Shell.RunAsync("kubectl", ["--kubeconfig", kubeconfig, "create", "-f", "-"], input: LonelyShop.Manifest);
         await Shell.RunAsync("kubectl", ["--kubeconfig", kubeconfig, "rollout", "status", "deployment/shop", "--timeout=120s"]);
 
-        Assert.Contains("single-replica", await PageCommand.Of("docs/check.md", "trireme check").TypeAsync(_folder.Path, kubeconfig, exitCode: 5));
-        await PageCommand.Of("docs/check.md", "trireme check -o json").TypeAsync(_folder.Path, kubeconfig, exitCode: 5);
+        Assert.Contains("single-replica", await PageCommand.Of("docs/guides/check.md", "trireme check").TypeAsync(_folder.Path, kubeconfig, exitCode: 5));
+        await PageCommand.Of("docs/guides/check.md", "trireme check -o json").TypeAsync(_folder.Path, kubeconfig, exitCode: 5);
         Assert.DoesNotContain("single-replica", await LabFixture.TriremeAsync("check", "--name", Name, "--since", _folder["known.json"], "--fail-on", "never"));
-        var sarif = JsonElement.Parse(await PageCommand.Of("docs/check.md", "trireme check -o sarif").TypeAsync(_folder.Path, kubeconfig));
+        var sarif = JsonElement.Parse(await PageCommand.Of("docs/guides/check.md", "trireme check -o sarif").TypeAsync(_folder.Path, kubeconfig));
         Assert.Contains("single-replica", sarif.GetProperty("runs")[0].GetProperty("results").EnumerateArray().Select(result => result.GetProperty("ruleId").GetString()));
     });
 
@@ -51,12 +51,12 @@ public sealed class PagesWithoutMachinesTests : IDisposable
     [Fact]
     public Task Chaos_runs_by_a_seed_for_a_time_and_by_names() => InSimulatedLabAsync(async kubeconfig =>
     {
-        Assert.Equal(3, (await FaultsOfAsync(PageCommand.Of("docs/chaos.md", "trireme chaos run --seed"))).Count);
+        Assert.Equal(3, (await FaultsOfAsync(PageCommand.Of("docs/guides/chaos.md", "trireme chaos run --seed"))).Count);
 
         // Chance might begin with a fault that does not come about here, and the time be over before the next.
-        Assert.Contains("node-cordoned", await FaultsOfAsync(PageCommand.Of("docs/chaos.md", "trireme chaos run --for").With("10m", "15s").And("--seed 7")));
+        Assert.Contains("node-cordoned", await FaultsOfAsync(PageCommand.Of("docs/guides/chaos.md", "trireme chaos run --for").With("10m", "15s").And("--seed 7")));
         Assert.Equal(
-            ["node-cordoned", "system-pod-deleted"], await FaultsOfAsync(PageCommand.Of("docs/chaos.md", "trireme chaos run '").With("etcd", "node").With("disk-full", "system-pod-deleted")));
+            ["node-cordoned", "system-pod-deleted"], await FaultsOfAsync(PageCommand.Of("docs/guides/chaos.md", "trireme chaos run '").With("etcd", "node").With("disk-full", "system-pod-deleted")));
 
         async Task<List<string?>> FaultsOfAsync(PageCommand run) =>
             [.. JsonElement.Parse(await run.And("-o json").TypeAsync(_folder.Path, kubeconfig)).GetProperty("faults").EnumerateArray().Select(fault => fault.GetProperty("fault").GetString())];

@@ -2,12 +2,12 @@ using System.Globalization;
 
 namespace Trireme.EndToEnd.Traffic;
 
-/// <summary>docs/ha-guarantees.md with the latest figures, as <c>artifacts/ha-guarantees.md</c>. Of several for one row in a shard it shows the worst.</summary>
+/// <summary>docs/test-results/ha-guarantees.md with the latest figures, as <c>artifacts/ha-guarantees.md</c>. Of several for one row in a shard it shows the worst.</summary>
 internal static class GuaranteesPage
 {
     private const string Name = "ha-guarantees.md";
 
-    private static readonly string s_source = Path.Combine(Repository.Root, "docs", Name);
+    private static readonly string s_source = Path.Combine(Repository.Root, "docs/test-results", Name);
     private static readonly string s_copy = Path.Combine(Repository.Root, "artifacts", Name);
     private static readonly Dictionary<string, double[]> s_worst = [];
 
@@ -21,7 +21,7 @@ internal static class GuaranteesPage
             var isCopyNewer = File.GetLastWriteTimeUtc(s_copy) > File.GetLastWriteTimeUtc(s_source);
             var lines = File.ReadAllLines(isCopyNewer ? s_copy : s_source);
             var row = Array.FindIndex(lines, l => l.StartsWith($"| {scenario} |", StringComparison.Ordinal));
-            Assert.True(row >= 0, $"docs/{Name} has no row \"{scenario}\"");
+            Assert.True(row >= 0, $"docs/test-results/{Name} has no row \"{scenario}\"");
             var worst = s_worst[scenario] = [.. figures.Zip(s_worst.GetValueOrDefault(scenario, figures), Math.Max)];
             var cells = lines[row].Split('|');
             worst.Select(f => string.Create(CultureInfo.InvariantCulture, $" {f:0.#} ")).ToList().CopyTo(cells, 2);

@@ -70,12 +70,12 @@ public class ThreeMachinesTests(ReleaseFixture release) : IClassFixture<ReleaseF
     // Other pages' commands that need such machines.
     private static string CheckMachines()
     {
-        var survey = PageCommand.Of("docs/check.md", "ssh");
+        var survey = PageCommand.Of("docs/guides/check.md", "ssh");
         return Tutorial.Block(
             survey.With("root@node-1", "$one").Text, survey.With("root@node-1", "$two").With("node-1", "node-2").Text,
-            PageCommand.Of("docs/check.md", "trireme check --machine").And("--fail-on never").Text);
+            PageCommand.Of("docs/guides/check.md", "trireme check --machine").And("--fail-on never").Text);
     }
 
     // What the package needs is still there, so apt asks nothing.
-    private static string InstallAgain(string package) => Tutorial.Block($"scp {package} $one:", $"ssh $one '{PageCommand.Of("docs/install.md", "apt install").Text}'", "ssh $one trireme --version");
+    private static string InstallAgain(string package) => Tutorial.Block($"scp {package} $one:", $"ssh $one '{PageCommand.Of("docs/get-started/install.md", "apt install").Text}'", "ssh $one trireme --version");
 }

@@ -21,10 +21,10 @@ public sealed class ReferencePagesTests
 
         var generated = await File.ReadAllTextAsync(folder[page], stop);
         var committed = await File.ReadAllTextAsync(
-            Path.Combine(Commands.DocumentedCommandTests.FindRoot(), "docs", page),
+            Path.Combine(Commands.DocumentedCommandTests.FindRoot(), "docs/reference", page),
             stop
         );
-        Assert.True(generated == committed, $"docs/{page} is out of date. Run: ./trireme packaging reference docs");
+        Assert.True(generated == committed, $"{page} is outdated. Run: ./trireme packaging reference docs/reference");
     }
 
     [Fact]

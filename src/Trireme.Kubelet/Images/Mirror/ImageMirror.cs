@@ -13,7 +13,7 @@ using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Images.Mirror;
 
-/// <summary>Wires and runs the parts by which nodes share images. See docs/image-mirror.md.</summary>
+/// <summary>Wires and runs the parts by which nodes share images. See docs/concepts/image-mirror.md.</summary>
 internal sealed class ImageMirror : IDisposable
 {
     private const string Folder = "image-mirror";
