@@ -33,7 +33,7 @@ internal sealed partial class ResourceStore(
     /// <summary>Stores a new object.</summary>
     /// <returns>The object as stored, with its resourceVersion.</returns>
     /// <exception cref="ApiStatusException">The object is refused, or exists already.</exception>
-    public async Task<ApiDocument> CreateAsync(WriteRequest request, ApiDocument obj)
+    public async Task<WriteResult> CreateAsync(WriteRequest request, ApiDocument obj)
     {
         var resource = request.Resource;
         var metadata = obj.Metadata;
@@ -79,7 +79,7 @@ internal sealed partial class ResourceStore(
     }
 
     /// <summary>One attempt under one name; null when another object has it.</summary>
-    private async Task<ApiDocument?> TryCreateAsync(WriteRequest request, ApiDocument obj)
+    private async Task<WriteResult?> TryCreateAsync(WriteRequest request, ApiDocument obj)
     {
         var resource = request.Resource;
         var admitted = Admit(request, AdmissionOperation.Create, obj, null);
@@ -114,13 +114,15 @@ internal sealed partial class ResourceStore(
             DemandFits(request, candidate, changes);
             if (request.DryRun)
             {
-                return (await store.GetAsync(key, null, request.Cancelled)).Entry is null ? resource.Strategy.AsCreated(resource.AsRead(candidate, bytes)) : null;
+                return (await store.GetAsync(key, null, request.Cancelled)).Entry is null
+                    ? new WriteResult(resource.Strategy.AsCreated(resource.AsRead(candidate, bytes)), IsCreated: true)
+                    : null;
             }
 
             var outcome = await commits.CommitAsync(request, changes);
             if (outcome.Succeeded)
             {
-                return WithVersion(resource.Strategy.AsCreated(resource.AsRead(candidate, bytes)), outcome.Revision);
+                return Written(resource, candidate, bytes, outcome.Revision, isCreated: true);
             }
 
             if (outcome.Current[0] is not null)
@@ -138,7 +140,7 @@ internal sealed partial class ResourceStore(
     /// <param name="change">What the request makes of it.</param>
     /// <returns>The object as stored, and whether it was created.</returns>
     /// <exception cref="ApiStatusException">The change is refused or was computed from an older version.</exception>
-    public async Task<(ApiDocument Object, bool Created)> UpdateAsync(WriteRequest request, string name, ObjectChange change)
+    public async Task<WriteResult> UpdateAsync(WriteRequest request, string name, ObjectChange change)
     {
         var attempt = await FirstAttemptAsync(request, name);
         while (true)
@@ -159,7 +161,7 @@ internal sealed partial class ResourceStore(
         }
     }
 
-    private async Task<(ApiDocument Object, bool Created)?> TryUpdateAsync(WriteRequest request, string name, Attempt attempt, ObjectChange change)
+    private async Task<WriteResult?> TryUpdateAsync(WriteRequest request, string name, Attempt attempt, ObjectChange change)
     {
         var resource = request.Resource;
         var old = attempt.Entry is null ? null : await ReadAsync(request, attempt.Entry);
@@ -183,7 +185,7 @@ internal sealed partial class ResourceStore(
             Initialize(request, obj);
 
             // Where somebody was faster it is from here on an update of theirs.
-            return await TryCreateAsync(request, obj) is { } created ? (created, true) : null;
+            return await TryCreateAsync(request, obj);
         }
 
         ObjectRules.CheckDepth(obj);
@@ -216,7 +218,7 @@ internal sealed partial class ResourceStore(
     }
 
     /// <summary>Stores the new version; null when another change came first, or may have, or when another attempt may choose what is free (<paramref name="again"/>).</summary>
-    private async Task<(ApiDocument Object, bool Created)?> CommitUpdateAsync(
+    private async Task<WriteResult?> CommitUpdateAsync(
         WriteRequest request, StoredEntry entry, bool fresh, ApiDocument obj, ApiDocument old, AdmissionRequest admitted, bool again)
     {
         var strategy = request.Resource.Strategy;
@@ -226,7 +228,7 @@ internal sealed partial class ResourceStore(
         if (request.DryRun || (!remove && !entry.IsOutdated && ApiDocument.DeepEquals(obj, old) && request.Resource.IsInStorageVersion(entry.Value.Span)))
         {
             // Nothing would be compared by a commit, so only the store's own version can answer.
-            return fresh ? (WithVersion(request.Resource.AsRead(obj, bytes), entry.ModRevision), false) : null;
+            return fresh ? Written(request.Resource, obj, bytes, entry.ModRevision, isCreated: false) : null;
         }
 
         var changes = new ChangeSet(root);
@@ -254,7 +256,7 @@ internal sealed partial class ResourceStore(
         var outcome = await commits.CommitAsync(request, changes);
         if (outcome.Succeeded)
         {
-            return (WithVersion(request.Resource.AsRead(obj, bytes), outcome.Revision), false);
+            return Written(request.Resource, obj, bytes, outcome.Revision, isCreated: false);
         }
 
         if (outcome.Current[0]?.ModRevision == entry.ModRevision)
@@ -286,6 +288,14 @@ internal sealed partial class ResourceStore(
         }
 
         throw new ApiStatusException(ApiStatus.CorruptObject(resource.Definition.GroupResource, resource.Stored.ParseKey(entry.Key).Name, fault));
+    }
+
+    private static WriteResult Written(RegisteredResource resource, ApiDocument obj, byte[] stored, Revision revision, bool isCreated)
+    {
+        var read = resource.AsRead(obj, stored);
+        var response = isCreated ? resource.Strategy.AsCreated(read) : read;
+        var isAsStored = resource.Converter is null && ReferenceEquals(response, obj);
+        return new WriteResult(WithVersion(response, revision), isCreated, isAsStored ? stored : null);
     }
 
     private static ApiDocument WithVersion(ApiDocument obj, Revision revision)

@@ -33,6 +33,7 @@ internal class ResourceStrategy
     }
 
     /// <summary>What its maker is told of a new object.</summary>
+    /// <remarks>Changes go into a copy: if the argument is returned, the response is made from the stored bytes.</remarks>
     public virtual ApiDocument AsCreated(ApiDocument obj) => obj;
 
     /// <summary>Takes from the old object what an update of the main resource must not change.</summary>

@@ -23,16 +23,16 @@ internal sealed class WriteHandlers(ResourceStore store, CacheReads reads, TimeP
         RequestBody.CheckNamespace(request, obj);
         var created = await store.CreateAsync(request, obj);
         Failpoints.Reach(Moment.BeforeAnswer, request.Namespace);
-        await ObjectResponse.WriteAsync(request.Http, created, StatusCodes.Status201Created, request.Resource.Definition.IsCustom);
+        await ObjectResponse.WriteAsync(request.Http, created, request.Resource.Definition.IsCustom);
     }
 
     /// <summary>Answers updates and patches, which differ only in how they say what they want.</summary>
     public async Task ChangeAsync(WriteRequest request)
     {
         var change = await _changes.ReadAsync(request);
-        var (obj, created) = await store.UpdateAsync(request, request.Info.Name, request.Format.TakesJson ? change : AnswerableAsync);
+        var written = await store.UpdateAsync(request, request.Info.Name, request.Format.TakesJson ? change : AnswerableAsync);
         Failpoints.Reach(Moment.BeforeAnswer, request.Namespace);
-        await ObjectResponse.WriteAsync(request.Http, obj, created ? StatusCodes.Status201Created : StatusCodes.Status200OK, request.Resource.Definition.IsCustom);
+        await ObjectResponse.WriteAsync(request.Http, written, request.Resource.Definition.IsCustom);
 
         async ValueTask<ApiDocument> AnswerableAsync(ApiDocument? newest)
         {

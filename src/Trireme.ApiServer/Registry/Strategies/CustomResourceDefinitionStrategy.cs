@@ -30,8 +30,9 @@ internal sealed class CustomResourceDefinitionStrategy(IResourceReader reader, T
     /// <summary>Kubernetes accepts the names in a write of its own, a moment later: the answer to a creation has the owners that the client has brought about.</summary>
     public override ApiDocument AsCreated(ApiDocument obj)
     {
-        obj.Metadata.ManagedFields?.RemoveAll(entry => (entry["manager"]?.AsString(), entry["subresource"]?.AsString()) is (Server, "status"));
-        return obj;
+        var created = obj.Clone();
+        created.Metadata.ManagedFields?.RemoveAll(entry => (entry["manager"]?.AsString(), entry["subresource"]?.AsString()) is (Server, "status"));
+        return created;
     }
 
     public override bool BlocksDeletion(ApiDocument obj) => !obj.Metadata.IsTerminating || base.BlocksDeletion(obj);

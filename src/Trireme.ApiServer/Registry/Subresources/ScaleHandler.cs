@@ -31,7 +31,7 @@ internal sealed class ScaleHandler(ResourceStore store, CacheReads reads) : ISub
             admitted => admitted with { Object = ScaleOf(admitted.Object!, definition), OldObject = ScaleOf(admitted.OldObject!, definition) },
             (scale, scaled) => scaled["spec"] = Scaled(request, scaled, definition, _ => scale).Spec);
         var change = await ReadAsync(request);
-        var (obj, _) = await store.UpdateAsync(request, info.Name, old => new(Scaled(request, old, definition, change)));
+        var (obj, _, _) = await store.UpdateAsync(request, info.Name, old => new(Scaled(request, old, definition, change)));
         await ObjectResponse.WriteAsync(http, ScaleOf(obj, definition), StatusCodes.Status200OK);
     }
 
