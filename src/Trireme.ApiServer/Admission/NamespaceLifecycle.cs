@@ -20,7 +20,7 @@ internal sealed class NamespaceLifecycle(ResourceLookup lookup) : IAdmissionPlug
             return;
         }
 
-        var found = await lookup.FindAsync("", "namespaces", null, @namespace, cancellationToken)
+        var found = await lookup.FindSharedAsync("", "namespaces", null, @namespace, cancellationToken)
             ?? throw new ApiStatusException(ApiStatus.NotFound(s_namespaces, @namespace));
         if (found.Metadata.IsTerminating || found.Status?.GetString("phase") == "Terminating")
         {

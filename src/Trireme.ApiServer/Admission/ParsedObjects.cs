@@ -14,7 +14,11 @@ internal sealed class ParsedObjects
     private readonly RecentlyUsed<ReadOnlyMemory<byte>, ApiObject> _parsed = new(64);
 
     /// <summary>A document that the caller may change.</summary>
-    public ApiDocument CopyOf(ReadOnlyMemory<byte> json)
+    public ApiDocument CopyOf(ReadOnlyMemory<byte> json) =>
+        json.Length > MaxBytes ? Shared(json) : Shared(json).Clone();
+
+    /// <summary>A document that other requests may be reading, so it must not be changed.</summary>
+    public ApiDocument Shared(ReadOnlyMemory<byte> json)
     {
         if (json.Length > MaxBytes)
         {
@@ -31,6 +35,6 @@ internal sealed class ParsedObjects
             }
         }
 
-        return new ApiDocument(root.Clone());
+        return new ApiDocument(root);
     }
 }

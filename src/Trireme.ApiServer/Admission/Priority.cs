@@ -53,7 +53,7 @@ internal sealed class Priority(ResourceLookup lookup) : IAdmissionPlugin
     private static bool IsDefault(ApiDocument priorityClass) => priorityClass["globalDefault"]?.AsBoolean() == true;
 
     // Two that are made at once may both get through.
-    private ApiDocument? Default() => lookup.List(Group, "priorityclasses").Where(IsDefault).MinBy(c => c["value"]?.AsInt64() ?? 0);
+    private ApiDocument? Default() => lookup.ListShared(Group, "priorityclasses").Where(IsDefault).MinBy(c => c["value"]?.AsInt64() ?? 0);
 
     private async ValueTask<(string Name, long Priority, string Preemption)> ResolveAsync(
         AdmissionRequest request, string name, CancellationToken cancellationToken)
@@ -71,7 +71,7 @@ internal sealed class Priority(ResourceLookup lookup) : IAdmissionPlugin
         }
 
         var found = name.Length > 0
-            ? await lookup.FindAsync(Group, "priorityclasses", null, name, cancellationToken)
+            ? await lookup.FindSharedAsync(Group, "priorityclasses", null, name, cancellationToken)
                 ?? throw request.Forbidden($"no PriorityClass with name {name} was found")
             : Default();
         return found is null

@@ -22,6 +22,16 @@ internal sealed class ResourceLookup(IResourceReader reader, IRevisionedStore st
         return entry is null ? null : ApiDocument.Parse(entry.Value.Span);
     }
 
+    /// <summary>As <see cref="FindAsync"/>, without a copy. No part of the result may be changed or put into another object.</summary>
+    public ValueTask<ApiDocument?> FindSharedAsync(string group, string resource, string? @namespace, string name, CancellationToken cancellationToken) =>
+        reader.Get(group, resource, @namespace, name) is { } cached
+            ? new(_parsed.Shared(cached.Json))
+            : FindAsync(group, resource, @namespace, name, cancellationToken);
+
+    /// <summary>As <see cref="List"/>, with the restrictions of <see cref="FindSharedAsync"/>.</summary>
+    public IEnumerable<ApiDocument> ListShared(string group, string resource) =>
+        reader.List(group, resource, null).Select(cached => _parsed.Shared(cached.Json));
+
     /// <summary>The objects of a namespace, or all, as the cache has them.</summary>
     public IEnumerable<ApiDocument> List(string group, string resource, string? @namespace = null)
     {

@@ -21,6 +21,15 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
 
     private static readonly TimeSpan s_retry = TimeSpan.FromMilliseconds(100);
 
+    private static readonly ApiNode s_projection = ApiNode.Parse(
+        $$$"""
+        {"sources":[
+        {"serviceAccountToken":{"expirationSeconds":{{{TokenSeconds}}},"path":"token"}},
+        {"configMap":{"name":"kube-root-ca.crt","items":[{"key":"ca.crt","path":"ca.crt"}]}},
+        {"downwardAPI":{"items":[{"path":"namespace","fieldRef":{"apiVersion":"v1","fieldPath":"metadata.namespace"}}]}}
+        ],"defaultMode":420}
+        """);
+
     /// <inheritdoc/>
     public string Name => "ServiceAccount";
 
@@ -83,7 +92,7 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
         }
 
         var name = spec.GetString("serviceAccountName") ?? "";
-        if (await lookup.FindAsync("", "serviceaccounts", request.Namespace, name, cancellationToken) is { } account
+        if (await lookup.FindSharedAsync("", "serviceaccounts", request.Namespace, name, cancellationToken) is { } account
             && account.Metadata.GetAnnotation(EnforceSecretsAnnotation) is "true" or "True" or "TRUE" or "t" or "T" or "1")
         {
             DemandMountable(request, spec, account);
@@ -112,7 +121,7 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
     {
         for (var attempt = 1; ; attempt++)
         {
-            var account = await lookup.FindAsync("", "serviceaccounts", request.Namespace, name, cancellationToken);
+            var account = await lookup.FindSharedAsync("", "serviceaccounts", request.Namespace, name, cancellationToken);
             if (account is not null || name != "default" || attempt == DefaultAccountAttempts)
             {
                 return account;
@@ -149,14 +158,7 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
 
         if (used && isNew)
         {
-            spec.GetOrAddArray("volumes").Add(ApiNode.Parse(
-                $$$"""
-                {"name":"{{{volume}}}","projected":{"sources":[
-                {"serviceAccountToken":{"expirationSeconds":{{{TokenSeconds}}},"path":"token"}},
-                {"configMap":{"name":"kube-root-ca.crt","items":[{"key":"ca.crt","path":"ca.crt"}]}},
-                {"downwardAPI":{"items":[{"path":"namespace","fieldRef":{"apiVersion":"v1","fieldPath":"metadata.namespace"}}]}}
-                ],"defaultMode":420}}
-                """));
+            spec.GetOrAddArray("volumes").Add(new ApiObject { { "name", volume }, { "projected", s_projection.DeepClone() } });
         }
     }
 }

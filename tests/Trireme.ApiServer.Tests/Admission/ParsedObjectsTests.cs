@@ -16,4 +16,13 @@ public class ParsedObjectsTests
         Assert.Equal("1", objects.CopyOf(first).Metadata.Labels!.GetString("level"));
         Assert.Equal("2", objects.CopyOf(second).Metadata.Labels!.GetString("level"));
     }
+
+    [Fact]
+    public void Readers_that_change_nothing_share_one_tree()
+    {
+        var objects = new ParsedObjects();
+        var json = """{"metadata":{"name":"a"}}"""u8.ToArray();
+
+        Assert.Same(objects.Shared(json).Root, objects.Shared(json).Root);
+    }
 }

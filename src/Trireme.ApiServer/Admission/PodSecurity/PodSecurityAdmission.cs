@@ -35,7 +35,7 @@ internal sealed class PodSecurityAdmission(ResourceLookup lookup, IResourceReade
 
         var isPod = request.Resource is { Group: "", Plural: "pods" };
         if (!MayChangeChecks(request, isPod) || request.Namespace is not { } @namespace || TemplateOf(request, obj) is not { } template
-            || await lookup.FindAsync("", "namespaces", null, @namespace, cancellationToken) is not { } found)
+            || await lookup.FindSharedAsync("", "namespaces", null, @namespace, cancellationToken) is not { } found)
         {
             return;
         }
