@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Trireme.Component.Health;
 using Trireme.Component.Metrics;
+using Trireme.Ingress.Scheduling;
 using Trireme.Ingress.Serving;
 
 namespace Trireme.Ingress;
@@ -40,6 +41,7 @@ internal sealed class HealthPort(int port, Func<string?> whyNotReady, MetricsReg
     {
         if (http.Request.Path == "/metrics")
         {
+            await PollingThreads.LeaveAsync();
             http.Response.ContentType = MetricsRegistry.ContentType;
             metrics.WriteTo(http.Response.BodyWriter);
             await http.Response.BodyWriter.FlushAsync(http.RequestAborted);

@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Trireme.Ingress.Routing;
+using Trireme.Ingress.Scheduling;
 
 namespace Trireme.Ingress.Access;
 
@@ -44,6 +45,11 @@ internal sealed record Guard : IGuard
 
     public async ValueTask<int?> CheckAsync(HttpContext http, Exchange exchange, bool needsLogin)
     {
+        if (AsksForCertificate)
+        {
+            await PollingThreads.LeaveAsync();
+        }
+
         if (Certificates?.Check(http, exchange) is { } refusal)
         {
             return refusal;

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
+using Trireme.Ingress.Scheduling;
 
 namespace Trireme.Ingress.Access;
 
@@ -74,6 +75,7 @@ internal sealed class PasswordFile
             await s_hashing.WaitAsync(cancellationToken);
             try
             {
+                await PollingThreads.LeaveAsync();
                 if (!WasVerified() && !test(password))
                 {
                     return false;

@@ -2,6 +2,7 @@ using System.Formats.Asn1;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Trireme.Ingress.Scheduling;
 using Trireme.Primitives;
 
 namespace Trireme.Ingress.Backends;
@@ -50,7 +51,8 @@ internal sealed record BackendTls(string ServerName)
             options.CertificateChainPolicy.TrustMode = X509ChainTrustMode.System;
         }
 
-        var tls = new SslStream(stream);
+        await PollingThreads.LeaveAsync();
+        var tls = new SslStream(new ThreadPoolStream(stream));
         try
         {
             await tls.AuthenticateAsClientAsync(options, cancellationToken)

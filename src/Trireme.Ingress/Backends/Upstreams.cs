@@ -7,6 +7,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Client;
 using Trireme.Component.Reachability;
+using Trireme.Ingress.Http1;
 
 namespace Trireme.Ingress.Backends;
 
@@ -14,7 +15,7 @@ namespace Trireme.Ingress.Backends;
 internal sealed class Upstreams : IDisposable
 {
     /// <summary>The default limit of response headers.</summary>
-    public const int HeaderKiB = 64;
+    public const int HeaderKiB = ReadBuffer.MaxBytes >> 10;
 
     private const int MaxTargets = 2000;
     private const int ProbesPerRound = 256;
@@ -54,7 +55,7 @@ internal sealed class Upstreams : IDisposable
         AllowAutoRedirect = false,
         ActivityHeadersPropagator = null,
         EnableMultipleHttp2Connections = true,
-        PooledConnectionIdleTimeout = TimeSpan.FromSeconds(50),
+        PooledConnectionIdleTimeout = ConnectionPool.IdleTimeout,
         MaxResponseHeadersLength = HeaderKiB,
 
         // Bytes pass as they are.

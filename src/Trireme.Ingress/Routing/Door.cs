@@ -13,6 +13,8 @@ namespace Trireme.Ingress.Routing;
 /// <param name="ofIngress">Whether it is that of the Ingresses.</param>
 internal sealed class Door(NamespacedName service, int port, bool isTls, bool ofIngress = false)
 {
+    private HashSet<RouteMatch[]>? _withPatterns;
+
     public int Port => port;
 
     public string PortText { get; } = port.ToString(CultureInfo.InvariantCulture);
@@ -43,6 +45,23 @@ internal sealed class Door(NamespacedName service, int port, bool isTls, bool of
 
     /// <summary>The PROXY protocol, tunnels and client certificates work only over TCP.</summary>
     public bool OffersHttp3(ReadOnlySpan<char> name) => Trust.TcpProxies.Length == 0 && TlsRuleFor(name) is null;
+
+    /// <summary>Whether a request for a host may meet a regular expression, which can take up to a second.</summary>
+    public bool HasPatternsFor(ReadOnlySpan<char> host)
+    {
+        var withPatterns = _withPatterns ??= Listeners.Values.SelectMany(hosts => hosts.Values).Where(all => all.Any(match => match.HasPatterns)).ToHashSet();
+        var listener = withPatterns.Count > 0 ? Listeners.Find(host) : null;
+        var place = 0;
+        while (listener is not null && listener.TryNext(host, ref place, out var matches))
+        {
+            if (withPatterns.Contains(matches))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
 
     /// <summary>The first match that accepts a request, or null.</summary>
     public static RouteMatch? Match(HostTable<RouteMatch[]> listener, ReadOnlySpan<char> host, HttpRequest request, string method, RequestPath path, bool loosely)

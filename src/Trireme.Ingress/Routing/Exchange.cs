@@ -72,6 +72,9 @@ internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTr
 
     public bool IsCopyable { get; set; }
 
+    /// <summary>Whether the request's headers allow for a body.</summary>
+    public bool CanHaveBody { get; set; }
+
     /// <summary>Null without a body. Trailers become available when the body has arrived, even if it has none.</summary>
     public IHttpRequestTrailersFeature? Upload { get; set; }
 
@@ -110,22 +113,28 @@ internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTr
             return copiesBody;
         }
 
-        IsStreaming = httpContext.Response.ContentLength is null or > SmallResponseBytes;
-
         // YARP takes it for the proxy's own business. Here it is the site's.
         if (proxyResponse.Headers.NonValidated.TryGetValues("Strict-Transport-Security", out var strict))
         {
             httpContext.Response.Headers.StrictTransportSecurity = strict.ToString();
         }
 
+        AcceptResponse(httpContext);
+        return copiesBody;
+    }
+
+    /// <summary>Applies the rule to a backend's response, whose status and headers have been copied.</summary>
+    public void AcceptResponse(HttpContext http)
+    {
+        IsStreaming = http.Response.ContentLength is null or > SmallResponseBytes;
+
         // A session moves only to a replica that does better than its own.
-        if (!IsPinned || httpContext.Response.StatusCode < StatusCodes.Status500InternalServerError)
+        if (!IsPinned || http.Response.StatusCode < StatusCodes.Status500InternalServerError)
         {
-            Match!.Rule.Session?.Write(httpContext, Target!, IsHttps);
+            Match!.Rule.Session?.Write(http, Target!, IsHttps);
         }
 
-        FilterAnswer(httpContext);
-        return copiesBody;
+        FilterAnswer(http);
     }
 
     public void FilterAnswer(HttpContext http)

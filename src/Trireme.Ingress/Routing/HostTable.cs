@@ -12,6 +12,8 @@ internal sealed class HostTable<T>(bool ofIngress = false)
 
     public bool OfIngress => ofIngress;
 
+    public IEnumerable<T> Values => _values.Values;
+
     /// <summary>The first for a name stays.</summary>
     public void Add(string name, T value) => _values.TryAdd(name.TrimStart('*'), value);
 

@@ -41,6 +41,9 @@ internal sealed record RouteMatch(Rule Rule, PathKind Kind, RequestPath Path)
     /// <summary>For calls of gRPC only: the lengths of service and method as they were written.</summary>
     public (int Service, int Method)? Grpc { get; init; }
 
+    public bool HasPatterns => (Pattern ?? DecodedPattern ?? Rule.Canary?.HeaderValue?.Pattern) is not null
+        || Array.Exists(Headers, header => header.Pattern is not null) || Array.Exists(Query, parameter => parameter.Pattern is not null);
+
     /// <summary>A prefix is one of whole segments, and a slash at its end says nothing.</summary>
     public static RouteMatch OfPrefix(Rule rule, RequestPath path) => new(rule, PathKind.Prefix, new RequestPath(path.Text.TrimEnd('/'), path.Loose.TrimEnd('/')));
 

@@ -25,13 +25,16 @@ internal sealed class AccessLog(Stream? output, MetricsRegistry metrics, TimePro
             return;
         }
 
+        // Integers are formatted much faster than a double.
+        var tenths = (long)Math.Round(took.TotalMilliseconds * 10);
+
         // Room for all that a client can choose, and for the longest name of a route: nobody gets by without a line.
         Span<byte> line = stackalloc byte[(3 * MaxText) + 768];
         var fits = Utf8.TryWrite(
             line,
             CultureInfo.InvariantCulture,
             $"{time.GetUtcNow().UtcDateTime:O} access client={exchange.Client} method={Cut(request.Method)} scheme={exchange.Scheme} "
-                + $"host={Cut(exchange.Host)} path={Cut(exchange.Path.Text)} protocol={request.Protocol} status={status} ms={took.TotalMilliseconds:F1} "
+                + $"host={Cut(exchange.Host)} path={Cut(exchange.Path.Text)} protocol={request.Protocol} status={status} ms={tenths / 10}.{tenths % 10} "
                 + $"route={exchange.Match?.Rule.Meter.Route ?? "-"} backend={exchange.Target?.Name ?? "-"} tries={exchange.Tries}\n",
             out var length);
         lock (_lock)

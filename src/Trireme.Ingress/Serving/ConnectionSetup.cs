@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Trireme.Ingress.Access;
 using Trireme.Ingress.Routing;
+using Trireme.Ingress.Scheduling;
 
 namespace Trireme.Ingress.Serving;
 
@@ -23,6 +24,9 @@ internal sealed class ConnectionSetup(TimeProvider time)
 
     public Task AcceptAsync(ConnectionContext connection, Door door, ConnectionDelegate next)
     {
+        var transport = new FairTransport(connection.Transport) { IsHandshaking = door.IsTls };
+        connection.Transport = transport;
+        connection.Features.Set(transport);
         var isProxied = door.Trust.TcpProxies.Cover((connection.RemoteEndPoint as IPEndPoint)?.Address);
         return isProxied || door.HasTlsRules ? InspectAsync(connection, door, isProxied, next) : next(connection);
     }
@@ -61,8 +65,13 @@ internal sealed class ConnectionSetup(TimeProvider time)
         }
     }
 
-    public Task AfterHandshakeAsync(ConnectionContext connection, Door door, ConnectionDelegate next) =>
-        connection.Features.Get<Rule>() is { } rule ? Tunnel.RunAsync(connection, door, rule, time) : next(connection);
+    public Task AfterHandshakeAsync(ConnectionContext connection, Door door, ConnectionDelegate next)
+    {
+        connection.Features.Get<FairTransport>()!.IsHandshaking = false;
+        return connection.Features.Get<Rule>() is { } rule
+            ? Tunnel.RunAsync(connection, door, rule, time)
+            : next(connection);
+    }
 
     private static async Task<T?> ReadAsync<T>(
         ConnectionContext connection,

@@ -9,6 +9,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Ingress.Backends;
 using Trireme.Ingress.Routing;
+using Trireme.Ingress.Scheduling;
 using Yarp.ReverseProxy.Forwarder;
 
 namespace Trireme.Ingress.Serving;
@@ -56,6 +57,11 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         if (altSvc is not null && door.OffersHttp3(exchange.HostName))
         {
             http.Response.Headers.AltSvc = altSvc;
+        }
+
+        if (door.HasPatternsFor(exchange.HostName))
+        {
+            await PollingThreads.LeaveAsync();
         }
 
         int status;
@@ -114,7 +120,8 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         ForwardedHeaders.Replace(request.Headers, exchange);
 
         // A web socket is a GET, in whichever version of HTTP. And backends get "delete" as DELETE.
-        var method = http.Features.Get<IHttpExtendedConnectFeature>()?.IsExtendedConnect == true ? HttpMethods.Get : HttpMethods.GetCanonicalizedValue(request.Method);
+        var isWebSocket = HttpMethods.IsConnect(request.Method) && http.Features.Get<IHttpExtendedConnectFeature>()?.IsExtendedConnect == true;
+        var method = isWebSocket ? HttpMethods.Get : HttpMethods.GetCanonicalizedValue(request.Method);
         if (HttpMethods.IsConnect(method) || Door.Match(listener, host, request, method, path, loosely: false) is not { } match)
         {
             return StatusCodes.Status404NotFound;
@@ -127,6 +134,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         }
 
         (exchange.Match, exchange.Method) = (match, method);
+        exchange.CanHaveBody = http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
         return null;
     }
 
@@ -143,6 +151,13 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
     {
         var isPreflight = rule.Filters.Cors?.IsPreflight(http.Request) == true;
         var status = await rule.Guard!.CheckAsync(http, exchange, needsLogin: !isPreflight && rule.Filters.Redirect is null);
+
+        // An external login returns on a polling thread, and rewrites and canaries match their patterns after it.
+        if (exchange.Match!.HasPatterns)
+        {
+            await PollingThreads.LeaveAsync();
+        }
+
         if (status is not null)
         {
             exchange.FilterAnswer(http);
@@ -210,8 +225,6 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         return rewrite?.Template is { } template && !Templates.TryRewrite(template, exchange) ? StatusCodes.Status400BadRequest : null;
     }
 
-    private static bool CanHaveBody(HttpContext http) => http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
-
     private static bool IsUpgrade(HttpRequest request) => request.Headers.Upgrade.Count > 0 || HttpMethods.IsConnect(request.Method);
 
     private static Target? ChooseTarget(HttpContext http, Exchange exchange, Upstream upstream, string? session)
@@ -219,7 +232,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         var pinned = upstream.Find(session);
         exchange.IsPinned = pinned is not null;
         exchange.Kind = RequestKind.Of(exchange.Method, exchange.Path.Text, exchange.Query);
-        exchange.IsCopyable = Tries.IsSafe(exchange.Method) && !CanHaveBody(http) && !IsUpgrade(http.Request) && exchange.Match!.Rule.Retry is not { Attempts: 0 };
+        exchange.IsCopyable = Tries.IsSafe(exchange.Method) && !exchange.CanHaveBody && !IsUpgrade(http.Request) && exchange.Match!.Rule.Retry is not { Attempts: 0 };
         return pinned ?? upstream.PickFor(exchange);
     }
 
@@ -258,12 +271,17 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         }
     }
 
+    private ValueTask<ForwarderError> SendAsync(HttpContext http, Exchange exchange, Tries tries, ForwarderRequestConfig config, CancellationToken deadline) =>
+        !tries.HasBody && !IsUpgrade(http.Request) && DirectForwarder.TryFormat(http.Request, exchange) is { } request
+            ? DirectForwarder.SendAsync(http, exchange, request, tries, config.ActivityTimeout.GetValueOrDefault(), deadline)
+            : _forwarder.Value.SendAsync(http, exchange.Target!.Origin, tries, config, exchange, deadline);
+
     private async ValueTask<int> ForwardAsync(HttpContext http, Exchange exchange, long began)
     {
         var (rule, backend) = (exchange.Match!.Rule, exchange.Backend!);
         using var deadline = (rule.Timeout ?? rule.BackendTimeout) is null ? null : new CancellationTokenSource(rule.Timeout ?? Timeout.InfiniteTimeSpan, time);
         var token = deadline?.Token ?? default;
-        var hasBody = CanHaveBody(http);
+        var hasBody = exchange.CanHaveBody;
         var hasMirrors = rule.Filters.Mirrors.Length + backend.Filters.Mirrors.Length > 0;
         try
         {
@@ -293,13 +311,13 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
             using var tries = new Tries(backend.Handler ?? backends, exchange, time) { HasBody = hasBody, Body = kept?.Whole, Deadline = deadline, Began = began };
             var config = s_configs[(backend.IsHttp2 ? 2 : 0) + (isPatient ? 1 : 0)];
             config = rule.IdleTimeout is { } idle ? config with { ActivityTimeout = idle } : config;
-            var error = await _forwarder.Value.SendAsync(http, exchange.Target!.Origin, tries, config, exchange, token);
+            var error = await SendAsync(http, exchange, tries, config, token);
 
             // The idle timeout ends the forwarder's whole exchange, so this retry needs a new one.
             if (error == ForwarderError.RequestTimedOut && tries.TryMoveAfterIdleTimeout())
             {
                 http.Response.StatusCode = StatusCodes.Status200OK;
-                error = await _forwarder.Value.SendAsync(http, exchange.Target.Origin, tries, config, exchange, token);
+                error = await SendAsync(http, exchange, tries, config, token);
             }
 
             if (!tries.HasResponse && !http.Response.HasStarted)
@@ -308,7 +326,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
             }
 
             var wasServedInTime = tries.Finish(error);
-            if (wasServedInTime && exchange.IsCopyable && backend.Upstream.Outliers.TakeCopy(exchange, exchange.Target) is { } doubtful)
+            if (wasServedInTime && exchange.IsCopyable && backend.Upstream.Outliers.TakeCopy(exchange, exchange.Target!) is { } doubtful)
             {
                 await _mirroring.TestAsync(http, exchange, doubtful);
             }

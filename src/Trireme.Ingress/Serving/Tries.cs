@@ -9,13 +9,14 @@ namespace Trireme.Ingress.Serving;
 /// What was not connected goes to another target, whatever it is. What a backend may have seen is sent again only if that does no harm (GET, HEAD, OPTIONS) or the rule asks for it,
 /// and if all of its body is still here. Retries that the rule does not ask for have a budget.
 /// </remarks>
-internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeProvider time) : HttpMessageInvoker(handler, disposeHandler: false)
+internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeProvider time) : HttpMessageInvoker(handler, disposeHandler: false), IRequestSender
 {
     private const int MaxUnconnected = 3;
     private const int MaxUnasked = 2;
 
     private static readonly TimeSpan s_reconnectPause = TimeSpan.FromMilliseconds(250);
 
+    private HttpRequestMessage? _request;
     private HttpResponseMessage? _response;
     private bool _isFinished;
 
@@ -33,7 +34,7 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
     /// <summary>Whether the last try ran into the rule's timeout for backends.</summary>
     public bool HasTimedOut { get; private set; }
 
-    public bool HasResponse => _response is not null;
+    public bool HasResponse { get; private set; }
 
     private Upstream Upstream => exchange.Backend!.Upstream!;
 
@@ -54,9 +55,30 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
             request.Content ??= new ByteArrayContent([]);
         }
 
+        _request = request;
+        await RunAsync(this, cancellationToken);
+        return _response!;
+    }
+
+    async ValueTask<int> IRequestSender.SendAsync(Target target, CancellationToken cancellationToken)
+    {
+        if (exchange.Tries > 1)
+        {
+            _request!.RequestUri = exchange.UrlAt(target, exchange.Backend!);
+        }
+
+        _response = await base.SendAsync(_request!, cancellationToken);
+        return (int)_response.StatusCode;
+    }
+
+    void IRequestSender.Discard() => _response!.Dispose();
+
+    /// <summary>Returns when the sender holds the response for the client.</summary>
+    public async ValueTask RunAsync(IRequestSender sender, CancellationToken cancellationToken)
+    {
         var rule = exchange.Match!.Rule;
         var isRepeatable = !HasBody || Body is not null;
-        var unasked = IsSafe(request.Method.Method) ? MaxUnasked - exchange.Tries : 0;
+        var unasked = IsSafe(_request?.Method.Method ?? exchange.Method) ? MaxUnasked - exchange.Tries : 0;
         var retries = isRepeatable ? rule.Retry?.Attempts ?? unasked : 0;
         var unconnected = 0;
         while (true)
@@ -73,10 +95,10 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                 Outliers.Begin(exchange, target);
                 try
                 {
-                    var response = await base.SendAsync(request, either?.Token ?? cancellationToken);
+                    var status = await sender.SendAsync(target, either?.Token ?? cancellationToken);
                     target.Answered();
-                    RecordStatus((int)response.StatusCode, began);
-                    if (retries-- <= 0 || !ShouldRetry((int)response.StatusCode, target))
+                    RecordStatus(status, began);
+                    if (retries-- <= 0 || !ShouldRetry(status, target))
                     {
                         // The rest of this try's time is for its body.
                         if (rule.BackendTimeout - time.GetElapsedTime(began) is { } left && !(rule.Timeout - time.GetElapsedTime(Began) < left))
@@ -84,11 +106,12 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                             Deadline!.CancelAfter(left > TimeSpan.Zero ? left : TimeSpan.Zero);
                         }
 
-                        return _response = response;
+                        HasResponse = true;
+                        return;
                     }
 
                     Outliers.End(exchange, Outcome.Unknown);
-                    response.Dispose();
+                    sender.Discard();
                 }
                 catch (HttpRequestException e) when (e.InnerException is NotConnectedException && ++unconnected <= MaxUnconnected)
                 {
@@ -132,7 +155,6 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
             }
 
             exchange.Target = Upstream.Pick(target)!;
-            request.RequestUri = exchange.UrlAt(exchange.Target, exchange.Backend!);
         }
     }
 

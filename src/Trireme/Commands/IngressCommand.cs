@@ -4,6 +4,7 @@ using Trireme.Api;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
 using Trireme.Ingress;
+using Trireme.Ingress.Scheduling;
 using Trireme.Packaging;
 
 namespace Trireme.Commands;
@@ -31,6 +32,7 @@ internal static class IngressCommand
             kubeconfig, node, address, state, secretsKey, accessLog, healthPort, verbosity,
         }.RunsComponent(kubeconfig, verbosity, (parsed, process, stop) =>
         {
+            PollingThreads.RunCompletionsInline();
             var options = new IngressOptions
             {
                 NodeName = parsed.GetRequiredValue(node),
