@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Threading.Tasks.Sources;
 
 namespace Trireme.Ingress.Scheduling;
 
@@ -17,10 +18,43 @@ public static class PollingThreads
             Thread.CurrentThread.IsThreadPoolThread ? ConfigureAwaitOptions.None : ConfigureAwaitOptions.ForceYielding
         );
 
-    internal static async ValueTask<T> LeaveAfterAsync<T>(ValueTask<T> operation)
+    internal static ValueTask<T> LeaveAfterAsync<T>(ValueTask<T> operation) =>
+        operation.IsCompleted && Thread.CurrentThread.IsThreadPoolThread
+            ? operation
+            : new(new PoolCompletion<T>(operation), 0);
+
+    // It starts only when it is awaited. An async method could finish before that, and its caller would not move.
+    private sealed class PoolCompletion<T>(ValueTask<T> operation) : IValueTaskSource<T>
     {
-        var result = await operation;
-        await LeaveAsync();
-        return result;
+        private ManualResetValueTaskSourceCore<T> _core;
+
+        public ValueTaskSourceStatus GetStatus(short token) => _core.GetStatus(token);
+
+        public T GetResult(short token) => _core.GetResult(token);
+
+        public void OnCompleted(
+            Action<object?> continuation,
+            object? state,
+            short token,
+            ValueTaskSourceOnCompletedFlags flags
+        )
+        {
+            _core.OnCompleted(continuation, state, token, flags);
+            _ = CompleteAsync();
+        }
+
+        private async Task CompleteAsync()
+        {
+            try
+            {
+                var result = await operation;
+                await LeaveAsync();
+                _core.SetResult(result);
+            }
+            catch (Exception e)
+            {
+                _core.SetException(e);
+            }
+        }
     }
 }
