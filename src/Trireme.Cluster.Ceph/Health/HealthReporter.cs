@@ -21,8 +21,16 @@ public sealed class HealthReporter(
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan s_scanInterval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_publishInterval = StorageReport.MaxAge / 4;
 
     private readonly VolumeScan _scan = new(client, ceph);
+    private readonly ChangeGate _changes = new(s_publishInterval, time);
+    private readonly ObjectWatch<ConfigMap> _settings = new(
+        StorageRecords.Namespace,
+        ReplicatedStorage.SettingsConfigMap,
+        time,
+        logger
+    );
     private long? _scannedAt;
     private string? _scanError;
     private DateTimeOffset _publishedTime;
@@ -41,16 +49,32 @@ public sealed class HealthReporter(
     {
         var events = new EventRecorder(client, "storage-agent", null, logger, time);
         var reporter = new HealthReporter(client, ceph, events, time, logger);
-        return Loops.RunTogetherAsync(cancellationToken, events.RunAsync, reporter.RepeatAsync);
+        return Loops.RunTogetherAsync(cancellationToken, events.RunAsync, reporter.WatchAsync, reporter.RepeatAsync);
     }
+
+    /// <summary>While it runs, Ceph is read in full only after a change, or to renew the report.</summary>
+    internal Task WatchAsync(CancellationToken cancellationToken) => _settings.RunAsync(client, cancellationToken);
 
     internal async Task ReportAsync(CancellationToken cancellationToken)
     {
-        var settings = await client.FindAsync<ConfigMap>(
-            StorageRecords.Namespace,
-            ReplicatedStorage.SettingsConfigMap,
-            cancellationToken
-        );
+        var settings = _settings.Current;
+        var stamp = settings is null ? null : await CephStamp.ReadAsync(ceph, time, cancellationToken);
+        var isDue = (time.GetUtcNow() - _publishedTime).Duration() >= s_publishInterval;
+        if (_changes.IsUnchanged(stamp, settings) && !isDue)
+        {
+            return;
+        }
+
+        // The monitors lag the manager, so a stamp would show the progress of a recovery late.
+        if (await PublishAsync(cancellationToken) is { State: StorageState.Healthy })
+        {
+            _changes.Settle();
+        }
+    }
+
+    private async Task<StorageReport> PublishAsync(CancellationToken cancellationToken)
+    {
+        var settings = await _settings.FindAsync(client, cancellationToken);
         var stored = await StorageHealth.FindAsync(client, cancellationToken);
         var previous = StorageReport.Of(stored, time.GetUtcNow());
         if (previous.Time != _publishedTime)
@@ -76,9 +100,9 @@ public sealed class HealthReporter(
                 Metadata = new() { Namespace = StorageRecords.Namespace, Name = ReplicatedStorage.StatusConfigMap },
             };
         var isUnchanged = Essentials(report) == Essentials(previous) && previous.Time == _publishedTime;
-        if (isUnchanged && (report.Time - previous.Time).Duration() < StorageReport.MaxAge / 4)
+        if (isUnchanged && (report.Time - previous.Time).Duration() < s_publishInterval)
         {
-            return;
+            return report;
         }
 
         (map.Data ??= [])[StorageReport.Key] = report.ToJson();
@@ -96,6 +120,8 @@ public sealed class HealthReporter(
         {
             events.Event(map, "Warning", "StorageFilling", $"Replicated storage: {warning}");
         }
+
+        return report;
     }
 
     // Byte counts change with every write, and are not worth a write to etcd.

@@ -35,6 +35,8 @@ internal sealed partial class MembershipLeader
         var isAnySlow = times.Values.Any(taken => taken >= OsdPolicy.SlowWrite && taken < OsdPolicy.HungWrite);
         var targets = isAnySlow ? await ReadBackfillTargetsAsync(cancellationToken) : [];
         var faults = _policy.Observe(view with { WriteTimes = times, BackfillTargets = targets });
+        var areAllUp = maps.Quorum.Length == maps.Monitors.Length && maps.Osds.All(osd => osd.IsUp);
+        _calmView = areAllUp && faults.Count == 0 && !_policy.SuspectsSlowness ? view : null;
         foreach (var node in faults.GroupBy(f => f.Osd.Host ?? "").Where(node => assignments.ContainsKey(node.Key)))
         {
             assignments[node.Key] = assignments[node.Key] with

@@ -25,6 +25,12 @@ internal sealed partial class MembershipLeader(
     /// <returns>Whether work is under way.</returns>
     public async Task<bool> RoundAsync(CancellationToken cancellationToken)
     {
+        if (await MayRestAsync(cancellationToken))
+        {
+            return false;
+        }
+
+        _calmView = null;
         var secret = await StorageSecrets.FindAsync(client, StorageSecrets.ClusterName, cancellationToken);
         var requested = await StorageRecords.ReadAsync(client, cancellationToken);
         if (secret is null && requested is null)
@@ -60,6 +66,12 @@ internal sealed partial class MembershipLeader(
                 },
             cancellationToken
         );
+        var hasRequests = round.Settings.Disks.Length > 0 || round.Progress.Count > 0;
+        if (!_isBusy && !hasRequests && message is null)
+        {
+            _changes.Settle();
+        }
+
         return _isBusy || round.Progress.Any(step => step.Key != step.Value);
     }
 

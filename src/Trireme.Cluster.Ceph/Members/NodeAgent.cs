@@ -49,6 +49,7 @@ internal sealed class NodeAgent(
         time,
         logger
     );
+    private readonly ChangeGate _changes = new(TimeSpan.FromSeconds(15), time);
     private string? _lastError;
 
     /// <summary>Publishes the leader's findings about this node, or else <see cref="ClientProblem"/>.</summary>
@@ -76,6 +77,13 @@ internal sealed class NodeAgent(
     /// <returns>Whether the report changed.</returns>
     public async Task<bool> RoundAsync(CancellationToken cancellationToken)
     {
+        var shared = admin is null ? _assignment.Current : _shared.Current;
+        var files = FileStamp.Of(_directory.Root);
+        if (_changes.IsUnchanged(_node.Current, _assignment.Current, shared, files, $"{ClientProblem()}"))
+        {
+            return false;
+        }
+
         string? error = null;
         Func<CancellationToken, Task>[] steps = [ResumeAsync, ShareClusterAsync, ApplyAsync, FetchAdminKeyAsync];
         foreach (var step in steps)
@@ -341,8 +349,18 @@ internal sealed class NodeAgent(
         var own = _node.Current?.Value ?? await client.GetAsync<Node>(null, machine.Name, cancellationToken);
         var annotations = own.Metadata.Annotations ?? [];
         var isWanted = report.Fsid is not null || annotations.ContainsKey(StorageRecords.AgentAnnotation);
+        var isPublished = annotations.GetValueOrDefault(StorageRecords.ReportAnnotation) == json;
+
+        // Nothing announces a package that is installed, or a disk that is plugged in again.
+        var awaitsOperator =
+            report is not { Error: null, MissingPackages: [] } || report.Disks.Any(d => d.State == DiskState.Missing);
+        if (isPublished && !awaitsOperator)
+        {
+            _changes.Settle();
+        }
+
         return isWanted
-            && annotations.GetValueOrDefault(StorageRecords.ReportAnnotation) != json
+            && !isPublished
             && await new NodeFacts(client, machine.Name).SayAsync(
                 new Dictionary<string, string?> { [StorageRecords.ReportAnnotation] = json },
                 cancellationToken

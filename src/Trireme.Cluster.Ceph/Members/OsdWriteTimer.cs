@@ -45,6 +45,18 @@ internal sealed class OsdWriteTimer(CephClient ceph, TimeProvider time)
             .ToDictionary(pair => pair.First, pair => Smooth(RecentOf(pair.First), pair.Second.GetValueOrDefault()));
     }
 
+    /// <summary>For a round that may be skipped: whether there is still no reason to time writes.</summary>
+    public async Task<bool> IsIdleAsync(OsdView view, CancellationToken cancellationToken)
+    {
+        if (await HasSlowCommitsAsync([.. view.Osds.Select(osd => osd.Id)], cancellationToken))
+        {
+            // The next measurement counts one off before it starts.
+            _roundsLeft = Samples + 1;
+        }
+
+        return _roundsLeft == 0;
+    }
+
     private List<TimeSpan> RecentOf(int osd) => _recent.GetValueOrDefault(osd) ?? (_recent[osd] = []);
 
     private async Task<bool> HasSlowCommitsAsync(List<int> running, CancellationToken cancellationToken)

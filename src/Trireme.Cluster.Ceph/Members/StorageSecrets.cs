@@ -13,6 +13,8 @@ internal static class StorageSecrets
     private const string Label = "trireme.dev/storage";
     private const string Key = "record.json";
 
+    public static ListOptions All => new() { LabelSelector = Label };
+
     public static Task<Secret?> FindAsync(IApiClient client, string name, CancellationToken cancellationToken) =>
         client.FindAsync<Secret>(StorageRecords.Namespace, name, cancellationToken);
 
@@ -21,8 +23,7 @@ internal static class StorageSecrets
         CancellationToken cancellationToken
     )
     {
-        var options = new ListOptions { LabelSelector = Label };
-        var secrets = await client.ListAsync<Secret>(StorageRecords.Namespace, options, cancellationToken);
+        var secrets = await client.ListAsync<Secret>(StorageRecords.Namespace, All, cancellationToken);
         return secrets.Items.ToDictionary(secret => secret.Metadata.Name!);
     }
 

@@ -29,8 +29,8 @@ internal sealed class AuthorityFollower(
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(5);
 
     private readonly PkiDirectory _pki = new(directory.Pki, time, logger);
+    private readonly ChangeGate _changes = new(TimeSpan.FromMinutes(2), time);
     private int _takenUp;
-    private WatchedObject<ConfigMap>? _settled;
 
     /// <summary>The watch of the plan, which spares the reads while nothing is left to do.</summary>
     public ObjectWatch<ConfigMap>? Watch { get; init; }
@@ -58,8 +58,7 @@ internal sealed class AuthorityFollower(
     /// <summary>Runs one round.</summary>
     internal async Task SyncAsync(CancellationToken cancellationToken)
     {
-        var watched = Watch?.Current;
-        if (watched is not null && ReferenceEquals(watched, _settled))
+        if (_changes.IsUnchanged(Watch?.Current))
         {
             return;
         }
@@ -70,7 +69,10 @@ internal sealed class AuthorityFollower(
             await conductor.StepAsync(cancellationToken);
         }
 
-        _settled = isDone && conductor is not { IsIdle: false } ? watched : null;
+        if (isDone && conductor is not { IsIdle: false })
+        {
+            _changes.Settle();
+        }
     }
 
     /// <summary>Takes up a plan, and says so.</summary>

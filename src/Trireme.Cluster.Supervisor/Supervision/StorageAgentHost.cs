@@ -11,6 +11,7 @@ using Trireme.Cluster.Members;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Fencing;
 using Trireme.Component.Kernel;
+using Trireme.Component.Lifetime;
 using Trireme.Component.Reachability;
 using Trireme.Primitives;
 
@@ -119,7 +120,7 @@ public sealed class StorageAgentHost(
         var leader = new MembershipLeader(client.Confirmed(), ceph, ThroughGateAsync, time, _logger);
         var membership = _loops.KeepAsync(
             "membership",
-            stop => RepeatAsync(leader.RoundAsync, stop),
+            stop => Loops.RunTogetherAsync(stop, leader.WatchAsync, token => RepeatAsync(leader.RoundAsync, token)),
             cancellationToken
         );
         await Task.WhenAll(

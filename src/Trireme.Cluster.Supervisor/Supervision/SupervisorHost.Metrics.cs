@@ -2,11 +2,14 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
+using Trireme.Client;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Health;
+using Trireme.Cluster.Members;
 using Trireme.Cluster.Notifications;
 using Trireme.Cluster.Pki;
+using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Primitives;
 
@@ -46,19 +49,30 @@ public sealed partial class SupervisorHost
 
         using var client = CreateClient(ServerCertificates.Admin);
         _storageStatus = new ConfigMap();
-        while (true)
+        var watch = new ObjectWatch<ConfigMap>(
+            StorageRecords.Namespace,
+            ReplicatedStorage.StatusConfigMap,
+            _time,
+            _logger
+        );
+        await CopyAsync(cancellationToken);
+        await Loops.RunTogetherAsync(
+            cancellationToken,
+            stop => watch.RunAsync(client, stop),
+            stop => Loops.EveryAsync(StorageReport.MaxAge / 6, _time, CopyAsync, stop)
+        );
+
+        async Task CopyAsync(CancellationToken stop)
         {
             try
             {
-                _storageStatus = await StorageHealth.FindAsync(client, cancellationToken) ?? new ConfigMap();
+                _storageStatus = await watch.FindAsync(client, stop) ?? new ConfigMap();
             }
             catch (Exception error) when (ExpectedFailure.Is(error))
             {
                 // The last report goes stale, and then counts as unknown.
                 _logger.LogDebug("The storage health is unavailable: {Error}", error.Message);
             }
-
-            await Polling.NextAsync(StorageReport.MaxAge / 6, _time, cancellationToken);
         }
     }
 }

@@ -44,7 +44,8 @@ internal sealed class TestStorageCluster : IAsyncDisposable
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public MembershipLeader NewLeader() => new(Api, Ceph, AllowAsync, TimeProvider.System, _log);
+    public MembershipLeader NewLeader(TimeProvider? time = null) =>
+        new(Api, Ceph, AllowAsync, time ?? TimeProvider.System, _log);
 
     /// <summary>Adds an empty machine, in place of any of the same name.</summary>
     public TestMachine Join(string name)

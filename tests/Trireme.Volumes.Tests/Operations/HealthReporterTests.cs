@@ -66,6 +66,22 @@ public sealed class HealthReporterTests : IAsyncDisposable
 
         _time.Advance(TimeSpan.FromDays(30));
         await UntilAsync(reporter, r => r.Usage?.LimitPercent == 90);
+
+        // From here on the clock stands still, so only a change can end the rest.
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Token);
+        var watching = reporter.WatchAsync(stop.Token);
+        await Eventually.HoldsAsync(async () => !await WorksAsync(), "the reporter rests");
+        await ceph.RunAsync(new("osd set-full-ratio") { ["ratio"] = 0.93 }, Token);
+        await Eventually.HoldsAsync(WorksAsync, "it notices Ceph's new map");
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watching);
+
+        async ValueTask<bool> WorksAsync()
+        {
+            _api.ClearRequests();
+            await reporter.ReportAsync(Token);
+            return _api.Requests.Any(request => request.Verb == "get");
+        }
     }
 
     [Fact]
