@@ -5,16 +5,19 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.ApiServer.Requests;
+using Trireme.Primitives;
 using EndpointPort = Trireme.Api.Models.Core.V1.EndpointPort;
 
 namespace Trireme.ApiServer.Presence;
 
 /// <summary>Endpoints and EndpointSlice of <c>default/kubernetes</c>, which have no selector and so no controller but us.</summary>
 /// <remarks>All servers write the same thing; a conflict means that another one was first, and the next round looks again.</remarks>
-internal sealed class KubernetesEndpoints(Loopback loopback, IResourceReader reader)
+internal sealed class KubernetesEndpoints(Loopback loopback, IResourceReader reader, TimeProvider time)
 {
     private const string Namespace = "default";
     private const string Name = "kubernetes";
+
+    private readonly ChangeGate _changes = new(TimeSpan.FromMinutes(1), time);
 
     /// <summary>Makes both objects list the servers.</summary>
     /// <param name="servers">Servers that live.</param>
@@ -25,8 +28,17 @@ internal sealed class KubernetesEndpoints(Loopback loopback, IResourceReader rea
         var addresses = servers.Select(s => s.Address.ToString()).Concat(keepOthers ? Listed() : []).Where(a => a.Length > 0)
             .Distinct().Order(StringComparer.Ordinal).ToList();
 
+        // A write changes a version, and so has whatever made one conflict.
+        var endpoints = reader.Get("", "endpoints", Namespace, Name)?.ResourceVersion;
+        var slice = reader.Get("discovery.k8s.io", "endpointslices", Namespace, Name)?.ResourceVersion;
+        if (_changes.IsUnchanged(string.Join(' ', addresses), endpoints, slice))
+        {
+            return;
+        }
+
         // One port for all, as Kubernetes has it: servers of a cluster listen on the same one.
         await WriteAsync(addresses, servers[0].Port, cancellationToken);
+        _changes.Settle();
     }
 
     /// <summary>The addresses that are endpoints now.</summary>

@@ -71,7 +71,7 @@ internal sealed class ServerLeases
     public ServerLeases(ServerAddress self, Loopback loopback, IResourceReader reader, TimeProvider time, ILogger<ServerLeases> log)
     {
         (_self, _loopback, _reader, _time, _log) = (self, loopback, reader, time, log);
-        _endpoints = new KubernetesEndpoints(loopback, reader);
+        _endpoints = new KubernetesEndpoints(loopback, reader, time);
         Name = NameOf(self);
         _holder = $"{Name}_{Guid.CreateVersion7(time.GetUtcNow())}";
     }
@@ -236,21 +236,20 @@ internal sealed class ServerLeases
 
     private List<PeerLease> Peers() => [.. _reader.List(Group, "leases", Namespace)
         .Where(l => l.Name != Name && l.Name.StartsWith(NamePrefix, StringComparison.Ordinal))
-        .Select(l => ModelJson.Read<Lease>(l.Json.Span))
-        .Where(l => l.Metadata.Labels?.GetValueOrDefault(IdentityLabel) == Identity)
-        .Select(l => AddressOf(l) is { } address ? new PeerLease(l, address, Observe(l)) : null)
+        .Select(Observe)
+        .Where(seen => seen.Lease.Metadata.Labels?.GetValueOrDefault(IdentityLabel) == Identity)
+        .Select(seen => AddressOf(seen.Lease) is { } address ? new PeerLease(seen.Lease, address, _time.GetElapsedTime(seen.At)) : null)
         .OfType<PeerLease>()];
 
-    /// <summary>How long ago this server saw the lease change.</summary>
-    private TimeSpan Observe(Lease lease)
+    /// <summary>The lease, and when this server saw it change.</summary>
+    private Seen Observe(CachedObject lease)
     {
-        var version = lease.Metadata.ResourceVersion ?? "";
-        if (!_seen.TryGetValue(lease.Metadata.Name!, out var seen) || seen.Version != version)
+        if (!_seen.TryGetValue(lease.Name, out var seen) || seen.Version != lease.ResourceVersion)
         {
-            _seen[lease.Metadata.Name!] = seen = new Seen(version, _time.GetTimestamp());
+            _seen[lease.Name] = seen = new Seen(lease.ResourceVersion, ModelJson.Read<Lease>(lease.Json.Span), _time.GetTimestamp());
         }
 
-        return _time.GetElapsedTime(seen.At);
+        return seen;
     }
 
     private static ServerAddress? AddressOf(Lease lease) =>
@@ -259,7 +258,7 @@ internal sealed class ServerLeases
             ? new ServerAddress(address, port)
             : null;
 
-    private sealed record Seen(string Version, long At);
+    private sealed record Seen(long Version, Lease Lease, long At);
 
     private sealed record PeerLease(Lease Lease, ServerAddress Address, TimeSpan Age);
 }

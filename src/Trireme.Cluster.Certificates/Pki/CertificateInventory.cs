@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Serialization;
 using Trireme.Component.Certificates;
@@ -79,6 +80,9 @@ public sealed record CertificateInventory(IReadOnlyList<CertificateEntry> Entrie
         [ServerCertificates.Supervisor] = "supervisor to API servers",
     };
 
+    // Several loops read the inventory each minute, and OpenSSL takes far longer to parse a file than it takes to read it.
+    private static readonly ConcurrentDictionary<string, (string Pem, Validity[] Certificates)> s_parsed = new();
+
     /// <summary>When the first certificate ends that is no authority; null when none can be read.</summary>
     public DateTimeOffset? LeavesEnd => Entries.Where(e => !e.Authority).Min(e => e.Ends);
 
@@ -102,7 +106,7 @@ public sealed record CertificateInventory(IReadOnlyList<CertificateEntry> Entrie
         ? bundle.Select((c, i) => Entry(name, c, authority: true, i == 0 ? "trireme certs rotate-ca" : "none (trusted only)", now))
         : [Entry(name, null, authority: true, "trireme certs rotate-ca", now)];
 
-    private static CertificateEntry Entry(string name, X509Certificate2? certificate, bool authority, string renewal, DateTimeOffset now)
+    private static CertificateEntry Entry(string name, Validity? certificate, bool authority, string renewal, DateTimeOffset now)
     {
         var purpose = s_purposes[name];
         if (certificate is null)
@@ -110,21 +114,34 @@ public sealed record CertificateInventory(IReadOnlyList<CertificateEntry> Entrie
             return new CertificateEntry(name, purpose, "", null, null, authority, renewal, CertificateHealth.Damaged);
         }
 
-        var issuer = CertificateSubject.TryRead(certificate.IssuerName, out var subject, out _) ? subject.CommonName : certificate.Issuer;
-        var (begins, ends) = (new DateTimeOffset(certificate.NotBefore).ToUniversalTime(), new DateTimeOffset(certificate.NotAfter).ToUniversalTime());
+        var (issuer, begins, ends) = certificate;
         return new CertificateEntry(name, purpose, issuer, begins, ends, authority, renewal, now < begins ? CertificateHealth.NotYetValid : CertificateEntry.Judge(ends, authority, now));
     }
 
-    private static X509Certificate2Collection? Load(MachineDirectory directory, string name)
+    private static Validity[]? Load(MachineDirectory directory, string name)
     {
         var file = Path.Combine(directory.Pki, name + ".crt");
         try
         {
-            return PemCertificates.Read(file, File.ReadAllText(file));
+            var pem = File.ReadAllText(file);
+            if (!s_parsed.TryGetValue(file, out var known) || known.Pem != pem)
+            {
+                known = s_parsed[file] = (pem, [.. PemCertificates.Read(file, pem).Select(Validity.Of)]);
+            }
+
+            return known.Certificates;
         }
         catch (Exception e) when (ExpectedFailure.Is(e))
         {
             return null;
         }
+    }
+
+    private sealed record Validity(string Issuer, DateTimeOffset Begins, DateTimeOffset Ends)
+    {
+        public static Validity Of(X509Certificate2 certificate) => new(
+            CertificateSubject.TryRead(certificate.IssuerName, out var subject, out _) ? subject.CommonName : certificate.Issuer,
+            new DateTimeOffset(certificate.NotBefore).ToUniversalTime(),
+            new DateTimeOffset(certificate.NotAfter).ToUniversalTime());
     }
 }

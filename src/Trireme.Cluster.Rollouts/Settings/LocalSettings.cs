@@ -14,6 +14,16 @@ internal sealed class LocalSettings(MachineDirectory directory)
     public MachineConfig Config =>
         MachineConfig.TryLoad(directory) ?? throw new ConfigurationException($"{directory.Config} does not exist");
 
+    /// <summary>Changes with the files that <see cref="Report"/> reads.</summary>
+    public FileStamp? Stamp() =>
+        FileStamp.Of(
+            ClusterSetting
+                .All.Select(setting => setting.FileName)
+                .OfType<string>()
+                .Select(directory.Within)
+                .Concat([_path, directory.Config, directory.State, .. directory.WebhookFiles()])
+        );
+
     /// <exception cref="ConfigurationException">The file is damaged.</exception>
     public AppliedSettings Load() =>
         File.Exists(_path)

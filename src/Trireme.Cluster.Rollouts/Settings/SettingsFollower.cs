@@ -30,12 +30,13 @@ internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget targ
     public async Task FollowAsync(ISettingsChannel channel, MachineRole role, CancellationToken cancellationToken)
     {
         _channel = channel;
+        var changes = new ChangeGate(TimeSpan.FromMinutes(1), time);
         try
         {
             await Loops.RunTogetherAsync(
                 cancellationToken,
                 stop => RepeatAsync(s_poll, SyncAsync, stop),
-                stop => RepeatAsync(s_reportInterval, token => ExclusivelyAsync(() => ReportAsync(token)), stop)
+                stop => RepeatAsync(s_reportInterval, token => ExclusivelyAsync(() => ReportChangesAsync(token)), stop)
             );
         }
         finally
@@ -57,6 +58,15 @@ internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget targ
                 await ReportAsync(stop);
             });
             await channel.WaitForChangeAsync(record, stop);
+        }
+
+        async Task ReportChangesAsync(CancellationToken stop)
+        {
+            if (!changes.IsUnchanged(local.Stamp()))
+            {
+                await ReportAsync(stop);
+                changes.Settle();
+            }
         }
 
         Task ReportAsync(CancellationToken stop)

@@ -18,6 +18,8 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
 
     private static readonly TimeSpan s_clockInterval = TimeSpan.FromSeconds(2);
 
+    private readonly ChangeGate _changes = new(s_interval / 2, time);
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         // At once, and on a server before anything waits: components that start now must not start with certificates that ended while the machine was off.
@@ -25,11 +27,18 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
         while (true)
         {
             var interval = config().SignsItself ? s_serverInterval : s_interval;
+            if (IsUnchanged())
+            {
+                await Polling.NextAsync(interval, time, cancellationToken);
+                continue;
+            }
+
             var isClockWrong = IsClockWrong();
             try
             {
                 await new CertificateRenewal(directory, config(), time, logger).RunAsync(cancellationToken);
                 retry = s_firstRetry;
+                _changes.Settle();
             }
             catch (Exception e) when ((e is OperationCanceledException && !cancellationToken.IsCancellationRequested) || ExpectedFailure.Is(e))
             {
@@ -40,6 +49,15 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
 
             await (isClockWrong ? WaitForClockAsync(interval, cancellationToken) : Polling.NextAsync(interval, time, cancellationToken));
         }
+    }
+
+    // Verifying every key and signature is costly. The day covers a clock that jumps.
+    private bool IsUnchanged()
+    {
+        var (current, now) = (config(), time.GetUtcNow());
+        var areValid = CertificateInventory.Read(directory, current, now).Entries.All(e => e.Begins <= now && now < e.Ends);
+        var files = FileStamp.Of(directory.Root, directory.Pki, Path.Combine(directory.Pki, "etcd"));
+        return _changes.IsUnchanged(current, areValid ? files : null, now.Date);
     }
 
     private bool IsClockWrong() => ClockCheck.Problem(directory, time.GetUtcNow()) is not null;

@@ -22,6 +22,7 @@ internal sealed class PeerStreamWatch(int port, TimeSpan silence, ILogger logger
 
     private IReadOnlyList<(IPEndPoint Own, IPEndPoint Peer)> _ended = [];
     private string? _recordedPeers;
+    private bool _maySkipNext;
 
     /// <summary>Where resets are recorded; null for nowhere.</summary>
     public ActionJournal? Journal { get; init; }
@@ -42,12 +43,16 @@ internal sealed class PeerStreamWatch(int port, TimeSpan silence, ILogger logger
     }
 
     /// <summary>Looks until cancelled.</summary>
-    public Task RunAsync(TimeProvider time, CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, LookAsync, cancellationToken);
+    public Task RunAsync(TimeProvider time, CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, stop => Interlocked.Exchange(ref _maySkipNext, false) ? Task.CompletedTask : LookAsync(stop), cancellationToken);
 
     /// <summary>Looks once.</summary>
     public async Task LookAsync(CancellationToken cancellationToken)
     {
-        var dead = DeadIn(TcpSockets.ConnectionsTo(port));
+        var connections = TcpSockets.ConnectionsTo(port);
+        var dead = DeadIn(connections);
+
+        // A listing is costly, and useless before a connection can have been silent for long enough.
+        _maySkipNext = DeadIn(connections.Select(c => c with { Silence = c.Silence + s_period })).Count == 0;
         if (dead.Count > 0)
         {
             var filter = string.Join(" or\n", dead.Select(c => $"( src {c.Own} and dst {c.Peer} )"));

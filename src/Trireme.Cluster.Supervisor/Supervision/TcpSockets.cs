@@ -26,16 +26,14 @@ internal static partial class TcpSockets
     private const int AfNetlink = 16;
     private const int RawNonBlockingCloseOnExec = 3 | 0x800 | 0x80000;
     private const int NetlinkSockDiag = 4;
-    private const ushort ByFamily = 20;
+    private const ushort GetTcpSockets = 18;
     private const ushort DumpRequest = 0x301;
     private const byte Inet = 2;
-    private const byte Inet6 = 10;
-    private const byte Tcp = 6;
     private const int Established = 1;
     private const int Listening = 10;
     private const int InfoAttribute = 2;
     private const int HeaderLength = 16;
-    private const int RequestLength = HeaderLength + 56;
+    private const int RequestLength = HeaderLength + 60;
 
     // Offsets in struct inet_diag_msg.
     private const int OwnPort = 4;
@@ -103,24 +101,20 @@ internal static partial class TcpSockets
             return messages;
         }
 
-        // A struct nlmsghdr, then a struct inet_diag_req_v2.
+        // A struct nlmsghdr, then a struct inet_diag_req. Unlike its successor, this request covers both IP families in
+        // one walk over the kernel's table, whose size grows with the machine's memory.
         using var socket = new SafeFileHandle(descriptor, ownsHandle: true);
         var request = new byte[RequestLength];
         MemoryMarshal.Write(request, RequestLength);
-        MemoryMarshal.Write(request.AsSpan(4), ByFamily);
+        MemoryMarshal.Write(request.AsSpan(4), GetTcpSockets);
         MemoryMarshal.Write(request.AsSpan(6), DumpRequest);
-        request[HeaderLength + 1] = Tcp;
-        request[HeaderLength + 2] = 1 << (InfoAttribute - 1);
-        MemoryMarshal.Write(request.AsSpan(HeaderLength + 4), 1 << state);
-        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 8), (ushort)ownPort);
-        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 10), (ushort)peerPort);
-        foreach (var family in new[] { Inet, Inet6 })
+        request[HeaderLength + 3] = 1 << (InfoAttribute - 1);
+        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 4), (ushort)ownPort);
+        BinaryPrimitives.WriteUInt16BigEndian(request.AsSpan(HeaderLength + 6), (ushort)peerPort);
+        MemoryMarshal.Write(request.AsSpan(HeaderLength + 52), 1 << state);
+        if (Send(socket, request, request.Length, 0) > 0)
         {
-            request[HeaderLength] = family;
-            if (Send(socket, request, request.Length, 0) > 0)
-            {
-                ReadAll(socket, messages);
-            }
+            ReadAll(socket, messages);
         }
 
         return messages;
@@ -135,7 +129,7 @@ internal static partial class TcpSockets
             for (var at = 0; at + HeaderLength <= received; )
             {
                 var length = Math.Clamp(BitConverter.ToInt32(buffer[at..]), HeaderLength, received - at);
-                if (BitConverter.ToUInt16(buffer[(at + 4)..]) == ByFamily && length >= HeaderLength + Attributes)
+                if (BitConverter.ToUInt16(buffer[(at + 4)..]) == GetTcpSockets && length >= HeaderLength + Attributes)
                 {
                     messages.Add(buffer[(at + HeaderLength)..(at + length)].ToArray());
                 }

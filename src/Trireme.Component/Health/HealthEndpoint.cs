@@ -1,3 +1,4 @@
+using System.Text;
 using Microsoft.AspNetCore.Http;
 
 namespace Trireme.Component.Health;
@@ -43,6 +44,9 @@ public static class HealthEndpoint
         response.ContentType = "text/plain; charset=utf-8";
         response.Headers.XContentTypeOptions = "nosniff";
         response.Headers.CacheControl = "no-cache, private";
+
+        // Without it, the end of the response takes a packet of its own.
+        response.ContentLength = Encoding.UTF8.GetByteCount(report.Text);
         return response.WriteAsync(report.Text, response.HttpContext.RequestAborted);
     }
 }

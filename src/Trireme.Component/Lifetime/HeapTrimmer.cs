@@ -24,7 +24,7 @@ public sealed class HeapTrimmer(TimeProvider time)
     private const long WorthAtRestBytes = 6 << 20;
 
     // Less garbage than this is not worth stopping every thread.
-    private const long TrickleBytes = 2 << 20;
+    private const long TrickleBytes = 4 << 20;
 
     /// <summary>Watches over the process until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -32,6 +32,7 @@ public sealed class HeapTrimmer(TimeProvider time)
         var trimmed = Environment.WorkingSet;
         var allocated = GC.GetTotalAllocatedBytes();
         var burst = false;
+        var rested = false;
         var collectedAt = allocated;
         try
         {
@@ -40,15 +41,21 @@ public sealed class HeapTrimmer(TimeProvider time)
                 await Polling.NextAsync(s_interval, time, cancellationToken);
                 var before = allocated;
                 allocated = GC.GetTotalAllocatedBytes();
+                var rests = allocated - before < RestingBytes;
+                if (rests && rested && allocated - collectedAt <= TrickleBytes)
+                {
+                    continue;
+                }
+
+                rested = rests;
                 var now = Environment.WorkingSet;
                 trimmed = Math.Min(trimmed, now);
-                var rests = allocated - before < RestingBytes;
                 var worth = !rests ? WorthBytes + (trimmed / 4) : burst ? trimmed / 32 : WorthAtRestBytes + (trimmed / 8);
                 burst = !rests && (burst || allocated - before > WorthBytes);
                 if ((rests || (allocated - before < QuietBytes && GC.GetTotalMemory(forceFullCollection: false) < LargeHeapBytes)) && now - trimmed > worth)
                 {
                     GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-                    trimmed = Environment.WorkingSet;
+                    (trimmed, collectedAt) = (Environment.WorkingSet, allocated);
                 }
                 else if (rests && allocated - collectedAt > TrickleBytes)
                 {

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Globalization;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
@@ -33,14 +32,21 @@ public static class KernelFile
 
         try
         {
-            var text = new ArrayBufferWriter<byte>();
-            Span<byte> chunk = stackalloc byte[8192];
-            while (RandomAccess.Read(file, chunk, text.WrittenCount) is > 0 and var count)
+            // Nearly all files fit, so that a poll allocates only its result.
+            Span<byte> text = stackalloc byte[8192];
+            var length = 0;
+            while (RandomAccess.Read(file, text[length..], length) is > 0 and var count)
             {
-                text.Write(chunk[..count]);
+                length += count;
+                if (length == text.Length)
+                {
+                    var larger = new byte[2 * length];
+                    text.CopyTo(larger);
+                    text = larger;
+                }
             }
 
-            return Encoding.UTF8.GetString(text.WrittenSpan).Trim();
+            return Encoding.UTF8.GetString(text[Ascii.Trim(text[..length])]);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

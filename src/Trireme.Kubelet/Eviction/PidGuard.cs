@@ -15,6 +15,8 @@ internal sealed class PidGuard(
 {
     private const int MaxSkippedRounds = 10;
 
+    private readonly ChangeGate _changes = new(TimeSpan.FromMinutes(1), time);
+    private long? _lowestLimit;
     private long? _lastTotal;
     private int _skippedRounds;
 
@@ -34,7 +36,18 @@ internal sealed class PidGuard(
 
         (_lastTotal, _skippedRounds) = (total, 0);
         var pods = eviction.Candidates();
-        var exhausted = pods.FindAll(p => cgroups.Find(p.Uid()) is { } cgroup && IsExhausted(cgroup));
+        if (!_changes.IsUnchanged(pods.Count))
+        {
+            // Pods keep the limit with which they were started.
+            var limits = pods.Select(p => cgroups.Find(p.Uid())?.PidLimit).Append(options.PodMaxPids);
+            _lowestLimit = limits.Where(limit => limit > 0).Min();
+            _changes.Settle();
+        }
+
+        var areFarFromLimits = total <= _lowestLimit / 2;
+        var exhausted = pods.FindAll(p =>
+            !areFarFromLimits && cgroups.Find(p.Uid()) is { } cgroup && IsExhausted(cgroup)
+        );
         foreach (var pod in exhausted)
         {
             eviction.Kill(

@@ -20,9 +20,6 @@ internal sealed class WatchSession(
 
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
 
-    // Less than a tick, because the reply to a request arrives just after one.
-    private static readonly TimeSpan s_askAfter = s_tick * 0.75;
-
     // Members end the stream when they lose their leader, instead of going silent.
     private static readonly Metadata s_requireLeader = new() { { "hasleader", "true" } };
 
@@ -110,9 +107,10 @@ internal sealed class WatchSession(
                     wanted = newestSeen();
                 }
 
+                // The leaders renew their Leases on every tick, so a cluster at rest is never asked.
                 var silence = time.GetElapsedTime(since);
                 silentTicks = since == lastSince ? silentTicks : 0;
-                silentTicks += silence > s_askAfter ? 1 : 0;
+                silentTicks += silence > s_tick ? 1 : 0;
                 lastSince = since;
                 if ((silence > staleAfter() && silentTicks > UnansweredTicksMax)
                     || wantedTicks * s_tick > staleAfter())

@@ -122,7 +122,8 @@ public sealed class ServerLeasesAtRestTests : IAsyncDisposable
     private ServerLeases Create(ServerAddress server, NeighborCheck? neighbor) =>
         new(server, Connect(), _api.Registry, _time, NullLogger<ServerLeases>.Instance) { Neighbor = neighbor };
 
-    private List<string> Listed() => [.. new KubernetesEndpoints(Connect(), _api.Registry).Listed()];
+    private List<string> Listed() =>
+        [.. new KubernetesEndpoints(Connect(), _api.Registry, TimeProvider.System).Listed()];
 
     private async Task<long> CountWritesAsync(int seconds)
     {

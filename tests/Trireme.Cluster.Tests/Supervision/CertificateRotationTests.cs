@@ -33,6 +33,30 @@ public sealed class CertificateRotationTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => run);
     }
 
+    [Theory]
+    [InlineData("apiserver.key")]
+    [InlineData("etcd/peer.key")]
+    [InlineData("../scheduler.conf")]
+    public async Task A_file_that_is_damaged_at_rest_is_replaced_in_the_next_minute(string name)
+    {
+        using var temporary = new TempDirectory();
+        var directory = new MachineDirectory(temporary.Path);
+        var config = new MachineConfig { Name = "server-1", AdvertiseAddress = IPAddress.Parse("10.0.0.1") };
+        var time = new FakeTimeProvider(new DateTimeOffset(2026, 6, 1, 0, 0, 0, TimeSpan.Zero));
+        new PkiDirectory(directory.Pki, time, NullLogger.Instance).EnsureAuthorities();
+        await new CertificateRenewal(directory, config, time, NullLogger.Instance).RunAsync(TestContext.Current.CancellationToken);
+        using var stop = new CancellationTokenSource();
+        var run = new CertificateRotation(directory, () => config, time, NullLogger.Instance).RunAsync(stop.Token);
+        var file = Path.Combine(directory.Pki, name);
+
+        await File.WriteAllTextAsync(file, "", stop.Token);
+        time.Advance(TimeSpan.FromMinutes(1));
+
+        await Eventually.HoldsAsync(() => new FileInfo(file).Length > 0, "it is replaced");
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => run);
+    }
+
     [Fact]
     public async Task A_worker_writes_kubeconfigs_anew_that_a_power_cut_has_left_empty()
     {
