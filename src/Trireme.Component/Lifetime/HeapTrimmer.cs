@@ -1,3 +1,5 @@
+using System.Globalization;
+using Trireme.Component.Resources;
 using Trireme.Primitives;
 
 namespace Trireme.Component.Lifetime;
@@ -52,7 +54,7 @@ public sealed class HeapTrimmer(TimeProvider time)
                 trimmed = Math.Min(trimmed, now);
                 var worth = !rests ? WorthBytes + (trimmed / 4) : burst ? trimmed / 32 : WorthAtRestBytes + (trimmed / 8);
                 burst = !rests && (burst || allocated - before > WorthBytes);
-                if ((rests || (allocated - before < QuietBytes && GC.GetTotalMemory(forceFullCollection: false) < LargeHeapBytes)) && now - trimmed > worth)
+                if (now - trimmed > worth && MayPause(allocated - before, GC.GetTotalMemory(forceFullCollection: false), LoadPerCpu()))
                 {
                     GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
                     (trimmed, collectedAt) = (Environment.WorkingSet, allocated);
@@ -70,4 +72,11 @@ public sealed class HeapTrimmer(TimeProvider time)
             // Stopping.
         }
     }
+
+    /// <summary>A process that waits for CPU allocates little too, and its pause would last long enough to cost it a Lease.</summary>
+    internal static bool MayPause(long newBytes, long heapBytes, double loadPerCpu) =>
+        newBytes < RestingBytes || (newBytes < QuietBytes && heapBytes < LargeHeapBytes && loadPerCpu < 1);
+
+    private static double LoadPerCpu() =>
+        double.TryParse(KernelFile.Text("/proc/loadavg").Split(' ')[0], CultureInfo.InvariantCulture, out var load) ? load / Environment.ProcessorCount : 0;
 }

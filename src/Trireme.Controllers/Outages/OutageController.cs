@@ -47,6 +47,9 @@ internal sealed class OutageController : Controller
         _warnings = new(context, Wake);
     }
 
+    // A round can look at every pod, and must not take the CPU that a flood of them leaves to this process.
+    private TimeSpan Interval => s_interval * Math.Clamp(_pods.Indexer.Count / 5000, 1, 3);
+
     internal override async Task<ReconcileResult> ReconcileAsync(
         NamespacedName key,
         CancellationToken cancellationToken
@@ -92,7 +95,7 @@ internal sealed class OutageController : Controller
         }
 
         // No event says that the storage report has gone stale.
-        return new ReconcileResult(_tracker.IsIdle ? null : s_interval).Or(
+        return new ReconcileResult(_tracker.IsIdle ? null : Interval).Or(
             _storage.HasReport ? StorageReport.MaxAge + s_interval : null
         );
     }
@@ -110,5 +113,5 @@ internal sealed class OutageController : Controller
     private bool IsWanted(Subject subject) => !HasOptedOut(_namespaces.Indexer.Get(null, subject.Namespace));
 
     // Changes are batched, and for longer in a large cluster.
-    private void Wake() => Queue.AddAfter(s_report, _pods.Indexer.Count < 1000 ? TimeSpan.FromSeconds(1) : s_interval);
+    private void Wake() => Queue.AddAfter(s_report, _pods.Indexer.Count < 1000 ? TimeSpan.FromSeconds(1) : Interval);
 }

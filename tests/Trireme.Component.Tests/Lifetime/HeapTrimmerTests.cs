@@ -27,6 +27,13 @@ public sealed class HeapTrimmerTests
         await running;
     }
 
+    [Theory]
+    [InlineData(20, 0.5, true)]
+    [InlineData(20, 4, false)]
+    [InlineData(1, 4, true)]
+    public void A_process_with_work_is_not_paused_on_a_saturated_machine(int newMiB, double load, bool expected) =>
+        Assert.Equal(expected, HeapTrimmer.MayPause(newMiB << 20, 100 << 20, load));
+
     /// <summary>Uses memory that only a full collection gives back.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static WeakReference Burst()
