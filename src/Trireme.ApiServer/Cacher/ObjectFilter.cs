@@ -28,6 +28,9 @@ internal sealed class ObjectFilter
     /// <summary>Null for all shards.</summary>
     public ShardSelector? Shard { get; private init; }
 
+    /// <inheritdoc cref="RequestInfo.OwnershipOnly"/>
+    public bool OwnershipOnly { get; private init; }
+
     /// <summary>Whether every object of the namespace is selected.</summary>
     public bool MatchesAll => _fields.Length == 0 && _labels.MatchesEverything && Shard is null;
 
@@ -67,6 +70,7 @@ internal sealed class ObjectFilter
             [.. fields.Requirements.Select(r => FieldCondition.Of(resource, r))])
         {
             Shard = shard,
+            OwnershipOnly = info.OwnershipOnly,
         };
     }
 
@@ -115,8 +119,13 @@ internal sealed class ObjectFilter
         var before = cacheEvent.Previous is not null && Matches(cacheEvent.Previous);
         var after = cacheEvent.Current is not null && Matches(cacheEvent.Current);
         type = after ? before ? WatchEventType.Modified : WatchEventType.Added : WatchEventType.Deleted;
-        return before || after;
+        var isUnwanted = OwnershipOnly && before && after && !MayConcernOwners(cacheEvent.Previous!) && !MayConcernOwners(cacheEvent.Current!);
+        return (before || after) && !isUnwanted;
     }
+
+    // A label with one of these names only costs an event.
+    private static bool MayConcernOwners(CacheEntry entry) =>
+        entry.Metadata.IndexOf("\"ownerReferences\""u8) >= 0 || entry.Metadata.IndexOf("\"deletionTimestamp\""u8) >= 0;
 
     /// <summary>A condition on one of the values kept beside an object.</summary>
     private readonly record struct FieldCondition(int Index, string Value, bool IsEqual)

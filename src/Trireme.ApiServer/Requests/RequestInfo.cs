@@ -51,6 +51,9 @@ public sealed record RequestInfo
     /// <summary>Raw <c>shardSelector</c> of the query; empty when absent.</summary>
     public string ShardSelector { get; init; } = "";
 
+    /// <summary>Whether a watch may leave out changes to objects that have no owner and are not being deleted.</summary>
+    public bool OwnershipOnly { get; init; }
+
     /// <summary>Whether the request is for <c>/readyz?follow</c>.</summary>
     public bool FollowsReadiness { get; init; }
 

@@ -107,7 +107,7 @@ public static class RequestInfoFactory
         if (info.Verb is "list" or "watch" or "deletecollection")
         {
             var fields = query["fieldSelector"].ToString();
-            info = info with { LabelSelector = query["labelSelector"].ToString(), FieldSelector = fields, ShardSelector = query["shardSelector"].ToString(), Name = SelectedName(fields) };
+            info = info with { LabelSelector = query["labelSelector"].ToString(), FieldSelector = fields, ShardSelector = query["shardSelector"].ToString(), Name = SelectedName(fields), OwnershipOnly = query.ContainsKey("triremeOwnershipOnly") };
         }
 
         return info;

@@ -67,7 +67,9 @@ internal sealed class MetadataListWatch(IApiClient client, ResourceInfo resource
 
     private async Task<HttpResponseMessage> OpenAsync(IApiClient through, ListOptions options, bool watch, CancellationToken cancellationToken)
     {
-        var response = await through.MetadataOnly(isList: !watch).SendAsync(HttpMethod.Get, resource.Path(null) + ApiQuery.Of(options, watch), null, null, cancellationToken);
+        // Renewals are most of the changes in an idle cluster. A server that does not know the parameter sends them all.
+        var hint = watch && resource is { Group: "coordination.k8s.io", Plural: "leases" } ? "&triremeOwnershipOnly" : "";
+        var response = await through.MetadataOnly(isList: !watch).SendAsync(HttpMethod.Get, resource.Path(null) + ApiQuery.Of(options, watch) + hint, null, null, cancellationToken);
         if (response.StatusCode == HttpStatusCode.OK)
         {
             return response;

@@ -1,6 +1,8 @@
+using System.Globalization;
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Balancers;
+using Trireme.Component.Kernel;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
@@ -22,11 +24,12 @@ internal sealed class OfferWatch(Func<CancellationToken, Task<bool>> answers, IL
 
     private int _missed;
 
-    /// <summary>Watches the proxy of this machine, while it is to run, until cancelled.</summary>
+    /// <summary>Watches the proxy of this machine, while it is to run and offers a route, until cancelled.</summary>
     public static async Task RunAsync(Func<bool> isDue, Func<int> port, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = Period };
-        var watch = new OfferWatch(async stop => !isDue() || await AnswersAsync(http, port(), stop), logger);
+        using var routes = new RoutingTable(int.Parse(LoadBalancers.RouteTable, CultureInfo.InvariantCulture));
+        var watch = new OfferWatch(async stop => !isDue() || routes.IsEmpty() || await AnswersAsync(http, port(), stop), logger);
         await Polling.EveryAsync(Period, time, watch.LookAsync, cancellationToken);
     }
 

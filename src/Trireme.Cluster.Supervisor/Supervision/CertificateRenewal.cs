@@ -20,6 +20,9 @@ public sealed class CertificateRenewal(MachineDirectory directory, MachineConfig
     /// <summary>Names of the certificates that the machine renews (<see cref="ServerCertificates"/>).</summary>
     public IReadOnlyList<string> Names => [.. Leaves.Select(l => l.Name)];
 
+    /// <summary>The names and addresses that the certificates must have, as text to compare.</summary>
+    internal string Subjects => string.Join('\n', Leaves.Select(l => $"{l.Spec.CommonName} {string.Join(',', l.Spec.DnsNames)} {string.Join(',', l.Spec.Addresses)}"));
+
     private IReadOnlyList<LeafCertificate> Leaves => config.SignsItself ? ServerCertificates.Of(config) : ServerCertificates.KubeletOf(config.CertificateNames());
 
     /// <summary>Renews what needs it: what is missing, has less than a third of its life left, or is of an authority that signs no longer.</summary>

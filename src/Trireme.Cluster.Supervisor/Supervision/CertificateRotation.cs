@@ -27,18 +27,11 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
         while (true)
         {
             var interval = config().SignsItself ? s_serverInterval : s_interval;
-            if (IsUnchanged())
-            {
-                await Polling.NextAsync(interval, time, cancellationToken);
-                continue;
-            }
-
             var isClockWrong = IsClockWrong();
             try
             {
-                await new CertificateRenewal(directory, config(), time, logger).RunAsync(cancellationToken);
+                await RenewAsync(config(), cancellationToken);
                 retry = s_firstRetry;
-                _changes.Settle();
             }
             catch (Exception e) when ((e is OperationCanceledException && !cancellationToken.IsCancellationRequested) || ExpectedFailure.Is(e))
             {
@@ -51,13 +44,23 @@ internal sealed class CertificateRotation(MachineDirectory directory, Func<Machi
         }
     }
 
-    // Verifying every key and signature is costly. The day covers a clock that jumps.
-    private bool IsUnchanged()
+    // Verifying every key and signature is costly. The date covers a clock that jumps.
+    private async Task RenewAsync(MachineConfig current, CancellationToken cancellationToken)
     {
-        var (current, now) = (config(), time.GetUtcNow());
-        var areValid = CertificateInventory.Read(directory, current, now).Entries.All(e => e.Begins <= now && now < e.Ends);
-        var files = FileStamp.Of(directory.Root, directory.Pki, Path.Combine(directory.Pki, "etcd"));
-        return _changes.IsUnchanged(current, areValid ? files : null, now.Date);
+        var now = time.GetUtcNow();
+        var entries = CertificateInventory.Read(directory, current, now).Entries;
+        var paths = entries.Select(e => Path.Combine(directory.Pki, e.Name)).SelectMany(path => (string[])[path + ".crt", path + ".key"]);
+        var files = entries.All(e => e.Begins <= now && now < e.Ends) ? FileStamp.Of(paths) : null;
+        var renewal = new CertificateRenewal(directory, current, time, logger);
+        if (!_changes.IsUnchanged(files, renewal.Subjects, now.Date))
+        {
+            await renewal.RunAsync(cancellationToken);
+            _changes.Settle();
+        }
+        else if (current.IsNode)
+        {
+            ComponentKubeconfigs.Write(directory, current);
+        }
     }
 
     private bool IsClockWrong() => ClockCheck.Problem(directory, time.GetUtcNow()) is not null;

@@ -26,8 +26,8 @@ public static class LoopbackAddress
         [
             .. (byte[])[family, (byte)(bytes.Length * 8), 0, 0],
             .. BitConverter.GetBytes(LoopbackIndex),
-            .. Attribute(LocalAttribute, bytes),
-            .. Attribute(LifetimeAttribute, MemoryMarshal.AsBytes<uint>([seconds, seconds, 0, 0])),
+            .. NetlinkSubscription.Attribute(LocalAttribute, bytes),
+            .. NetlinkSubscription.Attribute(LifetimeAttribute, MemoryMarshal.AsBytes<uint>([seconds, seconds, 0, 0])),
         ];
         try
         {
@@ -40,7 +40,4 @@ public static class LoopbackAddress
             return error.Message;
         }
     }
-
-    private static byte[] Attribute(ushort type, ReadOnlySpan<byte> value) =>
-        [.. BitConverter.GetBytes((ushort)(4 + value.Length)), .. BitConverter.GetBytes(type), .. value];
 }

@@ -9,6 +9,8 @@ internal sealed partial class NetlinkSubscription : IDisposable
     private const int AfNetlink = 16;
     private const int RawNonBlockingCloseOnExec = 3 | 0x800 | 0x80000;
     private const int SolSocket = 1;
+    private const int SolNetlink = 270;
+    private const int StrictCheck = 12;
     private const int ReceiveBuffer = 8;
     private const int ReceiveBufferForce = 33;
     private const int NoBufferSpace = 105;
@@ -78,9 +80,9 @@ internal sealed partial class NetlinkSubscription : IDisposable
         }
     }
 
-    /// <summary>Sends a request that asks for an acknowledgement, and returns its errno.</summary>
+    /// <summary>Sends a request that asks for an acknowledgement or a dump, and returns its errno.</summary>
     /// <remarks>The kernel carries it out during the call, so the answer is already queued.</remarks>
-    public int Request(ushort type, ushort flags, ReadOnlySpan<byte> payload)
+    public int Request(ushort type, ushort flags, ReadOnlySpan<byte> payload, Action<ushort>? onAnswer = null)
     {
         byte[] message = [.. new byte[HeaderLength], .. payload];
         MemoryMarshal.Write(message, message.Length);
@@ -92,9 +94,22 @@ internal sealed partial class NetlinkSubscription : IDisposable
         }
 
         var errno = NoBufferSpace;
-        _ = Drain((_, answer) => errno = -BitConverter.ToInt32(answer));
+        _ = Drain(
+            (kind, answer) =>
+            {
+                errno = -BitConverter.ToInt32(answer);
+                onAnswer?.Invoke(kind);
+            }
+        );
         return errno;
     }
+
+    /// <summary>Has the kernel limit a dump by the attributes of its request.</summary>
+    public bool TryEnableDumpFilters() => SetOption(_socket, SolNetlink, StrictCheck, 1, sizeof(int)) == 0;
+
+    /// <summary>Formats an attribute whose length is a multiple of four.</summary>
+    public static byte[] Attribute(ushort type, ReadOnlySpan<byte> value) =>
+        [.. BitConverter.GetBytes((ushort)(4 + value.Length)), .. BitConverter.GetBytes(type), .. value];
 
     /// <summary>The value of the first attribute of a type; empty if there is none.</summary>
     public static ReadOnlySpan<byte> FindAttribute(ReadOnlySpan<byte> attributes, ushort type)

@@ -29,7 +29,7 @@ public static class Listening
         services.AddSingleton<IConnectionListenerFactory>(built => new PausingTransport(built.GetRequiredService<IOptions<SocketTransportOptions>>(), loggers, time)));
 
     /// <summary>Has the pool thread that read a request handle it too, instead of waking another.</summary>
-    /// <remarks>A handler that blocks delays only the reads of its own connection: the threads that poll sockets run none.</remarks>
+    /// <remarks>A handler that blocks delays only its own connection, unless socket completions are inline too.</remarks>
     public static IWebHostBuilder UseInlineScheduling(this IWebHostBuilder host) =>
         host.ConfigureServices(services => services.Configure<SocketTransportOptions>(sockets => sockets.UnsafePreferInlineScheduling = true));
 

@@ -28,6 +28,28 @@ public sealed class WatchTests
         Assert.Equal($"DELETED b {fourth}", await watch.NextTextAsync());
     }
 
+    [Theory]
+    [InlineData("\"ownerReferences\":[{\"uid\":\"1\"}]")]
+    [InlineData("\"deletionTimestamp\":\"2026-01-01T00:00:00Z\"")]
+    public async Task A_watch_of_ownership_misses_only_changes_that_cannot_concern_it(string field)
+    {
+        await using var cache = new CacheHarness();
+        var added = await cache.PutAsync("a");
+        await using var watch = cache.Watch("triremeOwnershipOnly");
+        Assert.Equal($"ADDED a {added}", await watch.NextTextAsync());
+
+        await cache.PutAsync("a");
+        var pod = System.Text.Encoding.UTF8.GetBytes($$$"""{"metadata":{"name":"a","namespace":"default",{{{field}}}}}""");
+        var gained = (await cache.Store.CommitAsync(new Transaction([], [Operation.Put(CacheHarness.Key("a", "default"), pod)]))).Revision;
+        var lost = await cache.PutAsync("a");
+        await cache.PutAsync("a");
+        var deleted = await cache.DeleteAsync("a");
+
+        Assert.Equal($"MODIFIED a {gained}", await watch.NextTextAsync());
+        Assert.Equal($"MODIFIED a {lost}", await watch.NextTextAsync());
+        Assert.Equal($"DELETED a {deleted}", await watch.NextTextAsync());
+    }
+
     [Fact]
     public async Task A_watch_without_a_version_begins_with_what_there_is()
     {

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Balancers;
 using Trireme.Cluster.VirtualIp;
+using Trireme.Component.Kernel;
 using Trireme.TestKit.Network;
 
 namespace Trireme.Cluster.Tests.VirtualIp;
@@ -39,6 +40,26 @@ public sealed class OfferWatchTests
 
             return machine.Inside("ip", "route show table all").Succeeded().AsSpan().Count("table " + LoadBalancers.RouteTable);
         }
+    }
+
+    [Theory]
+    [InlineData("192.0.2.10")]
+    [InlineData("2001:db8::10")]
+    public async Task A_table_is_empty_whatever_the_other_tables_hold(string address)
+    {
+        using var machine = new NetworkNamespace();
+        using var table = new RoutingTable(8484);
+        machine.Ip($"route add unreachable {address} table 8485");
+
+        // The socket stays in the namespace in which it was opened.
+        await machine.RunWithinAsync(() => Task.FromResult(table.IsEmpty()));
+        Assert.True(table.IsEmpty());
+
+        machine.Ip($"route add unreachable {address} table 8484");
+        Assert.False(table.IsEmpty());
+
+        machine.Ip($"route del unreachable {address} table 8484");
+        Assert.True(table.IsEmpty());
     }
 
     [Fact]
