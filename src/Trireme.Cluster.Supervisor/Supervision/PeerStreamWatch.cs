@@ -43,7 +43,8 @@ internal sealed class PeerStreamWatch(int port, TimeSpan silence, ILogger logger
     }
 
     /// <summary>Looks until cancelled.</summary>
-    public Task RunAsync(TimeProvider time, CancellationToken cancellationToken) => Loops.EveryAsync(s_period, time, stop => Interlocked.Exchange(ref _maySkipNext, false) ? Task.CompletedTask : LookAsync(stop), cancellationToken);
+    public Task RunAsync(TimeProvider time, CancellationToken cancellationToken) =>
+        Loops.EveryAsync(s_period, time, stop => Interlocked.Exchange(ref _maySkipNext, false) ? Task.CompletedTask : LookAsync(stop), cancellationToken);
 
     /// <summary>Looks once.</summary>
     public async Task LookAsync(CancellationToken cancellationToken)
