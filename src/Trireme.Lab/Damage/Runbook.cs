@@ -3,7 +3,7 @@ using Trireme.Lab.Machines;
 
 namespace Trireme.Lab.Damage;
 
-/// <summary>Losses that no machine mends by itself, and what the manual asks of a person then.</summary>
+/// <summary>Losses that need an operator, and the recovery steps from the manual.</summary>
 /// <param name="lab">The lab.</param>
 /// <param name="time">Of the pauses between attempts.</param>
 public sealed class Runbook(LabHost lab, TimeProvider time)
