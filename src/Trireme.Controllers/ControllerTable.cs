@@ -36,6 +36,10 @@ namespace Trireme.Controllers;
 /// <summary>The controllers there are, by upstream's names.</summary>
 public static class ControllerTable
 {
+    // Two names in --controllers for the halves of one controller.
+    private const string Rebalancing = "rebalancing-controller";
+    private const string DnsSpread = "cluster-dns-spread-controller";
+
     // In order of start. A controller that its options make pointless is made as null.
     private static readonly (string Name, Func<ControllerContext, IController?> Create)[] s_all =
     [
@@ -80,8 +84,8 @@ public static class ControllerTable
         ("clusterrole-aggregation-controller", c => new ClusterRoleAggregationController(c)),
         ("validatingadmissionpolicy-status-controller", c => new PolicyStatusController(c)),
         ("cluster-dns-autoscaler-controller", c => new ClusterDnsController(c)),
-        ("cluster-dns-spread-controller", c => new DnsSpreadController(c)),
-        ("rebalancing-controller", c => new RebalancingController(c)),
+        (DnsSpread, c => IsEnabled(c.Options.Controllers, Rebalancing) ? null : new RebalancingController(c) { MovesOtherWorkloads = false }),
+        (Rebalancing, c => new RebalancingController(c) { MovesClusterDns = IsEnabled(c.Options.Controllers, DnsSpread) }),
         ("outage-controller", c => c.Options is { RecordsOutages: true, LeaderElect: true } ? new OutageController(c) : null),
         ("timeline-controller", c => c.Options.RecordsOutages ? new TimelineController(c) : null),
         ("unattended-objects-controller", c => new UnattendedController(c)),

@@ -53,6 +53,11 @@ internal sealed class RebalancingController : Controller
         }
     }
 
+    /// <summary>Cluster DNS is spread even in a cluster that has rebalancing turned off.</summary>
+    public bool MovesClusterDns { get; init; } = true;
+
+    public bool MovesOtherWorkloads { get; init; } = true;
+
     private TimeSpan Elapsed => Time.GetElapsedTime(_started);
 
     protected override void OnTermStarted()
@@ -66,7 +71,7 @@ internal sealed class RebalancingController : Controller
         CancellationToken cancellationToken
     )
     {
-        var isActive = _cluster.IsEnabled && !Context.Options.IsAutomationPaused();
+        var isActive = !Context.Options.IsAutomationPaused();
         if (isActive)
         {
             Observe();
@@ -112,7 +117,7 @@ internal sealed class RebalancingController : Controller
     {
         var now = Elapsed;
         _stability.Observe(_cluster.Nodes.List(), now);
-        var deployments = _cluster.Deployments.List();
+        var deployments = _cluster.Deployments.List().Where(MayMove).ToList();
         _pacing = deployments.ToDictionary(
             deployment => deployment.Metadata.Uid!,
             deployment => PacingOf(deployment) ?? new MovePacing()
@@ -122,6 +127,9 @@ internal sealed class RebalancingController : Controller
             PacingOf(deployment)!.Observe(deployment.Metadata.ResourceVersion, _stability.Arrivals, now);
         }
     }
+
+    private bool MayMove(Deployment deployment) =>
+        TemplatePolicy.IsClusterDns(deployment) ? MovesClusterDns : MovesOtherWorkloads && _cluster.IsEnabled;
 
     private MovePacing? PacingOf(Deployment deployment) => _pacing.GetValueOrDefault(deployment.Metadata.Uid!);
 
@@ -171,9 +179,10 @@ internal sealed class RebalancingController : Controller
             return;
         }
 
-        var failure = isActive
-            ? await AdvanceAsync(surge, original, deployment, cancellationToken)
-            : "rebalancing is disabled or paused";
+        var failure =
+            isActive && (deployment is null || MayMove(deployment))
+                ? await AdvanceAsync(surge, original, deployment, cancellationToken)
+                : "rebalancing is disabled or paused";
 
         // The cache may lag behind an eviction, after which the surge pod is needed.
         if (

@@ -21,8 +21,13 @@ internal static class TemplatePolicy
         var owner = new FailoverOwner("apps/v1", "Deployment", spec.Strategy?.Type);
         var isStateless = PodFailover.Classify(template.Metadata, pod, owner, podNamespace) == FailoverClass.Stateless;
         var isPlacedByOthers = !string.IsNullOrEmpty(pod.NodeName) || pod.SchedulingGates is { Count: > 0 };
-        return isStateless && !isPlacedByOthers && deployment.MaxSurge() > 0;
+
+        // Cluster DNS updates without a surge only because it may have a replica on every node.
+        return isStateless && !isPlacedByOthers && (deployment.MaxSurge() > 0 || IsClusterDns(deployment));
     }
+
+    public static bool IsClusterDns(Deployment deployment) =>
+        deployment.Metadata is { Namespace: "kube-system", Name: "coredns" };
 
     /// <summary>Whether an emptyDir is mounted outside the directories for temporary files.</summary>
     public static bool HasLocalData(Deployment deployment)

@@ -54,12 +54,14 @@ internal sealed class RebalancingBench : IAsyncDisposable
         };
         change?.Invoke(deployment);
         var replicaSet = Objects.ReplicaSet(2, name);
+        replicaSet.Metadata.Namespace = deployment.Metadata.Namespace;
         var template = replicaSet.Spec!.Template = deployment.Spec!.Template!;
         replicaSet.Metadata.OwnerReferences = [OwnerReferences.ToController(Api.Seed(deployment))];
         replicaSet = Api.Seed(replicaSet);
         for (var i = 0; i < 2; i++)
         {
             var pod = Objects.Pod($"{name}-{i}");
+            pod.Metadata.Namespace = deployment.Metadata.Namespace;
             pod.Spec = template.Spec!.Clone();
             pod.Spec.NodeName = "n1";
             pod.Metadata.Annotations = template.Metadata!.Annotations;
