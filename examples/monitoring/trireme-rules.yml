@@ -123,6 +123,11 @@ groups:
         labels: {severity: warning}
         annotations:
           description: "An upgrade has stopped. Run 'trireme notifications status'."
+      - alert: TriremeMaintenanceStalled
+        expr: max(trireme_alert_firing{alert="TriremeMaintenanceStalled"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "A rollout makes no progress. Run 'trireme rollout status'."
       - alert: TriremeControllersStalled
         expr: max(trireme_alert_firing{alert="TriremeControllersStalled"}) == 1
         labels: {severity: critical}

@@ -37,6 +37,7 @@ storage-lifecycle  90 lab busybox ceph-osd | A replicated volume loses no write 
 storage-planted    45 lab dotnet ceph-osd | storage-faults finds two writers when the blocklist is skipped
 upgrade            90 lab dotnet git curl | The last release upgrades and rolls back under traffic
 upgrade-older      90 lab dotnet git curl | The release before it does too
+upgrade-storage    90 lab dotnet git curl ceph-osd | A cancelled upgrade continues and rolls back, with mounted replicated volumes
 vm                240 binary root amd64 qemu-system-x86_64 qemu-img mmdebstrap rpmbuild ssh ar curl jq busybox kubectl | The deb in QEMU
 watchdog           60 amd64 debian-12 dotnet busybox qemu-system-x86_64 | A watchdog resets its guest only when it is not fed
 END
@@ -67,6 +68,7 @@ run_starvation() { "$system/starvation" "$binary" "$lab"; }
 run_storage-faults() { bench/storage faults --binary "$binary"; }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
 run_upgrade-older() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
+run_upgrade-storage() { "$system/upgrade-test" --new "$binary" --workers 0 --storage cancel upgrade rollback; }
 run_watchdog() { download_kernel; "$system/watchdog-test" "$work"/linux-image-*.deb; }
 
 run_false-alarms() {

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Trireme.Api.Models.Core.V1;
@@ -55,8 +56,15 @@ internal sealed class AuthorityKeys(IApiClient admin, PkiDirectory pki)
         throw new ConfigurationException($"Secret {JoinMaterial.System}/{JoinMaterial.AuthoritiesName} has no key for CA {id} that this server can decrypt");
     }
 
-    /// <summary>Removes them, once every server has its own copy.</summary>
-    public Task RemoveAsync(CancellationToken cancellationToken) => admin.DeleteAsync<Secret>(JoinMaterial.System, JoinMaterial.AuthoritiesName, null, cancellationToken);
+    /// <summary>Removes them once every server has its copy, unless they are newer than the plan and so belong to the next rotation.</summary>
+    public async Task RemoveAsync(long planVersion, CancellationToken cancellationToken)
+    {
+        var version = (await admin.FindAsync<Secret>(JoinMaterial.System, JoinMaterial.AuthoritiesName, cancellationToken))?.Metadata.ResourceVersion;
+        if (version is not null && long.Parse(version, CultureInfo.InvariantCulture) < planVersion)
+        {
+            await admin.DeleteAsync<Secret>(JoinMaterial.System, JoinMaterial.AuthoritiesName, new DeleteRequest(PreconditionResourceVersion: version), cancellationToken);
+        }
+    }
 
     private IEnumerable<CertificateKey> Shared() => new EncryptionKeyFile(pki.PathOf(PkiDirectory.EncryptionKey)).Read()
         .Select(root => CertificateKey.From(HKDF.DeriveKey(HashAlgorithmName.SHA256, root, CertificateKey.Length, info: "trireme authorities"u8.ToArray())));

@@ -16,6 +16,13 @@ internal static class AuthorityPlanner
         return next.Values.All(t => t is null) ? null : new AuthorityPlan(plan.Revision + 1, next.ToDictionary(n => n.Key, n => n.Value ?? Learn(plan.Authorities[n.Key], isTakenUp)));
     }
 
+    /// <summary>Stops with the CA that signs now. Only a new CA that has never signed loses its trust.</summary>
+    public static AuthorityTrust Cancel(AuthorityTrust trust)
+    {
+        var isUnusedNewCa = trust.Trusted[0].Id != trust.Wanted.Id && trust.Wanted.Id != trust.Former?.Id;
+        return trust.IsSettled ? trust : trust with { Wanted = trust.Trusted[0], KeepsFormer = !isUnusedNewCa };
+    }
+
     // Who has taken up a revision trusts what it names, and has certificates of its first authority only.
     private static AuthorityTrust Learn(AuthorityTrust trust, bool isTakenUp) => isTakenUp
         ? trust with { Accepted = [.. trust.Trusted.Select(t => t.Id)], Issued = [trust.Trusted[0].Id] }

@@ -1,8 +1,9 @@
 using System.Text.Json;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Joining;
+using Trireme.Cluster.Pki;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Authorities;
@@ -11,21 +12,44 @@ namespace Trireme.Cluster.Authorities;
 /// <param name="client">Nodes may read it, administrators write.</param>
 internal sealed class AuthorityRecord(IApiClient client)
 {
-    private const string Key = "plan";
-
     /// <summary>Reads it.</summary>
     /// <returns>The plan and its version for <see cref="WriteAsync"/>; null when no authority was ever replaced.</returns>
     /// <exception cref="ConfigurationException">Somebody has damaged it.</exception>
-    public async Task<(AuthorityPlan Plan, string Version)?> ReadAsync(CancellationToken cancellationToken)
+    public async Task<(AuthorityPlan Plan, string Version)?> ReadAsync(CancellationToken cancellationToken) => In(await RolloutTopic.Rotation.FindAsync(client, cancellationToken));
+
+    /// <summary>Writes it.</summary>
+    /// <param name="plan">The new plan.</param>
+    /// <param name="version">The version that it follows; null makes the first.</param>
+    /// <param name="cancellationToken">Ends the attempt.</param>
+    /// <returns>False when another was faster.</returns>
+    public Task<bool> WriteAsync(AuthorityPlan plan, string? version, CancellationToken cancellationToken) =>
+        RolloutTopic.Rotation.TryWriteAsync(client, version, ToJson(plan), cancellationToken);
+
+    /// <summary>Changes what is wanted of each CA.</summary>
+    /// <exception cref="PhaseException">No rotation was ever started.</exception>
+    public async Task ChangeAsync(Func<AuthorityTrust, AuthorityTrust> change, CancellationToken cancellationToken)
     {
-        if (await client.FindAsync<ConfigMap>(JoinMaterial.Public, JoinMaterial.AuthoritiesName, cancellationToken) is not { } map)
+        while (await ReadAsync(cancellationToken) is ({ } plan, { } version))
         {
-            return null;
+            if (await WriteAsync(plan with { Authorities = plan.Authorities.ToDictionary(a => a.Key, a => change(a.Value)) }, version, cancellationToken))
+            {
+                return;
+            }
         }
 
+        throw new PhaseException("No CA rotation has been started: run 'trireme certs rotate-ca' to start one");
+    }
+
+    public static string ToJson(AuthorityPlan plan) => JsonSerializer.Serialize(plan, AuthorityPlanJson.Default.AuthorityPlan);
+
+    /// <exception cref="ConfigurationException">The text is damaged.</exception>
+    public static AuthorityPlan Parse(string json)
+    {
         try
         {
-            return (Parse(map.Data?.GetValueOrDefault(Key) ?? ""), map.Metadata.ResourceVersion!);
+            var plan = JsonSerializer.Deserialize(json, AuthorityPlanJson.Default.AuthorityPlan);
+            var isComplete = plan?.Authorities is { } all && PkiDirectory.Authorities.Keys.All(all.ContainsKey) && all.Values.All(t => t is { Trusted: [not null, ..], Wanted: not null });
+            return isComplete ? plan! : throw new JsonException("it is incomplete");
         }
         catch (JsonException e)
         {
@@ -33,28 +57,6 @@ internal sealed class AuthorityRecord(IApiClient client)
         }
     }
 
-    /// <summary>Writes it.</summary>
-    /// <param name="plan">The new plan.</param>
-    /// <param name="version">The version that it follows; null makes the first.</param>
-    /// <param name="cancellationToken">Ends the attempt.</param>
-    /// <returns>False when another was faster.</returns>
-    public async Task<bool> WriteAsync(AuthorityPlan plan, string? version, CancellationToken cancellationToken)
-    {
-        var map = new ConfigMap
-        {
-            Metadata = new ObjectMeta { Namespace = JoinMaterial.Public, Name = JoinMaterial.AuthoritiesName, ResourceVersion = version },
-            Data = new() { [Key] = JsonSerializer.Serialize(plan, AuthorityPlanJson.Default.AuthorityPlan) },
-        };
-        try
-        {
-            await (version is null ? client.CreateAsync(map, cancellationToken) : client.UpdateAsync(map, cancellationToken));
-            return true;
-        }
-        catch (ApiException e) when (e.Code == System.Net.HttpStatusCode.Conflict)
-        {
-            return false;
-        }
-    }
-
-    private static AuthorityPlan Parse(string json) => JsonSerializer.Deserialize(json, AuthorityPlanJson.Default.AuthorityPlan) ?? throw new JsonException("it is empty");
+    /// <exception cref="ConfigurationException">The plan is damaged.</exception>
+    public static (AuthorityPlan Plan, string Version)? In(ConfigMap? map) => map is null ? null : (Parse(RolloutTopic.Rotation.TextIn(map) ?? ""), map.Metadata.ResourceVersion!);
 }

@@ -31,7 +31,7 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
         var plan = present?.Plan ?? new AuthorityPlan(0, PkiDirectory.Authorities.Keys.ToDictionary(n => n, n => AuthorityTrust.Of(Read(n))));
         if (plan.Authorities.Any(a => a.Value.Trusted.Count > 1 || !a.Value.IsSettled))
         {
-            throw new PhaseException("The previous CA rotation is not finished: check it with 'trireme certs rotate-ca --status', and end it with '--drop-former' or '--abort'");
+            throw new PhaseException("The previous CA rotation is not finished: see 'trireme rollout status', and end it with '--drop-former' or '--rollback'");
         }
 
         // A server of another version may not know all that a plan says, and would write the next revision without it.
@@ -72,18 +72,21 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
         }
 
         await new AuthorityKeys(admin, pki).AddAsync(keys, cancellationToken);
-        await WriteAsync(plan, present?.Version, cancellationToken);
+        if (!await _record.WriteAsync(plan, present?.Version, cancellationToken))
+        {
+            throw new PhaseException("A server updated the CA rotation at the same time: run this command again");
+        }
     }
 
     /// <summary>Lets the authorities go that sign no longer, once nothing of theirs is in use by the machines.</summary>
-    public Task DropFormerAsync(CancellationToken cancellationToken) => ChangeAsync(trust => trust with { KeepsFormer = false }, cancellationToken);
+    public Task DropFormerAsync(CancellationToken cancellationToken) => _record.ChangeAsync(trust => trust with { KeepsFormer = false }, cancellationToken);
 
     /// <summary>Goes back to those authorities of before that are still trusted.</summary>
     /// <exception cref="PhaseException">None is.</exception>
     public async Task AbortAsync(CancellationToken cancellationToken)
     {
         var isLate = true;
-        await ChangeAsync(
+        await _record.ChangeAsync(
             trust =>
             {
                 if (trust.Former is not { } former || !trust.Trusted.Contains(former))
@@ -111,21 +114,7 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
         }
 
         var nodes = (await admin.ListAsync<Node>(null, null, cancellationToken)).Items;
-        return (plan, [.. AuthorityConductor.Awaited(plan, nodes), .. witnesses is null ? [] : await witnesses.TellAsync(plan, nodes, cancellationToken)]);
-    }
-
-    private async Task ChangeAsync(Func<AuthorityTrust, AuthorityTrust> change, CancellationToken cancellationToken)
-    {
-        var (plan, version) = await _record.ReadAsync(cancellationToken) ?? throw new PhaseException("No CA rotation has been started: run 'trireme certs rotate-ca' to start one");
-        await WriteAsync(plan with { Authorities = plan.Authorities.ToDictionary(a => a.Key, a => change(a.Value)) }, version, cancellationToken);
-    }
-
-    private async Task WriteAsync(AuthorityPlan plan, string? version, CancellationToken cancellationToken)
-    {
-        if (!await _record.WriteAsync(plan, version, cancellationToken))
-        {
-            throw new PhaseException("A server updated the CA rotation at the same time: run this command again");
-        }
+        return (plan, [.. RotationProgress.Awaited(plan, nodes), .. witnesses is null ? [] : await witnesses.AwaitedAsync(plan, nodes, cancellationToken)]);
     }
 
     private List<TrustedAuthority> Read(string name)

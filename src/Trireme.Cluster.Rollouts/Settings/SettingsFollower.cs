@@ -76,7 +76,7 @@ internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget targ
         }
     }
 
-    public async Task<string?> RunAsync(TurnContext turn, CancellationToken cancellationToken)
+    public async Task<TurnOutcome> RunAsync(TurnContext turn, CancellationToken cancellationToken)
     {
         ISettingsChannel? channel;
         while ((channel = _channel) is null)
@@ -104,7 +104,7 @@ internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget targ
             Request = null;
             await TryAsync(stop => channel.ReportAsync(local.Report(), stop), cancellationToken);
         });
-        return error;
+        return error is null ? TurnOutcome.Done : TurnOutcome.Failed(error);
     }
 
     public Task FinishAsync(Rollout ended, IApiClient admin, CancellationToken cancellationToken) =>

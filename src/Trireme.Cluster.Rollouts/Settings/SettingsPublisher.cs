@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Reconciling;
@@ -65,16 +66,18 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
 
     public async Task RunAsync(ILogger logger, CancellationToken cancellationToken)
     {
+        var retries = new RetryLog("publish the cluster's settings", time, logger);
         while (true)
         {
             var pause = s_pause;
             try
             {
                 await RoundAsync(cancellationToken);
+                retries.Succeeded();
             }
             catch (Exception e) when (ExpectedFailure.Is(e))
             {
-                logger.LogDebug("Cannot publish the cluster's settings: {Error}", e.Message);
+                retries.Failed(e);
                 pause = s_retry;
             }
 

@@ -11,11 +11,18 @@ internal interface ITurnAction
     TurnRequest? Request => null;
 
     /// <summary>Acts and checks health. If the supervisor restarts first, it is called again, API or not.</summary>
-    /// <returns>Null on success, otherwise the reason.</returns>
-    Task<string?> RunAsync(TurnContext turn, CancellationToken cancellationToken);
+    Task<TurnOutcome> RunAsync(TurnContext turn, CancellationToken cancellationToken);
 
     /// <summary>Runs on a server before the end of a rollout is stored, possibly more than once.</summary>
     Task FinishAsync(Rollout ended, IApiClient admin, CancellationToken cancellationToken) => Task.CompletedTask;
+}
+
+/// <summary>How an action ended.</summary>
+internal sealed record TurnOutcome(TurnPhase Phase, string? Reason)
+{
+    public static TurnOutcome Done { get; } = new(TurnPhase.Done, null);
+
+    public static TurnOutcome Failed(string reason) => new(TurnPhase.Failed, reason);
 }
 
 /// <summary>A granted turn. It is resumed if an earlier supervisor process began it.</summary>

@@ -9,9 +9,8 @@ internal sealed class PhaseTimer(TimeProvider time)
 
     public TimeSpan Elapsed => time.GetElapsedTime(_started);
 
-    public void Observe(Rollout rollout, Turn turn)
+    public void Observe(string phase)
     {
-        var phase = $"{rollout.TurnId}/{turn.Machine}/{turn.Phase}";
         if (phase != _phase)
         {
             _phase = phase;

@@ -29,7 +29,7 @@ public sealed class RebootAdmin(IApiClient client, TimeProvider time)
             warnings.AddRange(refusals.Append(storage).OfType<string>().Select(reason => $"{turn.Machine}: {reason}"));
         }
 
-        var conflict = await _store.FindConflictAsync(await _store.PeekAsync(cancellationToken), cancellationToken);
+        var conflict = (await _store.PeekAllAsync(cancellationToken)).Conflict;
         return plan with
         {
             Warnings = warnings,

@@ -25,12 +25,12 @@ public sealed record RebootStatus(
 
         if (Failure is not null)
         {
-            yield return $"a reboot failed ({Failure}): automatic reboots are off until 'trireme reboot --cancel'";
+            yield return $"a reboot failed ({Failure}): automatic reboots are off until 'trireme rollout cancel'";
         }
 
         if (Cordoned.Count > 0)
         {
-            yield return $"a reboot left {string.Join(", ", Cordoned)} cordoned: 'trireme reboot --cancel' undoes that";
+            yield return $"a reboot left {string.Join(", ", Cordoned)} cordoned: 'trireme rollout cancel' undoes that";
         }
 
         if (Required.Count > 0)

@@ -62,6 +62,8 @@ public sealed record Rollout
 {
     public const string Reboot = "Reboot";
     public const string Settings = "Settings";
+    public const string Upgrade = "Upgrade";
+    public const string CaRotation = "CARotation";
     public const int DefaultTimeoutSeconds = 15 * 60;
     public const int MaxTimeoutSeconds = 24 * 60 * 60;
 
@@ -107,7 +109,7 @@ public sealed record Rollout
     /// <summary>Why it stopped or is reverting.</summary>
     public string? Message { get; init; }
 
-    /// <summary>The datastore's revision when it was started.</summary>
+    /// <summary>The datastore's revision when it was started, or when its own instruction last changed.</summary>
     public long Revision { get; init; }
 
     [JsonIgnore]
@@ -122,7 +124,19 @@ public sealed record Rollout
 
     /// <summary>What messages call it.</summary>
     [JsonIgnore]
-    public string Title => IsReboot ? "reboot" : $"{Kind.ToLowerInvariant()} rollout";
+    public string Title =>
+        Kind switch
+        {
+            Reboot => "reboot",
+            Upgrade => "upgrade",
+            CaRotation => "CA rotation",
+            _ => $"{Kind.ToLowerInvariant()} rollout",
+        };
+
+    /// <summary>Whether machines follow an upgrade order or a CA plan, and its turns only show the progress.</summary>
+    internal bool HasOwnInstruction => Kind is Upgrade or CaRotation;
+
+    internal string InProgressMessage => $"{(Kind == Upgrade ? "an" : "a")} {Title} is in progress";
 
     /// <summary>A machine acts at most once for each value.</summary>
     internal string TurnId => IsReverting ? $"{Id}-revert" : Id;
@@ -135,6 +149,7 @@ public sealed record Rollout
         var phase = turn.Phase switch
         {
             TurnPhase.Acting when IsReboot => "rebooting",
+            TurnPhase.Acting when Kind == Upgrade => "upgrading",
             TurnPhase.Acting => IsReverting ? "reverting" : "applying",
             TurnPhase.Done when IsReverting => "reverted",
             _ => turn.Phase.ToString().ToLowerInvariant(),

@@ -3,13 +3,15 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Drains;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Pki;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Turns;
 
-/// <summary>Gives machines their turns. Every server runs one, and the one beside the etcd leader acts.</summary>
+/// <summary>Advances one rollout at a time. Every server runs one, and the one beside the etcd leader acts.</summary>
 /// <remarks>All state is in the <see cref="RolloutStore"/>, whose writes are conditional.</remarks>
 internal sealed class RolloutConductor(
     string machine,
@@ -19,8 +21,10 @@ internal sealed class RolloutConductor(
     ILogger logger
 )
 {
-    private static readonly TimeSpan s_quickInterval = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan s_settingsInterval = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan s_upgradeInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_activeInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_slowInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_idleInterval = TimeSpan.FromSeconds(30);
 
     private readonly IApiClient _client = admin.Confirmed();
@@ -35,65 +39,75 @@ internal sealed class RolloutConductor(
     /// <summary>Returns null with an external etcd.</summary>
     public required Func<TurnGate?> OpenGate { get; init; }
 
+    /// <summary>This server's CAs and keys.</summary>
+    public required PkiDirectory Pki { get; init; }
+
     /// <summary>A guess without I/O, which spares the other servers all work while no rollout is active.</summary>
     public Func<bool> MayLead { get; init; } = static () => true;
 
     public IReadOnlyList<ITurnAction> Actions { get; init; } = [];
 
+    /// <summary>Spares reads while it runs, and wakes the conductor.</summary>
+    public ObjectWatch<ConfigMap> OrderWatch { get; init; } = RolloutTopic.Upgrade.CreateWatch(time, logger);
+
+    /// <inheritdoc cref="OrderWatch"/>
+    public ObjectWatch<ConfigMap> PlanWatch { get; init; } = RolloutTopic.Rotation.CreateWatch(time, logger);
+
+    private (string? Order, string? Plan) WatchedVersions =>
+        (OrderWatch.Current?.Value?.Metadata.ResourceVersion, PlanWatch.Current?.Value?.Metadata.ResourceVersion);
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        var retries = new RetryLog("advance rollouts", time, logger);
         while (true)
         {
             try
             {
-                var stored = await StepAsync(cancellationToken);
-                var interval = stored.Record.Latest switch
-                {
-                    not { IsActive: true } => s_idleInterval,
-                    { IsReboot: false } when MayLead() => s_quickInterval,
-                    _ => s_activeInterval,
-                };
-                await _store.WaitForChangeAsync(stored.Revision, interval, time, cancellationToken);
+                var versions = WatchedVersions;
+                var rollouts = await StepAsync(cancellationToken);
+                retries.Succeeded();
+                await WaitAsync(rollouts, versions, cancellationToken);
             }
             catch (Exception error) when (ExpectedFailure.Is(error))
             {
-                logger.LogDebug("Failed to advance the rollout: {Error}", error.Message);
+                retries.Failed(error);
                 await Task.Delay(s_activeInterval, time, cancellationToken);
             }
         }
     }
 
     /// <returns>The state before the step.</returns>
-    internal async Task<StoredRollouts> StepAsync(CancellationToken cancellationToken)
+    internal async Task<RolloutSet> StepAsync(CancellationToken cancellationToken)
     {
         var stored = await _store.LoadAsync(cancellationToken);
-        var active = stored.Record.Latest is { IsActive: true } latest ? latest : null;
-        if ((active is null && !MayLead()) || await SurveyIfLeadingAsync(cancellationToken) is not { } machines)
+        var watched = new RolloutSet(
+            stored,
+            await OrderWatch.FindAsync(_client, cancellationToken),
+            await PlanWatch.FindAsync(_client, cancellationToken)
+        );
+        var members = watched.Queue.Count > 0 || MayLead() ? await ListMembersAsync(cancellationToken) : null;
+        if (members is null || (members.Count > 0 && !members.Any(IsOwnLeader)))
         {
             _timer.Restart();
-            return stored;
+            return watched;
+        }
+
+        // A machine reports that it is changing before it reads its instruction for the last time, so Nodes come last.
+        var rollouts = watched.Next is null ? watched : await RolloutStore.AddAsync(stored, _client, cancellationToken);
+        var nodes = await _client.ListAsync<Node>(null, null, cancellationToken);
+        var machines = TurnMachine.Survey(nodes.Items, members, IsApiReady);
+
+        // With an external etcd, the first ready server acts.
+        if (members.Count == 0 && (machines.Find(m => m.IsServer && m.Node!.IsUp())?.Name ?? machine) != machine)
+        {
+            _timer.Restart();
+            return rollouts;
         }
 
         await using var gate = OpenGate();
         await AddWitnessReportsAsync(machines, gate, cancellationToken);
-        var next = active is null
-            ? await StartRequestedAsync(stored, machines, gate, cancellationToken)
-            : stored.Record.Update(await AdvanceAsync(active, stored.Revision, machines, gate, cancellationToken));
-        if (active is not null && next.Latest is { IsActive: false } ended)
-        {
-            foreach (var action in Actions.Where(action => action.Kind == ended.Kind))
-            {
-                await action.FinishAsync(ended, _client, cancellationToken);
-            }
-        }
-
-        if (next.ToJson() == stored.Record.ToJson() || await _store.TryWriteAsync(stored, next, cancellationToken))
-        {
-            Announce(active, next.Latest);
-            await PublishAsync(next.Latest, machines, gate, cancellationToken);
-        }
-
-        return stored;
+        await ActAsync(new RolloutStep(rollouts, machines, members, _client, gate, _timer), cancellationToken);
+        return rollouts;
     }
 
     private static async Task AddWitnessReportsAsync(
@@ -106,142 +120,130 @@ internal sealed class RolloutConductor(
         {
             if (gate is not null && machines[i] is { Node: null } witness)
             {
-                var report = await WitnessTurnChannel.ReadReportAsync(gate.Store, witness.Name, cancellationToken);
-                machines[i] = witness with { Report = report };
+                var report = await RolloutTopic.Turns.ReadWitnessAsync(gate.Store, witness.Name, cancellationToken);
+                machines[i] = witness with { Report = TurnJson.TryRead(report, TurnJson.Default.TurnReport) };
             }
         }
     }
 
-    private static async Task PublishAsync(
-        Rollout? rollout,
-        List<TurnMachine> machines,
-        TurnGate? gate,
-        CancellationToken cancellationToken
-    )
+    private static async Task<bool> IsPausedAsync(RolloutStep step, CancellationToken cancellationToken) =>
+        step.Gate is { } gate && await gate.IsPausedAsync(cancellationToken);
+
+    private static async Task PublishAsync(Rollout? rollout, RolloutStep step, CancellationToken cancellationToken)
     {
-        if (gate is null)
+        if (step.Gate is not { } gate)
         {
             return;
         }
 
-        if (machines.Exists(m => m.Node is null))
+        if (step.Witnesses.Any())
         {
-            await WitnessTurnChannel.PublishAsync(gate.Store, rollout, cancellationToken);
+            var copy = new RolloutRecord { Latest = rollout }.ToJson();
+            await RolloutTopic.Turns.TellWitnessesAsync(gate.Store, copy, cancellationToken);
         }
 
         await gate.ReserveAsync(rollout, cancellationToken);
     }
 
-    private async Task<List<TurnMachine>?> SurveyIfLeadingAsync(CancellationToken cancellationToken)
-    {
-        var members = await ListMembersAsync(cancellationToken);
-        if (members.Count > 0 && !members.Any(m => m.Status?.IsLeader == true && m.Describe() == machine))
+    private bool IsOwnLeader(EtcdMember member) => member.Status?.IsLeader == true && member.Describe() == machine;
+
+    private IRolloutProcedure ProcedureOf(Rollout rollout) =>
+        rollout.Kind switch
         {
-            return null;
+            Rollout.Upgrade => new UpgradeProcedure(machine, IsApiReady, events, logger),
+            Rollout.CaRotation => new RotationProcedure(Pki, logger),
+            _ => new TurnProcedure(Actions, events, time, logger),
+        };
+
+    private async Task ActAsync(RolloutStep step, CancellationToken cancellationToken)
+    {
+        var (rollouts, record) = (step.Rollouts, step.Rollouts.Record);
+        Action? announce = null;
+        if (rollouts.Next is { } before)
+        {
+            var procedure = ProcedureOf(before);
+            var after = await AdvanceAsync(procedure, before, step, cancellationToken);
+            (record, announce) = (record.Update(after), () => procedure.Announce(before, after));
         }
 
-        var nodes = await _client.ListAsync<Node>(null, null, cancellationToken);
-        var machines = TurnMachine.Survey(nodes.Items, members, IsApiReady);
+        if (rollouts.Queue.Count == 0)
+        {
+            record = await StartRequestedAsync(record, step, cancellationToken);
+        }
 
-        // With an external etcd, the first ready server acts.
-        var first = machines.Find(m => m.IsServer && m.Node!.IsUp())?.Name ?? machine;
-        return members.Count > 0 || first == machine ? machines : null;
+        var isUnchanged = record.ToJson() == rollouts.Record.ToJson();
+        if (isUnchanged || await _store.TryWriteAsync(rollouts.Stored, record, cancellationToken))
+        {
+            announce?.Invoke();
+            await PublishAsync(record.Latest, step, cancellationToken);
+        }
+    }
+
+    private async Task<Rollout> AdvanceAsync(
+        IRolloutProcedure procedure,
+        Rollout rollout,
+        RolloutStep step,
+        CancellationToken cancellationToken
+    )
+    {
+        var isPaused = await IsPausedAsync(step, cancellationToken);
+        try
+        {
+            return await procedure.AdvanceAsync(rollout, step with { IsPaused = isPaused }, cancellationToken);
+        }
+        catch (ApiException error) when (rollout.HasOwnInstruction && !error.IsConflict)
+        {
+            // A refusal, by a webhook for example, repeats until somebody sees it.
+            logger.LogDebug("The {Rollout} cannot advance: {Error}", rollout.Title, error.Message);
+            return rollout with { State = RolloutState.Running, Message = error.Message };
+        }
     }
 
     private async Task<RolloutRecord> StartRequestedAsync(
-        StoredRollouts stored,
-        List<TurnMachine> machines,
-        TurnGate? gate,
+        RolloutRecord record,
+        RolloutStep step,
         CancellationToken cancellationToken
     )
     {
         // After 'kubectl uncordon' the mark must go, or the operator's next cordon would count as ours.
-        foreach (var node in machines.Select(m => m.Node).OfType<Node>().Where(n => n.Spec?.Unschedulable != true))
+        foreach (var node in step.Nodes.Where(node => node.Spec?.Unschedulable != true))
         {
             await Cordon.ReleaseAsync(_client, node, cancellationToken);
         }
 
-        if (RolloutPlanner.Requested(stored.Record, machines) is not { } rollout)
-        {
-            return stored.Record;
-        }
-
-        var isPaused = gate is not null && await gate.IsPausedAsync(cancellationToken);
-        return isPaused || await _store.FindMaintenanceAsync(cancellationToken) is not null
-            ? stored.Record
-            : stored.Record.Start(rollout, stored.Revision);
+        return
+            RolloutPlanner.Requested(record, step.Machines) is { } rollout
+            && !await IsPausedAsync(step, cancellationToken)
+            ? record.Start(rollout, step.Rollouts.Stored.Revision)
+            : record;
     }
 
-    private async Task<Rollout> AdvanceAsync(
-        Rollout rollout,
-        long revision,
-        List<TurnMachine> machines,
-        TurnGate? gate,
+    private async Task WaitAsync(
+        RolloutSet rollouts,
+        (string? Order, string? Plan) versions,
         CancellationToken cancellationToken
     )
     {
-        if (rollout.IsRestoredAt(revision))
+        var interval = rollouts.Next switch
         {
-            if (rollout.Current is { } interrupted && machines.Named(interrupted.Machine)?.Node is { } node)
+            null => s_idleInterval,
+            { Kind: Rollout.CaRotation } => s_slowInterval,
+            { Kind: Rollout.Settings } when MayLead() => s_settingsInterval,
+            { Kind: Rollout.Upgrade } when MayLead() => s_upgradeInterval,
+            _ => s_activeInterval,
+        };
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var change = _store.WaitForChangeAsync(rollouts.Stored.Revision, interval, time, stop.Token);
+        while (await Task.WhenAny(change, Polling.NextAsync(s_slowInterval, time, CancellationToken.None)) != change)
+        {
+            if (WatchedVersions != versions)
             {
-                await Cordon.ReleaseAsync(_client, node, cancellationToken);
+                await stop.CancelAsync();
+                await change.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                return;
             }
-
-            return RolloutPlanner.Abandon(rollout, "the cluster was restored from a snapshot");
         }
 
-        if (rollout is { State: RolloutState.Pending, IsCancelling: false })
-        {
-            var plan = await RolloutPlan.CreateAsync(
-                rollout,
-                machines,
-                new NodeDrain(_client, time),
-                cancellationToken
-            );
-            return plan.Obstacles.Count > 0
-                ? rollout with
-                {
-                    State = RolloutState.Failed,
-                    Message = string.Join("; ", plan.Obstacles),
-                }
-                : rollout with
-                {
-                    State = RolloutState.Running,
-                    Turns = RolloutPlanner.TurnsOf(rollout, machines),
-                };
-        }
-
-        if (rollout.Current is not { } turn || (rollout.IsCancelling && !turn.IsInProgress))
-        {
-            return RolloutPlanner.End(rollout);
-        }
-
-        _timer.Observe(rollout, turn);
-        var runner = new TurnRunner(rollout, machines, _client, gate, _timer, time);
-        return RolloutPlanner.After(rollout, turn.Phase, await runner.StepAsync(turn, cancellationToken));
-    }
-
-    private void Announce(Rollout? before, Rollout? after)
-    {
-        if (before?.Current is not { } was || after is null)
-        {
-            return;
-        }
-
-        var turn =
-            after.TurnId == before.TurnId
-                ? after.Turns.First(t => t.Machine == was.Machine)
-                : was with
-                {
-                    Phase = TurnPhase.Failed,
-                    Message = after.Message,
-                };
-        if (turn.Phase != was.Phase)
-        {
-            var text = $"{after.Kind} of {turn.Machine} ({after.Cause}): {after.Describe(turn)}";
-            var hasFailed = turn.Phase == TurnPhase.Failed;
-            logger.Log(hasFailed ? LogLevel.Error : LogLevel.Information, "{Progress}", text);
-            events.OfNode(turn.Machine, hasFailed ? "Warning" : "Normal", $"{after.Kind}{turn.Phase}", text);
-        }
+        await change;
     }
 }

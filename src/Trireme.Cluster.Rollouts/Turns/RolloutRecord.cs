@@ -5,10 +5,14 @@ namespace Trireme.Cluster.Turns;
 /// <summary>All that the cluster stores about rollouts.</summary>
 internal sealed record RolloutRecord
 {
+    /// <summary>The last reboot or settings rollout.</summary>
     public Rollout? Latest { get; init; }
 
     /// <summary>Kept for a command that has not seen its end yet.</summary>
     public Rollout? Previous { get; init; }
+
+    /// <summary>The last upgrade and CA rotation, by kind. Release 0.3.0 would give turns for them as the latest.</summary>
+    public Dictionary<string, Rollout>? Progress { get; init; }
 
     /// <summary>Why a reboot failed. It suspends automatic reboots until an operator cancels or reboots.</summary>
     public string? RebootFailure { get; init; }
@@ -22,7 +26,13 @@ internal sealed record RolloutRecord
     public static RolloutRecord Parse(string? json)
     {
         var record = TurnJson.TryRead(json, TurnJson.Default.RolloutRecord);
-        return record is not null && IsValid(record.Latest) && IsValid(record.Previous) ? record : new();
+        if (record is null || !IsValid(record.Latest) || !IsValid(record.Previous))
+        {
+            return new();
+        }
+
+        var isProgressValid = record.Progress?.All(p => p.Value?.Kind == p.Key && IsValid(p.Value)) != false;
+        return isProgressValid ? record : record with { Progress = null };
     }
 
     public string ToJson() => JsonSerializer.Serialize(this, TurnJson.Default.RolloutRecord);
@@ -45,6 +55,11 @@ internal sealed record RolloutRecord
 
     public RolloutRecord Update(Rollout rollout)
     {
+        if (rollout.HasOwnInstruction)
+        {
+            return this with { Progress = new(Progress ?? []) { [rollout.Kind] = rollout } };
+        }
+
         var updated = this with { Latest = rollout };
         var done = rollout.Turns.Where(t => t.Phase == TurnPhase.Done).Select(t => AttemptKey(rollout.Kind, t.Machine));
         return rollout switch

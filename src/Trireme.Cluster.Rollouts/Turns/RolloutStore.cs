@@ -1,10 +1,7 @@
-using System.Globalization;
 using System.Net;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
-using Trireme.Cluster.Authorities;
-using Trireme.Cluster.Joining;
-using Trireme.Cluster.Upgrades;
+using Trireme.Cluster.Channels;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Turns;
@@ -15,27 +12,23 @@ internal sealed record StoredRollouts(RolloutRecord Record, string? Version, lon
 /// <summary>Keeps rollouts in a ConfigMap that nodes may read and administrators may write.</summary>
 public sealed class RolloutStore(IApiClient client)
 {
-    private const string Key = "rollouts";
-
-    private static readonly ListOptions s_byName = new() { FieldSelector = $"metadata.name={JoinRoles.RolloutName}" };
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_followInterval = TimeSpan.FromSeconds(5);
 
-    /// <summary>The latest rollout of any kind; null if there is none.</summary>
+    private readonly TopicReader _reader = new(RolloutTopic.Turns, client.Confirmed());
+
+    /// <summary>The latest reboot or settings rollout; null if there is none.</summary>
     public async Task<Rollout?> ReadAsync(CancellationToken cancellationToken) =>
         (await LoadAsync(cancellationToken)).Record.Latest;
 
     /// <summary>Hands a rollout to the servers.</summary>
-    /// <exception cref="PhaseException">Another rollout, an upgrade or a CA rotation is in progress.</exception>
+    /// <exception cref="PhaseException">Another rollout is in progress.</exception>
     public async Task StartAsync(Rollout rollout, CancellationToken cancellationToken)
     {
-        while (await LoadAsync(cancellationToken) is var stored && stored.Record.Latest?.Id != rollout.Id)
+        while (await LoadAllAsync(cancellationToken) is var all && all.Record.Latest?.Id != rollout.Id)
         {
-            if (await FindConflictAsync(stored.Record, cancellationToken) is { } conflict)
-            {
-                throw new PhaseException($"Cannot start the {rollout.Title}: {conflict}. See 'trireme status'");
-            }
-
+            all.RequireIdle(rollout.Title);
+            var stored = all.Stored;
             if (await TryWriteAsync(stored, stored.Record.Start(rollout, stored.Revision), cancellationToken))
             {
                 return;
@@ -43,7 +36,7 @@ public sealed class RolloutStore(IApiClient client)
         }
     }
 
-    /// <summary>Asks the servers to stop the active rollout. A machine that is acting finishes its turn.</summary>
+    /// <summary>Asks the servers to stop the reboot or settings rollout. A machine that is acting finishes its turn.</summary>
     public Task CancelAsync(CancellationToken cancellationToken) =>
         ChangeAsync(
             record =>
@@ -100,17 +93,34 @@ public sealed class RolloutStore(IApiClient client)
         }
     }
 
+    /// <summary>Adds the upgrade order and the CA plan to a record.</summary>
+    internal static async Task<RolloutSet> AddAsync(
+        StoredRollouts stored,
+        IApiClient reader,
+        CancellationToken cancellationToken
+    ) =>
+        new(
+            stored,
+            await RolloutTopic.Upgrade.FindAsync(reader, cancellationToken),
+            await RolloutTopic.Rotation.FindAsync(reader, cancellationToken)
+        );
+
     /// <summary>A read for display, which may be stale without a quorum.</summary>
     internal async Task<RolloutRecord> PeekAsync(CancellationToken cancellationToken) =>
-        RecordIn(await client.FindAsync<ConfigMap>(JoinMaterial.System, JoinRoles.RolloutName, cancellationToken));
+        RecordIn(await RolloutTopic.Turns.FindAsync(client, cancellationToken));
+
+    /// <inheritdoc cref="PeekAsync"/>
+    internal async Task<RolloutSet> PeekAllAsync(CancellationToken cancellationToken) =>
+        await AddAsync(new(await PeekAsync(cancellationToken), null, 0), client, cancellationToken);
 
     internal async Task<StoredRollouts> LoadAsync(CancellationToken cancellationToken)
     {
-        var list = await client.Confirmed().ListAsync<ConfigMap>(JoinMaterial.System, s_byName, cancellationToken);
-        var map = list.Items.FirstOrDefault();
-        var revision = long.Parse(list.Metadata.ResourceVersion!, CultureInfo.InvariantCulture);
+        var (map, revision) = await _reader.ListAsync(cancellationToken);
         return new StoredRollouts(RecordIn(map), map?.Metadata.ResourceVersion, revision);
     }
+
+    internal async Task<RolloutSet> LoadAllAsync(CancellationToken cancellationToken) =>
+        await AddAsync(await LoadAsync(cancellationToken), client.Confirmed(), cancellationToken);
 
     internal async Task<RolloutRecord> ChangeAsync(
         Func<RolloutRecord, RolloutRecord> change,
@@ -129,89 +139,21 @@ public sealed class RolloutStore(IApiClient client)
     }
 
     /// <returns>False if the record has changed since it was read.</returns>
-    internal async Task<bool> TryWriteAsync(
+    internal Task<bool> TryWriteAsync(
         StoredRollouts before,
         RolloutRecord record,
         CancellationToken cancellationToken
-    )
-    {
-        var map = new ConfigMap
-        {
-            Metadata = new()
-            {
-                Namespace = JoinMaterial.System,
-                Name = JoinRoles.RolloutName,
-                ResourceVersion = before.Version,
-            },
-            Data = new() { [Key] = record.ToJson() },
-        };
-        try
-        {
-            await (
-                before.Version is null
-                    ? client.CreateAsync(map, cancellationToken)
-                    : client.UpdateAsync(map, cancellationToken)
-            );
-            return true;
-        }
-        catch (ApiException error) when (error.IsConflict || error.IsAlreadyExists)
-        {
-            return false;
-        }
-    }
+    ) => RolloutTopic.Turns.TryWriteAsync(client, before.Version, record.ToJson(), cancellationToken);
 
-    /// <summary>Returns when the record has changed after a revision, or at the timeout.</summary>
-    internal async Task WaitForChangeAsync(
+    /// <inheritdoc cref="TopicReader.WaitForChangeAsync"/>
+    internal Task WaitForChangeAsync(
         long revision,
         TimeSpan timeout,
         TimeProvider time,
         CancellationToken cancellationToken
-    )
-    {
-        using var deadline = new CancellationTokenSource(timeout, time);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
-        var options = s_byName with { ResourceVersion = revision.ToString(CultureInfo.InvariantCulture) };
-        try
-        {
-            await foreach (var change in client.WatchAsync<ConfigMap>(JoinMaterial.System, options, stop.Token))
-            {
-                if (change.Type != WatchEventType.Bookmark)
-                {
-                    return;
-                }
-            }
+    ) => _reader.WaitForChangeAsync(revision, timeout, time, cancellationToken);
 
-            // A server that is shutting down ends every watch at once.
-            await Task.Delay(s_retryInterval, time, stop.Token);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            // Nothing has changed.
-        }
-    }
-
-    /// <summary>Why no rollout can start now; null if one can.</summary>
-    internal async Task<string?> FindConflictAsync(RolloutRecord record, CancellationToken cancellationToken) =>
-        record.Latest is { IsActive: true } active
-            ? $"a {active.Title} is in progress"
-            : await FindMaintenanceAsync(cancellationToken);
-
-    /// <summary>Describes an upgrade or CA rotation that is in progress.</summary>
-    internal async Task<string?> FindMaintenanceAsync(CancellationToken cancellationToken)
-    {
-        if (
-            await new UpgradeOrders(client.Confirmed()).ReadAsync(cancellationToken) is
-            { Order.State: UpgradeState.Rolling }
-        )
-        {
-            return "an upgrade is in progress";
-        }
-
-        var rotation = await new AuthorityRecord(client.Confirmed()).ReadAsync(cancellationToken);
-        return rotation?.Plan.IsSettled == false ? "a CA rotation is in progress" : null;
-    }
-
-    private static RolloutRecord RecordIn(ConfigMap? map) => RolloutRecord.Parse(map?.Data?.GetValueOrDefault(Key));
+    private static RolloutRecord RecordIn(ConfigMap? map) => RolloutRecord.Parse(RolloutTopic.Turns.TextIn(map));
 
     private static bool IsOutage(Exception error) =>
         ExpectedFailure.Is(error)

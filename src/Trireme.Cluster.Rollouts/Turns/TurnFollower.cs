@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Disruptions;
 using Trireme.Primitives;
 
@@ -12,7 +13,7 @@ internal sealed record LocalTurn(string Kind, TurnContext Context, bool Automati
 internal sealed class TurnFollower(
     string machine,
     MachineDirectory directory,
-    ITurnChannel channel,
+    RolloutChannel channel,
     IReadOnlyList<ITurnAction> actions,
     TimeProvider time,
     ILogger logger
@@ -21,28 +22,26 @@ internal sealed class TurnFollower(
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_actionTimeout = TimeSpan.FromMinutes(15);
 
-    // A Node that was deleted comes back without its annotations.
-    private static readonly TimeSpan s_reportInterval = TimeSpan.FromMinutes(2);
-
     private readonly string _path = Path.Combine(directory.Root, "turn.json");
     private TurnResult? _result;
-    private (string Json, long At)? _reported;
 
     /// <summary>The part of the report that does not depend on a turn.</summary>
     public required Func<TurnReport> Describe { get; init; }
 
-    /// <summary>Passes the gate again on an etcd member, since a grant may be read late. Returns why not.</summary>
-    public Func<Rollout, CancellationToken, Task<string?>> ConfirmAsync { get; init; } =
-        static (_, _) => Task.FromResult<string?>(null);
+    /// <summary>Passes the gate again on an etcd member, since a grant may be read late.</summary>
+    public required Func<Rollout, CancellationToken, Task<Verdict>> ConfirmAsync { get; init; }
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         await ResumeAsync(cancellationToken);
+        var retries = new RetryLog("check for this machine's turn", time, logger);
         while (true)
         {
             try
             {
-                if (await StepAsync(cancellationToken) is { } revision)
+                var watchFrom = await StepAsync(cancellationToken);
+                retries.Succeeded();
+                if (watchFrom is { } revision)
                 {
                     await channel.WaitAsync(revision, cancellationToken);
                     continue;
@@ -50,8 +49,7 @@ internal sealed class TurnFollower(
             }
             catch (Exception error) when (ExpectedFailure.Is(error))
             {
-                _reported = null;
-                logger.LogDebug("Failed to check for this machine's turn: {Error}", error.Message);
+                retries.Failed(error);
             }
 
             await Task.Delay(s_retryInterval, time, cancellationToken);
@@ -86,19 +84,14 @@ internal sealed class TurnFollower(
             Result = _result,
             Requests = requests.Count > 0 ? requests : null,
         };
-        var json = JsonSerializer.Serialize(report, TurnJson.Default.TurnReport);
-        if (_reported is not { } last || last.Json != json || time.GetElapsedTime(last.At) > s_reportInterval)
-        {
-            await channel.ReportAsync(report, cancellationToken);
-            _reported = (json, time.GetTimestamp());
-        }
-
+        await channel.ReportAsync(JsonSerializer.Serialize(report, TurnJson.Default.TurnReport), cancellationToken);
         return waitsFor is null ? revision : null;
     }
 
     private async Task<(Rollout? Rollout, long Revision)> ReadOwnAsync(CancellationToken cancellationToken)
     {
-        var (rollout, revision) = await channel.ReadAsync(cancellationToken);
+        var (text, revision) = await channel.ReadAsync(cancellationToken);
+        var rollout = RolloutRecord.Parse(text).Latest;
         var isOwn = rollout is not null && rollout.Current?.Machine == machine && !rollout.IsRestoredAt(revision);
         return (isOwn ? rollout : null, revision);
     }
@@ -112,9 +105,9 @@ internal sealed class TurnFollower(
             return null;
         }
 
-        if (await ConfirmAsync(rollout, cancellationToken) is { } obstacle)
+        if (await ConfirmAsync(rollout, cancellationToken) is { IsAllowed: false } verdict)
         {
-            return obstacle;
+            return verdict.Message;
         }
 
         // The gate takes time, in which the grant may have ended.
@@ -140,11 +133,11 @@ internal sealed class TurnFollower(
     {
         var (kind, context) = (turn.Kind, turn.Context);
         logger.LogInformation("Running this machine's turn ({Kind} {Id}): {Cause}", kind, context.Id, context.Cause);
-        var error = await RunActionAsync(turn, cancellationToken);
+        var (phase, error) = await RunActionAsync(turn, cancellationToken);
 
         // A failure during shutdown says nothing about the action, so the next supervisor resumes it.
         cancellationToken.ThrowIfCancellationRequested();
-        var result = new TurnResult(context.Id, error is null ? TurnPhase.Done : TurnPhase.Failed, error);
+        var result = new TurnResult(context.Id, phase, error);
         if (TrySave(turn with { Result = result }) is { } unsaved)
         {
             logger.LogWarning("Failed to record the end of the turn: {Error}", unsaved);
@@ -157,7 +150,7 @@ internal sealed class TurnFollower(
         return result;
     }
 
-    private async Task<string?> RunActionAsync(LocalTurn turn, CancellationToken cancellationToken)
+    private async Task<TurnOutcome> RunActionAsync(LocalTurn turn, CancellationToken cancellationToken)
     {
         using var deadline = new CancellationTokenSource(s_actionTimeout, time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
@@ -165,15 +158,15 @@ internal sealed class TurnFollower(
         {
             return ActionOf(turn.Kind) is { } action
                 ? await action.RunAsync(turn.Context, stop.Token)
-                : $"its version of Trireme does not support {turn.Kind}";
+                : TurnOutcome.Failed($"its version of Trireme does not support {turn.Kind}");
         }
         catch (OperationCanceledException) when (deadline.IsCancellationRequested)
         {
-            return $"it did not finish in {s_actionTimeout.TotalMinutes:0} minutes";
+            return TurnOutcome.Failed($"it did not finish in {s_actionTimeout.TotalMinutes:0} minutes");
         }
         catch (Exception error) when (ExpectedFailure.Is(error))
         {
-            return error.Message;
+            return TurnOutcome.Failed(error.Message);
         }
     }
 

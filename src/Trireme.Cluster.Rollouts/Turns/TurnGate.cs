@@ -10,11 +10,14 @@ internal sealed class TurnGate(string conductor, IRevisionedStore store, Func<Di
 {
     private readonly DisruptionBoard _board = new(store, time);
 
+    /// <summary>The verdict for a turn that cannot affect etcd.</summary>
+    public static Verdict Harmless { get; } = Verdict.Allow(VerdictReason.QuorumSafe, "etcd keeps running");
+
     public IRevisionedStore Store => store;
 
-    /// <summary>The check of a machine itself, just before it acts. Returns why it must not.</summary>
+    /// <summary>The check of a machine itself, just before it acts.</summary>
     /// <remarks>Afterwards the reservation excludes other actions, because a lock cannot outlast a reboot.</remarks>
-    public static async Task<string?> ConfirmAsync(
+    public static async Task<Verdict> ConfirmAsync(
         DisruptionGate ownGate,
         MachineRecord machine,
         Rollout rollout,
@@ -23,20 +26,19 @@ internal sealed class TurnGate(string conductor, IRevisionedStore store, Func<Di
     {
         if (rollout.KeepsEtcdRunning)
         {
-            return null;
+            return Harmless;
         }
 
         var kind = rollout.IsReboot ? DisruptionKind.Reboot : DisruptionKind.Turn;
         var request = new DisruptionRequest(kind, machine, rollout.Cause) { Timeout = TimeSpan.Zero };
-        var verdict = await ownGate.RunAsync(request, _ => Task.CompletedTask, cancellationToken);
-        return verdict.IsAllowed ? null : verdict.Message;
+        return await ownGate.RunAsync(request, _ => Task.CompletedTask, cancellationToken);
     }
 
     public async Task<bool> IsPausedAsync(CancellationToken cancellationToken) =>
         (await _board.ReadAsync(cancellationToken)).Paused is not null;
 
-    /// <summary>Reserves a turn under the lock, if the policy allows it now. Returns why not.</summary>
-    public async Task<string?> TryGrantAsync(
+    /// <summary>Reserves a turn under the lock, if the policy allows it now.</summary>
+    public async Task<Verdict> TryGrantAsync(
         Rollout rollout,
         Turn turn,
         EtcdMember? member,
@@ -44,8 +46,7 @@ internal sealed class TurnGate(string conductor, IRevisionedStore store, Func<Di
     )
     {
         var request = DisruptionRequest.ForTurn(turn.Machine, rollout.KeepsEtcdRunning ? null : member, rollout.Cause);
-        var verdict = await gate().RunAsync(request, stop => ReserveAsync(rollout.With(turn), stop), cancellationToken);
-        return verdict.IsAllowed ? null : verdict.Message;
+        return await gate().RunAsync(request, stop => ReserveAsync(rollout.With(turn), stop), cancellationToken);
     }
 
     /// <summary>Renews the reservation of the turn in progress, or removes it if there is none.</summary>

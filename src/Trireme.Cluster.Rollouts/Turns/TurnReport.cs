@@ -1,11 +1,12 @@
 using Trireme.Api.Models.Core.V1;
+using Trireme.Cluster.Channels;
 
 namespace Trireme.Cluster.Turns;
 
 /// <summary>What a machine tells the conductor: in an annotation of its Node or, for a witness, in etcd.</summary>
 internal sealed record TurnReport(string Boot)
 {
-    public const string Annotation = "trireme.dev/turn";
+    public const string Annotation = RolloutTopic.TurnAnnotation;
 
     /// <summary>The ID of the turn that it sees as its own. This proves that the report is current.</summary>
     public string? Acknowledged { get; init; }

@@ -6,15 +6,7 @@ using Trireme.Cluster.Drains;
 namespace Trireme.Cluster.Turns;
 
 /// <summary>Takes the current turn one step further. Every step can be repeated, by any server.</summary>
-/// <remarks>There is no gate with an external etcd.</remarks>
-internal sealed class TurnRunner(
-    Rollout rollout,
-    IReadOnlyList<TurnMachine> machines,
-    IApiClient client,
-    TurnGate? gate,
-    PhaseTimer timer,
-    TimeProvider time
-)
+internal sealed class TurnRunner(Rollout rollout, RolloutStep step, TimeProvider time)
 {
     public const string Withdrawn = "it is no longer needed, or its window has closed";
 
@@ -24,11 +16,11 @@ internal sealed class TurnRunner(
     // Pod statuses from before the reboot need a moment to be corrected.
     private static readonly TimeSpan s_stableTime = TimeSpan.FromSeconds(5);
 
-    private readonly NodeDrain _drain = new(client, time);
+    private readonly NodeDrain _drain = new(step.Client, time);
 
     public async Task<Turn> StepAsync(Turn turn, CancellationToken cancellationToken)
     {
-        var machine = machines.Named(turn.Machine);
+        var machine = step.Machines.Named(turn.Machine);
         Turn next;
         try
         {
@@ -40,7 +32,7 @@ internal sealed class TurnRunner(
             next = turn with { Message = error.Message };
         }
 
-        if (next.Phase == turn.Phase && timer.Elapsed.TotalSeconds > rollout.TimeoutSeconds)
+        if (next.Phase == turn.Phase && step.Timer.Elapsed.TotalSeconds > rollout.TimeoutSeconds)
         {
             var state = rollout.Describe(turn with { Message = null });
             next = Fail(
@@ -60,7 +52,7 @@ internal sealed class TurnRunner(
             && (turn.Phase == TurnPhase.Draining || (turn.IsInProgress && next.Phase == TurnPhase.Skipped));
         if (rollout.IsReboot && isUndone && machine?.Node is { } node)
         {
-            await Cordon.ReleaseAsync(client, node, cancellationToken);
+            await Cordon.ReleaseAsync(step.Client, node, cancellationToken);
         }
 
         return next with
@@ -97,9 +89,9 @@ internal sealed class TurnRunner(
             return Skip(turn, reason);
         }
 
-        if (await FindHoldAsync(turn, cancellationToken) is { } hold)
+        if (FindHold(turn) is { } hold)
         {
-            timer.Restart();
+            step.Timer.Restart();
             return turn with { Message = hold };
         }
 
@@ -107,15 +99,15 @@ internal sealed class TurnRunner(
         {
             const string Silent = "its supervisor is not responding";
             var timeout = machine is { Trouble: null, Report: not null } ? s_acknowledgeTimeout : s_acknowledgeDelay;
-            return rollout.SkipsUnavailable && timer.Elapsed > timeout
+            return rollout.SkipsUnavailable && step.Timer.Elapsed > timeout
                 ? Skip(turn, Silent)
                 : turn with
                 {
-                    Message = timer.Elapsed > s_acknowledgeDelay ? Silent : null,
+                    Message = step.Timer.Elapsed > s_acknowledgeDelay ? Silent : null,
                 };
         }
 
-        if (RolloutPlanner.FindObstacle(rollout, machine, machines) is { } obstacle)
+        if (RolloutPlanner.FindObstacle(rollout, machine, step.Machines) is { } obstacle)
         {
             return Fail(turn, obstacle);
         }
@@ -138,23 +130,17 @@ internal sealed class TurnRunner(
             _ => null,
         };
 
-    // An upgrade or CA rotation that starts during a turn waits for that turn, so only the next one waits for it.
-    private async Task<string?> FindHoldAsync(Turn turn, CancellationToken cancellationToken)
+    private string? FindHold(Turn turn)
     {
-        if (gate is not null && await gate.IsPausedAsync(cancellationToken))
+        if (step.IsPaused)
         {
             return DisruptionPolicy.PausedMessage;
         }
 
-        var evacuating = machines.FirstOrDefault(other =>
+        var evacuating = step.Machines.FirstOrDefault(other =>
             other.Name != turn.Machine && other.Node is { } node && NodeEvacuation.IsInProgress(node, time.GetUtcNow())
         );
-        if (evacuating is not null)
-        {
-            return $"pods are moving off unhealthy node {evacuating.Name}";
-        }
-
-        return turn.IsInProgress ? null : await new RolloutStore(client).FindMaintenanceAsync(cancellationToken);
+        return evacuating is null ? null : $"pods are moving off unhealthy node {evacuating.Name}";
     }
 
     private async Task<Turn> GrantAsync(
@@ -166,9 +152,10 @@ internal sealed class TurnRunner(
     {
         var granted = turn with { Phase = phase };
         var obstacle = rollout.IsReboot ? await WhyNeededAsync(machine, cancellationToken) : null;
-        if (obstacle is null && gate is not null)
+        if (obstacle is null && step.Gate is { } gate)
         {
-            obstacle = await gate.TryGrantAsync(rollout, granted, machine.Member, cancellationToken);
+            var verdict = await gate.TryGrantAsync(rollout, granted, machine.Member, cancellationToken);
+            obstacle = verdict.IsAllowed ? null : verdict.Message;
         }
 
         return obstacle is null ? granted : turn with { Message = obstacle };
@@ -177,20 +164,22 @@ internal sealed class TurnRunner(
     private async Task<string?> WhyNeededAsync(TurnMachine machine, CancellationToken cancellationToken)
     {
         // A bad kernel may take a while to crash.
-        var rebooted = rollout.Turns.Where(t => t.Phase == TurnPhase.Done).Select(t => machines.Named(t.Machine));
+        var rebooted = rollout.Turns.Where(t => t.Phase == TurnPhase.Done).Select(t => step.Machines.Named(t.Machine));
         if (rebooted.FirstOrDefault(other => other?.Trouble is not null) is { } relapsed)
         {
             return $"{relapsed.Name} has failed since its reboot: {relapsed.Trouble}";
         }
 
-        var others = machines.Where(other => other.IsServer && other.Name != machine.Name).ToList();
+        var others = step.Machines.Where(other => other.IsServer && other.Name != machine.Name).ToList();
         if (machine.IsServer && others.Count > 0 && others.TrueForAll(other => other.Trouble is not null))
         {
             return $"no other server is healthy; {others[0].Name}: {others[0].Trouble}";
         }
 
-        var cordoned = machines.Where(other => other.Node?.Spec?.Unschedulable == true).Select(other => other.Name);
-        return await new StorageCheck(client, time).WhyNeededAsync(machine.Name, cordoned, cancellationToken);
+        var cordoned = step
+            .Machines.Where(other => other.Node?.Spec?.Unschedulable == true)
+            .Select(other => other.Name);
+        return await new StorageCheck(step.Client, time).WhyNeededAsync(machine.Name, cordoned, cancellationToken);
     }
 
     private async Task<Turn> DrainAsync(Turn turn, TurnMachine machine, CancellationToken cancellationToken)
@@ -204,9 +193,9 @@ internal sealed class TurnRunner(
             }
 
             // The plan is stored before the first eviction, so that another server knows what has to come back.
-            await Cordon.TakeAsync(client, node, cancellationToken);
+            await Cordon.TakeAsync(step.Client, node, cancellationToken);
             var planned = await _drain.PlanAsync(machine.Name, cancellationToken);
-            var isOnlyNode = machines.Count(other => other.Node is not null) == 1;
+            var isOnlyNode = step.Machines.Count(other => other.Node is not null) == 1;
             return turn with { Drain = isOnlyNode ? planned with { Pods = [] } : planned };
         }
 
@@ -215,7 +204,7 @@ internal sealed class TurnRunner(
             return Fail(turn, "it was uncordoned during the drain");
         }
 
-        return await _drain.StepAsync(node, plan, timer.Elapsed, cancellationToken) is { } remaining
+        return await _drain.StepAsync(node, plan, step.Timer.Elapsed, cancellationToken) is { } remaining
             ? turn with
             {
                 Message = remaining,
@@ -252,11 +241,11 @@ internal sealed class TurnRunner(
         var trouble = machine.Trouble;
         if (machine.Node is { } node && turn.Drain is { } plan)
         {
-            await Cordon.ReleaseAsync(client, node, cancellationToken);
+            await Cordon.ReleaseAsync(step.Client, node, cancellationToken);
             trouble ??= await _drain.FindUnrecoveredAsync(node, plan, turn.Since, cancellationToken);
         }
 
-        return timer.HasHeld(trouble is null, s_stableTime) || rollout.IsCancelling
+        return step.Timer.HasHeld(trouble is null, s_stableTime) || rollout.IsCancelling
             ? turn with
             {
                 Phase = TurnPhase.Done,

@@ -1,5 +1,10 @@
+using System.Net;
+using System.Text.Json;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
+using Trireme.Client.Events;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Packaging;
 using Trireme.Primitives;
 using Trireme.Storage;
@@ -49,7 +54,7 @@ internal interface IUpgradeHands
 /// <summary>
 /// Follows orders on one machine: fetches the program, and when the machine has its turn, runs it. If the machine is not well then, it goes back by itself, whether anybody can be asked or not.
 /// </summary>
-internal sealed class UpgradeFollower(string machine, bool isServer, MachinePrograms programs, IUpgradeChannel channel, IUpgradeHands hands, TimeProvider time, ILogger logger)
+internal sealed class UpgradeFollower(string machine, bool isServer, MachinePrograms programs, RolloutChannel channel, IUpgradeHands hands, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan s_idle = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
@@ -60,22 +65,30 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
 
     public string Architecture { get; init; } = CpuArchitecture.This;
 
+    /// <summary>Spares the reads while no upgrade is in progress.</summary>
+    public ObjectWatch<ConfigMap>? Watch { get; init; }
+
+    /// <summary>Null on a witness, which has no Node.</summary>
+    public IEventRecorder? Events { get; init; }
+
     /// <summary>Returns why the machine must not run the binary at a path, or null if it may.</summary>
     public Func<string, CancellationToken, Task<string?>> CheckBinary { get; init; } = (_, _) => Task.FromResult<string?>(null);
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         await BeginAsync(cancellationToken);
+        var retries = new RetryLog("check for an upgrade", time, logger);
         while (true)
         {
             var rolling = false;
             try
             {
                 rolling = await LookAsync(cancellationToken);
+                retries.Succeeded();
             }
             catch (Exception e) when (e is ApiException or ApiUnavailableException or StoreUnavailableException)
             {
-                logger.LogDebug("Failed to check for a pending upgrade: {Reason}", e.Message);
+                retries.Failed(e);
             }
 
             await Polling.NextAsync(rolling ? s_interval : s_idle, time, cancellationToken);
@@ -108,8 +121,20 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
         return order is not null;
     }
 
-    private async Task<UpgradeOrder?> OrderAsync(CancellationToken cancellationToken) =>
-        await channel.ReadAsync(cancellationToken) is { State: UpgradeState.Rolling } order && programs.Choice.Failure?.Order != order.Id ? order.For(Architecture) : null;
+    internal async Task<UpgradeOrder?> OrderAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            var text = UpgradeOrders.IsIdle(Watch) ? null : (await channel.ReadAsync(cancellationToken)).Text;
+            return UpgradeOrders.Parse(text, UpgradeJson.Default.UpgradeOrder) is { State: UpgradeState.Rolling } order && programs.Choice.Failure?.Order != order.Id
+                ? order.For(Architecture)
+                : null;
+        }
+        catch (ApiException e) when (e.Code == HttpStatusCode.Forbidden)
+        {
+            return null; // a cluster in which no order was ever given has no role for it
+        }
+    }
 
     private ProgramHash? EnginesOf(string orderId) => UpgradeTarget.EnginesOf(orderId).GetValueOrDefault(Architecture);
 
@@ -240,7 +265,7 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
         if (trouble is { } reason)
         {
             logger.LogError("Health check failed on {Program}, rolling back: {Reason}", programs.Choice.Chosen.Main.Describe(), reason);
-            channel.Event("Warning", "UpgradeReverted", $"Health check failed on the new binary, rolling back: {reason}");
+            Events?.OfNode(machine, "Warning", "UpgradeReverted", $"Health check failed on the new binary, rolling back: {reason}");
             programs.Save(programs.Choice.GoBack(reason));
             hands.RecordRollback(reason);
             await hands.RevertEnginesAsync(cancellationToken);
@@ -255,7 +280,8 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
             await hands.RenewImagesAsync(cancellationToken);
         }
 
-        channel.Event("Normal", "Upgraded", $"The machine is healthy on {programs.Choice.Chosen.Main.Describe()}; kubelet and proxy run {programs.Choice.Chosen.Node.Describe()}");
+        Events?.OfNode(
+            machine, "Normal", "Upgraded", $"The machine is healthy on {programs.Choice.Chosen.Main.Describe()}; kubelet and proxy run {programs.Choice.Chosen.Node.Describe()}");
     }
 
     // Another supervisor goes on from here as soon as it starts; this one goes on if it stays what it is.
@@ -288,6 +314,6 @@ internal sealed class UpgradeFollower(string machine, bool isServer, MachineProg
             Changing = changing || choice.Trial is not null,
             Failure = choice.Failure,
         };
-        await channel.ReportAsync(report, cancellationToken);
+        await channel.ReportAsync(JsonSerializer.Serialize(report, UpgradeJson.Default.ProgramReport), cancellationToken);
     }
 }

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Trireme.Cluster.Channels;
 
 namespace Trireme.Cluster.Upgrades;
 
@@ -33,6 +34,9 @@ public sealed record UpgradeTurn(string Machine, MachinePart Part);
 /// <summary>The order that all machines run one program: given by an administrator, carried on by the servers, followed by each machine when it has its turn.</summary>
 public sealed record UpgradeOrder
 {
+    /// <summary>The reason of a cancelled order, which earlier releases see as a failed one.</summary>
+    internal const string Cancelled = "it was cancelled";
+
     /// <summary>Tells it from others for the same program, and names its engines: see <see cref="UpgradeTarget"/>.</summary>
     public required string Id { get; init; }
 
@@ -68,6 +72,9 @@ public sealed record UpgradeOrder
             ? target with { Program = program }
             : null;
 
+    /// <summary>The order after a failure or a cancellation.</summary>
+    internal UpgradeOrder Stop(string reason) => this with { Turn = null, State = UpgradeState.Failed, Reason = reason };
+
     /// <summary>The order as machines of one architecture follow it; null if it has no binary for them.</summary>
     internal UpgradeOrder? For(string architecture) => Target().For(architecture) is { } program
         ? this with { Program = program, Former = FormerTarget()?.For(architecture) }
@@ -78,7 +85,7 @@ public sealed record UpgradeOrder
 public sealed record ProgramReport
 {
     /// <summary>Nodes may write to their own Node only: a machine that lies speaks for itself.</summary>
-    public const string Annotation = "trireme.dev/program";
+    public const string Annotation = RolloutTopic.UpgradeAnnotation;
 
     /// <summary>What runs its control plane; null on a worker.</summary>
     public ProgramId? ControlPlane { get; init; }

@@ -1,8 +1,8 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Joining;
 
 namespace Trireme.Cluster.Upgrades;
@@ -16,15 +16,9 @@ public sealed record KeptOrder(UpgradeOrder? Order, string? ResourceVersion);
 /// <param name="client">The API, with the rights for what is done.</param>
 public sealed class UpgradeOrders(IApiClient client)
 {
-    private const string Key = "order";
-
     /// <summary>Reads it.</summary>
     /// <exception cref="ApiException">The reader may not, or not yet.</exception>
-    public async Task<KeptOrder> ReadAsync(CancellationToken cancellationToken)
-    {
-        var map = await client.FindAsync<ConfigMap>(JoinMaterial.System, JoinMaterial.UpgradeName, cancellationToken);
-        return new KeptOrder(Parse(map?.Data?.GetValueOrDefault(Key), UpgradeJson.Default.UpgradeOrder), map?.Metadata.ResourceVersion);
-    }
+    public async Task<KeptOrder> ReadAsync(CancellationToken cancellationToken) => In(await RolloutTopic.Upgrade.FindAsync(client, cancellationToken));
 
     /// <summary>Lets nodes read it; an older cluster has no such role.</summary>
     public async Task AllowNodesAsync(CancellationToken cancellationToken)
@@ -40,22 +34,22 @@ public sealed class UpgradeOrders(IApiClient client)
     /// <param name="order">What is to be there.</param>
     /// <param name="cancellationToken">Ends the attempt.</param>
     /// <returns>False when somebody else was faster: read again.</returns>
-    public async Task<bool> TryWriteAsync(KeptOrder before, UpgradeOrder order, CancellationToken cancellationToken)
+    public Task<bool> TryWriteAsync(KeptOrder before, UpgradeOrder order, CancellationToken cancellationToken) =>
+        RolloutTopic.Upgrade.TryWriteAsync(client, before.ResourceVersion, JsonSerializer.Serialize(order, UpgradeJson.Default.UpgradeOrder), cancellationToken);
+
+    /// <summary>Ends an order, so that no further machine gets a turn. Servers of every release obey this.</summary>
+    /// <exception cref="PhaseException">It is no longer in progress.</exception>
+    internal async Task CancelAsync(string id, CancellationToken cancellationToken)
     {
-        var map = new ConfigMap
+        while (await ReadAsync(cancellationToken) is { Order: { State: UpgradeState.Rolling } order } kept && order.Id == id)
         {
-            Metadata = new ObjectMeta { Name = JoinMaterial.UpgradeName, Namespace = JoinMaterial.System, ResourceVersion = before.ResourceVersion },
-            Data = new Dictionary<string, string> { [Key] = JsonSerializer.Serialize(order, UpgradeJson.Default.UpgradeOrder) },
-        };
-        try
-        {
-            await (before.ResourceVersion is null ? client.CreateAsync(map, cancellationToken) : client.UpdateAsync(map, cancellationToken));
-            return true;
+            if (await TryWriteAsync(kept, order.Stop(UpgradeOrder.Cancelled), cancellationToken))
+            {
+                return;
+            }
         }
-        catch (ApiException e) when (e.IsConflict || e.IsAlreadyExists || e.IsNotFound)
-        {
-            return false;
-        }
+
+        throw new PhaseException("The upgrade ended before it could be cancelled: see 'trireme rollout status'");
     }
 
     /// <summary>Gives the order that all machines run a program. The same order twice is one.</summary>
@@ -135,7 +129,9 @@ public sealed class UpgradeOrders(IApiClient client)
 
     /// <summary>Whether a working watch shows that no upgrade is in progress.</summary>
     internal static bool IsIdle(ObjectWatch<ConfigMap>? watch) =>
-        watch?.Current is { } current && Parse(current.Value?.Data?.GetValueOrDefault(Key), UpgradeJson.Default.UpgradeOrder) is not { State: UpgradeState.Rolling };
+        watch?.Current is { } current && In(current.Value).Order is not { State: UpgradeState.Rolling };
+
+    internal static KeptOrder In(ConfigMap? map) => new(Parse(RolloutTopic.Upgrade.TextIn(map), UpgradeJson.Default.UpgradeOrder), map?.Metadata.ResourceVersion);
 
     internal static T? Parse<T>(string? text, JsonTypeInfo<T> type)
         where T : class

@@ -2,6 +2,7 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Packaging;
 using Trireme.Storage;
@@ -43,7 +44,7 @@ internal static class UpgradeSurvey
         var all = machines.ToList();
         foreach (var member in members.Where(member => machines.All(m => m.Name != member.Describe())))
         {
-            var report = store is null ? null : await WitnessUpgradeChannel.HearAsync(store, member, target, cancellationToken);
+            var report = store is null ? null : await ReadWitnessAsync(store, member, target, cancellationToken);
             all.Add(new UpgradeMachine(member.Describe(), false, report)
             {
                 IsWitness = true,
@@ -53,5 +54,23 @@ internal static class UpgradeSurvey
         }
 
         return all;
+    }
+
+    /// <summary>The architectures for which witnesses get a copy of an order.</summary>
+    public static IEnumerable<string> ArchitecturesOf(UpgradeTarget target) =>
+        target.Builds?.Keys.Intersect(CpuArchitecture.All) ?? [CpuArchitecture.This];
+
+    private static async Task<ProgramReport?> ReadWitnessAsync(IRevisionedStore store, EtcdMember member, UpgradeTarget target, CancellationToken cancellationToken)
+    {
+        foreach (var architecture in ArchitecturesOf(target))
+        {
+            var text = await RolloutTopic.UpgradeOf(architecture).ReadWitnessAsync(store, member.Name, cancellationToken);
+            if (UpgradeOrders.Parse(text, UpgradeJson.Default.ProgramReport) is { } report)
+            {
+                return report with { Architecture = architecture };
+            }
+        }
+
+        return null;
     }
 }

@@ -1,5 +1,6 @@
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Turns;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;
@@ -16,12 +17,14 @@ internal sealed class AlertRules(TimeProvider time)
     public const string RebootStopped = "TriremeRebootStopped";
     public const string SettingsRolloutStopped = "TriremeSettingsRolloutStopped";
     public const string UpgradeFailed = "TriremeUpgradeFailed";
+    public const string MaintenanceStalled = "TriremeMaintenanceStalled";
     public const string ControllersStalled = "TriremeControllersStalled";
 
     public const string Critical = "critical";
     public const string Warning = "warning";
 
     private const string WholeCluster = "Cluster";
+    private const int MinStallSeconds = 10 * 60;
 
     private static readonly TimeSpan s_quorumDelay = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_stallDelay = TimeSpan.FromMinutes(2);
@@ -33,6 +36,7 @@ internal sealed class AlertRules(TimeProvider time)
     private static readonly TimeSpan s_certificateDelay = TimeSpan.FromMinutes(3);
 
     private readonly OutageRules _outages = new(time);
+    private readonly PhaseTimer _progress = new(time);
     private bool _hadQuorum;
     private bool _hadMargin;
     private (string? Machine, long Since) _maintenance;
@@ -48,6 +52,7 @@ internal sealed class AlertRules(TimeProvider time)
         RebootStopped,
         SettingsRolloutStopped,
         UpgradeFailed,
+        MaintenanceStalled,
         ControllersStalled,
         .. OutageRules.Names,
     ];
@@ -67,6 +72,7 @@ internal sealed class AlertRules(TimeProvider time)
             {
                 Subject = WholeCluster,
             },
+            new(MaintenanceStalled, Warning, FindStall(cluster.Running)) { Subject = WholeCluster },
             .. _outages.Observe(config, cluster, PlannedOutage(cluster)),
         ];
 
@@ -178,5 +184,23 @@ internal sealed class AlertRules(TimeProvider time)
         }
 
         return time.GetElapsedTime(_maintenance.Since) < s_maintenanceLimit ? _maintenance.Machine : null;
+    }
+
+    // Timeouts do not end a rollout that is paused, has lost its conductor, or rotates CAs and so needs every machine.
+    private string? FindStall(Rollout? rollout)
+    {
+        var phases = rollout?.Turns.Select(turn => $"{turn.Machine}={turn.Phase}") ?? [];
+        _progress.Observe($"{rollout?.TurnId} {rollout?.State} {string.Join(' ', phases)}");
+        if (rollout is null || _progress.Elapsed.TotalSeconds < Math.Max(2 * rollout.TimeoutSeconds, MinStallSeconds))
+        {
+            return null;
+        }
+
+        var turn = rollout.Current is { } current ? $"{current.Machine} is {rollout.Describe(current)}" : null;
+        var reason = string.Join(
+            "; ",
+            new[] { turn, rollout.Message }.OfType<string>().DefaultIfEmpty("no server acts")
+        );
+        return Explain($"The {rollout.Title} makes no progress", $"{reason}. Run 'trireme rollout status'.");
     }
 }

@@ -2,6 +2,7 @@ using Trireme.Api;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.Turns;
 
 namespace Trireme.Cluster.Notifications;
 
@@ -41,7 +42,8 @@ internal sealed record ClusterFacts
     /// <summary>Why an upgrade has stopped, if it has.</summary>
     public string? UpgradeProblem { get; init; }
 
-    public bool IsUpgrading { get; init; }
+    /// <summary>The rollout that is in progress, if any.</summary>
+    public Rollout? Running { get; init; }
 
     /// <summary>What the leading controller manager reports; null while that is unknown.</summary>
     public IReadOnlyList<Outage>? Outages { get; init; }

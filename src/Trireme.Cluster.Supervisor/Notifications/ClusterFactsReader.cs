@@ -3,11 +3,11 @@ using Trireme.Api;
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Turns;
-using Trireme.Cluster.Upgrades;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;
@@ -27,6 +27,12 @@ internal sealed class ClusterFactsReader(
     private ClusterFacts _facts = new();
     private long? _nodesRead;
     private DateTimeOffset? _leaseRenewed;
+
+    /// <summary>Spares reads while it runs.</summary>
+    public ObjectWatch<ConfigMap> OrderWatch { get; init; } = RolloutTopic.Upgrade.CreateWatch(time, logger);
+
+    /// <inheritdoc cref="OrderWatch"/>
+    public ObjectWatch<ConfigMap> PlanWatch { get; init; } = RolloutTopic.Rotation.CreateWatch(time, logger);
 
     public async Task<ClusterFacts> ReadAsync(
         MachineConfig config,
@@ -83,13 +89,21 @@ internal sealed class ClusterFactsReader(
 
     private async Task<ClusterFacts> ReadRecordsAsync(CancellationToken cancellationToken)
     {
-        var rollouts = await new RolloutStore(client).PeekAsync(cancellationToken);
-        var latest = rollouts.Latest;
+        var rollouts = new RolloutSet(
+            new(await new RolloutStore(client).PeekAsync(cancellationToken), null, 0),
+            await OrderWatch.FindAsync(client, cancellationToken),
+            await PlanWatch.FindAsync(client, cancellationToken)
+        );
+        var latest = rollouts.Record.Latest;
         return _facts with
         {
             Snapshot = await SnapshotRecord.ReadAsync(client, cancellationToken),
             InMaintenance = latest?.Current is { IsInProgress: true } turn ? turn.Machine : null,
-            RebootProblem = rollouts.RebootFailure,
+            Running = rollouts.Next is { IsActive: true } running ? running : null,
+            RebootProblem = rollouts.Record.RebootFailure,
+            UpgradeProblem = rollouts.Upgrade is { State: RolloutState.Failed } failed
+                ? $"{failed.Message}. Run 'trireme upgrade plan'."
+                : null,
             SettingsProblem = SettingsProblemOf(latest, time.GetUtcNow()),
         };
     }
@@ -113,7 +127,8 @@ internal sealed class ClusterFactsReader(
             (false, _) => "no controller manager leads, so failed pods are not replaced either",
 
             // The older release leads during an upgrade, and may not write reports.
-            (_, false) when !_facts.IsUpgrading => "the leading controller manager does not report on them",
+            (_, false) when _facts.Running?.Kind != Rollout.Upgrade =>
+                "the leading controller manager does not report on them",
             _ => null,
         };
         return _facts with
@@ -161,15 +176,7 @@ internal sealed class ClusterFactsReader(
         }
 
         var servers = KnownMachine.Of(nodes).Count(machine => machine.IsServer);
-        var upgrade = (await new UpgradeOrders(client).ReadAsync(cancellationToken)).Order;
-        return _facts with
-        {
-            Certificates = certificates,
-            Servers = servers,
-            IsUpgrading = upgrade?.State == UpgradeState.Rolling,
-            UpgradeProblem =
-                upgrade?.State == UpgradeState.Failed ? $"{upgrade.Reason}. Run 'trireme upgrade plan'." : null,
-        };
+        return _facts with { Certificates = certificates, Servers = servers };
     }
 
     private async Task<ClusterFacts> ReadWitnessAsync(KnownMachine witness, CancellationToken cancellationToken)

@@ -39,6 +39,9 @@ public sealed record ClusterStatus
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Rollout? Rollout { get; init; }
 
+    /// <inheritdoc cref="RolloutStatus.Rollouts"/>
+    public IReadOnlyList<Rollout> Rollouts { get; init; } = [];
+
     /// <summary>The built-in parts that are switched off; null without a machine's settings.</summary>
     public IReadOnlyList<string>? Disabled { get; init; }
 

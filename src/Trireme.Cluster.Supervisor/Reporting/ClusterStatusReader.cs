@@ -7,7 +7,6 @@ using Trireme.Api.Models.Discovery.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
 using Trireme.Client;
-using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Engines;
@@ -17,7 +16,6 @@ using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Supervision;
 using Trireme.Cluster.Turns;
-using Trireme.Cluster.Upgrades;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Reporting;
@@ -49,12 +47,10 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var leasesTask = TryAsync(LeadersAsync, "Leases", warnings, cancellationToken);
         var sliceTask = TryAsync(stop => client.FindAsync<EndpointSlice>("default", "kubernetes", stop), "API servers", warnings, cancellationToken);
         var snapshotTask = TryAsync<List<SnapshotRecord>>(async stop => await SnapshotRecord.ReadAsync(client, stop) is { } taken ? [taken] : [], "Snapshots", warnings, cancellationToken);
-        var authoritiesTask = TryAsync(async stop => (await new AuthorityRecord(client).ReadAsync(stop))?.Plan, "Certificate authorities", warnings, cancellationToken);
-        var upgradeTask = TryAsync(async stop => (await new UpgradeOrders(client).ReadAsync(stop)).Order, "Upgrades", warnings, cancellationToken);
         var membersTask = TryAsync(stop => MembersAsync(directory, QuorumTimeout, time, stop), "etcd members", warnings, cancellationToken, QuorumTimeout);
         var supervisorTask = TryAsync(SupervisorAsync, "This machine's supervisor", warnings, cancellationToken);
         var storageTask = TryAsync(stop => StorageHealth.ReadAsync(client, time, stop), "Replicated storage", [], cancellationToken);
-        var rolloutsTask = TryAsync<RolloutRecord>(async stop => await new RolloutStore(client).PeekAsync(stop), "Rollouts", [], cancellationToken);
+        var rolloutsTask = TryAsync<RolloutSet>(async stop => await new RolloutStore(client).PeekAllAsync(stop), "Rollouts", warnings, cancellationToken);
         var automationTask = AutomationAsync(warnings, cancellationToken);
         var nodes = (await nodesTask ?? []).Select(Read).OrderBy(n => n.Name, StringComparer.Ordinal).ToList();
         var members = await membersTask;
@@ -70,7 +66,6 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         AddWarnings(warnings, tended ? quorum : null, servers, leases, nodes, zones);
         warnings.AddRange(EngineWarnings(tended ? members ?? [] : [], await nodesTask ?? []));
         warnings.AddRange(CertificateFacts.Warnings(await nodesTask ?? [], time.GetUtcNow()));
-        warnings.AddRange(await authoritiesTask is { } plan ? AuthorityConductor.Warnings(plan, await nodesTask ?? []) : []);
         warnings.AddRange(Room(tended ? members ?? [] : [], config));
         warnings.AddRange(Faults(await supervisorTask));
         warnings.AddRange(directory is not null && ContainerdDropIns.LastRejection(directory) is { } rejection ? [rejection] : []);
@@ -86,18 +81,13 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             warnings.Add(fallback);
         }
 
-        if (await upgradeTask is { State: UpgradeState.Failed } upgrade)
-        {
-            warnings.Add($"the upgrade to {upgrade.Program.Describe()} has stopped: {upgrade.Reason}. Run 'trireme upgrade plan' on a server to see what blocks it");
-        }
-
         if (automation?.Paused is { } pause)
         {
             warnings.Add($"automation has been paused since {pause.Since:u} ({pause.Reason}): etcd is not repaired until you run 'trireme automation resume'");
         }
 
-        var rollouts = await rolloutsTask ?? new RolloutRecord();
-        warnings.AddRange(RebootStatus.Of(rollouts, await nodesTask ?? []).Warnings());
+        var rollouts = await rolloutsTask is { } all ? RolloutStatus.Of(all, await nodesTask ?? []) : null;
+        warnings.AddRange(rollouts?.Warnings ?? []);
         var storage = await storageTask;
         if (storage is { State: not StorageState.Healthy })
         {
@@ -116,7 +106,8 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             Snapshot = snapshot,
             Automation = automation,
             Storage = storage,
-            Rollout = rollouts.Latest,
+            Rollout = (await rolloutsTask)?.Record.Latest,
+            Rollouts = rollouts?.Rollouts ?? [],
             Disabled = config is null ? null : BuiltInNames.Format(config.Disabled).Split(',', StringSplitOptions.RemoveEmptyEntries),
             Warnings = warnings,
         };

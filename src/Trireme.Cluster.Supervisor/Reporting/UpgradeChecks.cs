@@ -26,11 +26,8 @@ internal sealed record UpgradeCircumstances
     /// <summary>Free room where this machine keeps programs, and what a program takes, both in bytes.</summary>
     public (long Free, long Program) Room { get; init; }
 
-    /// <summary>Whether a CA rotation has steps left.</summary>
-    public bool IsRotatingCa { get; init; }
-
-    /// <summary>The last reboot or settings rollout.</summary>
-    public Rollout? Rollout { get; init; }
+    /// <summary>The rollouts that are in progress.</summary>
+    public IReadOnlyList<Rollout> Rollouts { get; init; } = [];
 
     /// <summary>Whether an operator has paused automation.</summary>
     public bool IsPaused { get; init; }
@@ -71,14 +68,11 @@ internal static class UpgradeChecks
     {
         // A rollback must stay possible: the new version may be the cause of either.
         var result = seen.Order?.FormerTarget()?.Includes(seen.Program.Hash) == true ? CheckResult.Noted : CheckResult.Refused;
-        if (seen.IsRotatingCa)
+        foreach (var rollout in seen.Rollouts.Where(rollout => rollout.Kind != Rollout.Upgrade))
         {
-            yield return new("ca-rotation", result, "a CA rotation is in progress, which also restarts etcd members: let it finish before an upgrade");
-        }
-
-        if (seen.Rollout is { IsActive: true } rollout)
-        {
-            yield return new("rollout", rollout.IsReboot ? CheckResult.Refused : result, $"a {rollout.Title} is in progress: see 'trireme status'");
+            // The previous version may know nothing of reboots, and would leave a node cordoned.
+            var name = rollout.Kind == Rollout.CaRotation ? "ca-rotation" : "rollout";
+            yield return new(name, rollout.IsReboot ? CheckResult.Refused : result, $"{rollout.InProgressMessage}: see 'trireme rollout status'");
         }
 
         if (seen.IsPaused)

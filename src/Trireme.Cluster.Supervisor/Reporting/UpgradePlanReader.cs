@@ -2,12 +2,10 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
-using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Turns;
 using Trireme.Cluster.Upgrades;
-using Trireme.Primitives;
 
 namespace Trireme.Cluster.Reporting;
 
@@ -27,7 +25,8 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
     {
         var status = await ReadStatusAsync(cancellationToken);
         var (machines, members) = await SurveyAsync(status, target, cancellationToken);
-        var order = (await new UpgradeOrders(client).ReadAsync(cancellationToken)).Order;
+        var rollouts = await new RolloutStore(client).LoadAllAsync(cancellationToken);
+        var order = rollouts.Order.Order;
         var turns = UpgradePlanner.Turns(target, machines);
         return new UpgradePlan
         {
@@ -48,8 +47,7 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
                 Order = order,
                 Snapshot = await SnapshotRecord.ReadAsync(client, cancellationToken),
                 Room = (new DriveInfo(directory.Root).AvailableFreeSpace, bytes),
-                IsRotatingCa = await IsRotatingCaAsync(cancellationToken),
-                Rollout = await new RolloutStore(client).ReadAsync(cancellationToken),
+                Rollouts = rollouts.Queue,
                 IsPaused = status.Automation?.Paused is not null,
                 Routes = config.Runs(BuiltIn.Ingress) ? await UpgradeRouteChecks.ReadAsync(client, cancellationToken) : [],
                 Storage = status.Storage,
@@ -75,17 +73,5 @@ public sealed class UpgradePlanReader(IApiClient client, MachineDirectory direct
         var machines = UpgradeSurvey.Of(nodes.Items, list, address => servers.Any(s => s.Ready && s.Address == new IPEndPoint(address, Ports.ApiServer).ToString()));
         await using var store = config.HoldsStore ? EtcdMembers.OpenStore(directory, config.AdvertiseAddress, time) : null;
         return (await machines.WithWitnessesAsync(list, store, target, cancellationToken), list);
-    }
-
-    private async Task<bool> IsRotatingCaAsync(CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await new AuthorityRecord(client).ReadAsync(cancellationToken) is { Plan.IsSettled: false };
-        }
-        catch (ConfigurationException)
-        {
-            return false; // No machine follows a damaged plan.
-        }
     }
 }

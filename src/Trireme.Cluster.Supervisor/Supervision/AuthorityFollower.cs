@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Authorities;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Primitives;
@@ -15,13 +16,13 @@ namespace Trireme.Cluster.Supervision;
 /// <param name="directory">The machine.</param>
 /// <param name="config">Its configuration.</param>
 /// <param name="channel">By which the machine hears of it.</param>
-/// <param name="conductor">Takes the cluster further; null on what is no server.</param>
+/// <param name="getKey">Fetches the private key of a CA as PEM text, or throws while it has not arrived.</param>
 /// <param name="restartStore">Restarts etcd through the disruption gate; false when that has to wait.</param>
 /// <param name="time">Clock.</param>
 /// <param name="logger">Log.</param>
 internal sealed class AuthorityFollower(
-    MachineDirectory directory, Func<MachineConfig> config, IAuthorityChannel channel, AuthorityConductor? conductor, Func<CancellationToken, Task<bool>> restartStore,
-    TimeProvider time, ILogger logger)
+    MachineDirectory directory, Func<MachineConfig> config, RolloutChannel channel, Func<string, CancellationToken, Task<string>> getKey,
+    Func<CancellationToken, Task<bool>> restartStore, TimeProvider time, ILogger logger)
 {
     /// <summary>By when every component has read its files again: the slowest, the machine's balancer, takes up to ten seconds.</summary>
     internal static readonly TimeSpan TakeUp = TimeSpan.FromSeconds(15);
@@ -40,15 +41,17 @@ internal sealed class AuthorityFollower(
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        var retries = new RetryLog("follow the cluster's CAs", time, logger);
         while (true)
         {
             try
             {
                 await SyncAsync(cancellationToken);
+                retries.Succeeded();
             }
             catch (Exception e) when (ExpectedFailure.Is(e) || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
             {
-                logger.LogDebug("Failed to sync the cluster's CAs, will retry: {Reason}", e.Message);
+                retries.Failed(e);
             }
 
             await Polling.NextAsync(s_interval, time, cancellationToken);
@@ -63,13 +66,8 @@ internal sealed class AuthorityFollower(
             return;
         }
 
-        var isDone = await channel.ReadAsync(cancellationToken) is not { } plan || await FollowAsync(plan, cancellationToken);
-        if (conductor is not null)
-        {
-            await conductor.StepAsync(cancellationToken);
-        }
-
-        if (isDone && conductor is not { IsIdle: false })
+        var isCurrent = (await channel.ReadAsync(cancellationToken)).Text is not { } text || await FollowAsync(AuthorityRecord.Parse(text), cancellationToken);
+        if (isCurrent)
         {
             _changes.Settle();
         }
@@ -107,7 +105,7 @@ internal sealed class AuthorityFollower(
         }
 
         await Task.Delay(TakeUp, time, cancellationToken);
-        await channel.SayAsync(plan.Revision, cancellationToken);
+        await channel.ReportAsync(RotationProgress.ReportOf(plan), cancellationToken);
         _takenUp = plan.Revision;
         logger.LogInformation("Applied CA revision {Revision}", plan.Revision);
         return true;
@@ -141,7 +139,7 @@ internal sealed class AuthorityFollower(
         if (present.Pem.CertificatePem != trust.Bundle)
         {
             var isSame = CertificateInspection.PublicKeyHash(present.Certificate) == trust.Trusted[0].Id;
-            var key = isSame ? present.Pem.PrivateKeyPem : await channel.GetKeyAsync(trust.Trusted[0].Id, cancellationToken);
+            var key = isSame ? present.Pem.PrivateKeyPem : await getKey(trust.Trusted[0].Id, cancellationToken);
             if (!isSame && name == PkiDirectory.ClusterCa)
             {
                 RecoveryKey.Keep(_pki);
@@ -162,7 +160,7 @@ internal sealed class AuthorityFollower(
         PrivateFile.Write(_pki.PathOf(TokenKeyPair.PublicFile), string.Concat(trusted.Select(t => t.TokenKey)), durable: true);
         if (signs && TokenKeyPair.Read(_pki.Root).Public != trusted[0].TokenKey)
         {
-            PrivateFile.Write(_pki.PathOf(TokenKeyPair.PrivateFileName), await channel.GetKeyAsync(trusted[0].TokenKeyName, cancellationToken), durable: true);
+            PrivateFile.Write(_pki.PathOf(TokenKeyPair.PrivateFileName), await getKey(trusted[0].TokenKeyName, cancellationToken), durable: true);
         }
     }
 
@@ -191,13 +189,7 @@ internal sealed class AuthorityFollower(
         }
 
         // One that does not run yet will read the new one.
-        var runs = current.Components.Contains(MachineComponents.Etcd);
-        if (runs && !await channel.IsTurnAsync(plan, cancellationToken))
-        {
-            return false;
-        }
-
-        if (runs && !await restartStore(cancellationToken))
+        if (current.Components.Contains(MachineComponents.Etcd) && !await restartStore(cancellationToken))
         {
             return false;
         }

@@ -46,23 +46,26 @@ internal sealed class RebootAction(MachineDirectory directory, MachineReboot? re
     public TurnReport Describe() =>
         new(boot) { NeedsReboot = IsRequired, RebootObstacle = reboot is null ? MachineReboot.Unavailable : null };
 
-    public async Task<string?> RunAsync(TurnContext turn, CancellationToken cancellationToken)
+    public async Task<TurnOutcome> RunAsync(TurnContext turn, CancellationToken cancellationToken)
     {
         if (turn.Boot != boot)
         {
             // A cold start can take longer than the restart for which the check is timed.
-            return await ProveHealthAsync(cancellationToken) is null ? null : await ProveHealthAsync(cancellationToken);
+            var isHealthy = await ProveHealthAsync(cancellationToken) is null;
+            return !isHealthy && await ProveHealthAsync(cancellationToken) is { } trouble
+                ? TurnOutcome.Failed(trouble)
+                : TurnOutcome.Done;
         }
 
         if (reboot is null)
         {
-            return MachineReboot.Unavailable;
+            return TurnOutcome.Failed(MachineReboot.Unavailable);
         }
 
         if (turn.IsResumed)
         {
             // The permission may be days old by now.
-            return "its supervisor restarted before the machine did";
+            return TurnOutcome.Failed("its supervisor restarted before the machine did");
         }
 
         if (RequiredSince is { } since)
@@ -78,6 +81,8 @@ internal sealed class RebootAction(MachineDirectory directory, MachineReboot? re
             },
             cancellationToken
         );
-        return $"it did not shut down in {s_shutdownTimeout.TotalMinutes:0} minutes: see 'systemctl list-jobs' there";
+        return TurnOutcome.Failed(
+            $"it did not shut down in {s_shutdownTimeout.TotalMinutes:0} minutes: see 'systemctl list-jobs' there"
+        );
     }
 }

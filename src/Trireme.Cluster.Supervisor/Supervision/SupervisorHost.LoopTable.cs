@@ -50,7 +50,7 @@ public sealed partial class SupervisorHost
             new("notifications", server, NotifyAsync),
             new("storage metrics", server, TrackStorageHealthAsync),
             new("etcd standby", server, KeepPlaceAsync),
-            new("upgrade conductor", server, ConductUpgradesAsync),
+            new("binary distribution", server, ServeBinariesAsync),
             new("rollout conductor", server, ConductRolloutsAsync),
             new("settings publisher", server, PublishSettingsAsync),
             new("system object reconciler", server, CatchUpAsync),

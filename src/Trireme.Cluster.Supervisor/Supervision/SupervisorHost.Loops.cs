@@ -2,14 +2,11 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
-using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Images;
-using Trireme.Cluster.Joining;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
-using Trireme.Component.Lifetime;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -26,32 +23,9 @@ public sealed partial class SupervisorHost
             cancellationToken);
     }
 
-    private async Task FollowAuthoritiesAsync(CancellationToken cancellationToken)
-    {
-        if (_config.Role == MachineRole.Witness)
-        {
-            await using var store = EtcdMembers.OpenStore(_directory, _config.AdvertiseAddress, _time);
-            using var post = new WitnessChannel(_config.Name, store);
-            await new AuthorityFollower(_directory, () => _config, post, null, RestartForRotationAsync, _time, _logger).RunAsync(cancellationToken);
-            return;
-        }
-
-        var pki = new PkiDirectory(_directory.Pki, _time, _logger);
-        using var node = CreateClient(ServerCertificates.KubeletClient);
-        using var admin = _config.IsServer ? CreateClient(ServerCertificates.Admin) : null;
-        var witnesses = admin is null ? null : new Witnesses(_directory, _config, pki, _time);
-        var channel = new ApiAuthorityChannel(_config.Name, pki, node, admin, witnesses);
-        var conductor = admin is null ? null : new AuthorityConductor(admin, pki, witnesses, _logger);
-        var watch = new ObjectWatch<ConfigMap>(JoinMaterial.Public, JoinMaterial.AuthoritiesName, _time, _logger);
-        var follower = new AuthorityFollower(_directory, () => _config, channel, conductor, RestartForRotationAsync, _time, _logger) { Watch = watch };
-        await Loops.RunTogetherAsync(cancellationToken, stop => watch.RunAsync(admin ?? node, stop), follower.RunAsync);
-    }
-
     private DisruptionGate AutomaticGate() => DisruptionGate.Of(_directory, _config, _time, _logger, isAutomatic: true);
 
     private IEtcdMembers ConnectGuarded(string cause) => AutomaticGate().Guard(EtcdMembers.Connect(_directory, _config.AdvertiseAddress, _time), cause);
-
-    private Task<bool> RestartForRotationAsync(CancellationToken cancellationToken) => RestartEtcdAsync(DisruptionKind.Rotate, "the etcd CA changed", cancellationToken);
 
     private async Task<bool> RestartEtcdAsync(DisruptionKind kind, string cause, CancellationToken cancellationToken)
     {
@@ -88,14 +62,6 @@ public sealed partial class SupervisorHost
     private Task WatchPeerPortAsync(CancellationToken cancellationToken) =>
         new PeerPortWatch(stop => RestartEtcdAsync(DisruptionKind.Restart, "its peer port accepts no connections", stop), _time, _logger)
             .RunAsync(_directory, () => _config.AdvertiseAddress, cancellationToken);
-
-    private Task FollowUpgradesAsync(CancellationToken cancellationToken) =>
-        _config.IsNode ? WithEventsAsync(Upgrades().FollowAsync, cancellationToken) : Upgrades().FollowAsWitnessAsync(cancellationToken);
-
-    private Task ConductUpgradesAsync(CancellationToken cancellationToken) =>
-        WithEventsAsync((events, stop) => Upgrades().ConductAsync(_loops, events, stop), cancellationToken);
-
-    private UpgradeKeeper Upgrades() => new(_directory, () => _config, _chosen, _endpoints, _pool, CreateClient, this, _time, _logger) { Watch = _upgradeOrder };
 
     private async Task WithEventsAsync(Func<IEventRecorder, CancellationToken, Task> run, CancellationToken cancellationToken)
     {

@@ -19,7 +19,11 @@ public sealed partial class SupervisorHost
         await UntilJoinedAsync(cancellationToken);
         using var client = CreateClient(ServerCertificates.Admin);
         using var machines = new MachineClient(_directory, _time);
-        var reader = new ClusterFactsReader(_directory, client.Confirmed(), machines, _time, _logger);
+        var reader = new ClusterFactsReader(_directory, client.Confirmed(), machines, _time, _logger)
+        {
+            OrderWatch = _upgradeOrder,
+            PlanWatch = _rotationPlan,
+        };
         while (true)
         {
             _clusterFacts = await reader.ReadAsync(_config, KnownWitnesses(), cancellationToken);

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Audit.Machines;
 using Trireme.Client;
-using Trireme.Cluster.Authorities;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Pki;
@@ -37,7 +37,7 @@ public sealed partial class SupervisorHost
                 MachineFacts.Annotation,
                 ProgramReport.Annotation,
                 SettingsReport.Annotation,
-                AuthorityConductor.TakenUp,
+                RolloutTopic.RotationAnnotation,
                 .. new CertificateFacts(null, null).ToAnnotations().Keys,
             ]
         );

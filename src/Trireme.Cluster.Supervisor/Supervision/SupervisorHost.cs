@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Balancing;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Engines;
-using Trireme.Cluster.Joining;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Settings;
 using Trireme.Cluster.Upgrades;
@@ -46,6 +46,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     private readonly MachinePrograms _chosen;
     private readonly EtcdMemberWatch _members;
     private readonly ObjectWatch<ConfigMap> _upgradeOrder;
+    private readonly ObjectWatch<ConfigMap> _rotationPlan;
     private MachineConfig _config;
     private BackendPool _pool = null!; // set before any loop starts
     private ApiBalancer? _balancer;
@@ -63,7 +64,8 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         _endpoints = new EndpointBook(directory, _logger);
         _loops = new LoopKeeper(time, _logger);
         _members = CreateMemberWatch();
-        _upgradeOrder = new ObjectWatch<ConfigMap>(JoinMaterial.System, JoinMaterial.UpgradeName, time, _logger);
+        _upgradeOrder = RolloutTopic.Upgrade.CreateWatch(time, _logger);
+        _rotationPlan = RolloutTopic.Rotation.CreateWatch(time, _logger);
         _settings = new SettingsFollower(new LocalSettings(directory) { Running = () => _config }, this, time, _logger);
         _settingsHealth = new SettingsHealth(directory, time);
         (_engines, _programs) = FindPrograms();

@@ -4,7 +4,7 @@ using Trireme.Output;
 
 namespace Trireme.Commands;
 
-/// <summary>Reboots and settings rollouts as tables.</summary>
+/// <summary>Rollouts as tables.</summary>
 internal static class RolloutText
 {
     public static void Write(IAnsiConsole console, Rollout rollout)
@@ -16,7 +16,8 @@ internal static class RolloutText
             _ => rollout.State.ToString().ToLowerInvariant(),
         };
         var summary = $"{state} ({rollout.Cause}){(rollout.Message is null ? "" : ": ")}{rollout.Message}";
-        console.MarkupLine($"[bold]{Tables.Plain(rollout.Kind)}[/] {Tables.Plain(summary)}");
+        var kind = rollout.Kind == Rollout.CaRotation ? rollout.Title : rollout.Kind;
+        console.MarkupLine($"[bold]{Tables.Plain(kind)}[/] {Tables.Plain(summary)}");
         var rows = rollout.Turns.Select(turn =>
             new[]
             {
@@ -26,6 +27,21 @@ internal static class RolloutText
             }
         );
         WriteTable(console, Tables.Create("MACHINE", "SINCE", "STATE"), rows);
+    }
+
+    public static void Write(IAnsiConsole console, RolloutStatus status)
+    {
+        if (!status.Rollouts.Any(rollout => rollout.IsActive))
+        {
+            console.WriteLine("No rollout is in progress.");
+        }
+
+        foreach (var rollout in status.Rollouts.Where((rollout, index) => index == 0 || rollout.IsActive))
+        {
+            Write(console, rollout);
+        }
+
+        WriteWarnings(console, status.Warnings);
     }
 
     public static void Write(IAnsiConsole console, RebootStatus status)

@@ -4,6 +4,7 @@ using Trireme.Cluster.Authorities;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
+using Trireme.Cluster.Turns;
 using Trireme.Component.Flags;
 using Trireme.Output;
 using Trireme.Primitives;
@@ -28,11 +29,12 @@ internal static class RotateAuthorityCommand
         var authority = new Option<string>("--authority") { Description = "CA to rotate: all, cluster, etcd or front-proxy", DefaultValueFactory = _ => "all" };
         authority.AcceptOnlyFromAmong([.. s_choices.Keys]);
         var drop = new Option<bool>("--drop-former") { Description = "Stop trusting the previous CAs, which invalidates older kubeconfigs" };
-        var abort = new Option<bool>("--abort") { Description = "Return to the previous CAs while they are still trusted" };
-        var status = new Option<bool>("--status") { Description = "Show the progress of the rotation" };
+        var rollback = new Option<bool>("--rollback") { Description = "Return to the previous CAs while they are still trusted" };
+        var abort = new Option<bool>("--abort") { Hidden = true };
+        var status = new Option<bool>("--status") { Hidden = true };
         var dataDirectory = MachineOptions.DataDirectory();
         var verbosity = ComponentFlags.Verbosity();
-        return new Command("rotate-ca", "Rotate the CAs while the cluster runs (on a server)") { authority, drop, abort, status, dataDirectory, verbosity }.Runs(
+        return new Command("rotate-ca", "Rotate the CAs while the cluster runs (on a server)") { authority, drop, rollback, abort, status, dataDirectory, verbosity }.Runs(
             async (parsed, cancellationToken) =>
         {
             var directory = MachineOptions.Directory(parsed, dataDirectory);
@@ -44,7 +46,8 @@ internal static class RotateAuthorityCommand
 
             using var loggers = MachineOptions.Loggers(parsed, verbosity, TimeProvider.System);
             using var context = new PhaseContext(directory, config, loggers, TimeProvider.System) { Say = Console.WriteLine };
-            var replacement = new AuthorityReplacement(context.Admin(), context.Pki, new Witnesses(directory, config, context.Pki, TimeProvider.System), TimeProvider.System);
+            var replacement = new AuthorityReplacement(context.Admin(), context.Pki, new Witnesses(directory, config, TimeProvider.System), TimeProvider.System);
+            var rollouts = new RolloutAdmin(context.Admin(), TimeProvider.System);
             var pin = CertificateInspection.PublicKeyHash(context.Pki.PathOf("ca.crt"));
             if (parsed.GetValue(status))
             {
@@ -54,12 +57,13 @@ internal static class RotateAuthorityCommand
 
             var before = await context.Readiness.ReadAsync(replacement.StatusAsync, cancellationToken);
             var isUnderWay = before is ({ } last, _) && last.Authorities.Values.Any(a => a.Trusted.Count > 1 || !a.IsSettled);
-            if (parsed.GetValue(abort))
+            if (parsed.GetValue(rollback) || parsed.GetValue(abort))
             {
                 await replacement.AbortAsync(cancellationToken);
             }
             else if (!isUnderWay)
             {
+                await rollouts.RequireIdleAsync("CA rotation", cancellationToken);
                 await SnapshotBefore.TakeAsync(context, "the CA rotation", cancellationToken);
                 await replacement.BeginAsync(s_choices[parsed.GetRequiredValue(authority)], keepsFormer: !parsed.GetValue(drop), cancellationToken);
             }
@@ -68,7 +72,7 @@ internal static class RotateAuthorityCommand
                 await replacement.DropFormerAsync(cancellationToken);
             }
 
-            var end = await FollowAsync(replacement, cancellationToken);
+            var end = await FollowAsync(replacement, rollouts, cancellationToken);
             Console.WriteLine();
             if (end.Authorities.Values.Any(a => a.Trusted.Count > 1))
             {
@@ -96,7 +100,7 @@ internal static class RotateAuthorityCommand
     }
 
     // It goes on when this command ends.
-    private static async Task<AuthorityPlan> FollowAsync(AuthorityReplacement replacement, CancellationToken cancellationToken)
+    private static async Task<AuthorityPlan> FollowAsync(AuthorityReplacement replacement, RolloutAdmin rollouts, CancellationToken cancellationToken)
     {
         var said = "";
         while (true)
@@ -105,7 +109,8 @@ internal static class RotateAuthorityCommand
             {
                 if (await replacement.StatusAsync(cancellationToken) is ({ } plan, { } awaited))
                 {
-                    if (Describe(plan, awaited) is var text && text != said)
+                    var hold = (await rollouts.ReadAsync(cancellationToken)).Rollouts.FirstOrDefault(r => r is { Kind: Rollout.CaRotation, IsActive: true })?.Message;
+                    if (Describe(plan, awaited) + (hold is null ? "" : $" ({TerminalText.Escape(hold)})") is var text && text != said)
                     {
                         Console.WriteLine(said = text);
                     }
@@ -126,5 +131,5 @@ internal static class RotateAuthorityCommand
     }
 
     private static string Describe(AuthorityPlan plan, IReadOnlyList<string> awaited) =>
-        $"[{plan.Revision}] {string.Join("; ", plan.Authorities.Select(a => $"{a.Key} {AuthorityConductor.Describe(a.Value)}"))}{(awaited.Count > 0 ? $": waiting for {string.Join(", ", awaited)}" : "")}";
+        $"[{plan.Revision}] {RotationProgress.Describe(plan)}{(awaited.Count > 0 ? $": waiting for {string.Join(", ", awaited)}" : "")}";
 }

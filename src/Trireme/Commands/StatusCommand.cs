@@ -131,7 +131,7 @@ internal static class StatusCommand
 
         WriteRows(console, zones);
         WriteRows(console, AutomationTable.Create(status.Automation));
-        if (status.Rollout is { } rollout and ({ IsActive: true } or { IsReboot: false, State: RolloutState.Failed }))
+        foreach (var rollout in status.Rollouts.Where(r => r is { IsActive: true } or { Kind: Rollout.Settings, State: RolloutState.Failed }))
         {
             RolloutText.Write(console, rollout);
         }

@@ -80,7 +80,7 @@ internal static class UpgradeCommand
             // The previous version may know nothing of reboots, and would leave a node cordoned.
             if (await context.Readiness.ReadAsync(new RolloutStore(context.Admin()).ReadAsync, cancellationToken) is { IsActive: true, IsReboot: true })
             {
-                throw new PhaseException("A reboot is in progress: see 'trireme status'");
+                throw new PhaseException("A reboot is in progress: see 'trireme rollout status'");
             }
 
             // An upgrade to a former version is one all the same, and that version knows best what it needs.

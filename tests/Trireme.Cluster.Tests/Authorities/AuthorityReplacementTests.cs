@@ -8,9 +8,12 @@ using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Cluster.Authorities;
+using Trireme.Cluster.Channels;
+using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Supervision;
+using Trireme.Cluster.Turns;
 using Trireme.Primitives;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
@@ -54,7 +57,13 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         });
         var replacement = new AuthorityReplacement(_api, first.Pki, null, _time);
         await replacement.BeginAsync([PkiDirectory.ClusterCa, PkiDirectory.FrontProxyCa], keepsFormer: true, Token);
-        var conductor = new AuthorityConductor(_api, first.Pki, null, NullLogger.Instance);
+        var conductor = new RolloutConductor("server-1", _api, new NotedEvents(), _time, NullLogger.Instance)
+        {
+            ListMembersAsync = _ => Task.FromResult<IReadOnlyList<EtcdMember>>([]),
+            IsApiReady = _ => true,
+            OpenGate = () => null,
+            Pki = first.Pki,
+        };
 
         await conductor.StepAsync(Token); // both are trusted
         await FollowAsync(first);
@@ -119,7 +128,7 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
 
         _api.Seed(new Node { Metadata = new ObjectMeta { Name = name, Annotations = new() { [MachineIdentity.IdAnnotation] = name } } });
         return (directory, config, pki, new AuthorityFollower(
-            directory, () => config, new ApiAuthorityChannel(name, pki, _api, _api, null), null,
+            directory, () => config, new NodeChannel(RolloutTopic.Rotation, name, _api, _time), new AuthorityKeys(_api, pki).GetAsync,
             _ => throw new InvalidOperationException("The store's authority is the same"), _time, NullLogger.Instance));
     }
 

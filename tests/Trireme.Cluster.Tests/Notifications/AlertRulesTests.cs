@@ -5,6 +5,7 @@ using Trireme.Cluster.Notifications;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Tests.Diagnostics;
+using Trireme.Cluster.Turns;
 
 namespace Trireme.Cluster.Tests.Notifications;
 
@@ -47,6 +48,26 @@ public sealed class AlertRulesTests
         }
 
         Assert.Equal(firing, string.Join(' ', _tracker.Firing.Select(alert => alert.Name)));
+    }
+
+    [Fact]
+    public void A_rollout_of_any_kind_that_makes_no_progress_is_reported_until_it_moves()
+    {
+        var waiting = new Turn("worker-1") { Phase = TurnPhase.Acting, Message = "its node is not ready" };
+        var rotation = new Rollout
+        {
+            Id = "ca-1",
+            Kind = Rollout.CaRotation,
+            Cause = "test",
+            State = RolloutState.Running,
+            Turns = [waiting],
+        };
+        _facts = _facts with { Running = rotation };
+
+        Assert.Empty(Pass(29));
+        Assert.Equal([AlertRules.MaintenanceStalled], Pass(2));
+        _facts = _facts with { Running = rotation with { Id = "ca-2" } };
+        Assert.Empty(Pass(1));
     }
 
     [Fact]

@@ -41,7 +41,10 @@ public sealed class SettingsFollowerTests : IAsyncDisposable
         await Eventually.HoldsAsync(() => _follower.Request?.Argument == revision.Id, "the machine asks for a turn");
         Assert.Equal(("9", null), (_machine.Config.SnapshotKeep, _machine.Config.MaxPods));
 
-        Assert.Null(await _follower.RunAsync(new("turn", revision.Id, "test", IsResumed: false), _stop.Token));
+        Assert.Equal(
+            TurnOutcome.Done,
+            await _follower.RunAsync(new("turn", revision.Id, "test", IsResumed: false), _stop.Token)
+        );
         Assert.Equal("50", _machine.Config.MaxPods);
         Assert.Null(_follower.Request);
     }
@@ -55,7 +58,7 @@ public sealed class SettingsFollowerTests : IAsyncDisposable
 
         Assert.Contains(
             "interrupted",
-            await _follower.RunAsync(new("turn", revision.Id, "test", IsResumed: true), _stop.Token)
+            (await _follower.RunAsync(new("turn", revision.Id, "test", IsResumed: true), _stop.Token)).Reason
         );
         Assert.Null(_machine.Config.MaxPods);
     }

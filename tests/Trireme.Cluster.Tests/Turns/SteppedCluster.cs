@@ -2,8 +2,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Pki;
 using Trireme.Cluster.Supervision;
 using Trireme.Cluster.Tests.Membership;
 using Trireme.Cluster.Turns;
@@ -42,6 +44,8 @@ internal sealed class SteppedCluster : IAsyncDisposable
         new(FakeEtcdMembers.Member(1, leads: true), FakeEtcdMembers.Member(2), FakeEtcdMembers.Member(3));
 
     public DisruptionBoard Board => new(_etcd, Time);
+
+    public IRevisionedStore Notes => _etcd;
 
     public RolloutStore Store => new(Api);
 
@@ -148,10 +152,12 @@ internal sealed class SteppedCluster : IAsyncDisposable
 
         public string Kind => Rollout.Settings;
 
-        public Task<string?> RunAsync(TurnContext turn, CancellationToken cancellationToken)
+        public Task<TurnOutcome> RunAsync(TurnContext turn, CancellationToken cancellationToken)
         {
             _cluster.Actions.Add($"{_name}={turn.Argument}");
-            return Task.FromResult(turn.Argument == RejectedSetting ? "it broke" : null);
+            return Task.FromResult(
+                turn.Argument == RejectedSetting ? TurnOutcome.Failed("it broke") : TurnOutcome.Done
+            );
         }
 
         public void PowerOff()
@@ -227,6 +233,7 @@ internal sealed class SteppedCluster : IAsyncDisposable
             {
                 ListMembersAsync = _cluster.Etcd.ListAsync,
                 IsApiReady = _ => true,
+                Pki = new PkiDirectory(Data.Pki, _cluster.Time, NullLogger.Instance),
                 OpenGate = () => new TurnGate(_name, new SharedStore(_cluster._etcd), CreateGate, _cluster.Time),
             };
 
@@ -238,17 +245,17 @@ internal sealed class SteppedCluster : IAsyncDisposable
                 WithoutRolesAsync = (action, _) => action(),
                 ProveHealthAsync = _ => Task.FromResult<string?>(null),
             };
-            ITurnChannel channel =
+            RolloutChannel channel =
                 _name == Witness
-                    ? new WitnessTurnChannel(_name, _cluster._etcd, _cluster.Time)
-                    : new NodeTurnChannel(_name, _cluster.Api, _cluster.Time);
+                    ? new WitnessChannel(RolloutTopic.Turns, _name, _cluster._etcd, _cluster.Time)
+                    : new NodeChannel(RolloutTopic.Turns, _name, _cluster.Api, _cluster.Time);
             return new TurnFollower(_name, Data, channel, [reboot, this], _cluster.Time, NullLogger.Instance)
             {
                 Describe = reboot.Describe,
                 ConfirmAsync = (rollout, stop) =>
                     _cluster.Etcd.Members.Find(member => member.Describe() == _name) is { } own
                         ? TurnGate.ConfirmAsync(CreateGate(), MachineRecord.Leaving(own), rollout, stop)
-                        : Task.FromResult<string?>(null),
+                        : Task.FromResult(TurnGate.Harmless),
             };
         }
     }

@@ -2,9 +2,12 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Membership;
+using Trireme.Cluster.Pki;
+using Trireme.Cluster.Turns;
 using Trireme.Cluster.Upgrades;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
@@ -71,6 +74,9 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
         Assert.Equal((UpgradeState.Failed, "server-2: the API server is not ready"), (Order.State, Order.Reason));
         Assert.Equal(before, _cluster["server-2"].Programs.Choice.Chosen);
         Assert.Equal(before, _cluster["worker-1"].Programs.Choice.Chosen);
+        await StepAsync();
+        var shown = Assert.Single((await new RolloutAdmin(_api, TimeProvider.System).ReadAsync(Token)).Rollouts);
+        Assert.Equal((RolloutState.Failed, "server-2"), (shown.State, shown.Turns.Single(turn => turn.Phase == TurnPhase.Failed).Machine));
 
         // What stood in the way was mended: the same order again goes on from there.
         _cluster["server-2"].Trouble = null;
@@ -221,7 +227,13 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
 
         foreach (var name in _cluster.Keys.Where(n => n.StartsWith("server", StringComparison.Ordinal)))
         {
-            await new UpgradeConductor(name, _api, _ => Task.FromResult(Members), _ => true, new NotedEvents(), TimeProvider.System, NullLogger.Instance).LookAsync(Token);
+            await new RolloutConductor(name, _api, new NotedEvents(), TimeProvider.System, NullLogger.Instance)
+            {
+                ListMembersAsync = _ => Task.FromResult(Members),
+                IsApiReady = _ => true,
+                OpenGate = () => null,
+                Pki = new PkiDirectory(_temporary["pki"], TimeProvider.System, NullLogger.Instance),
+            }.StepAsync(Token);
         }
     }
 
@@ -271,7 +283,7 @@ public sealed class ClusterUpgradeTests : IAsyncDisposable
         {
             try
             {
-                var channel = new NodeUpgradeChannel(_name, _tests._api, new NotedEvents(), TimeProvider.System);
+                var channel = new NodeChannel(RolloutTopic.Upgrade, _name, _tests._api, TimeProvider.System);
                 var follower = new UpgradeFollower(_name, _isServer, Programs, channel, this, TimeProvider.System, NullLogger.Instance)
                 {
                     Architecture = Architecture,

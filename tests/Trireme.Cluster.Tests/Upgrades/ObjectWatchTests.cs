@@ -2,9 +2,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
-using Trireme.Cluster.Authorities;
+using Trireme.Cluster.Channels;
 using Trireme.Cluster.Joining;
-using Trireme.Cluster.Pki;
 using Trireme.Cluster.Supervision;
 using Trireme.Cluster.Upgrades;
 using Trireme.Primitives;
@@ -20,7 +19,7 @@ public sealed class ObjectWatchTests : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private Task _running = Task.CompletedTask;
 
-    private int Reads => _api.Requests.Count(request => request.Verb == "get");
+    private int Reads => _api.Requests.Count(request => request.Verb is "get" or "list");
 
     public async ValueTask DisposeAsync()
     {
@@ -34,8 +33,15 @@ public sealed class ObjectWatchTests : IAsyncDisposable
     public async Task The_upgrade_order_is_read_only_once_there_is_one()
     {
         var watch = await StartAsync(JoinMaterial.System, JoinMaterial.UpgradeName);
-        var channel = new NodeUpgradeChannel("node", _api, new NotedEvents(), _time) { Watch = watch };
-        Assert.Null(await channel.ReadAsync(_stop.Token));
+        using var folder = new TempDirectory();
+        var programs = new MachinePrograms(new(folder["data"]), TestPrograms.Write(folder["installed"], "exit 0"));
+        var channel = new NodeChannel(RolloutTopic.Upgrade, "node", _api, _time);
+        var follower = new UpgradeFollower("node", false, programs, channel, null!, _time, NullLogger.Instance)
+        {
+            Watch = watch,
+        };
+        _api.ClearRequests();
+        Assert.Null(await follower.OrderAsync(_stop.Token));
         Assert.Equal(0, Reads);
 
         var order = new UpgradeOrder
@@ -46,7 +52,7 @@ public sealed class ObjectWatchTests : IAsyncDisposable
         };
         await new UpgradeOrders(_api).TryWriteAsync(new(null, null), order, _stop.Token);
 
-        await Eventually.HoldsAsync(async () => await channel.ReadAsync(_stop.Token) is not null, "it is read");
+        await Eventually.HoldsAsync(async () => await follower.OrderAsync(_stop.Token) is not null, "it is read");
     }
 
     [Fact]
@@ -72,13 +78,12 @@ public sealed class ObjectWatchTests : IAsyncDisposable
     {
         using var folder = new TempDirectory();
         var directory = new MachineDirectory(folder.Path);
-        var pki = new PkiDirectory(directory.Pki, _time, NullLogger.Instance);
         var watch = await StartAsync(JoinMaterial.Public, JoinMaterial.AuthoritiesName);
         var follower = new AuthorityFollower(
             directory,
             () => throw new NotSupportedException(),
-            new ApiAuthorityChannel("node", pki, _api, _api, null),
-            new AuthorityConductor(_api, pki, null, NullLogger.Instance),
+            new NodeChannel(RolloutTopic.Rotation, "node", _api, _time),
+            (_, _) => throw new NotSupportedException(),
             _ => throw new NotSupportedException(),
             _time,
             NullLogger.Instance
@@ -95,6 +100,7 @@ public sealed class ObjectWatchTests : IAsyncDisposable
             new ConfigMap
             {
                 Metadata = new() { Namespace = JoinMaterial.Public, Name = JoinMaterial.AuthoritiesName },
+                Data = new() { ["plan"] = "" },
             }
         );
         await Eventually.HoldsAsync(() => watch.Current?.Value is not null, "the change arrives");

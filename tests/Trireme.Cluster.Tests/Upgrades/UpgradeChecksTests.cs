@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Models.Networking.V1;
 using Trireme.Cluster.Reporting;
+using Trireme.Cluster.Turns;
 using Trireme.Cluster.Upgrades;
 using Trireme.TestKit.Client;
 
@@ -115,14 +116,16 @@ public sealed class UpgradeChecksTests
                 },
                 Machines = [],
                 Members = [],
-                IsRotatingCa = true,
                 IsPaused = true,
-                Rollout = new()
-                {
-                    Id = "1",
-                    Kind = "Settings",
-                    Cause = "test",
-                },
+                Rollouts =
+                [
+                    .. new[] { Rollout.CaRotation, Rollout.Settings }.Select(kind => new Rollout
+                    {
+                        Id = "1",
+                        Kind = kind,
+                        Cause = "test",
+                    }),
+                ],
                 Now = DateTimeOffset.UnixEpoch,
             }
         );
