@@ -180,7 +180,7 @@ public class RunbookTests
         var practice = PageCommand.Of("docs/get-started/labs.md", "trireme lab exec").With("--name N", $"--name {Name}").With("/usr/bin/trireme", Repository.Executable)
             .With("/var/lib/trireme-labs/N", LabStore.Default(TimeProvider.System).FolderOf(Name));
         await practice.TypeAsync(Repository.Root);
-        Assert.Contains(Server, await lab.TypeAsync(Server, PageCommand.Of("docs/guides/backup-restore.md", "trireme snapshot ls")));
+        Assert.Contains(Server, await lab.TypeAsync(Server, PageCommand.Of("docs/guides/backup-restore.md", "trireme snapshot list")));
 
         var place = lab.PathOn(Server, "../elsewhere");
         lab.Set(Server, "snapshotKeep", "1");

@@ -19,7 +19,7 @@ internal sealed class StorageOrphansRule()
                 $"has orphaned volumes: {orphans.Select(orphan => orphan.Handle).Listed()}",
                 "they take space, and no pod can use them",
                 UntilSomebodyActs,
-                Mend.Run("Adopt or delete them", "trireme storage orphans ls")
+                Mend.Run("Adopt or delete them", "trireme storage orphans list")
             );
         }
     }

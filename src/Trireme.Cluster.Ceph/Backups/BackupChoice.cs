@@ -56,7 +56,7 @@ public static class BackupChoice
     public static StoredBackup FindOwn(IReadOnlyList<StoredBackup> backups, string name)
     {
         var found = backups.FirstOrDefault(backup => backup.Name.ToString() == name)
-            ?? throw new BackupException($"No backup is named {name}: see 'trireme storage backup ls'");
+            ?? throw new BackupException($"No backup is named {name}: see 'trireme storage backup list'");
         var isOwn = backups.Any(backup => backup.Name.Series == found.Name.Series && backup.Manifest is not null);
         return isOwn ? found : throw new BackupException(found.Error!);
     }
@@ -77,6 +77,6 @@ public static class BackupChoice
         new(
             backups.LastOrDefault(backup => backup.Manifest is null) is { } unreadable
                 ? $"No readable backup matches {text}. {unreadable.Error}"
-                : $"No backup matches {text}: see 'trireme storage backup ls'"
+                : $"No backup matches {text}: see 'trireme storage backup list'"
         );
 }

@@ -122,7 +122,7 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
         {
             throw new BackupException(
                 $"The data is restored in {handle}, but its claim was not created: {e.Message}. "
-                    + "See 'kubectl get pv' and 'trireme storage orphans ls'",
+                    + "See 'kubectl get pv' and 'trireme storage orphans list'",
                 e
             );
         }

@@ -151,7 +151,7 @@ public sealed class HealthReporter(
         [
             SpaceWarning(report.Usage),
             isReleased ? "the space reserve is released" : null,
-            orphans > 0 ? $"orphaned volumes: {orphans}; see 'trireme storage orphans ls'" : null,
+            orphans > 0 ? $"orphaned volumes: {orphans}; see 'trireme storage orphans list'" : null,
             _scanError is null ? null : $"the list of orphans may be incomplete: {_scanError}",
         ];
         return own.OfType<string>().Concat(_scan.Warnings).Concat(report.Warnings);

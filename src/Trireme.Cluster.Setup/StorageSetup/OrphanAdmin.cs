@@ -59,7 +59,7 @@ public sealed class OrphanAdmin(IApiClient client, TimeProvider time)
 
     private async Task<OrphanedVolume> FindAsync(string handle, CancellationToken cancellationToken) =>
         (await ListAsync(cancellationToken)).Find(orphan => orphan.Handle == handle)
-        ?? throw new PhaseException($"{handle} is not an orphaned volume: see 'trireme storage orphans ls'");
+        ?? throw new PhaseException($"{handle} is not an orphaned volume: see 'trireme storage orphans list'");
 
     // The name follows from the handle, so that concurrent commands cannot both take a volume.
     private static PersistentVolume VolumeOf(OrphanedVolume orphan, string reclaimPolicy) =>

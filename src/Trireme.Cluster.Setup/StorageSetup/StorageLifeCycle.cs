@@ -83,6 +83,6 @@ public sealed class StorageLifeCycle(IApiClient client, TimeProvider time, Actio
             say($"{orphan.Handle} ({orphan.Claim ?? "unknown claim"}) is not in the snapshot, and is kept");
         }
 
-        say("replicated volumes keep their current data. 'trireme storage orphans ls' lists those without a claim");
+        say("replicated volumes keep their current data. 'trireme storage orphans list' lists those without a claim");
     }
 }

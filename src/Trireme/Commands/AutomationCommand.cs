@@ -12,11 +12,7 @@ internal static class AutomationCommand
     private const int MaxReasonLength = 200;
 
     public static Command Create() =>
-        new("automation", "Pause or resume automatic etcd repairs, fencing, upgrades and CA rotation")
-        {
-            Pause(),
-            Resume(),
-        };
+        new("automation", "Pause or resume rollouts, automatic repairs and fencing") { Pause(), Resume() };
 
     private static Command Pause()
     {

@@ -7,6 +7,13 @@ namespace Trireme.Commands;
 /// <summary>All commands, in the order of <c>--help</c>. Man pages and completion are made of it too.</summary>
 internal static class CommandTable
 {
+    // What --help shows without --all. At most 25, so that it fits one screen.
+    private static readonly string[] s_common =
+    [
+        "cluster", "init", "join", "token", "config", "reset", "status", "why", "logs", "upgrade", "reboot", "rollout", "certs", "storage",
+        "snapshot", "restore", "recover", "replace", "check", "ui", "advise", "chaos", "up", "down", "lab",
+    ];
+
     public static RootCommand Create()
     {
         var root = new RootCommand("Trireme is a highly available Kubernetes in a single binary.");
@@ -16,7 +23,10 @@ internal static class CommandTable
             root.Add(command);
         }
 
-        root.Options.OfType<HelpOption>().Single().Action = new CommandHelp(groups);
+        FormerSpellings.AddLs(root);
+        var all = new Option<bool>("--all") { Description = "With --help, list all commands" };
+        root.Options.Add(all);
+        root.Options.OfType<HelpOption>().Single().Action = new CommandHelp(groups, s_common, all);
         return root;
     }
 
@@ -44,6 +54,7 @@ internal static class CommandTable
             SupportBundleCommand.Create(),
             UpgradeCommand.Create(),
             RebootCommand.Create(),
+            RolloutCommand.Create(),
             CertsCommand.Create(),
             SecretsEncryptCommand.Create(),
             AutomationCommand.Create(),
@@ -54,7 +65,7 @@ internal static class CommandTable
         new("Backup and repair",
         [
             SnapshotCommand.Create(),
-            RestoreCommand.Create("restore"),
+            RestoreCommand.Create(),
             RecoverCommand.Create(),
             ReplaceCommand.Create(),
             EtcdCommand.Create(),

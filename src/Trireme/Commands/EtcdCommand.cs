@@ -26,8 +26,8 @@ internal static class EtcdCommand
                 "downgrade",
                 "Prepare all members for the previous minor version of etcd"
             ),
-            RecoverCommand.Create(),
-            SnapshotCommand.Create(),
+            RecoverCommand.Create().Hide(),
+            SnapshotCommand.Create().Hide(),
         };
 
     private static Command RemoveMember()

@@ -43,6 +43,7 @@ internal static class Interruption
         "import",
         "preflight",
         "reboot",
+        "rollout",
         "status",
         "why",
         "config",
@@ -54,7 +55,7 @@ internal static class Interruption
         "storage status",
         "storage unblock",
         "storage orphans",
-        "storage backup ls",
+        "storage backup list",
         "storage backup verify",
         "version",
         "completion",
@@ -67,9 +68,9 @@ internal static class Interruption
         "engines list",
         "engines verify",
         "etcd status",
-        "etcd snapshot ls",
-        "snapshot ls",
-        "lab ls",
+        "etcd snapshot list",
+        "snapshot list",
+        "lab list",
         "logs",
         "notifications",
         "load draw",
@@ -122,8 +123,11 @@ internal static class Interruption
         }
     }
 
-    private static bool IsListed(Command command, string[] names) =>
-        names.Any(name => $"{command.FullName()} ".StartsWith($"trireme {name} ", StringComparison.Ordinal));
+    private static bool IsListed(Command command, string[] names)
+    {
+        var words = $"{command.FullName()} ".Replace(" ls ", " list ", StringComparison.Ordinal);
+        return names.Any(name => words.StartsWith($"trireme {name} ", StringComparison.Ordinal));
+    }
 
     private static void AnnounceCleanup(TextWriter errors)
     {

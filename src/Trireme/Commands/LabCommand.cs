@@ -29,7 +29,7 @@ internal static class LabCommand
     {
         var name = LabOptions.Name();
         var output = LabOptions.Output();
-        return new Command("ls", "List machines, their state and components") { name, output }.Runs((parsed, _) =>
+        return new Command("list", "List machines, their state and components") { name, output }.Runs((parsed, _) =>
         {
             var lab = LabHost.Open(parsed.GetRequiredValue(name), TimeProvider.System);
             var states = lab.Spec.Machines.Select(m => (Machine: m, IsOn: lab.IsOn(m), Components: lab.Machine(m.Name).Components())).ToList();

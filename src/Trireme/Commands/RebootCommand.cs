@@ -24,15 +24,9 @@ internal sealed class RebootCommand
         Arity = ArgumentArity.ZeroOrMore,
     };
     private readonly Option<bool> _all = new("--all") { Description = "Reboot all workers, witnesses and servers" };
-    private readonly Option<bool> _status = new("--status") { Description = "Show the current or last reboot" };
-    private readonly Option<bool> _cancel = new("--cancel")
-    {
-        Description = "Stop the reboot, or clear a failed one, and uncordon what it cordoned",
-    };
-    private readonly Option<bool> _force = new("--force")
-    {
-        Description = "Also evict pods without a controller; with --cancel, do not wait for a rebooting machine",
-    };
+    private readonly Option<bool> _status = new("--status") { Hidden = true };
+    private readonly Option<bool> _cancel = new("--cancel") { Hidden = true };
+    private readonly Option<bool> _force = new("--force") { Description = "Also evict pods without a controller" };
     private readonly Option<bool> _allowDowntime = new("--allow-downtime")
     {
         Description = "Accept an outage of the API, which is unavoidable with one or two etcd members",
@@ -73,7 +67,7 @@ internal sealed class RebootCommand
             case RolloutState.Failed:
                 var retry = $"trireme reboot {string.Join(' ', left.Select(turn => turn.Machine))}";
                 return Fail(
-                    $"The reboot stopped at {rollout.Message}. Fix that and run '{retry}', or 'trireme reboot --cancel'"
+                    $"The reboot stopped at {rollout.Message}. Fix that and run '{retry}', or 'trireme rollout cancel'"
                 );
             case RolloutState.Cancelled:
                 return Fail($"The reboot was cancelled after {done} of {rollout.Turns.Count} machines");
@@ -111,7 +105,7 @@ internal sealed class RebootCommand
         bool[] modes = [names.Length > 0, parsed.GetValue(_all), parsed.GetValue(_status), parsed.GetValue(_cancel)];
         if (modes.Count(isChosen => isChosen) != 1)
         {
-            throw new UsageException("Give either machine names, --all, --status or --cancel");
+            throw new UsageException("Give either machine names or --all");
         }
 
         if (parsed.GetValue(_cancel) && (parsed.GetValue(_dryRun) || parsed.GetValue(_noWait)))
@@ -166,7 +160,7 @@ internal sealed class RebootCommand
 
         var started = await admin.StartAsync(rollout, cancellationToken);
         var opening = started.Id == rollout.Id ? "Reboot requested" : "This reboot is already in progress";
-        progress($"{opening}. It continues without this command; see 'trireme reboot --status' and '--cancel'.");
+        progress($"{opening}. It continues without this command; see 'trireme rollout status'.");
         var result = parsed.GetValue(_noWait)
             ? started
             : await new RolloutStore(client).FollowAsync(started.Id, progress, time, cancellationToken);

@@ -13,8 +13,7 @@ namespace Trireme.Commands;
 /// <summary><c>trireme restore</c>: brings a cluster back from a snapshot, on one of its servers or on a bare machine.</summary>
 internal static class RestoreCommand
 {
-    /// <param name="name">The same command is there as <c>trireme snapshot restore</c>.</param>
-    public static Command Create(string name)
+    public static Command Create()
     {
         var snapshot = SnapshotOptions.Name();
         var from = SnapshotOptions.Target();
@@ -32,7 +31,7 @@ internal static class RestoreCommand
         var noService = MachineOptions.NoService();
         var dryRun = MachineOptions.DryRun();
         var verbosity = ComponentFlags.Verbosity();
-        return new Command(name, "Restore the cluster from a snapshot, on one of its servers or a new machine")
+        return new Command("restore", "Restore the cluster from a snapshot, on one of its servers or a new machine")
         {
             snapshot, from, key, gone, replace, dataDirectory, node, address, zone, virtualIP, images, engines, noInstall, noService, dryRun, verbosity,
         }.Runs(async (parsed, cancellationToken) =>
@@ -96,7 +95,7 @@ internal static class RestoreCommand
             if (header.Cluster != own)
             {
                 throw new SnapshotException(
-                    $"{found} belongs to another cluster ({header.Cluster}; this one is {own}): choose one from 'trireme snapshot ls', or erase this machine with 'trireme reset' first");
+                    $"{found} belongs to another cluster ({header.Cluster}; this one is {own}): choose one from 'trireme snapshot list', or erase this machine with 'trireme reset' first");
             }
         }
 

@@ -15,7 +15,7 @@ namespace Trireme.Commands;
 internal static class SnapshotCommand
 {
     public static Command Create() =>
-        new("snapshot", "Back up and restore etcd") { Save(), List(), Verify(), RestoreCommand.Create("restore"), Prune(), Key(), Extract() };
+        new("snapshot", "Take, list and verify snapshots of etcd") { Save(), List(), Verify(), RestoreCommand.Create().Hide(), Prune(), Key(), Extract() };
 
     private static Command Save()
     {
@@ -98,7 +98,7 @@ internal static class SnapshotCommand
     {
         var dataDirectory = MachineOptions.DataDirectory();
         var from = SnapshotOptions.Target();
-        return new Command("ls", "List snapshots") { from, dataDirectory }.Runs(async (parsed, cancellationToken) =>
+        return new Command("list", "List snapshots") { from, dataDirectory }.Runs(async (parsed, cancellationToken) =>
         {
             using var locations = SnapshotOptions.Open(MachineOptions.Directory(parsed, dataDirectory), parsed.GetValue(from));
             var table = Tables.Create("SNAPSHOT", "TAKEN", "OBJECTS", "SIZE", "MACHINE", "FOR");

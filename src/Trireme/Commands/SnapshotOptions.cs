@@ -13,7 +13,7 @@ internal static class SnapshotOptions
 
     public static Argument<string> Name() => new("SNAPSHOT")
     {
-        Description = "A name from 'trireme snapshot ls', a file, or 'latest'",
+        Description = "A name from 'trireme snapshot list', a file, or 'latest'",
         DefaultValueFactory = _ => Newest,
     };
 
@@ -75,7 +75,7 @@ internal static class SnapshotOptions
             : await locations.FindAsync(name, cancellationToken);
         return found is null
             ? throw new SnapshotException(
-                $"There is no snapshot {(name == Newest ? "" : name + " ")}in {locations.Primary.Place}: list snapshots with 'trireme snapshot ls', or use --from for another location")
+                $"There is no snapshot {(name == Newest ? "" : name + " ")}in {locations.Primary.Place}: list snapshots with 'trireme snapshot list', or use --from for another location")
             : (found.Target, found.Name);
     }
 }

@@ -17,7 +17,7 @@ namespace Trireme.Commands;
 internal static class StorageBackupCommand
 {
     private const string BackupHelp =
-        "A name from 'trireme storage backup ls', or NAMESPACE/CLAIM for its newest backup";
+        "A name from 'trireme storage backup list', or NAMESPACE/CLAIM for its newest backup";
 
     public static Command Create() =>
         new("backup", "Back up and restore replicated volumes; run on a server")
@@ -82,7 +82,7 @@ internal static class StorageBackupCommand
         };
         var output = ScriptOutput.Flag();
         var flags = new Flags(isWriting: false);
-        var command = new Command("ls", "List volume backups") { claim, output };
+        var command = new Command("list", "List volume backups") { claim, output };
         return flags
             .AddTo(command)
             .Runs(
@@ -197,7 +197,7 @@ internal static class StorageBackupCommand
     {
         var names = new Argument<string[]>("BACKUP")
         {
-            Description = "Names from 'trireme storage backup ls'",
+            Description = "Names from 'trireme storage backup list'",
             Arity = ArgumentArity.OneOrMore,
         };
         var flags = new Flags(isWriting: false);

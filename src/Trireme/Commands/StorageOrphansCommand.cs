@@ -14,7 +14,7 @@ internal static class StorageOrphansCommand
     {
         var output = ScriptOutput.Flag();
         return Connected(
-            new Command("ls", "List orphaned volumes") { output },
+            new Command("list", "List orphaned volumes") { output },
             async (orphans, parsed, cancellationToken) =>
                 StorageText.WriteOrphans(await orphans.ListAsync(cancellationToken), parsed.GetRequiredValue(output))
         );
@@ -53,7 +53,7 @@ internal static class StorageOrphansCommand
     }
 
     private static Argument<string> VolumeArgument() =>
-        new("VOLUME") { Description = "Volume, as shown by 'trireme storage orphans ls'" };
+        new("VOLUME") { Description = "Volume, as shown by 'trireme storage orphans list'" };
 
     private static Command Connected(Command command, Func<OrphanAdmin, ParseResult, CancellationToken, Task> action)
     {

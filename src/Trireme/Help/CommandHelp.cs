@@ -9,7 +9,8 @@ namespace Trireme.Help;
 internal sealed record CommandGroup(string Title, Command[] Commands);
 
 /// <summary><c>--help</c>: grouped commands at the top level; below it, the library's page and examples.</summary>
-internal sealed class CommandHelp(IReadOnlyList<CommandGroup> groups) : SynchronousCommandLineAction
+internal sealed class CommandHelp(IReadOnlyList<CommandGroup> groups, string[] common, Option<bool> all)
+    : SynchronousCommandLineAction
 {
     public override bool ClearsParseErrors => true;
 
@@ -19,7 +20,7 @@ internal sealed class CommandHelp(IReadOnlyList<CommandGroup> groups) : Synchron
         var command = parseResult.CommandResult.Command;
         if (command is RootCommand)
         {
-            WriteOverview(command, output);
+            WriteOverview(command, showsAll: parseResult.GetResult(all) is { Implicit: false }, output);
             return 0;
         }
 
@@ -33,17 +34,27 @@ internal sealed class CommandHelp(IReadOnlyList<CommandGroup> groups) : Synchron
         return exitCode;
     }
 
-    private void WriteOverview(Command root, TextWriter output)
+    private void WriteOverview(Command root, bool showsAll, TextWriter output)
     {
         output.WriteLine($"{root.Description}\n\nUsage:\n  trireme COMMAND [options]");
-        var width = root.Children().Max(command => command.Name.Length);
-        foreach (var group in groups)
+        var shown = root.Children().Where(command => showsAll || common.Contains(command.Name)).ToList();
+        var width = shown.Max(command => command.Name.Length);
+        foreach (var group in groups.Where(group => group.Commands.Any(shown.Contains)))
         {
             output.WriteLine($"\n{group.Title}:");
-            foreach (var command in group.Commands.Where(command => !command.Hidden))
+            foreach (var command in group.Commands.Where(shown.Contains))
             {
                 output.WriteLine($"  {command.Name.PadRight(width)}  {command.Summary()}");
             }
+        }
+
+        if (!showsAll)
+        {
+            var others = root.Children().Count() - shown.Count;
+            output.WriteLine(
+                $"\nRun 'trireme --help --all' for {others} more commands, and 'trireme COMMAND --help' for examples."
+            );
+            return;
         }
 
         output.WriteLine("\nOptions:");

@@ -43,7 +43,8 @@ internal static class CommandExamples
         new("Check another cluster from a script", "trireme status --kubeconfig admin.conf -o json"),
         new("Preview a rolling reboot", "trireme reboot --all --dry-run"),
         new("Drain and reboot two machines, one at a time", "trireme reboot server-2 worker-1"),
-        new("Show the progress of a reboot", "trireme reboot --status"),
+        new("See which machine is next, and what it waits for", "trireme rollout status"),
+        new("Stop before the next machine", "trireme rollout cancel"),
         new("See what happened in the last two hours", "trireme why --since 2h"),
         new("Explain the outages of one workload", "trireme why shop/web"),
         new("Follow this machine's logs", "trireme logs -f"),
@@ -72,11 +73,11 @@ internal static class CommandExamples
         new("Move the data off a disk and remove it", "trireme storage remove node-1 osd.0"),
         new("Show what can still be lost", "trireme storage status"),
         new("Get half an hour to free space", "trireme storage unblock --for 30m"),
-        new("List volumes that are newer than a restored snapshot", "trireme storage orphans ls"),
+        new("List volumes that are newer than a restored snapshot", "trireme storage orphans list"),
         new("Give one a claim", "trireme storage orphans adopt rbd/pvc-1234 --claim shop/data"),
         new("Delete one", "trireme storage orphans delete rbd/pvc-1234"),
         new("Back up one claim", "trireme storage backup create shop/data"),
-        new("List its backups", "trireme storage backup ls shop/data"),
+        new("List its backups", "trireme storage backup list shop/data"),
         new("Check its newest backup", "trireme storage backup verify shop/data"),
         new("Restore it beside the original", "trireme storage backup restore shop/data --into data-copy"),
         new("Refill all volumes after a disaster", "trireme storage backup restore --missing"),
@@ -93,7 +94,7 @@ internal static class CommandExamples
         new("Preview a downgrade", "trireme etcd downgrade --dry-run"),
         new("Take a snapshot and test that it restores", "trireme snapshot save --prove"),
         new("Back up to S3", "trireme snapshot save --to s3://backups/prod"),
-        new("List the snapshots in a bucket", "trireme snapshot ls --from s3://backups/prod"),
+        new("List the snapshots in a bucket", "trireme snapshot list --from s3://backups/prod"),
         new("Test a restore without affecting the cluster", "trireme snapshot verify latest --restore"),
         new("See which snapshots would be deleted", "trireme snapshot prune --dry-run"),
         new("Print the recovery key", "trireme snapshot key"),
@@ -122,7 +123,7 @@ internal static class CommandExamples
         new("Simulate 100 nodes without root", "trireme up --name sim --simulate-nodes 100"),
         new("Remove the lab named sim", "trireme down --name sim"),
         new("Point kubectl at the lab", "export KUBECONFIG=$(trireme kubeconfig)"),
-        new("List the machines", "trireme lab ls"),
+        new("List the machines", "trireme lab list"),
         new("Crash one etcd member", "trireme lab kill server-1 etcd"),
         new("Partition two servers", "trireme lab cut server-1 server-2"),
         new("Reconnect them", "trireme lab heal server-1 server-2"),
@@ -141,12 +142,7 @@ internal static class CommandExamples
             return [];
         }
 
-        // A command with several spellings shows the examples of the shortest.
-        var name = command
-            .FullName()
-            .Replace("etcd snapshot", "snapshot", StringComparison.Ordinal)
-            .Replace("etcd recover", "recover", StringComparison.Ordinal)
-            .Replace("snapshot restore", "restore", StringComparison.Ordinal);
+        var name = command.FullName();
         return
         [
             .. All.Where(example => $"{example.Line.TrimEnd(')')} ".Contains($"{name} ", StringComparison.Ordinal)),

@@ -17,6 +17,17 @@ internal static partial class ReferencePages
         Every command also has `--help` and a man page. An argument `@FILE` reads more arguments from a file.
         For scripts, see [JSON output and exit codes](json.md).
 
+        These former spellings still work, but are not listed:
+
+        | Former | Now |
+        |---|---|
+        | `ls` | `list` |
+        | `reboot --status`, `certs rotate-ca --status` | `rollout status` |
+        | `reboot --cancel` | `rollout cancel` |
+        | `certs rotate-ca --abort` | `certs rotate-ca --rollback` |
+        | `snapshot restore`, `etcd snapshot restore` | `restore` |
+        | `etcd snapshot`, `etcd recover` | `snapshot`, `recover` |
+
         """;
 
     /// <summary>Returns each page with its file name under <c>docs/reference</c>.</summary>

@@ -10,9 +10,53 @@ public sealed class CommandHelpTests
     private static readonly RootCommand s_root = CommandTable.Create();
 
     [Fact]
-    public void The_overview_lists_every_command_with_setup_first()
+    public void The_overview_has_at_most_25_commands_and_says_where_the_others_are()
     {
         var help = HelpOf("");
+
+        var listed = s_root
+            .Children()
+            .Where(command => help.Contains($"\n  {command.Name} ", StringComparison.Ordinal));
+        Assert.InRange(listed.Count(), 20, 25);
+        Assert.Contains(
+            $"--all' for {s_root.Children().Count() - listed.Count()} more",
+            help,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public void Help_shows_one_spelling_for_list_status_cancel_and_restore()
+    {
+        var commands = Below(s_root).ToList();
+        var flags = commands.SelectMany(command => command.Flags()).Select(flag => flag.Name);
+
+        Assert.DoesNotContain(commands, command => command.Name == "ls");
+        Assert.Empty(flags.Intersect(["--status", "--abort"]));
+        Assert.Equal(
+            ["trireme storage backup restore", "trireme restore"],
+            commands.Where(command => command.Name == "restore").Select(command => command.FullName())
+        );
+
+        static IEnumerable<Command> Below(Command command) => command.Children().SelectMany(Below).Prepend(command);
+    }
+
+    [Theory]
+    [InlineData("lab", "-o json")]
+    [InlineData("storage backup", "shop/data")]
+    [InlineData("token", "")]
+    public void Ls_is_accepted_for_list(string group, string arguments)
+    {
+        var (ls, list) = (s_root.Parse($"{group} ls {arguments}"), s_root.Parse($"{group} list {arguments}"));
+
+        Assert.Empty(ls.Errors);
+        Assert.Same(list.Action, ls.Action);
+    }
+
+    [Fact]
+    public void The_full_overview_lists_every_command_with_setup_first()
+    {
+        var help = HelpOf("--all");
 
         Assert.All(s_root.Children(), command => Assert.Matches($"\n  {command.Name}  +[A-Z]", help));
         Assert.Matches("(?s)Cluster setup:\n  cluster [^\n]*\n  init .*\nComponents.*\n  proxy ", help);

@@ -14,11 +14,11 @@ public sealed class CommandTreeTests
     [InlineData("sta", "status")]
     [InlineData("lab power", "poweroff poweron")]
     [InlineData("status --out", "--output")]
-    [InlineData("lab ls --he", "--help")]
-    [InlineData("lab ls ", "--name --output --help")]
-    [InlineData("lab ls -o ", "json table")]
-    [InlineData("lab ls --output=j", "--output=json")]
-    [InlineData("lab ls --name -o --o", "--output")]
+    [InlineData("lab list --he", "--help")]
+    [InlineData("lab list ", "--name --output --help")]
+    [InlineData("lab list -o ", "json table")]
+    [InlineData("lab list --output=j", "--output=json")]
+    [InlineData("lab list --name -o --o", "--output")]
     [InlineData("init --dry-run --zo", "--zone")]
     [InlineData("completion ", "bash fish zsh")]
     [InlineData("completion bash ", "--help")]
@@ -48,7 +48,7 @@ public sealed class CommandTreeTests
         var commands = Below(s_root, "trireme").ToList();
 
         Assert.Equal(commands.Select(c => c.Name + ".1"), pages.Keys);
-        Assert.All(commands, c => Assert.All(c.Command.Options, flag => Assert.Contains($@"\fB{flag.Name}\fR", pages[c.Name + ".1"], StringComparison.Ordinal)));
+        Assert.All(commands, c => Assert.All(c.Command.Options.Where(flag => !flag.Hidden), flag => Assert.Contains($@"\fB{flag.Name}\fR", pages[c.Name + ".1"], StringComparison.Ordinal)));
         Assert.Contains("[default: /var/lib/trireme]", pages["trireme-init.1"], StringComparison.Ordinal);
         Assert.Contains(".B trireme lab kill\n\\fIMACHINE\\fR\n[\\fICOMPONENT\\fR]\n", pages["trireme-lab-kill.1"], StringComparison.Ordinal);
 

@@ -43,7 +43,7 @@ internal sealed class StalledS3(SituationContext context)
         strike.Note($"exit code {exitCode} after {context.Time.GetElapsedTime(start).TotalSeconds:0} s: {output}");
         strike.Checks.Require(
             exitCode is not (0 or TimedOut),
-            $"'trireme snapshot ls' fails within {TimeoutSeconds} s"
+            $"'trireme snapshot list' fails within {TimeoutSeconds} s"
         );
     }
 }
