@@ -36,6 +36,9 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
     /// <summary>The built-in parts that a new cluster starts without.</summary>
     public BuiltIn Disabled { get; init; }
 
+    /// <summary>The cluster file to apply once the nodes are Ready; null for none.</summary>
+    public LabFile? Rehearsed { get; init; }
+
     /// <summary>Whether this is the binary of a checkout, which restarts its own labs after a change.</summary>
     public bool ReplacesBuild { get; init; }
 
@@ -141,6 +144,11 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
             await storage.EnableAsync(client, step => Report("storage", step), cancellationToken);
         }
 
+        if (Rehearsed is not null)
+        {
+            await Rehearsed.ApplyAsync(lab, client, time, step => Report("file", step), cancellationToken);
+        }
+
         return readyAfter;
     }
 
@@ -170,7 +178,7 @@ public sealed class LabBringUp(LabHost lab, TimeProvider time, Action<LabProgres
         "--name", machine.Name,
         "--data-dir", lab.Machine(machine.Name).DataDirectory,
         "--advertise-address", machine.Address,
-        "--zone", machine.Zone,
+        .. machine.Zone.Length == 0 ? [] : (string[])["--zone", machine.Zone],
         "--image-tar", images,
 
         // The host's are theirs, and 'up' has seen to them.

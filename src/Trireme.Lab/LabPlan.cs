@@ -27,6 +27,9 @@ public sealed partial record LabPlan(string Name, int Servers, int Workers, int 
     /// <summary>The size of each machine; null for the defaults.</summary>
     public MachineSize? Size { get; init; }
 
+    /// <summary>The zone of each machine, where a cluster file names them; empty for none.</summary>
+    public IReadOnlyList<string>? MachineZones { get; init; }
+
     /// <summary>The zone of the machine with a number, counted from 0.</summary>
     public static string ZoneOf(int number, int zones) => $"zone-{(char)('a' + (number % zones))}";
 
@@ -49,6 +52,11 @@ public sealed partial record LabPlan(string Name, int Servers, int Workers, int 
         if (Witness)
         {
             machines.Add(new LabMachine("witness-1", Server: false, ZoneOf(Servers, Zones), addresses.Machine(machines.Count + 1), Witness: true));
+        }
+
+        if (MachineZones is { } zones)
+        {
+            machines = [.. machines.Select((machine, number) => machine with { Zone = zones[number] })];
         }
 
         return new LabSpec(Name, index, Egress, Simulated, machines, Family, SimulatedNodes > machines.Count ? new Crowd(SimulatedNodes.Value - machines.Count, Zones) : null) { Size = Size };

@@ -26,14 +26,15 @@ public sealed class LabStorage(LabHost lab, TimeProvider time)
             _ => null,
         };
 
+    internal static long FileBytesOf(LabSpec spec) => spec.Size?.DiskBytes / 2 ?? DefaultFileBytes;
+
     /// <summary>Does what <c>trireme storage enable --size SIZE --force</c> does.</summary>
     internal async Task EnableAsync(IApiClient client, Action<string> report, CancellationToken cancellationToken)
     {
         await File.WriteAllTextAsync(Marker, "", cancellationToken);
-        var fileBytes = lab.Spec.Size?.DiskBytes / 2 ?? DefaultFileBytes;
 
         // Lab machines may have less memory than preflight demands of real ones.
         var admin = new StorageAdmin(client, time, report) { Sparse = true };
-        await admin.EnableAsync(fileBytes, force: true, cancellationToken);
+        await admin.EnableAsync(FileBytesOf(lab.Spec), force: true, cancellationToken);
     }
 }

@@ -7,6 +7,7 @@ catalog() {
   cat << 'END'
 apply              60 lab mmdebstrap ssh sudo openssl rpmbuild | 'cluster apply' grows, upgrades and shrinks a cluster
 arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | The arm64 server runs under qemu-user
+cluster-file       45 lab ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
 failover           90 lab dotnet | Applications recover from each fault of each kind of machine
 failover-stability 90 lab dotnet | CPU load, packet loss, restarts and an upgrade cause no failover
@@ -45,6 +46,7 @@ END
 
 run_apply() { "$system/apply-test" "$binary" "$lab"; }
 run_arm64() { "$system/arm64-test"; }
+run_cluster-file() { "$system/cluster-file-test" "$binary" "$lab"; }
 run_dns-compare() { "$system/dns-compare" "$binary"; }
 run_failover() { bench/failover --runs 1 --binary "$binary"; }
 run_failover-stability() { bench/failover stability --binary "$binary"; }

@@ -15,6 +15,11 @@ internal sealed record AgentRequest(AgentAction Action, string DataDirectory, st
     public IReadOnlyList<string> Machines { get; init; } = [];
 
     public Invitation? Invitation { get; init; }
+
+    /// <summary>The values that the action concerns, by key.</summary>
+    public Dictionary<string, string>? Values { get; init; }
+
+    public FileRecord? Record { get; init; }
 }
 
 internal enum AgentAction
@@ -30,6 +35,11 @@ internal enum AgentAction
     Drain,
     Forget,
     Wait,
+
+    // Only a release that knows sections serves the following.
+    Update,
+    Record,
+    Unset,
 }
 
 internal sealed record AgentReply
@@ -49,7 +59,17 @@ internal sealed record AgentReply
 /// <param name="Address">The address that the host advertises, or would.</param>
 /// <param name="Binary">The release's binary for its architecture.</param>
 /// <param name="Member">Null if it is not set up.</param>
-internal sealed record MachineFacts(string Address, ProgramId Binary, MemberFacts? Member);
+internal sealed record MachineFacts(string Address, ProgramId Binary, MemberFacts? Member)
+{
+    /// <summary>False for releases that can apply only hosts and settings.</summary>
+    public bool KnowsSections { get; init; }
+
+    /// <summary>What it lacks for running Ceph.</summary>
+    public IReadOnlyList<string>? MissingCephPackages { get; init; }
+
+    /// <summary>What it lacks for mounting replicated volumes, beside Ceph's client.</summary>
+    public IReadOnlyList<string>? MissingMountPackages { get; init; }
+}
 
 /// <summary>What a data directory says.</summary>
 /// <param name="Name">The node name.</param>
@@ -67,11 +87,21 @@ internal sealed record MemberFacts(string Name, MachineRole Role, IReadOnlyList<
 
     /// <summary>The keys whose value in the file is not the one in effect.</summary>
     public IReadOnlyList<string> DifferingSettings { get; init; } = [];
+
+    /// <summary>The machine settings that it does not inherit.</summary>
+    public Dictionary<string, string>? OwnSettings { get; init; }
+
+    /// <summary>Digests of the files among the settings that it has.</summary>
+    public Dictionary<string, string>? Files { get; init; }
 }
 
 /// <param name="Id">The UID of <c>kube-system</c>, which outlasts a CA rotation and a restore.</param>
 /// <param name="Machines">Its nodes and witnesses.</param>
-internal sealed record ClusterFacts(string Id, IReadOnlyList<ClusterMachine> Machines);
+internal sealed record ClusterFacts(string Id, IReadOnlyList<ClusterMachine> Machines)
+{
+    /// <summary>Null from a release that knows no sections.</summary>
+    public LiveState? State { get; init; }
+}
 
 internal sealed record ClusterMachine(string Name, string Address, bool IsReady)
 {
@@ -111,6 +141,7 @@ internal sealed record TrustOutputKey(string Fingerprint);
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, UseStringEnumConverter = true)]
 [JsonSerializable(typeof(AgentRequest))]
 [JsonSerializable(typeof(AgentReply))]
+[JsonSerializable(typeof(FileRecord))]
 [JsonSerializable(typeof(PreflightOutput))]
 [JsonSerializable(typeof(ConfigOutput))]
 [JsonSerializable(typeof(TrustOutput))]

@@ -1,4 +1,6 @@
+using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Reporting;
+using Trireme.Cluster.Sections;
 
 namespace Trireme.Cluster.Apply;
 
@@ -10,6 +12,9 @@ public sealed record ApplyOptions(string Kubeconfig)
     public IReadOnlyList<string> Replace { get; init; } = [];
 
     public bool AllowDowngrade { get; init; }
+
+    /// <summary>Whether keys that were removed from the file keep their values.</summary>
+    public bool KeepRemoved { get; init; }
 
     /// <summary>Whether ssh may ask questions on the terminal.</summary>
     public bool MayPrompt { get; init; }
@@ -43,6 +48,37 @@ internal sealed record HostFacts(HostSpec Spec, MachineFacts Machine)
     /// <summary>Whether it is a server before and after the run, and so can act for the cluster.</summary>
     public bool CanAdminister =>
         Stays && Spec.Role == MachineRole.Server && Member is { Role: MachineRole.Server, IsIncomplete: false };
+
+    /// <summary>What it must install for its part in replicated storage.</summary>
+    public IReadOnlyList<string> StoragePackages(ClusterFile file)
+    {
+        var hasDisks = file.DiskCountOf(Spec) > 0;
+        var isNewWorker = Member is null && Spec.Role == MachineRole.Worker;
+        var ceph = (Machine.MissingCephPackages ?? [])
+            .Where(name =>
+                hasDisks || Spec.Role == MachineRole.Server || (isNewWorker && name == CephPrograms.ClientPackage)
+            )
+            .ToList();
+        return file.HasStorage && ceph.Count > 0 ? [.. ceph, .. Machine.MissingMountPackages ?? []] : [];
+    }
+
+    /// <summary>Whether it uses another value of a cluster setting or file; false if its release cannot tell.</summary>
+    public bool Lacks(string key, string value)
+    {
+        if (
+            Member is not { Files: { } files } member
+            || ClusterSetting.Find(key) is not { Kind: SettingKind.Cluster or SettingKind.File } setting
+            || !setting.IsSentTo(member.Role)
+        )
+        {
+            return false;
+        }
+
+        // Only the host knows which settings its role ignores.
+        return setting.Kind == SettingKind.Cluster
+            ? member.DifferingSettings.Contains(key)
+            : files.GetValueOrDefault(key, FileKey.Digest("")) != FileKey.Digest(value);
+    }
 }
 
 /// <summary>Everything that the planner decides from.</summary>
@@ -66,6 +102,9 @@ internal sealed record ApplyFacts(ClusterFile File, ApplyOptions Options, IReadO
     /// <summary>The fingerprint of the file's key, if the cluster does not trust it yet.</summary>
     public string? KeyToTrust { get; init; }
 
+    /// <summary>The fingerprint of the key that signed the release.</summary>
+    public string? Signer { get; init; }
+
     /// <summary>What went wrong while these facts were gathered.</summary>
     public IReadOnlyList<ApplyFinding> Failures { get; init; } = [];
 
@@ -73,10 +112,44 @@ internal sealed record ApplyFacts(ClusterFile File, ApplyOptions Options, IReadO
 
     public ClusterMachine? Listed(string name) => Cluster?.Machines.FirstOrDefault(machine => machine.Name == name);
 
+    /// <summary>Whether the release can apply sections and record which keys the file owns.</summary>
+    public bool KnowsSections => Hosts.All(host => host.Machine.KnowsSections);
+
+    /// <summary>Compares the file with the cluster as it will be when its new hosts have joined.</summary>
+    public FileDiff Diff()
+    {
+        var state = Cluster?.State ?? LiveState.Empty;
+        var blank = Hosts.Where(host => host.Member is null).ToList();
+        var values = state.Values.Where(value => IsOfMember(value.Key)).ToDictionary();
+        foreach (var host in Hosts)
+        {
+            foreach (var (key, value) in host.Member is null ? host.Spec.Settings : host.Member.OwnSettings ?? [])
+            {
+                values[$"{key}@{host.Name}"] = value;
+            }
+        }
+
+        // A replaced host has lost its disks, which is no drift.
+        var record = state.Record is { } last
+            ? last with
+            {
+                Keys = last.Keys.Where(key => IsOfMember(key.Key)).ToDictionary(),
+            }
+            : null;
+        return new(File, state with { Values = values, Record = record }, Options.KeepRemoved, Signer);
+
+        bool IsOfMember(string key) => !blank.Exists(host => host.Name == FileKey.HostOf(key));
+    }
+
     /// <summary>The input of <c>config apply</c>. A new host gets its own settings when it is set up.</summary>
     public Dictionary<string, string> SettingsToApply()
     {
-        var values = new Dictionary<string, string>(File.Settings);
+        var values = File.Settings.Where(setting => !IsSetByHandEverywhere(setting.Key, setting.Value)).ToDictionary();
+        foreach (var change in Diff().Resets)
+        {
+            values[change.Key] = "";
+        }
+
         foreach (
             var host in Hosts.Where(host => host is { Stays: true, Member: not null } && Listed(host.Name) is not null)
         )
@@ -95,4 +168,12 @@ internal sealed record ApplyFacts(ClusterFile File, ApplyOptions Options, IReadO
 
         return values;
     }
+
+    // Rolling it out would change nothing, and an exported file would never match its cluster.
+    private bool IsSetByHandEverywhere(string key, string value) =>
+        Cluster is { State: { } state } cluster
+        && !state.RolledOut.Contains(key)
+        && ClusterSetting.Find(key)?.Kind is (SettingKind.Cluster or SettingKind.File)
+        && cluster.Machines.All(machine => Hosts.Any(host => host.Name == machine.Name))
+        && Hosts.All(host => !host.Stays || (host.Member?.Role == host.Spec.Role && !host.Lacks(key, value)));
 }

@@ -19,6 +19,9 @@ public enum ApplyAction
     /// <summary>Comes before <see cref="Join"/>, so that new machines start with the settings.</summary>
     Configure,
     Join,
+
+    /// <summary>Changes a section. It comes after <see cref="Join"/>, because disks need their nodes.</summary>
+    Update,
     Demote,
     Remove,
 }
@@ -32,12 +35,34 @@ public sealed record ApplyStep(ApplyAction Action, string? Host, string Descript
 /// <param name="Message">The cause, then the fix.</param>
 public sealed record ApplyFinding(string? Host, string Message);
 
+public enum DriftKind
+{
+    /// <summary>The file set it, and something else has changed it since. The plan sets it back.</summary>
+    Changed,
+
+    /// <summary>It differs from the default, and the file does not mention it. It stays.</summary>
+    Unmanaged,
+
+    /// <summary>The cluster has the file's value, but an edit on this host hides it. It stays.</summary>
+    Overridden,
+}
+
+/// <summary>A difference that no edit of the file explains.</summary>
+/// <param name="Kind">Its kind.</param>
+/// <param name="Host">Null for the whole cluster.</param>
+/// <param name="Key">A setting, or <c>SECTION.FIELD[/ENTRY]</c>.</param>
+/// <param name="Message">For people. It holds no secret.</param>
+public sealed record ApplyDrift(DriftKind Kind, string? Host, string Key, string Message);
+
 /// <summary>What a run would do. With any problem it does nothing.</summary>
 public sealed record ApplyPlan(
     IReadOnlyList<ApplyStep> Steps,
     IReadOnlyList<ApplyFinding> Problems,
     IReadOnlyList<ApplyFinding> Warnings
-);
+)
+{
+    public IReadOnlyList<ApplyDrift> Drift { get; init; } = [];
+}
 
 public enum ApplyResult
 {

@@ -1,8 +1,10 @@
 using Trireme.Cluster.Reporting;
+using Trireme.Cluster.Sections;
+using Trireme.Cluster.StorageSetup;
 
 namespace Trireme.Cluster.Apply;
 
-/// <summary>Decides what brings the hosts to the state in the file. It is pure and remembers no earlier run.</summary>
+/// <summary>Decides what brings the hosts to the state in the file. It is pure.</summary>
 internal sealed class ApplyPlanner
 {
     private readonly ApplyFacts _facts;
@@ -36,13 +38,18 @@ internal sealed class ApplyPlanner
 
         PlanLostHosts();
         PlanUpgrade();
-        PlanSettings();
+        var diff = _facts.Diff();
+        PlanSettings(diff);
+        PlanSections(diff);
         if (_facts.KeyToTrust is { } key)
         {
             _steps.Add(new(ApplyAction.Trust, null, $"require upgrades to be signed with the key {key}"));
         }
 
-        return new(_problems.Count > 0 ? [] : [.. _steps.OrderBy(step => step.Action)], _problems, _warnings);
+        return new(_problems.Count > 0 ? [] : [.. _steps.OrderBy(step => step.Action)], _problems, _warnings)
+        {
+            Drift = _facts.Cluster?.State is null ? [] : [.. diff.Drift, .. Overrides(diff)],
+        };
     }
 
     /// <summary>A cluster is created only if nothing suggests that one exists.</summary>
@@ -281,15 +288,25 @@ internal sealed class ApplyPlanner
         _steps.Add(new(ApplyAction.Upgrade, null, $"upgrade to {upgrade.Program.Describe()}, one at a time: {names}"));
     }
 
-    private void PlanSettings()
+    private void PlanSettings(FileDiff diff)
     {
         // A fresh init takes the plain cluster settings, but no files and no defaults for machines.
         var isNew = _facts.Hosts.All(host => host.Member is null);
         var keys = _facts
             .SettingsToApply()
             .Keys.Where(key => !isNew || ClusterSetting.Find(key)?.Kind != SettingKind.Cluster);
-        var descriptions = _facts.SettingChanges?.Select(Describe) ?? keys.Select(key => $"set {key}");
+        var resets = diff.Resets.ToDictionary(change => change.Key);
+        var descriptions = _facts.SettingChanges?.Select(change =>
+            Describe(change) + resets.GetValueOrDefault(change.Key)?.Reason
+        )
+            ?? keys.Select(key => $"set {key}");
         _steps.AddRange(descriptions.Select(description => new ApplyStep(ApplyAction.Configure, null, description)));
+
+        // A preview does not see what setup wrote to a host's config.yaml.
+        var unseen = resets.Values.Where(reset =>
+            reset.Host is not null && _facts.SettingChanges?.All(change => change.Key != reset.Key) == true
+        );
+        _steps.AddRange(unseen.Select(reset => new ApplyStep(ApplyAction.Configure, reset.Host, reset.Describe())));
 
         static string Describe(ConfigOutputChange change) =>
             ClusterSetting.Find(change.Key) is { IsSecret: true } or { Kind: SettingKind.File }
@@ -298,6 +315,55 @@ internal sealed class ApplyPlanner
 
         static string OrDefault(string value) => string.IsNullOrEmpty(value) ? "the default" : value;
     }
+
+    private void PlanSections(FileDiff diff)
+    {
+        if (!_facts.KnowsSections)
+        {
+            if (_facts.File.Sections.Count + _facts.File.FromCluster.Count > 0)
+            {
+                Refuse(null, "this release can apply only hosts and settings: use a newer one, or remove the rest");
+            }
+
+            return;
+        }
+
+        // Without an answer from the cluster, all of its values would seem to be missing.
+        if (_facts.Failures.Count == 0)
+        {
+            _problems.AddRange(diff.Problems);
+        }
+
+        var changes = diff.Changes.FindAll(change => !change.IsSetting);
+        _steps.AddRange(changes.Select(change => new ApplyStep(ApplyAction.Update, change.Host, change.Describe())));
+
+        var omitted = _facts.Cluster?.Machines.Count(machine =>
+            _facts.File.Hosts.All(host => host.Name != machine.Name)
+        );
+        var nodes = _facts.File.PresentHosts.Count(host => host.Role != MachineRole.Witness) + (omitted ?? 0);
+        if (
+            nodes < StoragePreflight.MinimumNodes
+            && changes.Exists(change => change.Field == StorageSection.Enabled && change.To.Length > 0)
+        )
+        {
+            Refuse(null, "replicated storage needs three nodes, and a witness does not count");
+        }
+    }
+
+    // A rollout touches only the keys that it changes, so these edits outlast the run.
+    private IEnumerable<ApplyDrift> Overrides(FileDiff diff) =>
+        from setting in _facts.File.Settings
+        where _facts.SettingChanges?.Any(change => change.Key == setting.Key) != true
+        where ClusterSetting.Find(setting.Key)?.FixedBecause is null
+        where !diff.Changes.Exists(change => change.Key == setting.Key)
+        from host in _facts.Hosts
+        where host.Stays && host.Lacks(setting.Key, setting.Value)
+        select new ApplyDrift(
+            DriftKind.Overridden,
+            host.Name,
+            setting.Key,
+            $"{setting.Key} has another value on this host: undo the edit in {host.Spec.DataDirectory}"
+        );
 
     private void Refuse(string? host, string message) => _problems.Add(new(host, message));
 }

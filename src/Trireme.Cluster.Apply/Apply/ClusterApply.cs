@@ -1,4 +1,5 @@
 using Trireme.Cluster.Packaging;
+using Trireme.Cluster.Sections;
 
 namespace Trireme.Cluster.Apply;
 
@@ -36,7 +37,7 @@ public sealed class ClusterApply : IAsyncDisposable
     {
         var release = ReleaseFolder.Open(
             _facts.File.Release,
-            _facts.File.PublicKey is { } key ? [ReleaseKey.Read(key)] : []
+            _facts.File.PublicKey is { } key ? [ReleaseKey.Read(key)] : [.. _facts.File.TrustedKeys]
         );
         _signer = release.Signer;
         _facts = _facts with { KnownClusterId = _credentials.KnownClusterId() };
@@ -61,16 +62,42 @@ public sealed class ClusterApply : IAsyncDisposable
             _credentials.EnsureWritable();
         }
 
+        var diff = _facts.Diff();
         foreach (var steps in plan.Steps.GroupBy(step => step.Action))
         {
+            if (steps.Key is ApplyAction.Configure or ApplyAction.Join or ApplyAction.Update)
+            {
+                await RecordAsync(diff.Claim(), stop);
+            }
+
             await ExecuteAsync(steps.Key, [.. steps.Select(step => step.Host).OfType<string>()], stop);
         }
 
+        await RecordAsync(diff.Result(), stop);
         await EachAsync(_hosts.All, host => host.Installer.WriteReceiptAsync(stop), stop);
         await SaveCredentialsAsync(stop);
     }
 
     public ValueTask DisposeAsync() => _hosts.DisposeAsync();
+
+    /// <summary>
+    /// Removes settings that setup wrote to a host's <c>config.yaml</c>. The cluster first takes them over unchanged,
+    /// so that their removal is a rollout with a health check and a way back.
+    /// </summary>
+    internal static async Task InheritAsync(
+        string host,
+        Dictionary<string, string> own,
+        Func<Dictionary<string, string>, Task> configure,
+        Func<Dictionary<string, string>, Task> removeLines
+    )
+    {
+        if (own.Count > 0)
+        {
+            await configure(own.ToDictionary(setting => $"{setting.Key}@{host}", setting => setting.Value));
+            await removeLines(own);
+            await configure(own.ToDictionary(setting => $"{setting.Key}@{host}", _ => ""));
+        }
+    }
 
     private async Task ExecuteAsync(ApplyAction action, IReadOnlyList<string> names, CancellationToken stop)
     {
@@ -96,7 +123,22 @@ public sealed class ClusterApply : IAsyncDisposable
                 break;
             case ApplyAction.Configure:
                 Admin.Say("applying the cluster's settings");
-                await Admin.RunAsync(["config", "apply", "-f", "-"], FactGatherer.SettingsInput(_facts), stop);
+                await ConfigureAsync(_facts.SettingsToApply(), stop);
+                foreach (
+                    var resets in _facts
+                        .Diff()
+                        .Resets.Where(reset => reset.Host is not null)
+                        .GroupBy(reset => reset.Host!)
+                )
+                {
+                    await InheritAsync(_hosts[resets.Key], [.. resets.Select(reset => reset.Field.Path)], stop);
+                }
+
+                break;
+            case ApplyAction.Update:
+                var updates = _facts.Diff().SectionUpdates();
+                Admin.Say($"updating {string.Join(", ", updates.Keys.Select(key => key.Split('.')[0]).Distinct())}");
+                await Admin.AskAsync(Admin.Request(AgentAction.Update) with { Values = updates }, stop);
                 break;
             case ApplyAction.Join:
                 await JoinAsync([.. hosts], stop);
@@ -108,6 +150,28 @@ public sealed class ClusterApply : IAsyncDisposable
                 }
 
                 break;
+        }
+    }
+
+    private Task ConfigureAsync(IEnumerable<KeyValuePair<string, string>> values, CancellationToken stop) =>
+        Admin.RunAsync(["config", "apply", "-f", "-"], FactGatherer.SettingsInput(values), stop);
+
+    private async Task InheritAsync(RemoteHost host, IReadOnlyList<string> keys, CancellationToken stop)
+    {
+        var own = (await host.AskAsync(AgentAction.Inspect, stop)).Machine!.Member!.OwnSettings ?? [];
+        await InheritAsync(
+            host.Spec.Name,
+            own.Where(setting => keys.Contains(setting.Key)).ToDictionary(),
+            values => ConfigureAsync(values, stop),
+            values => host.AskAsync(host.Request(AgentAction.Unset) with { Values = values }, stop)
+        );
+    }
+
+    private async Task RecordAsync(FileRecord record, CancellationToken stop)
+    {
+        if (_facts.KnowsSections)
+        {
+            await Admin.AskAsync(Admin.Request(AgentAction.Record) with { Record = record }, stop);
         }
     }
 

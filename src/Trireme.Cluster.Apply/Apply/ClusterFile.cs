@@ -1,5 +1,6 @@
 using Trireme.Api.Documents;
 using Trireme.Cluster.Packaging;
+using Trireme.Cluster.Sections;
 using Trireme.Cluster.Ssh;
 
 namespace Trireme.Cluster.Apply;
@@ -42,6 +43,41 @@ public sealed record ClusterFile(string Name, string Release, IReadOnlyList<Host
 
     /// <summary>Cluster-wide settings, which may be secret. An empty value restores the default.</summary>
     public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
+
+    /// <summary>The settings that are written <c>{from: cluster}</c>, and so keep the value that they have.</summary>
+    public IReadOnlyList<string> FromCluster { get; init; } = [];
+
+    /// <summary>The values of the <see cref="SectionTable"/>, including the hosts' disks.</summary>
+    internal IReadOnlyDictionary<string, string> Sections { get; init; } = new Dictionary<string, string>();
+
+    /// <summary>What only the workstation uses, such as <c>release</c> and <c>ssh@HOST</c>, as it is written.</summary>
+    internal Dictionary<string, string> Access { get; init; } = [];
+
+    public bool HasStorage => Sections.GetValueOrDefault(StorageSection.Enabled.Path) == "true";
+
+    /// <summary>The keys under <c>trust</c>.</summary>
+    internal IEnumerable<ReleaseKey> TrustedKeys =>
+        Sections
+            .Where(value => SectionTable.Find(value.Key) == TrustSection.Keys)
+            .Select(value => ReleaseKey.Parse(value.Value, TrustSection.Keys.Path));
+
+    public IEnumerable<HostSpec> PresentHosts => Hosts.Where(host => host.Presence == HostPresence.Present);
+
+    public int DiskCountOf(HostSpec host) => Sections.Keys.Count(key => FileKey.HostOf(key) == host.Name);
+
+    /// <summary>Every value by its <see cref="FileKey"/>, except those of hosts that leave.</summary>
+    internal Dictionary<string, string> Values()
+    {
+        var own = PresentHosts.SelectMany(
+            host => host.Settings,
+            (host, setting) => KeyValuePair.Create($"{setting.Key}@{host.Name}", setting.Value)
+        );
+        return Settings.Concat(own).Concat(Sections.Where(value => Covers(value.Key))).ToDictionary();
+    }
+
+    /// <summary>Whether a key is for the whole cluster, or for a host that this file keeps.</summary>
+    internal bool Covers(string key) =>
+        FileKey.HostOf(key) is not { } name || PresentHosts.Any(host => host.Name == name);
 
     /// <summary>What <c>init --config</c> or <c>join --config</c> would be given on a host, on one line.</summary>
     internal string MachineDocument(HostSpec host)

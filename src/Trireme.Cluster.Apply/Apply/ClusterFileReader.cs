@@ -1,6 +1,7 @@
 using System.Text.RegularExpressions;
 using Trireme.Api.Documents;
 using Trireme.Cluster.Packaging;
+using Trireme.Cluster.Sections;
 using Trireme.Cluster.Ssh;
 using Trireme.Primitives;
 
@@ -14,6 +15,9 @@ public sealed partial class ClusterFileReader
     private readonly InputDocument _document;
     private readonly string _baseDirectory;
     private readonly List<string> _problems = [];
+    private readonly List<string> _fromCluster = [];
+    private readonly Dictionary<string, string> _sections = [];
+    private readonly Dictionary<string, string> _access = [];
 
     private ClusterFileReader(InputDocument document, string baseDirectory)
     {
@@ -46,7 +50,18 @@ public sealed partial class ClusterFileReader
 
     private ClusterFile ReadCluster(ApiObject root)
     {
-        CheckFields(root, ["name", "release", "hosts"], ["apiVersion", "kind", "publicKey", "sshConfig", "settings"]);
+        var sections = SectionTable.All.Select(section => section.Name);
+        CheckFields(
+            root,
+            ["name", "release", "hosts"],
+            ["apiVersion", "kind", "publicKey", "sshConfig", "settings", .. sections]
+        );
+        NoteAccess(root, ["release", "sshConfig"], host: null);
+        foreach (var section in SectionTable.All)
+        {
+            ReadSection(root, section);
+        }
+
         var sshConfig = LocalPath(root, "sshConfig");
         var entries = root.GetArray("hosts");
         if (root["hosts"] is not null && entries?.All(entry => entry is ApiObject) != true)
@@ -60,6 +75,9 @@ public sealed partial class ClusterFileReader
         {
             PublicKey = LocalPath(root, "publicKey"),
             Settings = ReadSettings(root, isHost: false),
+            FromCluster = _fromCluster,
+            Sections = _sections,
+            Access = _access,
         };
         var named = hosts.Where(host => host.Spec.Name.Length > 0);
         foreach (var (entry, host) in named.GroupBy(host => host.Spec.Name).SelectMany(group => group.Skip(1)))
@@ -83,7 +101,15 @@ public sealed partial class ClusterFileReader
 
     private HostSpec ReadHost(ApiObject entry, string? sshConfig)
     {
-        CheckFields(entry, ["name", "role", "ssh"], ["zone", "state", "package", "dataDir", "settings"]);
+        var fields = SectionTable.Fields.Where(field => field.IsOfHost).ToList();
+        CheckFields(
+            entry,
+            ["name", "role", "ssh"],
+            ["zone", "state", "package", "dataDir", "settings", .. fields.Select(field => field.Name)]
+        );
+        var name = Name(entry);
+        NoteAccess(entry, ["ssh", "package", "dataDir"], name);
+        fields.ForEach(field => ReadField(entry, field, name));
         var destination = Text(entry, "ssh");
         var target = destination is null ? null : SshTarget.TryParse(destination);
         if (destination is not null && target is null)
@@ -104,13 +130,66 @@ public sealed partial class ClusterFileReader
         }
 
         var role = Choice<MachineRole>(entry, "role") ?? MachineRole.Worker;
-        return new(Name(entry), role, (target ?? new SshTarget("")) with { ConfigFile = sshConfig })
+        if (role == MachineRole.Witness && entry.GetArray(StorageSection.Disks.Name) is { Count: > 0 })
+        {
+            Report(entry, StorageSection.Disks.Name, "a witness cannot have disks");
+        }
+
+        return new(name, role, (target ?? new SshTarget("")) with { ConfigFile = sshConfig })
         {
             Presence = Choice<HostPresence>(entry, "state") ?? HostPresence.Present,
             Format = Choice<ReleaseFormat>(entry, "package"),
             DataDirectory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(dataDirectory, "/")),
             Settings = settings,
         };
+    }
+
+    private void NoteAccess(ApiObject parent, string[] keys, string? host)
+    {
+        foreach (var key in keys.Where(key => parent.GetString(key) is not null))
+        {
+            _access[FileKey.Of(key, "", host)] = parent.GetString(key)!;
+        }
+    }
+
+    private void ReadSection(ApiObject root, ClusterSection section)
+    {
+        var fields = section.Fields.Where(field => !field.IsOfHost).ToList();
+        var names = fields.ConvertAll(field => field.Name);
+        if (root[section.Name] is ApiObject values)
+        {
+            CheckFields(values, [], [.. names]);
+            fields.ForEach(field => ReadField(values, field, host: null));
+        }
+        else if (root[section.Name] is not (null or ApiScalar { Text: "" }))
+        {
+            Report(root, section.Name, $"{section.Name} must be a mapping with {string.Join(", ", names)}");
+        }
+    }
+
+    private void ReadField(ApiObject parent, SectionField field, string? host)
+    {
+        if (parent[field.Name] is not { } node || node is ApiScalar { Text: "" })
+        {
+            if (field.Syntax.IsScalar && parent.ContainsKey(field.Name))
+            {
+                _sections[field.KeyOf("", host)] = "";
+            }
+
+            return;
+        }
+
+        try
+        {
+            foreach (var (entry, value) in field.Syntax.Read(node, _baseDirectory))
+            {
+                _sections[field.KeyOf(entry, host)] = value;
+            }
+        }
+        catch (Exception e) when (e is FormatException || ExpectedFailure.Is(e))
+        {
+            Report(parent, field.Name, $"{(field.IsOfHost ? field.Name : field.Path)}: {e.Message}");
+        }
     }
 
     private Dictionary<string, string> ReadSettings(ApiObject parent, bool isHost)
@@ -136,13 +215,18 @@ public sealed partial class ClusterFileReader
                 (SettingKind.Cluster or SettingKind.File, true) => $"{key} belongs in the cluster's settings",
                 _ => null,
             };
-            if (mistake is null)
+            var isFromCluster = settings[key] is ApiObject { Count: 1 } source && source.GetString("from") == "cluster";
+            if (mistake is not null)
             {
-                ReadSetting(settings, key, isHost, values);
+                Report(settings, key, mistake);
+            }
+            else if (isFromCluster && ClusterSetting.Find(key) is { IsSecret: true } && !isHost)
+            {
+                _fromCluster.Add(key);
             }
             else
             {
-                Report(settings, key, mistake);
+                ReadSetting(settings, key, isHost, values);
             }
         }
 

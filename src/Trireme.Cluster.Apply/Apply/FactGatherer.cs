@@ -27,23 +27,25 @@ internal sealed class FactGatherer(HostSet hosts, ReleaseFolder release)
         var found = new ConcurrentBag<HostFacts>();
         var failures = await HostSet.TryEachAsync(
             hosts.All,
-            async host => found.Add(await host.InspectAsync(stop)),
+            async host => found.Add(await host.InspectAsync(facts.File, stop)),
             stop
         );
+        var signer = release.Signer?.Fingerprint;
         facts = facts with
         {
             Hosts = [.. found.OrderBy(host => host.Name, StringComparer.Ordinal)],
-            KeyToTrust = release.Signer?.Fingerprint,
+            Signer = signer,
+            KeyToTrust = facts.File.TrustedKeys.Any(key => key.Fingerprint == signer) ? null : signer,
             Failures = failures,
         };
         return failures.Count > 0 ? facts : await SurveyAsync(facts, stop);
     }
 
     /// <summary>The input of <c>config apply</c>, on one line.</summary>
-    public static string SettingsInput(ApplyFacts facts)
+    public static string SettingsInput(IEnumerable<KeyValuePair<string, string>> values)
     {
         var root = new ApiObject();
-        foreach (var (key, value) in facts.SettingsToApply())
+        foreach (var (key, value) in values)
         {
             root.Set(key, value);
         }
@@ -115,7 +117,7 @@ internal sealed class FactGatherer(HostSet hosts, ReleaseFolder release)
             {
                 var preview = await admin.QueryAsync(
                     ["config", "apply", "-f", "-", "--dry-run"],
-                    SettingsInput(facts),
+                    SettingsInput(facts.SettingsToApply()),
                     AgentJson.Default.ConfigOutput,
                     stop
                 );

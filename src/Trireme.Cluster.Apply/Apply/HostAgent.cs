@@ -2,10 +2,13 @@ using System.Net;
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Documents;
+using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Sections;
 using Trireme.Cluster.Supervision;
 using Trireme.Cluster.Upgrades;
 using Trireme.Primitives;
@@ -35,7 +38,16 @@ public sealed class HostAgent(
         var directory = new MachineDirectory(request.DataDirectory);
         var reply = request.Action switch
         {
-            AgentAction.Inspect => new AgentReply { Machine = Inspect(directory, request.Document) },
+            AgentAction.Inspect => new AgentReply
+            {
+                Machine = Inspect(directory, request.Document) with
+                {
+                    KnowsSections = true,
+                    MissingCephPackages = CephPrograms.MissingPackages(),
+                    MissingMountPackages = CephPrograms.MissingMountPackages(cephVersion: null),
+                },
+            },
+            AgentAction.Unset => Unset(directory, request.Values!.Keys),
             AgentAction.Init or AgentAction.Join => await SetUpAsync(directory, request, stop),
             _ => await AdministerAsync(directory, request, stop),
         };
@@ -83,8 +95,26 @@ public sealed class HostAgent(
             IsIncomplete = !hasStarted || isPending,
             HasServerKeys = File.Exists(Path.Combine(directory.Pki, "ca.key")),
             DifferingSettings = DifferingSettings(present, document),
+            OwnSettings = OwnSettings.Read(directory).Values,
+            Files = FileDigests(directory),
         };
         return new(present.AdvertiseAddress.ToString(), binary, member);
+    }
+
+    internal static Dictionary<string, string> FileDigests(MachineDirectory directory) =>
+        LiveState
+            .SharedSettingsOf(directory)
+            .Where(setting => ClusterSetting.Find(setting.Key)!.Kind == SettingKind.File)
+            .ToDictionary(file => file.Key, file => FileKey.Digest(file.Value));
+
+    /// <summary>Removes lines from <c>config.yaml</c>, where setup wrote the host's settings.</summary>
+    internal static AgentReply Unset(MachineDirectory directory, IEnumerable<string> keys)
+    {
+        using var held = MachineFiles.Lock(directory);
+        var files = MachineFiles.Read(directory);
+        files.Settings.RemoveAll(keys.Contains);
+        files.Write();
+        return new();
     }
 
     // Compared after parsing, so that a default or another spelling is no change.

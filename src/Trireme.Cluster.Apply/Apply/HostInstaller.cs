@@ -62,6 +62,8 @@ internal sealed class HostInstaller
 
     public bool InstallsDependencies => _format != ReleaseFormat.Tarball;
 
+    public bool UsesApt => _format == ReleaseFormat.Deb;
+
     private string Prefix => _format == ReleaseFormat.Tarball ? "/usr/local" : "/usr";
 
     private string FormatName => _format.ToString().ToLowerInvariant();

@@ -65,7 +65,7 @@ internal sealed partial class RemoteHost(
     }
 
     /// <summary>Reads the host's state. It writes only to the session's scratch directory.</summary>
-    public async Task<HostFacts> InspectAsync(CancellationToken stop)
+    public async Task<HostFacts> InspectAsync(ClusterFile file, CancellationToken stop)
     {
         var sent = time.GetUtcNow();
         var clock = await Session.RunAsync(new("clock"), stop);
@@ -87,10 +87,20 @@ internal sealed partial class RemoteHost(
         // A running machine is checked with its own settings, of which the file may name only a few.
         string[] config = facts.Member?.Role == spec.Role ? [] : ["--config", "-"];
         var preflight = await QueryAsync(["preflight", .. config], document, AgentJson.Default.PreflightOutput, stop);
-        var toInstall = await Installer.PrepareAsync(preflight.MissingPackages, stop);
+        var forStorage = facts.StoragePackages(file);
+        var toInstall = await Installer.PrepareAsync(
+            [.. preflight.MissingPackages.Union(Installer.UsesApt ? forStorage : [])],
+            stop
+        );
         var findings = preflight
             .Findings.Where(item => item.Check != "packages" || !Installer.InstallsDependencies)
             .ToList();
+        if (forStorage.Count > 0 && !Installer.UsesApt)
+        {
+            var fix = $"Install your distribution's equivalents of {string.Join(' ', forStorage)}";
+            findings.Add(new("storage", "error", "It lacks the packages for replicated storage:", [fix]));
+        }
+
         if (Installer.Skipped is { Count: > 0 } skipped)
         {
             findings.Add(
@@ -109,18 +119,17 @@ internal sealed partial class RemoteHost(
 
     public Task<AgentReply> AskAsync(AgentAction action, CancellationToken stop) => AskAsync(action, [], null, stop);
 
-    public async Task<AgentReply> AskAsync(
+    public Task<AgentReply> AskAsync(
         AgentAction action,
         IReadOnlyList<string> machines,
         Invitation? invitation,
         CancellationToken stop
-    )
+    ) => AskAsync(Request(action) with { Machines = machines, Invitation = invitation }, stop);
+
+    public AgentRequest Request(AgentAction action) => new(action, spec.DataDirectory, document);
+
+    public async Task<AgentReply> AskAsync(AgentRequest request, CancellationToken stop)
     {
-        var request = new AgentRequest(action, spec.DataDirectory, document)
-        {
-            Machines = machines,
-            Invitation = invitation,
-        };
         var input = JsonSerializer.Serialize(request, AgentJson.Default.AgentRequest);
         var result = await Session.TryAsync(
             new("run", input, Installer.Binary, "cluster", "agent") { Progress = Report, Timeout = s_commandTimeout },

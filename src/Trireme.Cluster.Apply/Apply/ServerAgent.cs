@@ -8,6 +8,7 @@ using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Reporting;
+using Trireme.Cluster.Sections;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Upgrades;
 
@@ -19,12 +20,16 @@ internal sealed class ServerAgent(PhaseContext context)
     private static readonly TimeSpan s_pollInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_surveyTimeout = TimeSpan.FromSeconds(15);
 
+    private SectionContext Sections => new(context.Admin(), context.Directory, context.Time, context.Say);
+
     public async Task<AgentReply> RunAsync(AgentRequest request, CancellationToken stop)
     {
         switch (request.Action)
         {
             case AgentAction.Survey:
-                return new() { Cluster = await SurveyAsync(stop) };
+                var cluster = await SurveyAsync(stop);
+                var state = await context.Readiness.ReadAsync(token => LiveState.ReadAsync(Sections, token), stop);
+                return new() { Cluster = cluster with { State = state } };
             case AgentAction.Credentials:
                 return new() { Credentials = await CredentialsAsync(stop) };
             case AgentAction.InviteWorkers or AgentAction.InviteServers:
@@ -40,6 +45,12 @@ internal sealed class ServerAgent(PhaseContext context)
                 break;
             case AgentAction.Wait:
                 await WaitAsync(request.Machines, stop);
+                break;
+            case AgentAction.Update:
+                await LiveState.UpdateAsync(Sections, request.Values!, stop);
+                break;
+            case AgentAction.Record:
+                await LiveState.RecordAsync(Sections, request.Record!, stop);
                 break;
         }
 

@@ -55,6 +55,10 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         await Wait.UntilAsync(() => PendingDiskAsync(request, cancellationToken), cancellationToken);
     }
 
+    /// <summary>Waits for three copies, three monitors and the StorageClass.</summary>
+    public Task WaitUntilHealthyAsync(CancellationToken cancellationToken) =>
+        Wait.UntilAsync(() => PendingHealthAsync(cancellationToken), cancellationToken);
+
     /// <summary>Removes one disk, named by its path or as osd.N, or else all of a node's daemons.</summary>
     /// <returns>False if the node is lost, and its removal has to wait for more than time.</returns>
     public async Task<bool> RemoveAsync(string node, string? disk, bool force, CancellationToken cancellationToken)
@@ -233,7 +237,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             await Wait.UntilAsync(() => PendingDiskAsync(request, cancellationToken), cancellationToken);
         }
 
-        await Wait.UntilAsync(() => PendingHealthAsync(cancellationToken), cancellationToken);
+        await WaitUntilHealthyAsync(cancellationToken);
     }
 
     /// <returns>The nodes that can take a disk.</returns>

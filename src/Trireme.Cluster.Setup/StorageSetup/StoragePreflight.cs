@@ -9,8 +9,8 @@ namespace Trireme.Cluster.StorageSetup;
 internal sealed record StoragePreflight(List<string> Errors, List<string> Warnings)
 {
     public const int MinimumNodes = 3;
+    public const long MinimumMemory = 3L << 30;
 
-    private const long MinimumMemory = 3L << 30;
     private const int OldestRelease = 16;
 
     // From https://docs.ceph.com/en/latest/releases/, where future dates are estimates.

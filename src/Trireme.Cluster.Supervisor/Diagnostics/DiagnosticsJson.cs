@@ -13,6 +13,7 @@ namespace Trireme.Cluster.Diagnostics;
 [JsonSerializable(typeof(KnownMachine[]))]
 [JsonSerializable(typeof(ReportRequest))]
 [JsonSerializable(typeof(MachineReport))]
+[JsonSerializable(typeof(OwnSettings))]
 [JsonSerializable(typeof(CertificateFacts))]
 [JsonSerializable(typeof(CertificateInventory))]
 public sealed partial class DiagnosticsJson : JsonSerializerContext;

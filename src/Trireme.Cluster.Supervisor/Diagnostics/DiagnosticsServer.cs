@@ -29,6 +29,7 @@ internal sealed class DiagnosticsServer(
     public const string ReportPath = "/report";
     public const string AlertsPath = "/alerts";
     public const string CertificatesPath = "/certificates";
+    public const string SettingsPath = "/settings";
 
     private const int FlushBytes = 32 << 10;
 
@@ -168,6 +169,9 @@ internal sealed class DiagnosticsServer(
             case CertificatesPath:
                 var facts = CertificateFacts.Of(CertificateInventory.Read(directory, config, time.GetUtcNow()));
                 await JsonSerializer.SerializeAsync(response.Body, facts, json.CertificateFacts, stop);
+                break;
+            case SettingsPath:
+                await JsonSerializer.SerializeAsync(response.Body, OwnSettings.Read(directory), json.OwnSettings, stop);
                 break;
             case "/metrics/targets" when config.IsServer:
                 response.ContentType = "application/json";

@@ -14,7 +14,23 @@ namespace Trireme.Commands;
 internal static class ClusterCommand
 {
     public static Command Create() =>
-        new("cluster", "Create or update a whole cluster from one file, over ssh") { Apply(), Agent() };
+        new("cluster", "Create or update a whole cluster from one file, over ssh")
+        {
+            Apply(),
+            ClusterExportCommand.Create(),
+            Agent(),
+        };
+
+    /// <summary>Reads a cluster file, and returns it with the directory from which its paths start.</summary>
+    public static (ClusterFile File, string Folder) Read(string path)
+    {
+        var text = Interruption.ReadInput(() => InputFile.Read(path));
+
+        // A pipe, as in -f <(sops -d cluster.yaml), has no directory of its own.
+        var parent = Path.GetDirectoryName(Path.GetFullPath(path))!;
+        var folder = parent is "/dev" or "/dev/fd" or "/proc/self/fd" ? Environment.CurrentDirectory : parent;
+        return (ClusterFileReader.Read(text, InputFile.NameOf(path), folder), folder);
+    }
 
     private static Command Apply()
     {
@@ -38,6 +54,11 @@ internal static class ClusterCommand
         {
             Description = "Accept a release older than the cluster",
         };
+        var keepRemoved = new Option<bool>("--keep-removed")
+        {
+            Description =
+                "Keep the values of keys that were removed from the file, instead of restoring their defaults",
+        };
         var dryRun = MachineOptions.DryRun();
         var output = LabOptions.Output();
         var verbosity = ComponentFlags.Verbosity();
@@ -52,25 +73,21 @@ internal static class ClusterCommand
             kubeconfig,
             replace,
             downgrade,
+            keepRemoved,
             output,
             verbosity,
         };
         return command.Runs(
             async (parsed, stop) =>
             {
-                var path = parsed.GetRequiredValue(filename);
-                var text = Interruption.ReadInput(() => InputFile.Read(path));
-
-                // A pipe, as in -f <(sops -d cluster.yaml), has no directory of its own.
-                var parent = Path.GetDirectoryName(Path.GetFullPath(path))!;
-                var folder = parent is "/dev" or "/dev/fd" or "/proc/self/fd" ? Environment.CurrentDirectory : parent;
-                var file = ClusterFileReader.Read(text, InputFile.NameOf(path), folder);
+                var (file, folder) = Read(parsed.GetRequiredValue(filename));
                 var options = new ApplyOptions(
                     Path.GetFullPath(parsed.GetValue(kubeconfig) ?? Path.Combine(folder, $"{file.Name}.kubeconfig"))
                 )
                 {
                     Replace = parsed.GetValue(replace) ?? [],
                     AllowDowngrade = parsed.GetValue(downgrade),
+                    KeepRemoved = parsed.GetValue(keepRemoved),
                     MayPrompt = !Console.IsInputRedirected,
                     Verbose = parsed.GetValue(verbosity) > 0,
                 };

@@ -3,10 +3,10 @@ using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using Spectre.Console;
 using Trireme.Api;
-using Trireme.Api.Documents;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Client;
+using Trireme.Cluster.Sections;
 using Trireme.Output;
 
 namespace Trireme.Commands;
@@ -21,8 +21,8 @@ internal static class FailoverCommand
         new("failover", "Show, enable or disable fast failover and rebalancing of applications")
         {
             Status(),
-            Switch("enable", "Turn on fast failover and rebalancing", "true"),
-            Switch("disable", "Turn off fast failover and rebalancing", "false"),
+            Switch("enable", "Turn on fast failover and rebalancing", isOn: true),
+            Switch("disable", "Turn off fast failover and rebalancing", isOn: false),
         };
 
     private static Command Status()
@@ -55,7 +55,7 @@ internal static class FailoverCommand
         }
     }
 
-    private static Command Switch(string name, string description, string value)
+    private static Command Switch(string name, string description, bool isOn)
     {
         var flags = new TargetFlags();
         var only = new Option<string?>("--only") { Description = "Change one of the two settings" };
@@ -64,28 +64,13 @@ internal static class FailoverCommand
 
         async Task<ExitCode> RunAsync(ParseResult parsed, CancellationToken cancellationToken)
         {
-            var patch = new ApiObject();
-            var annotations = patch.GetOrAddObject("metadata").GetOrAddObject("annotations");
-            if (parsed.GetValue(only) is null or FastFailover)
-            {
-                annotations.Set(FailoverAnnotations.ClusterFastFailover, value);
-            }
-
-            if (parsed.GetValue(only) is null or Rebalancing)
-            {
-                annotations.Set(FailoverAnnotations.ClusterRebalancing, value);
-            }
-
             using var client = await ConnectAsync(flags.Locate(parsed), cancellationToken);
-            var stored = await client.PatchAsync<Namespace>(
-                null,
-                FailoverSwitches.NamespaceName,
-                Patch.Merge(patch.ToUtf8()),
-                null,
-                cancellationToken
+            WriteSwitches(
+                await FailoverSection.SetAsync(client, For(FastFailover), For(Rebalancing), cancellationToken)
             );
-            WriteSwitches(FailoverSwitches.Of(stored.Metadata));
             return ExitCode.Done;
+
+            bool? For(string setting) => (parsed.GetValue(only) ?? setting) == setting ? isOn : null;
         }
     }
 

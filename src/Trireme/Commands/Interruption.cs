@@ -46,6 +46,7 @@ internal static class Interruption
         "rollout",
         "status",
         "why",
+        "cluster export",
         "config",
         "token",
         "failover",

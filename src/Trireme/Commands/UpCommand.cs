@@ -18,6 +18,7 @@ internal static class UpCommand
     public static Command Create()
     {
         var name = LabOptions.Name();
+        var filename = new Option<string?>("--filename", "-f") { Description = "Rehearse this cluster file, without its hosts and outside targets", HelpName = "FILE" };
         var servers = new Option<int?>("--servers") { Description = "Number of servers [default: 3, which tolerates one failure]" };
         var workers = new Option<int?>("--workers") { Description = "Number of workers [default: 0]" };
         var zones = new Option<int?>("--zones") { Description = "Number of zones to spread the machines over [default: 3]" };
@@ -38,14 +39,27 @@ internal static class UpCommand
         var noInstall = new Option<bool>("--no-install") { Description = "Report missing dependencies instead of installing them" };
         return new Command("up", "Create or restart a lab: a highly available cluster on this host")
         {
-            name, servers, workers, witness, zones, noEgress, family, simulate, memory, pids, disk, storage, disable, demo, noInstall,
+            name, filename, servers, workers, witness, zones, noEgress, family, simulate, memory, pids, disk, storage, disable, demo, noInstall,
         }.Runs(async (parsed, cancellationToken) =>
         {
             var asked = new LabSize(
                 parsed.GetValue(servers), parsed.GetValue(workers), parsed.GetValue(zones), parsed.GetValue(noEgress), parsed.GetResult(simulate) is not null, parsed.GetValue(witness),
                 parsed.GetValue(family), parsed.GetValue(simulate), new MachineSize(BytesOf(parsed, memory), parsed.GetValue(pids), BytesOf(parsed, disk)));
             var disabled = BuiltInNames.Parse(parsed.GetValue(disable) ?? "");
-            return await UpAsync(parsed.GetRequiredValue(name), asked, disabled, parsed.GetValue(storage), parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
+            if (parsed.GetValue(filename) is { } path)
+            {
+                Option[] described = [servers, workers, zones, witness, family, simulate, storage, disable];
+                if (Array.Find(described, option => parsed.GetResult(option) is { Implicit: false }) is { } conflict)
+                {
+                    throw new UsageException($"{conflict.Name} cannot be used with --filename: the file describes the cluster");
+                }
+
+                var file = new LabFile(ClusterCommand.Read(path).File);
+                asked = asked with { Servers = file.Servers, Workers = file.Workers, Witness = file.HasWitness, Family = file.Family, File = file };
+                disabled = file.Disabled;
+            }
+
+            return await UpAsync(parsed.GetRequiredValue(name), asked, disabled, asked.File?.HasStorage ?? parsed.GetValue(storage), parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
         });
     }
 
@@ -63,6 +77,7 @@ internal static class UpCommand
         var plan = new LabPlan(name, servers, asked.Workers ?? 0, asked.Zones ?? 3, Egress: !asked.NoEgress, asked.Simulated, asked.Witness, asked.Family ?? LabFamily.IPv4)
         {
             SimulatedNodes = asked.Nodes,
+            MachineZones = asked.File?.Zones,
             Size = asked.Machine == new MachineSize() ? null : asked.Machine,
         };
         try
@@ -76,6 +91,11 @@ internal static class UpCommand
 
         var store = LabStore.Default(time);
         var spec = store.Find(name);
+        if (storage && asked.File is { } small && small.Servers + small.Workers < 3)
+        {
+            throw new UsageException("The file enables replicated storage, which needs three nodes");
+        }
+
         if (disabled != BuiltIn.None && (spec?.Simulated ?? plan.Simulated))
         {
             throw new UsageException("--disable cannot be used with simulated nodes, which have no network");
@@ -121,10 +141,22 @@ internal static class UpCommand
             AnsiConsole.MarkupLine("[yellow]simulated nodes: no container runs[/]");
         }
 
+        if (asked.File is not null)
+        {
+            ShowRehearsal(asked.File, lab);
+        }
+
         try
         {
             var isCheckout = Environment.GetEnvironmentVariable("TRIREME_COMMAND") is { Length: > 0 };
-            var bringUp = new LabBringUp(lab, time, ShowProgress) { Storage = storage, Disabled = disabled, ReplacesBuild = isCheckout };
+            var bringUp = new LabBringUp(lab, time, ShowProgress)
+            {
+                // A file brings its own disks, and changes the settings of a lab that exists.
+                Storage = storage && asked.File is null,
+                Disabled = created || asked.File is null ? disabled : BuiltIn.None,
+                Rehearsed = asked.File,
+                ReplacesBuild = isCheckout,
+            };
             var ready = await bringUp.RunAsync(cancellationToken);
             if (demo)
             {
@@ -158,6 +190,11 @@ internal static class UpCommand
             throw new LabException($"lab \"{spec.Name}\" was created with a different --memory, --pids or --disk: omit them, or run 'trireme down --name {spec.Name}' first");
         }
 
+        if (asked.File?.Fits(spec) == false)
+        {
+            throw new LabException($"lab \"{spec.Name}\" has other machines, zones or IP families than the file: run 'trireme down --name {spec.Name}' first, or choose another --name");
+        }
+
         var servers = spec.Machines.Count(m => m.Server);
         var workers = spec.Nodes.Count() - servers;
         var zones = spec.Nodes.Select(m => m.Zone).Distinct().Count();
@@ -176,7 +213,23 @@ internal static class UpCommand
         var witness = spec.Machines.Any(m => m.Witness) ? ", a witness" : "";
         var crowd = spec.Crowd is null ? "" : $", {spec.Crowd.Nodes} more nodes";
         var family = spec.Family switch { LabFamily.Dual => ", IPv4 and IPv6", LabFamily.IPv6 => ", IPv6", _ => "" };
-        return $"{servers} servers, {spec.Nodes.Count() - servers} workers{witness}{crowd}, {spec.Machines.Select(m => m.Zone).Distinct().Count()} zones{family}";
+        return $"{servers} servers, {spec.Nodes.Count() - servers} workers{witness}{crowd}, {spec.Machines.Select(m => m.Zone).Except([""]).Count()} zones{family}";
+    }
+
+    private static void ShowRehearsal(LabFile file, LabHost lab)
+    {
+        var rehearsal = file.RehearsalIn(lab);
+        var renamed = file.MachinesIn(lab.Spec).Where(host => host.Key != host.Value).Select(host => $"{host.Key} by {host.Value}");
+        Show("Replaced in the lab:", [.. renamed, .. rehearsal.Replaced]);
+        Show("Left out, because it belongs to the real machines or could reach outside the lab:", rehearsal.LeftOut);
+
+        static void Show(string title, IReadOnlyList<string> items)
+        {
+            if (items.Count > 0)
+            {
+                Console.WriteLine(Primitives.TerminalText.Escape(string.Join("\n  ", items.Prepend(title))));
+            }
+        }
     }
 
     private static void ShowProgress(LabProgress progress)
@@ -206,5 +259,5 @@ internal static class UpCommand
     }
 
     /// <summary>What the command line says about the lab; null where it says nothing.</summary>
-    private sealed record LabSize(int? Servers, int? Workers, int? Zones, bool NoEgress, bool Simulated, bool Witness, LabFamily? Family, int? Nodes, MachineSize Machine);
+    private sealed record LabSize(int? Servers, int? Workers, int? Zones, bool NoEgress, bool Simulated, bool Witness, LabFamily? Family, int? Nodes, MachineSize Machine, LabFile? File = null);
 }

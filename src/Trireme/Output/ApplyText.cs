@@ -16,15 +16,8 @@ internal sealed class ApplyText(TextWriter output, TimeProvider time)
     {
         WriteFindings("Warning", plan.Warnings);
         WriteFindings("Problem", plan.Problems);
-        if (plan.Steps.Count > 0)
-        {
-            var width = plan.Steps.Max(step => (step.Host ?? WholeCluster).Length);
-            var rows = plan.Steps.Select(step =>
-                $"  {(step.Host ?? WholeCluster).PadRight(width)}  {step.Description}"
-            );
-            Write($"\nPlan:\n{string.Join('\n', rows)}");
-        }
-
+        WriteRows("Drift", [.. plan.Drift.Select(drift => (drift.Host ?? WholeCluster, drift.Message))]);
+        WriteRows("Plan", [.. plan.Steps.Select(step => (step.Host ?? WholeCluster, step.Description))]);
         Write("");
     }
 
@@ -37,12 +30,14 @@ internal sealed class ApplyText(TextWriter output, TimeProvider time)
 
         if (report.Error is null)
         {
+            var isOverridden = report.Plan.Drift.Any(drift => drift.Kind == DriftKind.Overridden);
+            var exception = isOverridden ? ", except for the edits on its hosts that are listed above" : "";
             Write(
                 report switch
                 {
-                    { Plan.Steps.Count: 0 } => $"Cluster {report.Cluster} already matches the file.",
+                    { Plan.Steps.Count: 0 } => $"Cluster {report.Cluster} already matches the file{exception}.",
                     { Result: ApplyResult.DryRun } => "This was a dry run: nothing was changed.",
-                    _ => $"Cluster {report.Cluster} now matches the file.",
+                    _ => $"Cluster {report.Cluster} now matches the file{exception}.",
                 }
             );
         }
@@ -56,6 +51,17 @@ internal sealed class ApplyText(TextWriter output, TimeProvider time)
         {
             Write($"Recovery key: {key}");
             Write("Move the key to a safe place. If all servers are lost, no snapshot opens without it.");
+        }
+    }
+
+    private void WriteRows(string title, IReadOnlyList<(string Subject, string Text)> rows)
+    {
+        if (rows.Count > 0)
+        {
+            var width = rows.Max(row => row.Subject.Length);
+            Write(
+                $"\n{title}:\n{string.Join('\n', rows.Select(row => $"  {row.Subject.PadRight(width)}  {row.Text}"))}"
+            );
         }
     }
 

@@ -14,6 +14,8 @@ internal static class CommandExamples
     [
         new("Check all hosts and show the plan", "trireme cluster apply -f cluster.yaml --dry-run"),
         new("Create or update the cluster without a prompt", "trireme cluster apply -f cluster.yaml --yes"),
+        new("Describe this server's cluster as a file", "trireme cluster export"),
+        new("Also save what a rebuild needs", "trireme cluster export --secrets-dir secrets"),
         new("Create a cluster whose API fails over between servers", "trireme init --virtual-ip 192.0.2.10"),
         new("Preview the setup from a configuration file", "trireme init --config config.yaml --dry-run"),
         new("Add a worker ('token create --print-join-command' prints the values)", Join),
@@ -120,6 +122,7 @@ internal static class CommandExamples
         new("Run the default scenario and save the report", "trireme load run -o json > large.json"),
         new("Compare two cluster sizes", "trireme load draw small.json large.json"),
         new("Start three servers and a demo workload (as root)", "trireme up --demo"),
+        new("Rehearse a cluster file", "trireme up -f cluster.yaml"),
         new("Simulate 100 nodes without root", "trireme up --name sim --simulate-nodes 100"),
         new("Remove the lab named sim", "trireme down --name sim"),
         new("Point kubectl at the lab", "export KUBECONFIG=$(trireme kubeconfig)"),

@@ -207,6 +207,51 @@ public class ApplyPlannerTests
         AssertRefused(Running("a", Changed(host, m => m with { DifferingSettings = ["podCIDR"] })), "podCIDR differs");
     }
 
+    [Fact]
+    public void Sections_follow_the_joins_and_need_a_release_that_knows_them()
+    {
+        var sections = FileCluster
+            .Read("storage: {enabled: true}", "{name: a, role: server, ssh: a, disks: [{size: 9Gi}]}")
+            .Sections;
+
+        AssertSteps(With(true, "a", "b", "c"), "Create a", "Join b", "Join c", "Update a", "Update ");
+        AssertRefused(With(true, "a", "b"), "needs three nodes");
+        AssertRefused(With(false, "a", "b", "c"), "only hosts and settings");
+
+        ApplyFacts With(bool isKnown, params string[] names)
+        {
+            var hosts = names
+                .Select(name => Blank(name))
+                .Select(host => host with { Machine = host.Machine with { KnowsSections = isKnown } });
+            var facts = Facts([.. hosts]);
+            return facts with { File = facts.File with { Sections = sections } };
+        }
+    }
+
+    [Fact]
+    public void Ceph_is_installed_where_storage_needs_it()
+    {
+        var file = FileCluster.Read(
+            "storage: {enabled: true}",
+            $"{FileCluster.Host}, {{name: d, role: worker, ssh: d, disks: [{{size: 9Gi}}]}}"
+        );
+        string[] all = ["ceph-common", "ceph-osd", "xfsprogs"];
+
+        Assert.Equal(all, Needs(Member("a"), file));
+        Assert.Equal(all, Needs(Member("d", MachineRole.Worker), file));
+        Assert.Equal(["ceph-common", "xfsprogs"], Needs(Blank("w", MachineRole.Worker), file));
+        Assert.Empty(Needs(Member("w", MachineRole.Worker), file));
+        Assert.Empty(Needs(Blank("a"), FileCluster.Read("")));
+
+        IReadOnlyList<string> Needs(HostFacts host, ClusterFile wanted) =>
+            (
+                host with
+                {
+                    Machine = host.Machine with { MissingCephPackages = all[..2], MissingMountPackages = all[2..] },
+                }
+            ).StoragePackages(wanted);
+    }
+
     private static void AssertSteps(ApplyFacts facts, params string[] expected)
     {
         var plan = ApplyPlanner.Plan(facts);

@@ -55,6 +55,21 @@ public class ClusterFileReaderTests
     [InlineData("maxPods: 200", "podCIDR: 10.0.0.0/16", "the cluster's settings")]
     [InlineData("{maxPods: 200}", "[maxPods]", "settings must be a mapping")]
     [InlineData("hosts:", "hosts:\n  - text", "hosts must be a list of mappings")]
+    [InlineData("name: shop", "name: shop\nstorage: true", "line 4: storage must be a mapping with enabled")]
+    [InlineData("name: shop", "name: shop\nstorage: {enable: true}", "line 4: unknown field \"enable\"")]
+    [InlineData("name: shop", "name: shop\nfailover: {rebalancing: 1}", "rebalancing: must be true or false")]
+    [InlineData("name: shop", "name: shop\nloadBalancer: {addresses: []}", "addresses: the value is empty")]
+    [InlineData("name: shop", "name: shop\nloadBalancer: {addresses: 192.0.2.9-1}", "is not an IP address")]
+    [InlineData("name: shop", "name: shop\ndns: {custom: {a.server: \"a {\"}}", "line 4: dns.custom: a.server")]
+    [InlineData("name: shop", "name: shop\ndns: {custom: {a@b: loop}}", "must be a name such as")]
+    [InlineData("name: shop", "name: shop\ntrust: {keys: [release.pub]}", "is not a PEM public key")]
+    [InlineData("name: shop", "name: shop\ntrust: {keys: [null]}", "must not be empty")]
+    [InlineData("role: worker", "role: worker, disks: [/dev/sdb]", "line 7: disks: each disk must be")]
+    [InlineData("role: worker", "role: worker, disks: [{device: /dev/sdb, wipe: true}]", "never overwrites")]
+    [InlineData("role: worker", "role: worker, disks: [{device: /a}, {device: /a}]", "/a is listed twice")]
+    [InlineData("role: worker", "role: worker, disks: [{size: 50}]", "size must be from 2Gi")]
+    [InlineData("role: worker", "role: witness, disks: [{size: 5Gi}]", "a witness cannot have disks")]
+    [InlineData("maxPods: 60", "maxPods: {from: cluster}", "must be one value")]
     public void A_mistake_is_named(string text, string mistake, string expected) =>
         Assert.Contains(
             expected,

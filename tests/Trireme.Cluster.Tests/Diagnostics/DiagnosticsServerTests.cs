@@ -41,6 +41,7 @@ public sealed class DiagnosticsServerTests
     [InlineData("kubelet-client", "/logs", "403")]
     [InlineData("kubelet-client", "/metrics/etcd", "403")]
     [InlineData("scheduler", "/report", "403")]
+    [InlineData("scheduler", "/settings", "403")]
     [InlineData("scheduler", "/metrics/unknown", "404")]
     [InlineData("etcd/healthcheck-client", "/alerts", "401")]
     [InlineData("etcd/healthcheck-client", "/metrics/etcd", "401")]

@@ -1,0 +1,184 @@
+using Trireme.Api.Models.Core.V1;
+using Trireme.Cluster.Health;
+using Trireme.Cluster.Members;
+using Trireme.Cluster.StorageSetup;
+
+namespace Trireme.Cluster.Sections;
+
+/// <summary>What <c>trireme storage enable</c> and <c>add</c> change. It never removes or overwrites a disk.</summary>
+internal sealed class StorageSection() : ClusterSection("storage", "Replicated storage", Enabled, AllowLowMemory, Disks)
+{
+    // All requests go through one ConfigMap.
+    private const int Parallelism = 4;
+
+    private static readonly TimeSpan s_reportTimeout = TimeSpan.FromSeconds(90);
+
+    public static SectionField Enabled { get; } =
+        new("storage.enabled", "Whether to run Ceph and offer the StorageClass replicated", FieldSyntax.Boolean)
+        {
+            Default = "false",
+            KeptBecause = "it holds data",
+            InLab = SectionField.Unchanged,
+        };
+
+    public static SectionField AllowLowMemory { get; } =
+        new("storage.allowLowMemory", "Whether nodes with less than 3Gi of memory may have disks", FieldSyntax.Boolean)
+        {
+            Default = "false",
+            IsOption = true,
+            InLab = SectionField.Unchanged,
+        };
+
+    public static SectionField Disks { get; } =
+        new(
+            "storage.disks",
+            "This host's disks for replicated storage: empty devices, or files of a size",
+            DiskSpec.Syntax
+        )
+        {
+            IsOfHost = true,
+            IsHidden = true,
+            Noun = "the disk",
+            KeptBecause = "it holds data. Remove it with 'trireme storage remove'",
+            InLab = (entries, lab) => DiskSpec.Entries(entries.Values.Select(json => StandIn(json, lab))),
+        };
+
+    internal override async Task<Dictionary<string, string>> ReadAsync(SectionContext context, CancellationToken stop)
+    {
+        var values = new Dictionary<string, string>();
+        if (await StorageHealth.ReadAsync(context.Client, context.Time, stop) is null)
+        {
+            return values;
+        }
+
+        var requests = await StorageRecords.ReadAsync(context.Client, stop) ?? StorageSettings.Empty;
+        values[Enabled.Path] = "true";
+        foreach (var node in (await context.Client.ListAsync<Node>(null, null, stop)).Items)
+        {
+            var (name, report) = (node.Metadata.Name!, StorageRecords.ReportOf(node));
+            var known = report?.Disks ?? [];
+
+            // A request outlives an interrupted run, and must not be made twice.
+            var requested = requests
+                .Disks.Where(disk => disk.Node == name && known.All(other => other.Id != disk.Id))
+                .Select(disk => new DiskSpec(disk.Device, disk.SizeBytes, disk.File));
+            var present = known.Where(disk => disk.State is not (DiskState.Rejected or DiskState.Removed));
+            foreach (var (entry, disk) in DiskSpec.Entries(present.Select(SpecOf).Concat(requested)))
+            {
+                values[Disks.KeyOf(entry, name)] = disk;
+                if (report?.MemoryBytes < StoragePreflight.MinimumMemory)
+                {
+                    values[AllowLowMemory.Path] = "true";
+                }
+            }
+        }
+
+        return values;
+    }
+
+    internal override async Task ApplyAsync(
+        SectionContext context,
+        IReadOnlyDictionary<string, string> values,
+        CancellationToken stop
+    )
+    {
+        var admin = new StorageAdmin(context.Client, context.Time, context.Say) { Sparse = context.IsLab };
+        var force = context.IsLab || values.GetValueOrDefault(AllowLowMemory.Path) == "true";
+        var wait = new ReadinessWait(context.Time, context.Say, s_reportTimeout);
+        if (HostCount((await wait.ReadAsync(token => ReadAsync(context, token), stop)).Keys) == 0)
+        {
+            await admin.EnableAsync(null, force, stop);
+        }
+
+        // Until its agent has reported, a node seems to have no disks, and would get each file twice.
+        foreach (var host in DisksIn(values).Select(key => FileKey.HostOf(key)!).Distinct())
+        {
+            if (
+                await wait.ReadAsync(
+                    token => ReportOfAsync(context, host, token),
+                    report => report is null ? $"{host} has not reported yet" : null,
+                    stop
+                )
+                is null
+            )
+            {
+                throw new PhaseException($"{host} has not reported its disks: see logs/storage-agent.log there");
+            }
+        }
+
+        var live = await wait.ReadAsync(token => ReadAsync(context, token), stop);
+        var missing = DisksIn(values).Except(live.Keys).ToList();
+        var options = new ParallelOptions { MaxDegreeOfParallelism = Parallelism, CancellationToken = stop };
+        await Parallel.ForEachAsync(missing.GroupBy(key => FileKey.HostOf(key)!), options, async (host, token) =>
+        {
+            foreach (var disk in host.Select(key => DiskSpec.Parse(values[key])))
+            {
+                await admin.AddAsync(
+                    host.Key,
+                    request => request with { Device = disk.Device, File = disk.File, SizeBytes = disk.Bytes },
+                    force,
+                    token
+                );
+            }
+        });
+
+        const int Needed = StoragePreflight.MinimumNodes;
+        if (HostCount(live.Keys) < Needed && HostCount(live.Keys.Concat(missing)) >= Needed)
+        {
+            await admin.WaitUntilHealthyAsync(stop);
+        }
+    }
+
+    internal override IEnumerable<(string? Host, string Message)> Refusals(
+        IReadOnlyDictionary<string, string> wanted,
+        IReadOnlyDictionary<string, string> live
+    )
+    {
+        var isOn = live.ContainsKey(Enabled.Path);
+        var wish = wanted.GetValueOrDefault(Enabled.Path);
+        if (isOn && wish is ("false" or ""))
+        {
+            yield return (null, "replicated storage holds data and cannot be disabled: set storage.enabled to true");
+        }
+
+        var added = DisksIn(wanted).Except(live.Keys).ToList();
+        if (added.Count > 0 && !isOn && wish != "true")
+        {
+            yield return (null, "disks need replicated storage: set storage.enabled to true");
+        }
+
+        // A renamed device or an edited size would otherwise add a second disk.
+        var unlisted = DisksIn(live).Except(wanted.Keys);
+        foreach (var key in unlisted.Where(key => added.Exists(other => FileKey.HostOf(other) == FileKey.HostOf(key))))
+        {
+            yield return (
+                FileKey.HostOf(key),
+                $"it has {Disks.Label(key)}, which the file omits or describes differently. Disks cannot be resized "
+                    + "or renamed: list it as it is, or remove it with 'trireme storage remove', before you add another"
+            );
+        }
+    }
+
+    private static async Task<NodeReport?> ReportOfAsync(SectionContext context, string host, CancellationToken stop) =>
+        StorageRecords.ReportOf(await context.Client.GetAsync<Node>(null, host, stop));
+
+    private static IEnumerable<string> DisksIn(IReadOnlyDictionary<string, string> values) =>
+        values.Keys.Where(key => FileKey.HostOf(key) is not null);
+
+    private static int HostCount(IEnumerable<string> keys) =>
+        keys.Select(FileKey.HostOf).OfType<string>().Distinct().Count();
+
+    private static DiskSpec SpecOf(DiskReport disk)
+    {
+        var hasDefaultPath = Path.GetFileName(disk.Path) == $"{disk.Id}.img";
+        return disk.IsFile ? new(null, disk.SizeBytes, hasDefaultPath ? null : disk.Path) : new(disk.Path, 0, null);
+    }
+
+    // A lab's machines see the host's devices and directories.
+    private static DiskSpec StandIn(string json, LabStandIns lab) =>
+        new(
+            null,
+            DiskSpec.Parse(json) is { Device: null } file ? Math.Min(file.Bytes, lab.DiskBytes) : lab.DiskBytes,
+            null
+        );
+}

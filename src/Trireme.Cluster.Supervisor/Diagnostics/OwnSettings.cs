@@ -1,0 +1,38 @@
+using Trireme.Cluster.Settings;
+
+namespace Trireme.Cluster.Diagnostics;
+
+/// <summary>What sets a machine apart from one that only follows the cluster's settings.</summary>
+/// <param name="DataDirectory">Its data directory.</param>
+/// <param name="Values">The machine settings whose value it does not inherit. None is secret.</param>
+public sealed record OwnSettings(string DataDirectory, Dictionary<string, string> Values)
+{
+    public static OwnSettings Read(MachineDirectory directory)
+    {
+        var local = new LocalSettings(directory);
+        var (config, shared) = (local.Config, local.Load().Values);
+        var values = new Dictionary<string, string>();
+        foreach (var key in ClusterSetting.All.Where(IsOfMachine).Select(setting => setting.Key))
+        {
+            var value = config.ValueOf(key);
+            var inherited = config.WithValues([new(key, shared.GetValueOrDefault(key) ?? "")]).ValueOf(key);
+
+            // A switch that is on by default has no text while it is on.
+            value = value.Length == 0 && inherited == "false" ? "true" : value;
+            if (value.Length > 0 && value != inherited)
+            {
+                values[key] = value;
+            }
+        }
+
+        return new(directory.Root, values);
+    }
+
+    private static bool IsOfMachine(ClusterSetting setting) =>
+        setting
+            is {
+                Kind: SettingKind.Machine or SettingKind.MachineDefault,
+                IsSecret: false,
+                Key: not ("name" or "role")
+            };
+}
