@@ -12,6 +12,10 @@ public sealed record AuthorityPlan(int Revision, IReadOnlyDictionary<string, Aut
     [JsonIgnore]
     public bool IsSettled => Authorities.Values.All(a => a.IsSettled);
 
+    /// <summary>Whether it signs with the CAs that an earlier revision wanted, and trusts none that was to be dropped.</summary>
+    public bool Fulfils(AuthorityPlan requested) => requested.Authorities.All(a =>
+        Authorities[a.Key].Trusted[0].Id == a.Value.Wanted.Id && (a.Value.KeepsFormer || Authorities[a.Key].Trusted.Count == 1));
+
     /// <summary>The same with another state of one authority.</summary>
     public AuthorityPlan With(string name, AuthorityTrust trust) =>
         this with { Authorities = new Dictionary<string, AuthorityTrust>(Authorities) { [name] = trust } };

@@ -20,7 +20,8 @@ internal static class AuthorityPlanner
     public static AuthorityTrust Cancel(AuthorityTrust trust)
     {
         var isUnusedNewCa = trust.Trusted[0].Id != trust.Wanted.Id && trust.Wanted.Id != trust.Former?.Id;
-        return trust.IsSettled ? trust : trust with { Wanted = trust.Trusted[0], KeepsFormer = !isUnusedNewCa };
+        var hasReturned = trust.Trusted[0].Id == trust.Wanted.Id && trust.Wanted.Id == trust.Former?.Id;
+        return trust.IsSettled || hasReturned ? trust : trust with { Wanted = trust.Trusted[0], KeepsFormer = !isUnusedNewCa };
     }
 
     // Who has taken up a revision trusts what it names, and has certificates of its first authority only.

@@ -26,6 +26,8 @@ internal sealed class WitnessKey(string witness, IRevisionedStore etcd) : IDispo
         CancellationToken cancellationToken
     )
     {
+        // Also without witnesses, or one that joins later could find the plan of an earlier rotation.
+        await RolloutTopic.Rotation.TellWitnessesAsync(etcd, AuthorityRecord.ToJson(plan), cancellationToken);
         List<string> awaited = [];
         foreach (var name in witnesses)
         {
@@ -37,7 +39,6 @@ internal sealed class WitnessKey(string witness, IRevisionedStore etcd) : IDispo
             }
 
             awaited.Add(name);
-            await RolloutTopic.Rotation.TellWitnessesAsync(etcd, AuthorityRecord.ToJson(plan), cancellationToken);
             using var authority = pki.LoadAuthority(PkiDirectory.EtcdCa);
             var header = $"{CertificateInspection.PublicKeyHash(authority.Certificate)} {recipient} ";
             var stored = await etcd.ReadNoteAsync(KeyPrefix + name, cancellationToken);

@@ -16,16 +16,32 @@ public sealed record RolloutStatus(IReadOnlyList<Rollout> Rollouts, IReadOnlyLis
         var waiting = queue.Skip(1).Select(rollout => rollout with { Message = $"waiting for the {queue[0].Title}" });
         List<string> warnings = [.. rollouts.Plan is { } kept ? RotationProgress.Warnings(kept.Plan, nodes) : []];
         warnings.AddRange(rollouts.PlanDamage is { } damage ? [damage] : []);
-        if (rollouts.Order.Order is { State: UpgradeState.Failed } order)
+        warnings.AddRange(UpgradeWarning(rollouts.Order.Order, nodes) is { } stopped ? [stopped] : []);
+
+        // Their advice to cancel would stop the running rollout instead.
+        warnings.AddRange(queue.Count == 0 ? RebootStatus.Of(rollouts.Record, nodes).Warnings() : []);
+        return new([.. queue.Take(1), .. waiting, .. rollouts.All.Except(queue)], warnings);
+    }
+
+    private static string? UpgradeWarning(UpgradeOrder? order, IReadOnlyList<Node> nodes)
+    {
+        if (order is not { State: UpgradeState.Failed })
         {
-            warnings.Add(
-                $"the upgrade to {order.Program.Describe()} has stopped: {order.Reason}. "
-                    + "Run 'trireme upgrade plan' on a server to see what blocks it"
-            );
+            return null;
         }
 
-        warnings.AddRange(RebootStatus.Of(rollouts.Record, nodes).Warnings());
-        return new([.. queue.Take(1), .. waiting, .. rollouts.All.Except(queue)], warnings);
+        var title = $"the upgrade to {order.Program.Describe()}";
+        if (order.Reason != UpgradeOrder.Cancelled)
+        {
+            return $"{title} has stopped: {order.Reason}. Run 'trireme upgrade plan' on a server to see what blocks it";
+        }
+
+        var running = nodes
+            .Select(UpgradeOrders.ReportOf)
+            .SelectMany(report => new[] { report?.ControlPlane, report?.Node });
+        return running.Any(program => program is not null && order.Target().Includes(program.Hash))
+            ? $"{title} was cancelled halfway: run 'trireme upgrade apply' again, or 'trireme upgrade rollback'"
+            : null;
     }
 }
 
@@ -50,8 +66,13 @@ public sealed class RolloutAdmin(IApiClient client, TimeProvider time)
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task CancelAsync(bool force, Action<string> progress, CancellationToken cancellationToken)
     {
-        var queue = (await _store.LoadAllAsync(cancellationToken)).Queue;
-        switch (queue is [var first, ..] ? first : null)
+        var rollouts = await _store.LoadAllAsync(cancellationToken);
+        if (rollouts is { Queue: [], Rotation.IsActive: true })
+        {
+            progress("The CA rotation only waits for machines to catch up. That blocks nothing, and is not cancelled.");
+        }
+
+        switch (rollouts.Queue is [var first, ..] ? first : null)
         {
             case null or { IsReboot: true }:
                 await new RebootAdmin(client, time).CancelAsync(force, progress, cancellationToken);

@@ -224,7 +224,7 @@ internal sealed class RolloutConductor(
         CancellationToken cancellationToken
     )
     {
-        var interval = rollouts.Next switch
+        var interval = rollouts.Running switch
         {
             null => s_idleInterval,
             { Kind: Rollout.CaRotation } => s_slowInterval,

@@ -63,13 +63,12 @@ internal sealed class RolloutSet
         }
     }
 
-    /// <summary>The rollout that the conductor works on. One that somebody else has ended needs a last step.</summary>
-    public Rollout? Next =>
-        Queue is [var first, ..]
-            ? first
-            : new[] { Upgrade, Rotation }
-                .OfType<Rollout>()
-                .FirstOrDefault(rollout => rollout.IsActive || ProgressOf(rollout)?.Revision != rollout.Revision);
+    /// <summary>The rollout that is advancing, if any.</summary>
+    public Rollout? Running => Queue.Concat(All).FirstOrDefault(rollout => rollout.IsActive);
+
+    /// <summary>The rollout that the conductor works on. One that has just ended needs a last step.</summary>
+    /// <remarks>The end of an upgrade comes first, because witnesses follow its order until they are told.</remarks>
+    public Rollout? Next => AwaitingLastStep(Upgrade) ?? Running ?? AwaitingLastStep(Rotation);
 
     /// <summary>Why no rollout can start now; null if one can.</summary>
     public string? Conflict => Queue is [var first, ..] ? first.InProgressMessage : null;
@@ -83,7 +82,14 @@ internal sealed class RolloutSet
         }
     }
 
-    private Rollout? ProgressOf(Rollout rollout) => Record.Progress?.GetValueOrDefault(rollout.Kind);
+    private Rollout? AwaitingLastStep(Rollout? rollout) =>
+        rollout is { IsActive: false } && ProgressOf(rollout) is null ? rollout : null;
+
+    // Progress counts only for the version of the order or plan that the conductor saw.
+    private Rollout? ProgressOf(Rollout rollout) =>
+        Record.Progress?.GetValueOrDefault(rollout.Kind) is { } progress && progress.Revision == rollout.Revision
+            ? progress
+            : null;
 
     private Rollout WithProgress(Rollout described, ConfigMap source)
     {
@@ -91,14 +97,6 @@ internal sealed class RolloutSet
         {
             Revision = long.Parse(source.Metadata.ResourceVersion!, CultureInfo.InvariantCulture),
         };
-        return ProgressOf(rollout) switch
-        {
-            { } progress when progress.Revision == rollout.Revision => progress,
-            { IsActive: true } progress when rollout.IsActive && progress.Id == rollout.Id => rollout with
-            {
-                Turns = progress.Turns,
-            },
-            _ => rollout,
-        };
+        return ProgressOf(rollout) ?? rollout;
     }
 }

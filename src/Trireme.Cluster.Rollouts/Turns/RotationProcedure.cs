@@ -14,11 +14,11 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Turns;
 
 /// <summary>Publishes the next revision of the CA plan once all machines have applied the last.</summary>
-/// <remarks>Machines apply a revision at the same time. The disruption gate orders their etcd restarts.</remarks>
 internal sealed class RotationProcedure(PkiDirectory pki, ILogger logger) : IRolloutProcedure
 {
     public async Task<Rollout> AdvanceAsync(Rollout rollout, RolloutStep step, CancellationToken cancellationToken)
     {
+        step.Timer.Observe(rollout.Id);
         var (plan, version) = step.Rollouts.Plan!.Value;
         var witnesses = step.Etcd is { } etcd
             ? await WitnessKey.DeliverAsync(etcd, plan, step.Witnesses, pki, cancellationToken)

@@ -99,7 +99,7 @@ internal sealed class ClusterFactsReader(
         {
             Snapshot = await SnapshotRecord.ReadAsync(client, cancellationToken),
             InMaintenance = latest?.Current is { IsInProgress: true } turn ? turn.Machine : null,
-            Running = rollouts.Next is { IsActive: true } running ? running : null,
+            Running = rollouts.Running,
             RebootProblem = rollouts.Record.RebootFailure,
             UpgradeProblem = rollouts.Upgrade is { State: RolloutState.Failed } failed
                 ? $"{failed.Message}. Run 'trireme upgrade plan'."

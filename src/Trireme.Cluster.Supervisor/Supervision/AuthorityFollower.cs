@@ -17,12 +17,12 @@ namespace Trireme.Cluster.Supervision;
 /// <param name="config">Its configuration.</param>
 /// <param name="channel">By which the machine hears of it.</param>
 /// <param name="getKey">Fetches the private key of a CA as PEM text, or throws while it has not arrived.</param>
-/// <param name="restartStore">Restarts etcd through the disruption gate; false when that has to wait.</param>
+/// <param name="restartStore">Restarts etcd in its turn, through the disruption gate; false when that has to wait.</param>
 /// <param name="time">Clock.</param>
 /// <param name="logger">Log.</param>
 internal sealed class AuthorityFollower(
     MachineDirectory directory, Func<MachineConfig> config, RolloutChannel channel, Func<string, CancellationToken, Task<string>> getKey,
-    Func<CancellationToken, Task<bool>> restartStore, TimeProvider time, ILogger logger)
+    Func<AuthorityPlan, CancellationToken, Task<bool>> restartStore, TimeProvider time, ILogger logger)
 {
     /// <summary>By when every component has read its files again: the slowest, the machine's balancer, takes up to ten seconds.</summary>
     internal static readonly TimeSpan TakeUp = TimeSpan.FromSeconds(15);
@@ -189,7 +189,7 @@ internal sealed class AuthorityFollower(
         }
 
         // One that does not run yet will read the new one.
-        if (current.Components.Contains(MachineComponents.Etcd) && !await restartStore(cancellationToken))
+        if (current.Components.Contains(MachineComponents.Etcd) && !await restartStore(plan, cancellationToken))
         {
             return false;
         }

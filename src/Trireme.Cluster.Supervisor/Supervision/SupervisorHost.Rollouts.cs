@@ -119,7 +119,7 @@ public sealed partial class SupervisorHost
         {
             await using var etcd = OpenEtcd();
             using var key = new WitnessKey(_config.Name, etcd);
-            await CreateFollower(channel, key.GetAsync).RunAsync(cancellationToken);
+            await CreateFollower(channel, key.GetAsync, null).RunAsync(cancellationToken);
         }
 
         async Task AsNodeAsync(RolloutChannel channel, IApiClient client)
@@ -127,20 +127,29 @@ public sealed partial class SupervisorHost
             // Only servers have CA keys to replace.
             using var admin = _config.IsServer ? CreateClient(ServerCertificates.Admin) : null;
             var keys = new AuthorityKeys(admin ?? client, OpenPki());
+            var order = new RestartOrder(_config.Name, client, new Witnesses(_directory, _config, _time));
             await Loops.RunTogetherAsync(
                 cancellationToken,
                 stop => _rotationPlan.RunAsync(admin ?? client, stop),
-                CreateFollower(channel, keys.GetAsync).RunAsync
+                CreateFollower(channel, keys.GetAsync, order).RunAsync
             );
         }
 
         AuthorityFollower CreateFollower(
             RolloutChannel channel,
-            Func<string, CancellationToken, Task<string>> getKey
-        ) => new(_directory, () => _config, channel, getKey, RestartAsync, _time, _logger) { Watch = _rotationPlan };
+            Func<string, CancellationToken, Task<string>> getKey,
+            RestartOrder? order
+        )
+        {
+            return new(_directory, () => _config, channel, getKey, RestartAsync, _time, _logger)
+            {
+                Watch = _rotationPlan,
+            };
 
-        Task<bool> RestartAsync(CancellationToken stop) =>
-            RestartEtcdAsync(DisruptionKind.Rotate, "the etcd CA changed", stop);
+            async Task<bool> RestartAsync(AuthorityPlan plan, CancellationToken stop) =>
+                (order is null || await order.IsTurnAsync(plan, stop))
+                && await RestartEtcdAsync(DisruptionKind.Rotate, "the etcd CA changed", stop);
+        }
     }
 
     private Task ServeBinariesAsync(CancellationToken cancellationToken) =>

@@ -57,13 +57,18 @@ internal static class RotateAuthorityCommand
 
             var before = await context.Readiness.ReadAsync(replacement.StatusAsync, cancellationToken);
             var isUnderWay = before is ({ } last, _) && last.Authorities.Values.Any(a => a.Trusted.Count > 1 || !a.IsSettled);
-            if (parsed.GetValue(rollback) || parsed.GetValue(abort))
+            var goesBack = parsed.GetValue(rollback) || parsed.GetValue(abort);
+            if (before is not { Plan.IsSettled: false } && (goesBack || !isUnderWay || parsed.GetValue(drop)))
+            {
+                await rollouts.RequireIdleAsync("CA rotation", cancellationToken);
+            }
+
+            if (goesBack)
             {
                 await replacement.AbortAsync(cancellationToken);
             }
             else if (!isUnderWay)
             {
-                await rollouts.RequireIdleAsync("CA rotation", cancellationToken);
                 await SnapshotBefore.TakeAsync(context, "the CA rotation", cancellationToken);
                 await replacement.BeginAsync(s_choices[parsed.GetRequiredValue(authority)], keepsFormer: !parsed.GetValue(drop), cancellationToken);
             }
@@ -72,7 +77,8 @@ internal static class RotateAuthorityCommand
                 await replacement.DropFormerAsync(cancellationToken);
             }
 
-            var end = await FollowAsync(replacement, rollouts, cancellationToken);
+            var end = await FollowAsync(replacement, rollouts, cancellationToken)
+                ?? throw new PhaseException("The CA rotation was cancelled or rolled back, so the previous CAs are still trusted");
             Console.WriteLine();
             if (end.Authorities.Values.Any(a => a.Trusted.Count > 1))
             {
@@ -99,10 +105,11 @@ internal static class RotateAuthorityCommand
         });
     }
 
-    // It goes on when this command ends.
-    private static async Task<AuthorityPlan> FollowAsync(AuthorityReplacement replacement, RolloutAdmin rollouts, CancellationToken cancellationToken)
+    // It goes on when this command ends. Returns null if somebody has cancelled it.
+    private static async Task<AuthorityPlan?> FollowAsync(AuthorityReplacement replacement, RolloutAdmin rollouts, CancellationToken cancellationToken)
     {
         var said = "";
+        AuthorityPlan? requested = null;
         while (true)
         {
             try
@@ -115,9 +122,10 @@ internal static class RotateAuthorityCommand
                         Console.WriteLine(said = text);
                     }
 
+                    requested ??= plan;
                     if (plan.IsSettled && awaited.Count == 0)
                     {
-                        return plan;
+                        return plan.Fulfils(requested) ? plan : null;
                     }
                 }
             }

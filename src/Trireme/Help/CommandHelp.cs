@@ -50,10 +50,12 @@ internal sealed class CommandHelp(IReadOnlyList<CommandGroup> groups, string[] c
 
         if (!showsAll)
         {
+            // Released versions look for 'storage-agent' in this text before they let a cluster with storage upgrade.
             var others = root.Children().Count() - shown.Count;
             output.WriteLine(
-                $"\nRun 'trireme --help --all' for {others} more commands, and 'trireme COMMAND --help' for examples."
+                $"\nRun 'trireme --help --all' for {others} more commands, such as import and storage-agent."
             );
+            output.WriteLine("Run 'trireme COMMAND --help' for a command's options and examples.");
             return;
         }
 

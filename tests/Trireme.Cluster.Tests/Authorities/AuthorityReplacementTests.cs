@@ -129,7 +129,7 @@ public sealed class AuthorityReplacementTests : IAsyncDisposable
         _api.Seed(new Node { Metadata = new ObjectMeta { Name = name, Annotations = new() { [MachineIdentity.IdAnnotation] = name } } });
         return (directory, config, pki, new AuthorityFollower(
             directory, () => config, new NodeChannel(RolloutTopic.Rotation, name, _api, _time), new AuthorityKeys(_api, pki).GetAsync,
-            _ => throw new InvalidOperationException("The store's authority is the same"), _time, NullLogger.Instance));
+            (_, _) => throw new InvalidOperationException("The store's authority is the same"), _time, NullLogger.Instance));
     }
 
     private async Task FollowAsync((MachineDirectory Directory, MachineConfig Config, PkiDirectory Pki, AuthorityFollower Follower) server)

@@ -26,8 +26,10 @@ public sealed class WitnessKeyTests
         var channel = new WitnessChannel(RolloutTopic.Rotation, "witness", store, TimeProvider.System);
         using var witness = new WitnessKey("witness", store);
 
-        Assert.Equal(["witness"], await DeliverAsync());
+        // A witness that joins later finds the current plan.
+        await WitnessKey.DeliverAsync(store, plan, [], pki, Token);
         Assert.Equal(3, AuthorityRecord.Parse((await channel.ReadAsync(Token)).Text!).Revision);
+        Assert.Equal(["witness"], await DeliverAsync());
         await Assert.ThrowsAsync<ConfigurationException>(() => witness.GetAsync(id, Token));
         await DeliverAsync();
         Assert.Equal(authority.Pem.PrivateKeyPem, await witness.GetAsync(id, Token));

@@ -179,6 +179,38 @@ public sealed class RolloutEngineTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_turn_is_not_charged_the_time_of_a_rotation_that_overtook_it()
+    {
+        await StartAsync(Rollout.Settings);
+        await _cluster.RunAsync(1);
+        _cluster[Worker].StaysOff = true;
+        _cluster[Worker].PowerOff();
+        await _cluster.RunAsync(1);
+        await StartAsync(Rollout.CaRotation);
+        await _cluster.RunAsync(1);
+        _cluster.Time.Advance(TimeSpan.FromHours(1));
+
+        await Admin.CancelAsync(force: false, _ => { }, Token);
+
+        Assert.Equal(RolloutState.Running, (await _cluster.RunAsync(3))!.State);
+    }
+
+    [Fact]
+    public async Task Witnesses_learn_of_a_cancelled_upgrade_although_another_rollout_is_next()
+    {
+        await StartAsync(Rollout.CaRotation);
+        await StartAsync(Rollout.Upgrade);
+        await _cluster.RunAsync(2);
+
+        await Admin.CancelAsync(force: false, _ => { }, Token);
+        await _cluster.RunAsync(1);
+
+        var copy = await _cluster.Notes.ReadNoteAsync(RolloutTopic.Upgrade.WitnessKey, Token);
+        Assert.Equal(UpgradeState.Failed, UpgradeOrders.Parse(copy, UpgradeJson.Default.UpgradeOrder)!.State);
+        Assert.Equal(["CA rotation is in progress"], (await Admin.ReadAsync(Token)).Warnings);
+    }
+
+    [Fact]
     public async Task The_cleanup_of_a_rotation_spares_the_keys_of_the_next()
     {
         var pki = CreatePki();
@@ -208,13 +240,12 @@ public sealed class RolloutEngineTests : IAsyncDisposable
             Former = new("old", "old"),
             KeepsFormer = false,
         };
-        var plan = new AuthorityPlan(
-            1,
-            new Dictionary<string, AuthorityTrust> { ["ca"] = AuthorityPlanner.Cancel(trust) }
-        );
+        var requested = new AuthorityPlan(1, new Dictionary<string, AuthorityTrust> { ["ca"] = trust });
+        var plan = requested.With("ca", AuthorityPlanner.Cancel(AuthorityPlanner.Cancel(trust)));
 
         plan = AuthorityPlanner.Next(plan, isTakenUp: true) ?? plan;
 
+        Assert.False(plan.Fulfils(requested));
         Assert.True(plan.IsSettled);
         Assert.Equal(expected, string.Join(' ', plan.Authorities["ca"].Trusted.Select(ca => ca.Id)));
     }

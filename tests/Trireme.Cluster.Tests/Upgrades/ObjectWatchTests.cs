@@ -84,7 +84,7 @@ public sealed class ObjectWatchTests : IAsyncDisposable
             () => throw new NotSupportedException(),
             new NodeChannel(RolloutTopic.Rotation, "node", _api, _time),
             (_, _) => throw new NotSupportedException(),
-            _ => throw new NotSupportedException(),
+            (_, _) => throw new NotSupportedException(),
             _time,
             NullLogger.Instance
         )

@@ -2,6 +2,7 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Cluster;
 using Trireme.TestKit;
+using Trireme.Tests.Commands;
 
 namespace Trireme.Tests.Released;
 
@@ -66,6 +67,15 @@ public sealed class ReleasedInterfaceTests
 
         Assert.Equal(packaged, ProductVersion.Trireme);
         Assert.Matches(@"\Av[0-9]{1,5}(\.[0-9]{1,5}){2}\+trireme(\.[0-9]{1,5}){3}\z", ProductVersion.Full);
+    }
+
+    /// <summary>Release 0.3.0 refuses a binary whose help does not name this command, if the cluster has storage.</summary>
+    [Fact]
+    public async Task The_short_help_shows_that_the_binary_has_replicated_storage()
+    {
+        var help = await Cli.Command("--help").RunAsync(TestContext.Current.CancellationToken);
+
+        Assert.Contains("storage-agent", help.Output, StringComparison.Ordinal);
     }
 
     private static bool IsRequirement(string line) => line.StartsWith("required ", StringComparison.Ordinal);
