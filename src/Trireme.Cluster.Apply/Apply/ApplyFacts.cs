@@ -115,6 +115,9 @@ internal sealed record ApplyFacts(ClusterFile File, ApplyOptions Options, IReadO
     /// <summary>Whether the release can apply sections and record which keys the file owns.</summary>
     public bool KnowsSections => Hosts.All(host => host.Machine.KnowsSections);
 
+    public bool HasDisks(string host) =>
+        Cluster?.State?.Values.Keys.Any(key => FileKey.HostOf(key) == host && !SectionTable.IsSetting(key)) == true;
+
     /// <summary>Compares the file with the cluster as it will be when its new hosts have joined.</summary>
     public FileDiff Diff()
     {
@@ -144,7 +147,13 @@ internal sealed record ApplyFacts(ClusterFile File, ApplyOptions Options, IReadO
     /// <summary>The input of <c>config apply</c>. A new host gets its own settings when it is set up.</summary>
     public Dictionary<string, string> SettingsToApply()
     {
-        var values = File.Settings.Where(setting => !IsSetByHandEverywhere(setting.Key, setting.Value)).ToDictionary();
+        // A secret that was placed by hand reaches new machines only once it is rolled out.
+        var state = Cluster?.State ?? LiveState.Empty;
+        var placed = state.Values.Where(value => File.FromCluster.Except(state.RolledOut).Contains(value.Key));
+        var values = File
+            .Settings.Concat(placed)
+            .Where(setting => !IsSetByHandEverywhere(setting.Key, setting.Value))
+            .ToDictionary();
         foreach (var change in Diff().Resets)
         {
             values[change.Key] = "";

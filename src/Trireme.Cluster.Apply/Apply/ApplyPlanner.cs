@@ -48,7 +48,7 @@ internal sealed class ApplyPlanner
 
         return new(_problems.Count > 0 ? [] : [.. _steps.OrderBy(step => step.Action)], _problems, _warnings)
         {
-            Drift = _facts.Cluster?.State is null ? [] : [.. diff.Drift, .. Overrides(diff)],
+            Drift = _facts.Cluster?.State is null ? [] : [.. diff.Drift.Select(Classify), .. Overrides(diff)],
         };
     }
 
@@ -211,6 +211,10 @@ internal sealed class ApplyPlanner
         {
             Refuse(host.Name, $"the machine of this name runs at {live.Address}, not at {host.Machine.Address}");
         }
+        else if (host.Member is { Role: MachineRole.Worker } && _facts.HasDisks(host.Name))
+        {
+            Refuse(host.Name, $"it has disks of replicated storage: run 'trireme storage remove {host.Name}' first");
+        }
         else if (host.Member is not null)
         {
             _steps.Add(
@@ -218,6 +222,11 @@ internal sealed class ApplyPlanner
                     ApplyAction.Remove,
                     host.Name,
                     "drain and remove it, and DELETE its local volumes and any pods without a controller"
+                        + (
+                            _facts.HasDisks(host.Name)
+                                ? ". ERASE its storage disks, even if only two copies remain"
+                                : ""
+                        )
                 )
             );
         }
@@ -253,7 +262,14 @@ internal sealed class ApplyPlanner
     }
 
     private void Forget(string name) =>
-        _steps.Add(new(ApplyAction.Forget, name, "remove the former machine's Node and etcd member"));
+        _steps.Add(
+            new(
+                ApplyAction.Forget,
+                name,
+                "remove the former machine's Node and etcd member"
+                    + (_facts.HasDisks(name) ? ", and give up its storage disks" : "")
+            )
+        );
 
     private void PlanUpgrade()
     {
@@ -322,7 +338,9 @@ internal sealed class ApplyPlanner
         {
             if (_facts.File.Sections.Count + _facts.File.FromCluster.Count > 0)
             {
-                Refuse(null, "this release can apply only hosts and settings: use a newer one, or remove the rest");
+                // A cluster that is rolled back keeps the rest, so the file must be able to keep it too.
+                var findings = _facts.Cluster is null ? _problems : _warnings;
+                findings.Add(new(null, "this release applies only hosts and settings: the rest needs a newer one"));
             }
 
             return;
@@ -334,6 +352,7 @@ internal sealed class ApplyPlanner
             _problems.AddRange(diff.Problems);
         }
 
+        _warnings.AddRange(_facts.Cluster?.State?.Warnings ?? []);
         var changes = diff.Changes.FindAll(change => !change.IsSetting);
         _steps.AddRange(changes.Select(change => new ApplyStep(ApplyAction.Update, change.Host, change.Describe())));
 
@@ -349,6 +368,18 @@ internal sealed class ApplyPlanner
             Refuse(null, "replicated storage needs three nodes, and a witness does not count");
         }
     }
+
+    // If the cluster's revision already has the host's value, no rollout brings it back.
+    private ApplyDrift Classify(ApplyDrift drift) =>
+        drift is { Kind: DriftKind.Changed, Host: { } host }
+        && SectionTable.IsSetting(drift.Key)
+        && _facts.SettingChanges?.All(change => change.Key != $"{drift.Key}@{host}") == true
+            ? drift with
+            {
+                Kind = DriftKind.Overridden,
+                Message = $"{drift.Message}: undo the edit on this host",
+            }
+            : drift;
 
     // A rollout touches only the keys that it changes, so these edits outlast the run.
     private IEnumerable<ApplyDrift> Overrides(FileDiff diff) =>

@@ -1,4 +1,5 @@
 using Trireme.Api;
+using Trireme.Api.Corefiles;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Sections;
@@ -50,7 +51,24 @@ public sealed class ClusterExport(SectionContext context)
             _warnings.Add("encryption.yaml is not exported: copy it to the servers of a new cluster yourself");
         }
 
-        return new ClusterFileWriter(live, options).Write(machines) with
+        if (await client.FindAsync<ConfigMap>(DnsSettings.Namespace, DnsSettings.ConfigMaps[1], stop) is not null)
+        {
+            _warnings.Add(
+                $"the ConfigMap {DnsSettings.ConfigMaps[1]} is not exported: move its settings to dns.custom"
+            );
+        }
+
+        var exported = new ClusterFileWriter(live, options).Write(machines);
+        try
+        {
+            _ = ClusterFileReader.Read(exported.Yaml, "the file", "/", skipSecrets: true);
+        }
+        catch (ConfigurationException e)
+        {
+            _warnings.Add(e.Message);
+        }
+
+        return exported with
         {
             Warnings = _warnings,
         };

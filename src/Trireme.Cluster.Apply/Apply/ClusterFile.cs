@@ -38,6 +38,12 @@ public sealed record ClusterFile(string Name, string Release, IReadOnlyList<Host
 {
     internal const string ApiVersion = "trireme.dev/v1alpha1";
 
+    /// <summary>Differs from <see cref="ApiVersion"/> only in <see cref="ResetsRemovedKeys"/>.</summary>
+    internal const string CurrentApiVersion = "trireme.dev/v1alpha2";
+
+    /// <summary>Whether a key that leaves the file returns to its default. In older files it keeps its value.</summary>
+    public bool ResetsRemovedKeys { get; init; }
+
     /// <summary>Path of the key that must have signed the release.</summary>
     public string? PublicKey { get; init; }
 

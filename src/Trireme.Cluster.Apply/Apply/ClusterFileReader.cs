@@ -25,22 +25,29 @@ public sealed partial class ClusterFileReader
         _problems.AddRange(document.Duplicates.Select(duplicate => duplicate.ToString()));
     }
 
+    private bool SkipsSecrets { get; init; }
+
     /// <param name="yaml">The text of the file.</param>
     /// <param name="source">Its name, for messages.</param>
     /// <param name="baseDirectory">The absolute directory from which relative paths start.</param>
+    /// <param name="skipSecrets">Whether to leave the files of secrets unopened, for a rehearsal.</param>
     /// <exception cref="ConfigurationException">The file is invalid.</exception>
-    public static ClusterFile Read(string yaml, string source, string baseDirectory)
+    public static ClusterFile Read(string yaml, string source, string baseDirectory, bool skipSecrets = false)
     {
         var document = InputDocuments.ParseSettings(yaml, source);
         var root = (ApiObject)document.Root;
-        if ((root.GetString("apiVersion"), root.GetString("kind")) != (ClusterFile.ApiVersion, "Cluster"))
+        if (
+            (root.GetString("apiVersion"), root.GetString("kind"))
+            is not
+            (ClusterFile.ApiVersion or ClusterFile.CurrentApiVersion, "Cluster")
+        )
         {
             throw new ConfigurationException(
-                $"{source} must have apiVersion {ClusterFile.ApiVersion} and kind Cluster"
+                $"{source} must have apiVersion {ClusterFile.CurrentApiVersion} and kind Cluster"
             );
         }
 
-        var reader = new ClusterFileReader(document, baseDirectory);
+        var reader = new ClusterFileReader(document, baseDirectory) { SkipsSecrets = skipSecrets };
         var file = reader.ReadCluster(root);
         var problems = reader._problems.Distinct().Take(MaxReportedProblems).ToList();
         return problems.Count == 0
@@ -75,6 +82,7 @@ public sealed partial class ClusterFileReader
         {
             PublicKey = LocalPath(root, "publicKey"),
             Settings = ReadSettings(root, isHost: false),
+            ResetsRemovedKeys = root.GetString("apiVersion") == ClusterFile.CurrentApiVersion,
             FromCluster = _fromCluster,
             Sections = _sections,
             Access = _access,
@@ -215,7 +223,9 @@ public sealed partial class ClusterFileReader
                 (SettingKind.Cluster or SettingKind.File, true) => $"{key} belongs in the cluster's settings",
                 _ => null,
             };
-            var isFromCluster = settings[key] is ApiObject { Count: 1 } source && source.GetString("from") == "cluster";
+            var isFromCluster =
+                settings[key] is ApiObject { Count: 1 } source
+                && (source.GetString("from") == "cluster" || (SkipsSecrets && source.ContainsKey("file")));
             if (mistake is not null)
             {
                 Report(settings, key, mistake);

@@ -46,7 +46,7 @@ internal sealed class ClusterFileWriter(LiveState live, ExportOptions options)
     {
         var root = new ApiObject
         {
-            { "apiVersion", ClusterFile.ApiVersion },
+            { "apiVersion", ClusterFile.CurrentApiVersion },
             { "kind", "Cluster" },
             { "name", live.Record?.Name ?? options.Name },
             { "release", options.Release ?? Access("release") ?? "release" },
@@ -65,6 +65,10 @@ internal sealed class ClusterFileWriter(LiveState live, ExportOptions options)
         root.Set("hosts", new ApiArray(sorted.Select(HostOf)));
         return new(Header + YamlDocuments.ToYaml(root), _secrets, []);
     }
+
+    // A host's value may be the built-in default, and still differ from the cluster's.
+    private static bool IsSet(string key, string value) =>
+        FileKey.HostOf(key) is null ? SectionTable.Find(key)?.Canonical(value).Length > 0 : value.Length > 0;
 
     private ApiNode HostOf(ExportedMachine machine)
     {
@@ -94,8 +98,7 @@ internal sealed class ClusterFileWriter(LiveState live, ExportOptions options)
         foreach (var (field, _, entries) in ValuesOf(host).Where(group => SectionTable.IsSetting(group.Field.Path)))
         {
             var (key, value) = (field.Path, entries[""]);
-            var isDefault = host is null && field.Canonical(value).Length == 0;
-            if (!isDefault && key != "zone")
+            if (key != "zone")
             {
                 var isSecret = ClusterSetting.Find(key) is not { IsSecret: false };
                 parent.GetOrAddObject("settings").Set(key, isSecret ? Reference(key, value) : value);
@@ -119,7 +122,7 @@ internal sealed class ClusterFileWriter(LiveState live, ExportOptions options)
         string? host
     ) =>
         SectionTable.Group(
-            live.Values.Where(value => FileKey.HostOf(value.Key) == host && !string.IsNullOrWhiteSpace(value.Value))
+            live.Values.Where(value => FileKey.HostOf(value.Key) == host && IsSet(value.Key, value.Value))
         );
 
     private string? Access(string key) => live.Record?.Access.GetValueOrDefault(key);

@@ -27,7 +27,11 @@ internal sealed record KeyChange(string Key, SectionField Field, string From, st
 /// <summary>Compares a file with a cluster, and with what the file set the last time. It is pure.</summary>
 internal sealed class FileDiff
 {
+    // Marks the digest of a value that a run meant to set, and may not have.
+    private const char Claimed = '?';
+
     private readonly ClusterFile _file;
+    private readonly string _signerKey;
     private readonly LiveState _live;
     private readonly Dictionary<string, string> _wanted;
     private readonly Dictionary<string, string> _owned;
@@ -39,6 +43,7 @@ internal sealed class FileDiff
     public FileDiff(ClusterFile file, LiveState live, bool keepRemoved = false, string? signer = null)
     {
         (_file, _live, _wanted) = (file, live, file.Values());
+        _signerKey = TrustSection.Keys.KeyOf(signer ?? "");
         _owned = live.Record is { } record && record.Name == file.Name ? record.Keys : [];
         foreach (var (key, field) in Compared(_wanted.Keys))
         {
@@ -46,7 +51,7 @@ internal sealed class FileDiff
         }
 
         var others = live.Values.Keys.Except(_wanted.Keys).Except(file.FromCluster).Where(file.Covers);
-        foreach (var (key, field) in Compared(others.Where(key => key != TrustSection.Keys.KeyOf(signer ?? ""))))
+        foreach (var (key, field) in Compared(others.Where(key => key != _signerKey || _owned.ContainsKey(key))))
         {
             CompareOmitted(key, field, keepRemoved);
         }
@@ -84,16 +89,17 @@ internal sealed class FileDiff
             .ToDictionary();
 
     /// <summary>The record to store before any change, so that a run that fails halfway forgets no key.</summary>
-    public FileRecord Claim() => RecordOf(_owned.Concat(Result().Keys.Select(key => KeyValuePair.Create(key.Key, ""))));
+    public FileRecord Claim() =>
+        RecordOf(_owned.Concat(Result().Keys.Select(key => KeyValuePair.Create(key.Key, Claimed + key.Value))));
 
-    /// <summary>The record to store at the end. A host that is commented out keeps its part.</summary>
+    /// <summary>The record to store at the end. It keeps what a later run may still have to remove.</summary>
     public FileRecord Result()
     {
         var set = Compared(_wanted.Keys).Select(entry => (entry.Key, Value: entry.Field.Canonical(_wanted[entry.Key])));
         var kept = Compared(_file.FromCluster)
             .Select(entry => (entry.Key, Value: entry.Field.Canonical(LiveValue(entry.Key))));
         var digests = set.Concat(kept).Select(entry => KeyValuePair.Create(entry.Key, FileKey.Digest(entry.Value)));
-        return RecordOf(digests.Concat(_owned.Where(entry => IsOfOmittedHost(entry.Key))));
+        return RecordOf(digests.Concat(_owned.Where(entry => IsOfOmittedHost(entry.Key) || entry.Key == _signerKey)));
     }
 
     private static IEnumerable<(string Key, SectionField Field)> Compared(IEnumerable<string> keys)
@@ -131,7 +137,7 @@ internal sealed class FileDiff
         }
 
         Changes.Add(new(key, field, from, to));
-        if (_owned.GetValueOrDefault(key) is { Length: > 0 } applied && applied != FileKey.Digest(from))
+        if (_owned.GetValueOrDefault(key) is [not Claimed, ..] applied && applied != FileKey.Digest(from))
         {
             var what = from.Length == 0 && field.IsHidden ? "removed" : $"changed{Shown(field, from)}";
             Note(DriftKind.Changed, key, $"{field.Label(key)} was {what} outside the file");
@@ -147,7 +153,10 @@ internal sealed class FileDiff
             return;
         }
 
-        if (!_owned.ContainsKey(key) || keepRemoved)
+        var isOwned =
+            _owned.GetValueOrDefault(key) is [var mark, .. var digest]
+            && (mark != Claimed || digest == FileKey.Digest(field.Canonical(value)));
+        if (!isOwned || keepRemoved)
         {
             // Addresses and directories that setup chose for a host are no drift.
             if (!IsHostSetting(key) || field.KeptBecause is null)
@@ -159,7 +168,7 @@ internal sealed class FileDiff
                 );
             }
         }
-        else if (field.KeptBecause is { } reason)
+        else if (ReasonToKeep(key, field) is { } reason)
         {
             Note(DriftKind.Unmanaged, key, $"{field.Label(key)} is no longer in the file, but stays: {reason}");
         }
@@ -168,6 +177,15 @@ internal sealed class FileDiff
             Changes.Add(new(key, field, value, "") { WasRemoved = true });
         }
     }
+
+    private string? ReasonToKeep(string key, SectionField field) =>
+        field.KeptBecause switch
+        {
+            { } reason => reason,
+            _ when key == _signerKey => "it signed the release",
+            _ when !_file.ResetsRemovedKeys => $"only apiVersion {ClusterFile.CurrentApiVersion} resets removed keys",
+            _ => null,
+        };
 
     private bool IsInherited(string key) => IsHostSetting(key) && _wanted.GetValueOrDefault(key) is "";
 

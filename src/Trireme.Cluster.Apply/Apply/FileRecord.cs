@@ -8,7 +8,7 @@ namespace Trireme.Cluster.Apply;
 
 /// <summary>What a cluster remembers of the file that was last applied to it.</summary>
 /// <param name="Name">The file's <c>name</c>. A file with another name owns nothing yet.</param>
-/// <param name="Keys">The keys that it set, each with a digest of its value; empty until it is applied.</param>
+/// <param name="Keys">The keys that it set, each with a digest of its value.</param>
 /// <param name="Access">See <see cref="ClusterFile.Access"/>.</param>
 internal sealed record FileRecord(string Name, Dictionary<string, string> Keys, Dictionary<string, string> Access)
 {

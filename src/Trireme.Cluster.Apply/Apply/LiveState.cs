@@ -13,6 +13,9 @@ internal sealed record LiveState(Dictionary<string, string> Values, IReadOnlyLis
     /// <summary>The state of a cluster that does not exist yet.</summary>
     public static LiveState Empty => new([], [], null);
 
+    /// <summary>What counts among the values, but does not work.</summary>
+    public IReadOnlyList<ApplyFinding> Warnings { get; init; } = [];
+
     public static async Task<LiveState> ReadAsync(SectionContext context, CancellationToken stop)
     {
         // A stale answer could make a plan add a disk twice.
@@ -26,6 +29,8 @@ internal sealed record LiveState(Dictionary<string, string> Values, IReadOnlyLis
             values[key] = value;
         }
 
+        var warnings = new List<ApplyFinding>();
+        context = context with { Warn = (host, message) => warnings.Add(new(host, message)) };
         foreach (var section in SectionTable.All)
         {
             foreach (var (key, value) in await section.ReadAsync(context, stop))
@@ -34,7 +39,10 @@ internal sealed record LiveState(Dictionary<string, string> Values, IReadOnlyLis
             }
         }
 
-        return new(values, [.. revision.Values.Keys], await FileRecord.ReadAsync(context.Client, stop));
+        return new(values, [.. revision.Values.Keys], await FileRecord.ReadAsync(context.Client, stop))
+        {
+            Warnings = warnings,
+        };
     }
 
     /// <summary>Gives each section its part of the changed values.</summary>

@@ -43,6 +43,7 @@ public sealed class Rehearsal
             });
         File = new(file.Name, "", [.. hosts])
         {
+            ResetsRemovedKeys = file.ResetsRemovedKeys,
             Settings = settings[null].ToDictionary(),
             Sections = values.Where(value => !SectionTable.IsSetting(value.Key)).ToDictionary(),
         };

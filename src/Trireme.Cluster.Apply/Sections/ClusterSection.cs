@@ -16,6 +16,9 @@ public sealed record SectionContext(
 {
     /// <summary>Whether the cluster is a lab, whose disks are sparse and whose machines are small.</summary>
     public bool IsLab { get; init; }
+
+    /// <summary>Takes a host and a problem that a section has found while it read its values.</summary>
+    internal Action<string?, string> Warn { get; init; } = (_, _) => { };
 }
 
 /// <summary>A top-level part of a cluster file. Plans, drift, export and rehearsal all follow from it.</summary>

@@ -59,7 +59,9 @@ internal static class SettingFields
     private static string? DataAtRisk(string key) =>
         key switch
         {
-            "snapshotKeep" or "snapshotKeepFor" => "the default may delete backups. To accept that, set it to null",
+            "snapshotKeep" or "snapshotKeepFor" or "snapshotInterval" =>
+                "the default may delete backups. To accept that, set it to null",
+            "snapshotTarget" => "volume backups would end. To accept that, set it to null",
             "etcdServers" or "etcdCAFile" or "etcdCertFile" or "etcdKeyFile" => "the cluster's data is in that etcd",
             _ => null,
         };

@@ -63,6 +63,16 @@ internal sealed class StorageSection() : ClusterSection("storage", "Replicated s
                 .Disks.Where(disk => disk.Node == name && known.All(other => other.Id != disk.Id))
                 .Select(disk => new DiskSpec(disk.Device, disk.SizeBytes, disk.File));
             var present = known.Where(disk => disk.State is not (DiskState.Rejected or DiskState.Removed));
+            if (requested.Any() || known.Any(disk => disk.State == DiskState.Preparing))
+            {
+                context.Warn(name, "a disk is still being added: see 'trireme storage status'");
+            }
+
+            foreach (var disk in known.Where(disk => disk.State == DiskState.Missing))
+            {
+                context.Warn(name, $"the disk {disk.Path} is missing: run 'trireme storage remove', then apply again");
+            }
+
             foreach (var (entry, disk) in DiskSpec.Entries(present.Select(SpecOf).Concat(requested)))
             {
                 values[Disks.KeyOf(entry, name)] = disk;

@@ -11,6 +11,7 @@ public sealed record OwnSettings(string DataDirectory, Dictionary<string, string
     {
         var local = new LocalSettings(directory);
         var (config, shared) = (local.Config, local.Load().Values);
+        var files = MachineFiles.Read(directory);
         var values = new Dictionary<string, string>();
         foreach (var key in ClusterSetting.All.Where(IsOfMachine).Select(setting => setting.Key))
         {
@@ -19,7 +20,10 @@ public sealed record OwnSettings(string DataDirectory, Dictionary<string, string
 
             // A switch that is on by default has no text while it is on.
             value = value.Length == 0 && inherited == "false" ? "true" : value;
-            if (value.Length > 0 && value != inherited)
+
+            // A line in config.yaml also hides the cluster's next value, unless a rollout maintains that line.
+            var isPinned = shared.ContainsKey(key) && !files.IsMirrored && files.Settings[key] is not null;
+            if (value.Length > 0 && (value != inherited || isPinned))
             {
                 values[key] = value;
             }

@@ -22,14 +22,14 @@ internal static class ClusterCommand
         };
 
     /// <summary>Reads a cluster file, and returns it with the directory from which its paths start.</summary>
-    public static (ClusterFile File, string Folder) Read(string path)
+    public static (ClusterFile File, string Folder) Read(string path, bool skipSecrets = false)
     {
         var text = Interruption.ReadInput(() => InputFile.Read(path));
 
         // A pipe, as in -f <(sops -d cluster.yaml), has no directory of its own.
         var parent = Path.GetDirectoryName(Path.GetFullPath(path))!;
         var folder = parent is "/dev" or "/dev/fd" or "/proc/self/fd" ? Environment.CurrentDirectory : parent;
-        return (ClusterFileReader.Read(text, InputFile.NameOf(path), folder), folder);
+        return (ClusterFileReader.Read(text, InputFile.NameOf(path), folder, skipSecrets), folder);
     }
 
     private static Command Apply()

@@ -54,7 +54,7 @@ internal static class UpCommand
                     throw new UsageException($"{conflict.Name} cannot be used with --filename: the file describes the cluster");
                 }
 
-                var file = new LabFile(ClusterCommand.Read(path).File);
+                var file = new LabFile(ClusterCommand.Read(path, skipSecrets: true).File);
                 asked = asked with { Servers = file.Servers, Workers = file.Workers, Witness = file.HasWitness, Family = file.Family, File = file };
                 disabled = file.Disabled;
             }

@@ -229,6 +229,38 @@ public class ApplyPlannerTests
     }
 
     [Fact]
+    public void A_cluster_of_an_older_release_keeps_its_sections_with_a_warning()
+    {
+        var facts = Running("abc", Member("a"), Member("b"), Member("c"));
+        facts = facts with { File = facts.File with { FromCluster = ["notifyToken"] } };
+
+        AssertSteps(facts);
+        Assert.Contains(
+            "only hosts and settings",
+            Assert.Single(ApplyPlanner.Plan(facts).Warnings).Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public void The_disks_of_a_host_that_leaves_are_not_erased_unannounced()
+    {
+        AssertRefused(Leaving(MachineRole.Worker), "trireme storage remove b");
+        Assert.Contains(
+            "ERASE",
+            Assert.Single(ApplyPlanner.Plan(Leaving(MachineRole.Server)).Steps).Description,
+            StringComparison.Ordinal
+        );
+
+        static ApplyFacts Leaving(MachineRole role)
+        {
+            var facts = Running("ab", Member("a"), Marked(Member("b", role), HostPresence.Absent));
+            var state = new LiveState(new() { ["storage.disks//dev/sdb@b"] = "{}" }, [], null);
+            return facts with { Cluster = facts.Cluster! with { State = state } };
+        }
+    }
+
+    [Fact]
     public void Ceph_is_installed_where_storage_needs_it()
     {
         var file = FileCluster.Read(

@@ -36,7 +36,7 @@ internal sealed class FileCluster : IAsyncDisposable
 
     public static ClusterFile Read(string body, string hosts = Host, string name = "shop") =>
         ClusterFileReader.Read(
-            $"apiVersion: trireme.dev/v1alpha1\nkind: Cluster\nname: {name}\nrelease: r\nhosts: [{hosts}]\n{body}",
+            $"apiVersion: trireme.dev/v1alpha2\nkind: Cluster\nname: {name}\nrelease: r\nhosts: [{hosts}]\n{body}",
             "cluster.yaml",
             "/base"
         );

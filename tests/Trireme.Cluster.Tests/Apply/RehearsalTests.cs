@@ -91,7 +91,7 @@ public class RehearsalTests
         Assert.Equal(s_lab.Pool, (await lab.ReadAsync()).Values["loadBalancer.addresses"]);
 
         await RehearseAsync("settings: {overlay: never}");
-        Assert.True(lab.Machine.Config is { MaxPods: null, SnapshotTarget: null, Overlay: "never" });
+        Assert.True(lab.Machine.Config is { MaxPods: null, Overlay: "never" });
         Assert.Equal("machines", (await lab.ReadAsync()).Values["loadBalancer.addresses"]);
 
         Task RehearseAsync(string body) =>

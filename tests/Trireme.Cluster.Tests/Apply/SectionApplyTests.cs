@@ -83,6 +83,79 @@ public class SectionApplyTests
     }
 
     [Fact]
+    public async Task A_run_that_failed_does_not_own_the_values_that_it_never_set()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.Machine.SetAsync("maxPods: 99");
+        await LiveState.RecordAsync(cluster.Context, (await cluster.GatherAsync(Read(Full))).Diff().Claim(), Stop);
+
+        Assert.Empty((await cluster.ApplyAsync(Read(""))).Steps);
+    }
+
+    [Fact]
+    public async Task A_file_of_the_first_version_resets_nothing()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.ApplyAsync(Read(Full));
+        var yaml = $"apiVersion: trireme.dev/v1alpha1\nkind: Cluster\nname: shop\nrelease: r\nhosts: [{Host}]";
+
+        var plan = await cluster.ApplyAsync(ClusterFileReader.Read(yaml, "old.yaml", "/base"));
+
+        Assert.Empty(plan.Steps);
+        Assert.Equal(6, plan.Drift.Count(drift => drift.Message.Contains("v1alpha2", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public async Task A_setting_that_moves_from_a_host_to_the_cluster_follows_the_cluster()
+    {
+        await using var cluster = await StartAsync();
+        cluster.Machine.ConfigText += "maxPods: 200\n";
+        await cluster.ApplyAsync(Read("", "{name: a, role: server, ssh: a, settings: {maxPods: 200}}"));
+
+        await cluster.ApplyAsync(Read("settings: {maxPods: 200}"));
+        await cluster.ApplyAsync(Read("settings: {maxPods: 100}"));
+
+        Assert.Equal("100", cluster.Machine.Config.MaxPods);
+    }
+
+    [Fact]
+    public async Task An_edit_that_no_rollout_undoes_is_an_override()
+    {
+        await using var cluster = await StartAsync();
+        var file = Read("", "{name: a, role: server, ssh: a, settings: {maxPods: 70}}");
+        await cluster.ApplyAsync(file);
+        cluster.Machine.ConfigText += "maxPods: 90\n";
+
+        Assert.Equal(DriftKind.Overridden, Assert.Single((await cluster.PlanAsync(file)).Drift).Kind);
+    }
+
+    [Fact]
+    public async Task A_secret_that_was_placed_by_hand_is_rolled_out_for_a_new_host()
+    {
+        await using var cluster = await StartAsync();
+        PrivateFile.Write(cluster.Machine.Directory.Within("s3-credentials"), "key");
+        var facts = await cluster.GatherAsync(Read("settings: {s3Credentials: {from: cluster}}"));
+        var blank = new HostFacts(new("b", MachineRole.Server, new("b")), new("10.0.0.2", null!, null));
+
+        Assert.Empty(facts.SettingsToApply());
+        Assert.Equal("key", (facts with { Hosts = [.. facts.Hosts, blank] }).SettingsToApply()["s3Credentials"]);
+    }
+
+    [Fact]
+    public async Task A_missing_disk_is_reported_and_not_added_again()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.ReportDisksAsync(Device("/dev/sdb") with { State = DiskState.Missing });
+
+        var plan = await cluster.PlanAsync(Read("", WithDisks("{device: /dev/sdb}")));
+
+        Assert.Empty(plan.Steps);
+        Assert.Contains(plan.Warnings, warning =>
+            warning.Message.Contains("/dev/sdb is missing", StringComparison.Ordinal)
+        );
+    }
+
+    [Fact]
     public async Task Drift_is_told_from_an_edit_of_the_file_and_shows_no_secret()
     {
         await using var cluster = await StartAsync();
@@ -188,13 +261,16 @@ public class SectionApplyTests
         await using var cluster = await StartAsync();
         await cluster.ReportDisksAsync(Device("/dev/sdb"));
         await cluster.ApplyAsync(
-            Read("storage: {enabled: true}\nsettings: {snapshotKeep: 500}", WithDisks("{device: /dev/sdb}"))
+            Read(
+                "storage: {enabled: true}\nsettings: {snapshotKeep: 500, snapshotInterval: 0, snapshotTarget: /b}",
+                WithDisks("{device: /dev/sdb}")
+            )
         );
 
         var plan = await cluster.ApplyAsync(Read(""));
 
         Assert.Empty(plan.Steps);
-        Assert.Equal(3, plan.Drift.Count(drift => drift.Message.Contains("but stays", StringComparison.Ordinal)));
+        Assert.Equal(5, plan.Drift.Count(drift => drift.Message.Contains("but stays", StringComparison.Ordinal)));
         Assert.Equal("500", cluster.Machine.Config.SnapshotKeep);
     }
 
@@ -252,6 +328,9 @@ public class SectionApplyTests
             current.Fingerprint,
             Assert.Single(await new ReleaseTrust(cluster.Api).ReadAsync(Stop)).Fingerprint
         );
+
+        await cluster.ApplyAsync(Read($"trust: {{keys: [{Quoted(old)}]}}"), signer: old.Fingerprint);
+        Assert.Equal(old.Fingerprint, Assert.Single(await new ReleaseTrust(cluster.Api).ReadAsync(Stop)).Fingerprint);
     }
 
     private static DiskReport Device(string path) => new(Guid.NewGuid(), path, DiskState.Ready);
