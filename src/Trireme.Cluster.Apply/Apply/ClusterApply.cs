@@ -1,5 +1,4 @@
 using Trireme.Cluster.Packaging;
-using Trireme.Cluster.Sections;
 
 namespace Trireme.Cluster.Apply;
 

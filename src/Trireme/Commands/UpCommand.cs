@@ -59,7 +59,8 @@ internal static class UpCommand
                 disabled = file.Disabled;
             }
 
-            return await UpAsync(parsed.GetRequiredValue(name), asked, disabled, asked.File?.HasStorage ?? parsed.GetValue(storage), parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
+            return await UpAsync(
+                parsed.GetRequiredValue(name), asked, disabled, asked.File?.HasStorage ?? parsed.GetValue(storage), parsed.GetValue(demo), !parsed.GetValue(noInstall), cancellationToken);
         });
     }
 
