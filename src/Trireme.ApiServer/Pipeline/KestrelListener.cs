@@ -33,9 +33,18 @@ internal sealed class KestrelListener : IListener
 
     public IHttpForwarder Forwarder => _app.Services.GetRequiredService<IHttpForwarder>();
 
+    public ArrivalGate Arrivals { get; init; } = new();
+
     public async Task<int> StartAsync(RequestDelegate pipeline, CancellationToken cancellationToken)
     {
-        _app.Run(pipeline);
+        _app.Run(async http =>
+        {
+            await Arrivals.EnterAsync(http.Connection.Id);
+            if (!http.RequestAborted.IsCancellationRequested)
+            {
+                await pipeline(http);
+            }
+        });
         await _app.ListenAsync(cancellationToken);
         var address = _app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.First();
         return new Uri(address.Replace("[::]", "localhost", StringComparison.Ordinal)).Port;
