@@ -26,7 +26,9 @@ public static class BuiltInNames
         (BuiltIn.LoadBalancer, "load-balancer"),
     ];
 
-    public static string Choices => string.Join(", ", s_names.Select(entry => entry.Name));
+    public static IReadOnlyList<string> All => [.. s_names.Select(entry => entry.Name)];
+
+    public static string Choices => string.Join(", ", All);
 
     public static string Format(BuiltIn parts) =>
         string.Join(',', s_names.Where(entry => parts.HasFlag(entry.Part)).Select(entry => entry.Name));

@@ -20,36 +20,54 @@ public enum SettingKind
 }
 
 /// <summary>A setting as <c>trireme config set</c> knows it. The key <c>KEY@NAME</c> is for one machine.</summary>
-public sealed partial record ClusterSetting(string Key, SettingKind Kind)
+public sealed partial record ClusterSetting(string Key, SettingKind Kind, string Meaning)
 {
     public const string AuthorizationKey = "authorizationConfig";
     public const string ContainerdKey = "containerdConfig";
     public const string RegistriesKey = "registries";
     public const string S3CredentialsKey = "s3Credentials";
 
+    internal const string WebhookKey = "webhooks/[A-Za-z0-9][-A-Za-z0-9_.]{0,99}";
+
     /// <summary>All settings except the files in <c>webhooks/</c>, whose names the operator chooses.</summary>
     public static IReadOnlyList<ClusterSetting> All { get; } =
     [
         .. MachineConfig.Describe(),
-        ApiServerFile("authenticationConfig", "authentication.yaml"),
-        ApiServerFile(AuthorizationKey, "authorization.yaml"),
-        ApiServerFile("auditPolicy", "audit-policy.yaml"),
-        ApiServerFile("tracingConfig", "tracing.yaml"),
-        new(RegistriesKey, SettingKind.File) { FileName = "registries.yaml", IsSecret = true },
-        new(ContainerdKey, SettingKind.File)
+        ApiServerFile(
+            "authenticationConfig",
+            "authentication.yaml",
+            "AuthenticationConfiguration of the API servers, for OIDC issuers"
+        ),
+        ApiServerFile(
+            AuthorizationKey,
+            "authorization.yaml",
+            "AuthorizationConfiguration of the API servers, for webhooks"
+        ),
+        ApiServerFile("auditPolicy", "audit-policy.yaml", "Audit Policy of the API servers"),
+        ApiServerFile("tracingConfig", "tracing.yaml", "TracingConfiguration of the API servers"),
+        new(RegistriesKey, SettingKind.File, "Mirrors, credentials and CAs of image registries")
+        {
+            FileName = "registries.yaml",
+            IsSecret = true,
+        },
+        new(ContainerdKey, SettingKind.File, "TOML drop-in for containerd")
         {
             FileName = "containerd.d/50-cluster.toml",
             IsSecret = true, // it can hold registry credentials
             Restarts = ["containerd"],
         },
-        new("credentialProviders", SettingKind.File) { FileName = RegistryFiles.ProvidersFile, IsSecret = true },
-        new(S3CredentialsKey, SettingKind.File)
+        new("credentialProviders", SettingKind.File, "CredentialProviderConfig of the kubelets")
+        {
+            FileName = RegistryFiles.ProvidersFile,
+            IsSecret = true,
+        },
+        new(S3CredentialsKey, SettingKind.File, "Access key for a snapshot target in S3")
         {
             FileName = "s3-credentials",
             IsSecret = true,
             ServersOnly = true,
         },
-        new("encryptionConfig", SettingKind.File)
+        new("encryptionConfig", SettingKind.File, "EncryptionConfiguration of the API servers")
         {
             FileName = "encryption.yaml",
             IsSecret = true,
@@ -57,6 +75,27 @@ public sealed partial record ClusterSetting(string Key, SettingKind Kind)
             FixedBecause = "a rollback could remove a key that stored data needs. Edit encryption.yaml on each server",
         },
     ];
+
+    /// <summary>The flag of the setup commands that sets it, such as <c>--virtual-ip IP</c>; null if there is none.</summary>
+    public string? Flag { get; init; }
+
+    /// <summary>What a server has unless it is set; empty if that is nothing, or the meaning explains it.</summary>
+    public string Default { get; init; } = "";
+
+    /// <summary>The words of which its value consists; empty if they are not a fixed set.</summary>
+    public IReadOnlyList<string> Choices => Syntax.Choices;
+
+    /// <summary>What a change does to a running cluster, for people.</summary>
+    public string Effect =>
+        this switch
+        {
+            { FixedBecause: { } reason } => $"Refused: {reason}",
+            { Restarts.Count: > 0 } => $"Restarts {string.Join(", ", Restarts)}",
+            { IsApiServerFile: true } => "No restart; servers take turns",
+            _ => "No restart",
+        };
+
+    internal SettingSyntax Syntax { get; init; } = SettingSyntax.Text;
 
     /// <summary>Whether the value is kept out of output, command lines and ConfigMaps.</summary>
     public bool IsSecret { get; init; }
@@ -86,7 +125,11 @@ public sealed partial record ClusterSetting(string Key, SettingKind Kind)
 
         // The API server follows a kubeconfig, but not the CA file that it names.
         var isKubeconfig = name.EndsWith(".conf", StringComparison.Ordinal);
-        return ApiServerFile(name, name) with { IsSecret = true, Restarts = isKubeconfig ? [] : ["apiserver"] };
+        return ApiServerFile(name, name, "A webhook's kubeconfig, or a file that it names") with
+        {
+            IsSecret = true,
+            Restarts = isKubeconfig ? [] : ["apiserver"],
+        };
     }
 
     /// <summary>The machine that a key is for; null if it is for all.</summary>
@@ -118,14 +161,14 @@ public sealed partial record ClusterSetting(string Key, SettingKind Kind)
             _ => Restarts.Contains("etcd"),
         };
 
-    private static ClusterSetting ApiServerFile(string key, string fileName) =>
-        new(key, SettingKind.File)
+    private static ClusterSetting ApiServerFile(string key, string fileName, string meaning) =>
+        new(key, SettingKind.File, meaning)
         {
             FileName = fileName,
             ServersOnly = true,
             IsApiServerFile = true,
         };
 
-    [GeneratedRegex(@"\Awebhooks/[A-Za-z0-9][-A-Za-z0-9_.]{0,99}\z")]
+    [GeneratedRegex($@"\A{WebhookKey}\z")]
     private static partial Regex WebhookFile();
 }

@@ -58,7 +58,7 @@ public sealed partial record MachineConfig
             (c, v) => set(c, ExtraArguments.Checked(component, v))
         )
         {
-            Syntax = SettingSyntax.Words,
+            Syntax = SettingSyntax.Words with { Pattern = @"--[a-z][-a-z0-9]*(=\S+)?" },
             IsShared = true,
             ServersOnly = component is "apiserver" or "controller-manager" or "scheduler",
             Restarts = [component],

@@ -28,7 +28,8 @@ public sealed partial record MachineConfig
             (c, v) => c with { Disabled = BuiltInNames.Parse(v) }
         )
         {
-            Syntax = SettingSyntax.List,
+            Syntax = SettingSyntax.List with { Choices = BuiltInNames.All },
+            Flag = "--disable PARTS",
             Restarts = ["controller-manager", "kubelet", "proxy"],
         };
 }

@@ -26,6 +26,11 @@ public sealed partial record MachineConfig
         };
     }
 
+    /// <summary>This configuration with one value from a flag. The other settings stay exactly as they are.</summary>
+    /// <exception cref="ConfigurationException">The value cannot be used.</exception>
+    public MachineConfig WithValue(string key, string value) =>
+        With(new ApiObject { { key, value } }, [SettingOf(key)]);
+
     internal static IEnumerable<ClusterSetting> Describe()
     {
         foreach (var setting in s_settings.Where(s => s.Scope != Scope.State))
@@ -36,9 +41,12 @@ public sealed partial record MachineConfig
                 { IsShared: true } => SettingKind.MachineDefault,
                 _ => SettingKind.Machine,
             };
-            var isLocal = kind == SettingKind.Machine && setting.Key is not ("zone" or "schedulable");
-            yield return new(setting.Key, kind)
+            var isLocal = kind == SettingKind.Machine && !setting.IsSetRemotely;
+            yield return new(setting.Key, kind, setting.Meaning)
             {
+                Syntax = setting.Syntax,
+                Flag = setting.Flag,
+                Default = setting.IsRequired ? "" : setting.Get(Blank) ?? "",
                 IsSecret = setting.IsSecret,
                 ServersOnly = setting.ServersOnly,
                 Restarts = setting.Restarts,
@@ -49,12 +57,11 @@ public sealed partial record MachineConfig
 
     /// <summary>Validates a value strictly, and returns it in its usual spelling.</summary>
     /// <exception cref="ConfigurationException">It is invalid.</exception>
-    internal static string Normalize(string key, ApiNode value)
+    public static string Normalize(string key, ApiNode value)
     {
         var root = new ApiObject { { key, value } };
-        return Blank.WithChecked(root, key).Zone is { } zone && !IsZone(zone)
-            ? throw InvalidValue(root, key, "must be a label value such as zone-a")
-            : SettingOf(key).Syntax.Normalize(root[key]);
+        _ = Blank.WithChecked(root, key);
+        return SettingOf(key).Syntax.Normalize(root[key]);
     }
 
     /// <summary>The configuration that results from the cluster's values.</summary>
@@ -71,7 +78,10 @@ public sealed partial record MachineConfig
     {
         using var held = save ? MachineFiles.Lock(directory) : null;
         var files = MachineFiles.Read(directory);
-        files.SetClusterValues(defaults);
+
+        // Release 0.3.0 drops the virtual IP from the cluster's values, so unless config.yaml has one it is an override.
+        var hasOwnAddress = files.Settings.ContainsKey(VirtualIPKey);
+        files.SetClusterValues(defaults.Where(entry => entry.Key != VirtualIPKey || hasOwnAddress).ToDictionary());
         foreach (var key in overrides.Keys)
         {
             files.SetOverride(key, null);

@@ -25,7 +25,7 @@ public sealed partial record MachineConfig
         etcdMember etcdInitialCluster etcdJoinsExisting standsBy createdCluster components
         """.Split(' ', '\n');
 
-    private static IEnumerable<string> StateKeys =>
+    internal static IEnumerable<string> StateKeys =>
         s_settings.Where(s => s.Scope == Scope.State).Select(s => s.Key).Append(ComponentsKey);
 
     /// <summary>Reads the configuration in effect; null when there is no <c>config.yaml</c>.</summary>

@@ -3,8 +3,6 @@ namespace Trireme.Cluster;
 /// <content>Where servers send notifications. A null setting stands for the default.</content>
 public sealed partial record MachineConfig
 {
-    private const string HttpUrl = "an http:// or https:// URL";
-
     /// <summary>URL that receives notifications. It may contain a credential.</summary>
     public string? NotifyWebhook { get; init; }
 
@@ -35,9 +33,10 @@ public sealed partial record MachineConfig
                 Scope.Cluster,
                 "URL to which servers post notifications about applications, nodes, storage and the control plane",
                 c => c.NotifyWebhook,
-                (c, v) => c with { NotifyWebhook = Checked(v, HttpUrl, IsReceiverUrl) }
+                (c, v) => c with { NotifyWebhook = v }
             )
             {
+                Syntax = ReceiverUrl(),
                 IsSecret = true,
                 ServersOnly = true,
             },
@@ -46,10 +45,15 @@ public sealed partial record MachineConfig
                 Scope.Cluster,
                 "Base URLs of Alertmanagers that receive the same alerts, comma-separated",
                 c => c.NotifyAlertmanager,
-                (c, v) => c with { NotifyAlertmanager = Checked(v, HttpUrl, t => t.Split(',').All(IsReceiverUrl)) }
+                (c, v) => c with { NotifyAlertmanager = v }
             )
             {
-                Syntax = SettingSyntax.List,
+                Syntax = ReceiverUrl() with
+                {
+                    IsList = true,
+                    Pattern = @"[Hh][Tt][Tt][Pp][Ss]?://[^\s,]+",
+                    Accepts = urls => urls.Split(',').All(IsReceiverUrl),
+                },
                 IsSecret = true,
                 ServersOnly = true,
             },
@@ -58,9 +62,10 @@ public sealed partial record MachineConfig
                 Scope.Cluster,
                 "URL that servers request every minute while they can notice and report problems",
                 c => c.NotifyHeartbeat,
-                (c, v) => c with { NotifyHeartbeat = Checked(v, HttpUrl, IsReceiverUrl) }
+                (c, v) => c with { NotifyHeartbeat = v }
             )
             {
+                Syntax = ReceiverUrl(),
                 IsSecret = true,
                 ServersOnly = true,
             },
@@ -69,9 +74,10 @@ public sealed partial record MachineConfig
                 Scope.Cluster,
                 "Bearer token for notifyWebhook and notifyAlertmanager",
                 c => c.NotifyToken,
-                (c, v) => c with { NotifyToken = Checked(v, "ASCII without spaces", IsBearerToken) }
+                (c, v) => c with { NotifyToken = v }
             )
             {
+                Syntax = new("ASCII without spaces", IsBearerToken),
                 IsSecret = true,
                 ServersOnly = true,
             },
@@ -80,7 +86,7 @@ public sealed partial record MachineConfig
                 Scope.Cluster,
                 "How long a server may be down before a notification is sent; 2m by default",
                 c => c.NotifyAfter,
-                (c, v) => c with { NotifyAfter = Checked(v, "a duration such as 2m", IsDuration) }
+                (c, v) => c with { NotifyAfter = v }
             )
             {
                 Syntax = SettingSyntax.Duration,
@@ -91,12 +97,20 @@ public sealed partial record MachineConfig
                 Scope.Cluster,
                 "The cluster label of notifications; the API endpoint or virtual IP by default",
                 c => c.NotifyClusterName,
-                (c, v) => c with { NotifyClusterName = Checked(v, "a label value such as production", IsZone) }
+                (c, v) => c with { NotifyClusterName = v }
             )
             {
+                Syntax = SettingSyntax.LabelValue with
+                {
+                    Expected = "a label value such as production",
+                    Accepts = IsZone,
+                },
                 ServersOnly = true,
             },
         ];
+
+    private static SettingSyntax ReceiverUrl() =>
+        new("an http:// or https:// URL", IsReceiverUrl) { Pattern = @"\s*[Hh][Tt][Tt][Pp][Ss]?://[^\s]+\s*" };
 
     private static bool IsReceiverUrl(string text) =>
         !text.Trim().Any(c => char.IsControl(c) || c == ' ')

@@ -77,16 +77,13 @@ public sealed partial record MachineConfig
                 Scope.Cluster,
                 "Hosts, domains and CIDRs to reach directly, comma-separated; cluster traffic is never proxied",
                 c => c.NoProxy,
-                (c, v) =>
-                    c with
-                    {
-                        NoProxy = Checked(v, "a list of hosts, domains and CIDRs", t =>
-                            !t.Contains('\0', StringComparison.Ordinal)
-                        ),
-                    }
+                (c, v) => c with { NoProxy = v }
             )
             {
-                Syntax = SettingSyntax.List,
+                Syntax = new("a list of hosts, domains and CIDRs", t => !t.Contains('\0', StringComparison.Ordinal))
+                {
+                    IsList = true,
+                },
                 Restarts = ProxyUsers,
             },
         ];

@@ -7,6 +7,8 @@ namespace Trireme.Cluster;
 /// <content>What pods may take of the machine. A null setting stands for the default.</content>
 public sealed partial record MachineConfig
 {
+    private const int MaxPids = 1 << 22;
+
     /// <summary>Memory that pods cannot use, as a quantity.</summary>
     public string? ReservedMemory { get; init; }
 
@@ -56,9 +58,10 @@ public sealed partial record MachineConfig
                 Scope.Machine,
                 "Memory reserved for the system; by default 640Mi + 5% on a server, 256Mi + 2.5% on a worker",
                 c => c.ReservedMemory,
-                (c, v) => c with { ReservedMemory = Checked(v, "a size such as 1Gi", IsSize) }
+                (c, v) => c with { ReservedMemory = v }
             )
             {
+                Syntax = SettingSyntax.Amount("a size such as 1Gi", IsSize),
                 IsShared = true,
                 Restarts = ["kubelet"],
             },
@@ -67,9 +70,10 @@ public sealed partial record MachineConfig
                 Scope.Machine,
                 "CPU reserved for the system; by default 200m + 2.5% on a server, 80m + 1% on a worker",
                 c => c.ReservedCpu,
-                (c, v) => c with { ReservedCpu = Checked(v, "an amount of CPU such as 500m", IsCpu) }
+                (c, v) => c with { ReservedCpu = v }
             )
             {
+                Syntax = SettingSyntax.Amount("an amount of CPU such as 500m", IsCpu),
                 IsShared = true,
                 Restarts = ["kubelet"],
             },
@@ -78,9 +82,10 @@ public sealed partial record MachineConfig
                 Scope.Machine,
                 "Processes and threads reserved for the system; by default 4096 on a server, 3072 on a worker",
                 c => c.ReservedPids,
-                (c, v) => c with { ReservedPids = Checked(v, "a number up to 4194304", IsPidCount) }
+                (c, v) => c with { ReservedPids = v }
             )
             {
+                Syntax = SettingSyntax.Number(0, MaxPids),
                 IsShared = true,
                 Restarts = ["kubelet"],
             },
@@ -89,9 +94,10 @@ public sealed partial record MachineConfig
                 Scope.Machine,
                 "Processes and threads of one pod, 0 for no limit; by default half of all pods', at most 16384",
                 c => c.PodMaxPids,
-                (c, v) => c with { PodMaxPids = Checked(v, "a number up to 4194304", IsPidCount) }
+                (c, v) => c with { PodMaxPids = v }
             )
             {
+                Syntax = SettingSyntax.Number(0, MaxPids),
                 IsShared = true,
                 Restarts = ["kubelet"],
             },
@@ -100,13 +106,10 @@ public sealed partial record MachineConfig
                 Scope.Machine,
                 "Number of pods that this node accepts; 110 by default",
                 c => c.MaxPods,
-                (c, v) =>
-                    c with
-                    {
-                        MaxPods = Checked(v, "a number from 1 to 250", t => IsCount(t) && AmountOf(t) <= 250),
-                    }
+                (c, v) => c with { MaxPods = v }
             )
             {
+                Syntax = SettingSyntax.Number(1, 250),
                 IsShared = true,
                 Restarts = ["kubelet"],
             },
@@ -115,9 +118,10 @@ public sealed partial record MachineConfig
                 Scope.Machine,
                 "Pods are evicted when less memory than this is available; 100Mi by default",
                 c => c.EvictionMemory,
-                (c, v) => c with { EvictionMemory = CheckedThreshold(v) }
+                (c, v) => c with { EvictionMemory = v }
             )
             {
+                Syntax = Threshold(),
                 IsShared = true,
                 Restarts = ["kubelet"],
             },
@@ -126,9 +130,10 @@ public sealed partial record MachineConfig
                 Scope.Machine,
                 "Pods are evicted when less disk space than this is available; 10% by default",
                 c => c.EvictionDisk,
-                (c, v) => c with { EvictionDisk = CheckedThreshold(v) }
+                (c, v) => c with { EvictionDisk = v }
             )
             {
+                Syntax = Threshold(),
                 IsShared = true,
                 Restarts = ["kubelet"],
             },
@@ -153,11 +158,14 @@ public sealed partial record MachineConfig
 
     private static bool IsCpu(string text) => Quantity.TryParse(text, out var cpus) && cpus is >= 0 and <= 4096;
 
-    private static bool IsPidCount(string text) => text == "0" || (IsCount(text) && AmountOf(text) <= 1 << 22);
-
     // 90% would be a mistake for 10%, and evict every pod.
-    private static string CheckedThreshold(string text) =>
-        Checked(text, "a size such as 500Mi, or percentage up to 50%", t => IsSize(t) || PercentOf(t) <= 50);
+    private static SettingSyntax Threshold()
+    {
+        var size = SettingSyntax.Amount("a size such as 500Mi, or percentage up to 50%", t =>
+            IsSize(t) || PercentOf(t) <= 50
+        );
+        return size with { Pattern = $"{size.Pattern}|[0-9.]+%" };
+    }
 
     private static decimal? PercentOf(string text) =>
         text is [.. var number, '%']

@@ -3,7 +3,6 @@ using System.Net;
 using Trireme.Api;
 using Trireme.Api.Schema;
 using Trireme.Cluster.VirtualIp;
-using Trireme.Primitives;
 
 namespace Trireme.Cluster;
 
@@ -13,23 +12,30 @@ public sealed partial record MachineConfig
     /// <summary>How a <c>snapshotTarget</c> in S3 begins.</summary>
     internal const string S3Scheme = "s3://";
 
+    public const string VirtualIPKey = "virtualIP";
+
     // In the order of the file.
     private static readonly Setting[] s_settings =
     [
-        new("name", Scope.Machine, "Node name; the hostname by default", c => c.Name, (c, v) => c with { Name = v }) { IsRequired = true, Syntax = SettingSyntax.NodeName },
-        new("role", Scope.Machine, "server, worker or witness", c => c.RoleName, (c, v) => c with { Role = RoleOf(v) }) { IsRequired = true },
-        new("zone", Scope.Machine, "Failure zone, the label topology.kubernetes.io/zone", c => c.Zone, (c, v) => c with { Zone = v }),
+        new("name", Scope.Machine, "Node name; the hostname by default", c => c.Name, (c, v) => c with { Name = v })
+            { IsRequired = true, Syntax = SettingSyntax.NodeName, Flag = "--name" },
+        new("role", Scope.Machine, "server, worker or witness", c => c.RoleName, (c, v) => c with { Role = Enum.Parse<MachineRole>(v, ignoreCase: true) })
+            { IsRequired = true, Syntax = SettingSyntax.OneOf("server", "worker", "witness") },
+        new("zone", Scope.Machine, "Failure zone, the label topology.kubernetes.io/zone", c => c.Zone, (c, v) => c with { Zone = v })
+            { Syntax = SettingSyntax.LabelValue, Flag = "--zone", IsSetRemotely = true },
         new("advertiseAddress", Scope.Machine, "IP address at which other machines reach this one; the default route's address by default",
-            c => c.AdvertiseAddress.ToString(), (c, v) => c with { AdvertiseAddress = AddressOf(v) }) { IsRequired = true, Syntax = SettingSyntax.Address },
+            c => c.AdvertiseAddress.ToString(), (c, v) => c with { AdvertiseAddress = IPAddress.Parse(v) }) { IsRequired = true, Syntax = SettingSyntax.Address, Flag = "--advertise-address" },
         new("secondAddress", Scope.Machine, "Address of the second IP family in a dual-stack cluster; taken from the same interface by default",
-            c => c.SecondAddress?.ToString(), (c, v) => c with { SecondAddress = AddressOf(v) }) { Syntax = SettingSyntax.Address },
-        new("schedulable", Scope.Machine, "Whether pods may run on this server", c => TextOf(c.Schedulable), (c, v) => c with { Schedulable = IsTrue(v) }) { Syntax = SettingSyntax.Boolean },
-        new("engines", Scope.Machine, "Directory with your own etcd, containerd and runc, or 'system' to use the PATH", c => c.Engines, (c, v) => c with { Engines = v }),
+            c => c.SecondAddress?.ToString(), (c, v) => c with { SecondAddress = IPAddress.Parse(v) }) { Syntax = SettingSyntax.Address },
+        new("schedulable", Scope.Machine, "Whether pods may run on this server", c => TextOf(c.Schedulable), (c, v) => c with { Schedulable = IsTrue(v) })
+            { Syntax = SettingSyntax.Boolean, Flag = "--schedulable", IsSetRemotely = true },
+        new("engines", Scope.Machine, "Directory with your own etcd, containerd and runc, or 'system' to use the PATH; by default Trireme installs them",
+            c => c.Engines, (c, v) => c with { Engines = v }) { Flag = "--engines" },
         new("engineFolder", Scope.Machine, "Directory in which Trireme installs etcd, containerd and runc", c => c.EngineFolder, (c, v) => c with { EngineFolder = v }),
         new("fenceProgram", Scope.Machine, "Servers only: executable that powers off the node named in its argument, and exits 0 only once it is off",
-            c => c.FenceProgram, (c, v) => c with { FenceProgram = Absolute(v) }),
+            c => c.FenceProgram, (c, v) => c with { FenceProgram = v }) { Syntax = SettingSyntax.AbsolutePath },
         new("fenceAfter", Scope.Machine, "How long a node may be unreachable before fenceProgram runs; 1m by default",
-            c => c.FenceProgram is null ? null : c.FenceAfter, (c, v) => c with { FenceAfter = Checked(v, "a duration such as 1m", IsDuration) }) { Syntax = SettingSyntax.Duration },
+            c => c.FenceProgram is null ? null : c.FenceAfter, (c, v) => c with { FenceAfter = v }) { Syntax = SettingSyntax.Duration },
         new("reconcileNetwork", Scope.Machine, "Whether nftables tables, routes, links and sysctls that another program changed are restored; true by default",
             c => c.ReconcileNetwork ? null : "false", (c, v) => c with { ReconcileNetwork = IsTrue(v) }) { Syntax = SettingSyntax.Boolean },
         new("imageMirror", Scope.Machine, "Whether this node shares images with other nodes, for use while a registry is down; true by default",
@@ -37,44 +43,44 @@ public sealed partial record MachineConfig
             { Syntax = SettingSyntax.Boolean, IsShared = true, Restarts = ["kubelet"] },
         new("conntrackMax", Scope.Machine, "Raise nf_conntrack_max to this; 32768 per CPU and at least 131072 by default, 0 leaves it alone",
             c => c.ConntrackMax?.ToString(CultureInfo.InvariantCulture),
-            (c, v) => c with { ConntrackMax = int.Parse(Checked(v, "a whole number, at least 0", t => t == "0" || IsCount(t)), CultureInfo.InvariantCulture) })
-            { IsShared = true, Restarts = ["proxy"] },
+            (c, v) => c with { ConntrackMax = int.Parse(v, CultureInfo.InvariantCulture) })
+            { Syntax = SettingSyntax.Number(0), IsShared = true, Restarts = ["proxy"] },
         new("bgpPeers", Scope.Machine, "BGP routers to which load balancer addresses and a routed virtual IP are advertised: ADDRESS=AS, comma-separated",
             c => string.Join(',', c.BgpPeers), (c, v) => c with { BgpPeers = BgpPeer.ParseAll(v) }) { Syntax = SettingSyntax.List },
         new("bgpAS", Scope.Machine, "This machine's AS number; 64512 by default", c => c.SpeaksBgp ? $"{c.BgpSystem}" : null, (c, v) => c with { BgpSystem = BgpPeer.ParseSystem(v) }),
         .. ResourceSettings(),
         .. ArgumentSettings(),
 
-        new("virtualIP", Scope.Cluster, "Virtual IP for the API, which fails over between healthy servers",
-            c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = AddressOf(v) })
-            { Syntax = SettingSyntax.Address, FixedBecause = "kubeconfigs and load balancer Services use it, and servers that disagree would announce both addresses" },
+        new(VirtualIPKey, Scope.Cluster, "Virtual IP for the API, which fails over between healthy servers",
+            c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = IPAddress.Parse(v) })
+            { Syntax = SettingSyntax.Address, Flag = "--virtual-ip IP", FixedBecause = "kubeconfigs and load balancer Services use it, and servers that disagree would announce both addresses" },
         new("virtualIPMode", Scope.Cluster, "vrrp: one server on a shared link holds the virtual IP. routed: every healthy server holds it on lo and advertises it to bgpPeers",
-            c => c.VirtualIPIsRouted ? "routed" : "vrrp", (c, v) => c with { VirtualIPIsRouted = IsFirst(v, "routed", "vrrp") })
-            { FixedBecause = "servers in different modes would hold the virtual IP at the same time" },
+            c => c.VirtualIPIsRouted ? "routed" : "vrrp", (c, v) => c with { VirtualIPIsRouted = v == "routed" })
+            { Syntax = SettingSyntax.OneOf("routed", "vrrp"), FixedBecause = "servers in different modes would hold the virtual IP at the same time" },
         new("controlPlaneEndpoint", Scope.Cluster, "HOST:PORT of a load balancer or DNS name in front of the servers",
-            c => c.ControlPlaneEndpoint, (c, v) => c with { ControlPlaneEndpoint = Checked(v, "HOST:PORT", IsEndpoint) }) { Syntax = SettingSyntax.Endpoint },
+            c => c.ControlPlaneEndpoint, (c, v) => c with { ControlPlaneEndpoint = v }) { Syntax = SettingSyntax.Endpoint, Flag = "--control-plane-endpoint HOST:PORT" },
         new("podCIDR", Scope.Cluster, "Pod network; for dual-stack, an IPv4 and an IPv6 CIDR, comma-separated",
-            c => c.PodCidr, (c, v) => c with { PodCidr = Checked(v, AddressRanges.Form, IsRange) })
-            { Syntax = SettingSyntax.Cidrs, FixedBecause = "nodes and running pods have addresses from it" },
-        new("serviceCIDR", Scope.Cluster, "Service network, in the same format; its first IP family must match advertiseAddress",
-            c => c.ServiceCidr, (c, v) => c with { ServiceCidr = Checked(v, AddressRanges.Form, IsRange) })
-            { Syntax = SettingSyntax.Cidrs, FixedBecause = "existing Services have addresses from it" },
+            c => c.PodCidr, (c, v) => c with { PodCidr = v })
+            { Syntax = SettingSyntax.Cidrs, Flag = "--pod-cidr CIDR", FixedBecause = "nodes and running pods have addresses from it" },
+        new("serviceCIDR", Scope.Cluster, "Service network, with the pod network's IP families; the first must be that of the advertised address",
+            c => c.ServiceCidr, (c, v) => c with { ServiceCidr = v })
+            { Syntax = SettingSyntax.Cidrs, Flag = "--service-cidr CIDR", FixedBecause = "existing Services have addresses from it" },
         new("clusterDomain", Scope.Cluster, "Cluster DNS domain",
-            c => c.ClusterDomain, (c, v) => c with { ClusterDomain = Checked(v, "a domain", t => Uri.CheckHostName(t) == UriHostNameType.Dns) })
+            c => c.ClusterDomain, (c, v) => c with { ClusterDomain = v })
             { Syntax = SettingSyntax.Domain, FixedBecause = "running pods and issued service account tokens contain it" },
         DisableSetting(),
         new("nodeLocalDNS", Scope.Cluster, "Whether pods query DNS on their own node first; set to false if you run your own DNS server behind kube-dns",
             c => TextOf(c.NodeLocalDns), (c, v) => c with { NodeLocalDns = IsTrue(v) })
             { Syntax = SettingSyntax.Boolean, Restarts = ["kubelet", "proxy"] },
         new("overlay", Scope.Cluster, "auto (default): tunnel pod traffic between machines that share no link. always: between all machines. never: your routers carry the pod routes",
-            c => c.Overlay == "auto" ? null : c.Overlay, (c, v) => c with { Overlay = Checked(v, "auto, always or never", t => t is "auto" or "always" or "never") })
-            { Restarts = ["proxy"] },
+            c => c.Overlay == "auto" ? null : c.Overlay, (c, v) => c with { Overlay = v })
+            { Syntax = SettingSyntax.OneOf("auto", "always", "never"), Restarts = ["proxy"] },
         new("proxyHealthz", Scope.Cluster, $"Whether every node serves the proxy's /healthz and /livez on port {Ports.ProxyHealthz}, for external load balancers",
             c => c.AnswersBalancers ? "true" : null, (c, v) => c with { AnswersBalancers = IsTrue(v) })
             { Syntax = SettingSyntax.Boolean, Restarts = ["proxy"] },
         new("podSecrets", Scope.Cluster, "disk (default): nodes store their pods' Secrets and tokens encrypted, so pods restart after a power failure without quorum. memory: never store them",
-            c => c.KeepsPodSecrets ? null : "memory", (c, v) => c with { KeepsPodSecrets = IsFirst(v, "disk", "memory") })
-            { Restarts = ["kubelet", "ingress"] },
+            c => c.KeepsPodSecrets ? null : "memory", (c, v) => c with { KeepsPodSecrets = v == "disk" })
+            { Syntax = SettingSyntax.OneOf("disk", "memory"), Restarts = ["kubelet", "ingress"] },
         new("ingress", Scope.Cluster, "Whether servers serve Ingresses and Gateways; true by default",
             c => c.ServesIngress ? null : "false", (c, v) => c with { ServesIngress = IsTrue(v) })
             { Syntax = SettingSyntax.Boolean, Restarts = ["ingress"] },
@@ -88,30 +94,30 @@ public sealed partial record MachineConfig
             c => c.FeatureGates, (c, v) => c with { FeatureGates = FeatureGateNames.SwitchedOn([v]) != default ? v : null })
             { Syntax = SettingSyntax.List, Restarts = ["apiserver", "controller-manager"] },
         new("etcdQuota", Scope.Cluster, "Size at which etcd rejects writes",
-            c => c.Role == MachineRole.Worker ? null : c.EtcdQuota, (c, v) => c with { EtcdQuota = Checked(v, "a size of at least 16Mi", IsQuota) })
-            { Restarts = ["etcd", "apiserver"] },
+            c => c.Role == MachineRole.Worker ? null : c.EtcdQuota, (c, v) => c with { EtcdQuota = v })
+            { Syntax = SettingSyntax.Amount("a size of at least 16Mi", IsQuota), Restarts = ["etcd", "apiserver"] },
         new("replaceAfter", Scope.Cluster, "How long an etcd member may be down before a joining or standby server replaces it",
-            c => c.HoldsStore ? c.ReplaceAfter : null, (c, v) => c with { ReplaceAfter = Checked(v, "a duration of at least 10s", t => DurationOf(t).TotalSeconds >= 10) })
-            { Syntax = SettingSyntax.Duration },
+            c => c.HoldsStore ? c.ReplaceAfter : null, (c, v) => c with { ReplaceAfter = v })
+            { Syntax = SettingSyntax.Duration with { Expected = "a duration of at least 10s", Accepts = t => DurationOf(t).TotalSeconds >= 10, JsonType = null } },
         new("etcdServers", Scope.Cluster, "Client URLs of an external etcd, comma-separated",
-            c => c.ExternalEtcd.Servers, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { Servers = Checked(v, "a list of https://HOST:PORT", ExternalEtcd.AreUrls) } })
+            c => c.ExternalEtcd.Servers, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { Servers = v } })
             { Syntax = SettingSyntax.Urls, Restarts = ["apiserver"] },
         new("etcdCAFile", Scope.Cluster, "CA file for the external etcd; this and the next two files must have the same path on every server",
-            c => c.ExternalEtcd.CaFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CaFile = Absolute(v) } })
-            { Restarts = ["apiserver"] },
+            c => c.ExternalEtcd.CaFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CaFile = v } })
+            { Syntax = SettingSyntax.AbsolutePath, Restarts = ["apiserver"] },
         new("etcdCertFile", Scope.Cluster, "Client certificate for the external etcd",
-            c => c.ExternalEtcd.CertFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CertFile = Absolute(v) } })
-            { Restarts = ["apiserver"] },
-        new("etcdKeyFile", Scope.Cluster, "Private key for etcdCertFile", c => c.ExternalEtcd.KeyFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { KeyFile = Absolute(v) } })
-            { Restarts = ["apiserver"] },
+            c => c.ExternalEtcd.CertFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { CertFile = v } })
+            { Syntax = SettingSyntax.AbsolutePath, Restarts = ["apiserver"] },
+        new("etcdKeyFile", Scope.Cluster, "Private key for etcdCertFile", c => c.ExternalEtcd.KeyFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { KeyFile = v } })
+            { Syntax = SettingSyntax.AbsolutePath, Restarts = ["apiserver"] },
         new("snapshotInterval", Scope.Cluster, "Interval between etcd snapshots; 0 disables them",
-            c => c.IsServer ? c.SnapshotInterval : null, (c, v) => c with { SnapshotInterval = Checked(v, "a duration such as 6h", IsDuration) }) { Syntax = SettingSyntax.Duration },
+            c => c.IsServer ? c.SnapshotInterval : null, (c, v) => c with { SnapshotInterval = v }) { Syntax = SettingSyntax.Duration },
         new("snapshotKeep", Scope.Cluster, "Number of snapshots to keep",
-            c => c.IsServer ? c.SnapshotKeep : null, (c, v) => c with { SnapshotKeep = Checked(v, "a whole number, at least 1", IsCount) }),
+            c => c.IsServer ? c.SnapshotKeep : null, (c, v) => c with { SnapshotKeep = v }) { Syntax = SettingSyntax.Number(1) },
         new("snapshotKeepFor", Scope.Cluster, "Maximum age of a snapshot, such as 720h or 30d; 0 for no limit",
-            c => c.IsServer ? c.SnapshotKeepFor : null, (c, v) => c with { SnapshotKeepFor = Checked(v, "a duration such as 720h", IsDuration) }) { Syntax = SettingSyntax.Duration },
+            c => c.IsServer ? c.SnapshotKeepFor : null, (c, v) => c with { SnapshotKeepFor = v }) { Syntax = SettingSyntax.Duration },
         new("snapshotTarget", Scope.Cluster, "Where snapshots are stored: a directory or s3://BUCKET/PREFIX; DATA-DIR/snapshots by default",
-            c => c.SnapshotTarget, (c, v) => c with { SnapshotTarget = Checked(v, "an absolute path or s3://BUCKET", IsTarget) }),
+            c => c.SnapshotTarget, (c, v) => c with { SnapshotTarget = v }) { Syntax = new("an absolute path or s3://BUCKET", IsTarget) { Pattern = $"(/|{S3Scheme}).*" } },
         .. ProxySettings(),
         .. NotificationSettings(),
         .. RebootSettings(),
@@ -139,32 +145,10 @@ public sealed partial record MachineConfig
 
     private static string TextOf(bool value) => value ? "true" : "false";
 
-    private static IPAddress AddressOf(string text) =>
-        IPAddress.TryParse(text, out var address) ? address : throw new FormatException("must be an IP address such as 192.0.2.1, without leading zeros");
-
-    private static bool IsTrue(string text) => IsFirst(text, "true", "false");
-
-    private static bool IsFirst(string text, string first, string second) => text == first || text == second ? text == first : throw new FormatException($"must be {first} or {second}");
-
-    private static MachineRole RoleOf(string text) => text switch
-    {
-        "server" => MachineRole.Server,
-        "worker" => MachineRole.Worker,
-        "witness" => MachineRole.Witness,
-        _ => throw new FormatException("must be server, worker or witness"),
-    };
-
-    // Settings go into command lines, rules and certificates, and must be what they say.
-    private static string Checked(string text, string kind, Func<string, bool> isRight) => isRight(text) ? text : throw new FormatException($"must be {kind}");
-
-    private static string Absolute(string text) => Checked(text, "an absolute path", Path.IsPathRooted);
+    private static bool IsTrue(string text) => SettingSyntax.Boolean.Checked(text) == "true";
 
     // etcd takes no less than what its own tables and one large request need.
     private static bool IsQuota(string text) => Quantity.TryParse(text, out var bytes) && bytes >= 16 << 20;
-
-    private static bool IsDuration(string text) => GoDuration.TryParse(text, out var duration) && duration >= TimeSpan.Zero;
-
-    private static bool IsCount(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0;
 
     private static bool IsTarget(string text) => text.StartsWith('/') || text.StartsWith(S3Scheme, StringComparison.Ordinal);
 
@@ -173,13 +157,19 @@ public sealed partial record MachineConfig
     /// <param name="Scope">Whose word it is.</param>
     /// <param name="Meaning">For people who write the file.</param>
     /// <param name="Get">Its text; null or empty leaves it out.</param>
-    /// <param name="Set">The configuration with the value of a file; refuses a wrong one with a <see cref="FormatException"/>.</param>
+    /// <param name="Set">The configuration with the value of a file; refuses one that its syntax cannot judge with a <see cref="FormatException"/>.</param>
     private sealed record Setting(string Key, Scope Scope, string Meaning, Func<MachineConfig, string?> Get, Func<MachineConfig, string, MachineConfig> Set)
     {
         /// <summary>Whether there is no machine without it.</summary>
         public bool IsRequired { get; init; }
 
         public SettingSyntax Syntax { get; init; } = SettingSyntax.Text;
+
+        /// <summary>The flag of the setup commands that sets it, and what its help calls the value; null if there is none.</summary>
+        public string? Flag { get; init; }
+
+        /// <summary>Whether this machine setting can be set as KEY@MACHINE although it has no cluster-wide default.</summary>
+        public bool IsSetRemotely { get; init; }
 
         /// <summary>Whether the value is kept out of output, error messages and ConfigMaps.</summary>
         public bool IsSecret { get; init; }

@@ -33,6 +33,10 @@ public sealed partial record MachineConfig
         }
     }
 
+    /// <summary>The networks and addresses of this machine with which the virtual IP collides.</summary>
+    internal IEnumerable<string> VirtualIPConflicts() =>
+        AddressConflicts(new ApiObject { { VirtualIPKey, ValueOf(VirtualIPKey) } }).Select(c => c.Problem);
+
     private (MachineConfig Config, List<string> Problems) Validate(InputDocument document)
     {
         var root = (ApiObject)document.Root;

@@ -11,8 +11,8 @@ public sealed partial record MachineConfig
     /// <summary>Printed in place of a secret value.</summary>
     public const string Hidden = "(hidden)";
 
-    private const string ApiVersion = "trireme.dev/v1alpha1";
-    private const string Kind = "MachineConfig";
+    public const string ApiVersion = "trireme.dev/v1alpha1";
+    public const string Kind = "MachineConfig";
     private const string ComponentsKey = "components";
 
     private static MachineConfig Blank => new() { Name = "", AdvertiseAddress = IPAddress.None };
@@ -129,7 +129,6 @@ public sealed partial record MachineConfig
     {
         string?[] found =
         [
-            Zone is null || IsZone(Zone) ? null : $"zone \"{Zone}\" is not a valid label value: use at most 63 letters, digits, '-', '_' and '.'",
             .. RangeContradictions(),
             ExternalEtcd.Contradiction,
             ExternalEtcd.IsUsed && Role == MachineRole.Witness ? "a witness cannot be used with an external etcd" : null,
@@ -167,7 +166,7 @@ public sealed partial record MachineConfig
     {
         try
         {
-            return setting.Syntax.Normalize(root[setting.Key]) is { Length: > 0 } value ? setting.Set(config, value) : config;
+            return setting.Syntax.Normalize(root[setting.Key]) is { Length: > 0 } value ? setting.Set(config, setting.Syntax.Checked(value)) : config;
         }
         catch (Exception e) when (e is FormatException or ArgumentException)
         {

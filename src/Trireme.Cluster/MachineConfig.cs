@@ -240,9 +240,6 @@ public sealed partial record MachineConfig
     /// <summary>Whether it is <c>HOST:PORT</c>.</summary>
     public static bool IsEndpoint(string text) => HostAndPort().IsMatch(text) && Uri.TryCreate("https://" + text, UriKind.Absolute, out _);
 
-    /// <summary>Whether it is a range of addresses, such as <c>10.96.0.0/16</c>, or one of each family.</summary>
-    public static bool IsRange(string text) => AddressRanges.TryParse(text, out _);
-
     private static TimeSpan DurationOf(string text) => GoDuration.TryParse(text, out var duration) ? duration : TimeSpan.Zero;
 
     [GeneratedRegex(@"\A[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?\z")]

@@ -17,24 +17,28 @@ public static class SettingsDocument
             throw new ConfigurationException($"{source} is empty");
         }
 
-        InputDocument document;
+        var document = ParseWithoutQuoting(yaml, source);
+        return document.Duplicates.Count == 0
+            ? Read((ApiObject)document.Root, baseDirectory)
+            : throw new ConfigurationException($"{source}: {document.Duplicates[0]}");
+    }
+
+    /// <summary>Parses a mapping that may hold secrets, which the parser's own messages could quote.</summary>
+    /// <exception cref="ConfigurationException">It is malformed. The message names only the line.</exception>
+    public static InputDocument ParseWithoutQuoting(string yaml, string source)
+    {
         try
         {
-            document = InputDocuments.ParseSettings(yaml, source);
+            return InputDocuments.ParseSettings(yaml, source);
         }
         catch (ConfigurationException e)
         {
-            // The parser may quote the input.
             var line = e.Message.Split(": ").FirstOrDefault(part => part.StartsWith("line ", StringComparison.Ordinal));
             throw new ConfigurationException(
                 $"{source}: {line ?? "line 1"}: expected one YAML document of \"key: value\" pairs"
                     + ", with plain spaces and no tabs"
             );
         }
-
-        return document.Duplicates.Count == 0
-            ? Read((ApiObject)document.Root, baseDirectory)
-            : throw new ConfigurationException($"{source}: {document.Duplicates[0]}");
     }
 
     /// <summary>Validates settings, and reads the files that they name with <c>{file: PATH}</c>.</summary>

@@ -34,25 +34,10 @@ internal static class MachineOptions
 
     public static Option<bool> NoService() => new("--no-service") { Description = "Do not install the service that starts Trireme at boot" };
 
-    public static Option<string> NodeName() => new LocalOption<string>("--name")
+    public static Option<string> NodeName() => new LocalOption<string>(SettingFlags.NameOf("name"))
     {
-        Description = "Name of the node",
+        Description = SettingFlags.HelpOf("name"),
         DefaultValueFactory = _ => Environment.MachineName.ToLowerInvariant(),
-    };
-
-    public static Option<string?> Zone() => new("--zone")
-    {
-        Description = "Failure zone of this machine (label topology.kubernetes.io/zone)",
-        CustomParser = result =>
-        {
-            var zone = result.Tokens[0].Value;
-            if (!MachineConfig.IsZone(zone))
-            {
-                result.AddError($"--zone \"{zone}\" is not a valid label value: use at most 63 letters, digits, '-', '_' and '.', beginning and ending with a letter or digit");
-            }
-
-            return zone;
-        },
     };
 
     /// <summary>Refuses what is no port; 0 stands for a free one.</summary>
@@ -74,9 +59,9 @@ internal static class MachineOptions
         HelpName = "FILE",
     };
 
-    public static Option<string?> Engines() => new("--engines")
+    public static Option<string?> Engines() => new(SettingFlags.NameOf("engines"))
     {
-        Description = "Directory of your own etcd, containerd and runc, or 'system' to use PATH; by default Trireme installs them",
+        Description = SettingFlags.HelpOf("engines"),
         HelpName = "DIR",
         CustomParser = result =>
         {

@@ -40,8 +40,7 @@ internal static class PackagingCommand
         return command.Runs(async (parsed, cancellationToken) =>
         {
             var target = Directory.CreateDirectory(parsed.GetRequiredValue(folder)).FullName;
-            var defaults = SetUpFlags.ReadFile(null, MachineRole.Server).ToExplainedYaml();
-            foreach (var (file, text) in ReferencePages.Of(parsed.RootCommandResult.Command, defaults))
+            foreach (var (file, text) in ReferencePages.Of(parsed.RootCommandResult.Command))
             {
                 await File.WriteAllTextAsync(Path.Combine(target, file), text, cancellationToken);
             }

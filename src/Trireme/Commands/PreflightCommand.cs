@@ -21,13 +21,16 @@ internal sealed class PreflightCommand
     private readonly Option<string?> _role = new Option<string?>("--role")
     {
         Description = "Role to check for; by default the configured one, or server",
-    }.AcceptOnlyFromAmong("server", "worker", "witness");
-    private readonly Option<string?> _name = new("--name") { Description = "Name of the node" };
+    }.AcceptOnlyFromAmong([.. ClusterSetting.Find("role")!.Choices]);
+    private readonly Option<string?> _name = new(SettingFlags.NameOf("name"))
+    {
+        Description = SettingFlags.HelpOf("name"),
+    };
     private readonly Option<IPAddress> _address = ComponentFlags.Address(
-        "--advertise-address",
-        "IP address to advertise to the cluster"
+        SettingFlags.NameOf("advertiseAddress"),
+        SettingFlags.HelpOf("advertiseAddress")
     );
-    private readonly Option<IPAddress> _virtualIP = ComponentFlags.Address("--virtual-ip", "Virtual IP of the API");
+    private readonly Option<string?> _virtualIP = SettingFlags.Create(MachineConfig.VirtualIPKey);
     private readonly Option<string?> _referenceTime = new("--reference-time")
     {
         Description = "The current time on a machine that you trust, to compare the clock with",
@@ -90,7 +93,7 @@ internal sealed class PreflightCommand
             Role = parsed.GetValue(_role) is { } role ? Enum.Parse<MachineRole>(role, ignoreCase: true) : given.Role,
             Name = parsed.GetValue(_name) ?? name ?? Environment.MachineName.ToLowerInvariant(),
             AdvertiseAddress = parsed.GetValue(_address) ?? address ?? MachineOptions.DefaultAddress(),
-            VirtualIP = parsed.GetValue(_virtualIP) ?? given.VirtualIP,
+            VirtualIP = parsed.GetValue(_virtualIP) is { } virtualIP ? IPAddress.Parse(virtualIP) : given.VirtualIP,
             EngineFolder = EngineFolder.Given() ?? given.EngineFolder,
         };
     }

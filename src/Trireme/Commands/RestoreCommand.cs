@@ -23,7 +23,7 @@ internal static class RestoreCommand
         var dataDirectory = MachineOptions.DataDirectory();
         var node = MachineOptions.NodeName();
         var address = ComponentFlags.Address("--advertise-address", "On a new machine: IP address to advertise to the cluster");
-        var zone = MachineOptions.Zone();
+        var zone = SettingFlags.Create("zone");
         var virtualIP = ComponentFlags.Address("--virtual-ip", "On a new machine: a new virtual IP for the cluster");
         var images = MachineOptions.ImageArchive();
         var engines = MachineOptions.Engines();

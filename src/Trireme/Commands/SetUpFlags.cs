@@ -16,9 +16,9 @@ internal sealed class SetUpFlags
     private readonly Option<string> _dataDirectory = MachineOptions.DataDirectory();
     private readonly Option<string> _name = MachineOptions.NodeName();
     private readonly Option<IPAddress[]> _address = ComponentFlags.Addresses(
-        "--advertise-address", "IP address to advertise to the cluster; for dual stack, one of each family");
-    private readonly Option<string?> _zone = MachineOptions.Zone();
-    private readonly Option<bool?> _schedulable = new("--schedulable") { Description = "Whether pods may run on this server [default: true]" };
+        SettingFlags.NameOf("advertiseAddress"), $"{SettingFlags.HelpOf("advertiseAddress")}. For dual stack, one of each family");
+    private readonly Option<string?> _zone = SettingFlags.Create("zone");
+    private readonly Option<bool?> _schedulable = new(SettingFlags.NameOf("schedulable")) { Description = SettingFlags.HelpOf("schedulable") };
     private readonly Option<string?> _images = MachineOptions.ImageArchive();
     private readonly Option<string?> _engines = MachineOptions.Engines();
     private readonly Option<bool> _noInstall = MachineOptions.NoInstall();

@@ -34,7 +34,7 @@ internal static class UpCommand
         var pids = new Option<int?>("--pids") { Description = "Processes and threads of each machine [default: a share of the host's, 4096 to 16384]" };
         var disk = new Option<string?>("--disk") { Description = "Give each machine a disk of this size, such as 8Gi [default: they write to the host's]", HelpName = "SIZE" };
         var storage = new Option<bool>("--storage") { Description = "Enable the replicated StorageClass, with a file as each node's disk; needs Ceph on this host" };
-        var disable = DisableOption.Create();
+        var disable = SettingFlags.Create(MachineConfig.DisableKey);
         var demo = new Option<bool>("--demo") { Description = "Deploy a small workload and show how to reach it" };
         var noInstall = new Option<bool>("--no-install") { Description = "Report missing dependencies instead of installing them" };
         return new Command("up", "Create or restart a lab: a highly available cluster on this host")

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text;
 using System.Text.RegularExpressions;
+using Trireme.Cluster;
 
 namespace Trireme.Packaging;
 
@@ -31,25 +32,63 @@ internal static partial class ReferencePages
         """;
 
     /// <summary>Returns each page with its file name under <c>docs/reference</c>.</summary>
-    /// <param name="root">The command tree.</param>
-    /// <param name="defaultSettings">The output of <c>trireme config print --defaults</c>.</param>
-    public static IEnumerable<(string File, string Text)> Of(Command root, string defaultSettings) =>
-        [("cli-reference.md", Cli(root)), ("configuration-reference.md", Configuration(defaultSettings))];
+    public static IEnumerable<(string File, string Text)> Of(Command root) =>
+        [("cli-reference.md", Cli(root)), ("configuration-reference.md", Configuration())];
 
-    private static string Configuration(string defaultSettings) =>
+    private static string Configuration() =>
         $"""
             # Configuration reference
 
             {Notice}
 
-            All settings of a server, as printed by `trireme config print --defaults`. Settings that are commented out are
-            unset by default. [Configuration](../guides/configuration.md) explains how to apply and change them.
+            [Configuration](../guides/configuration.md) explains how to apply and change these settings.
+            `trireme config schema` prints them for [editors](../guides/configuration.md#editor-support).
 
-            ```yaml
-            {defaultSettings.TrimEnd()}
-            ```
+            ## Cluster settings
+
+            They are the same on all machines.
+
+            {Settings(SettingKind.Cluster)}
+
+            ## Machine settings with a cluster-wide default
+
+            Set them for all machines as `KEY`, or for one as `KEY@MACHINE` or in its `config.yaml`.
+
+            {Settings(SettingKind.MachineDefault)}
+
+            ## Settings of one machine
+
+            Set them in its `config.yaml`. Those that `config set` does not refuse also take `KEY@MACHINE`.
+
+            {Settings(SettingKind.Machine)}
+
+            ## Files
+
+            Set them with `config set --from-file KEY=PATH`. They are not keys of `config.yaml`.
+
+            {Settings(SettingKind.File, "webhooks/NAME.conf", "webhooks/NAME")}
 
             """;
+
+    private static string Settings(SettingKind kind, params string[] patterns)
+    {
+        var settings = ClusterSetting.All.Where(setting => setting.Kind == kind);
+        var rows = settings.Concat(patterns.Select(key => ClusterSetting.Find(key)!)).Select(Row);
+        return $"| Setting | Description | Effect of `config set` |\n|---|---|---|\n{string.Join('\n', rows)}";
+    }
+
+    private static string Row(ClusterSetting setting)
+    {
+        string?[] sentences =
+        [
+            Escape(setting.Meaning),
+            setting.Default.Length > 0 ? $"Default: `{setting.Default}`" : null,
+            setting.Flag is { } flag ? $"Flag: `{flag}`" : null,
+            setting.FileName is { } name ? $"Written to `DATA-DIR/{name}`" : null,
+            setting.IsSecret ? "Secret" : null,
+        ];
+        return $"| `{setting.Key}` | {string.Join(". ", sentences.OfType<string>())} | {Escape(setting.Effect)} |";
+    }
 
     private static string Cli(Command root)
     {

@@ -72,7 +72,7 @@ public sealed class CommandHelpTests
     [Fact]
     public void Examples_are_also_in_the_reference_and_the_man_pages()
     {
-        var reference = ReferencePages.Of(s_root, "").First().Text;
+        var reference = ReferencePages.Of(s_root).First().Text;
         var man = ManPages.Of(s_root, default).Single(page => page.File == "trireme-etcd-defrag.1").Text;
 
         Assert.All(CommandExamples.All, example =>

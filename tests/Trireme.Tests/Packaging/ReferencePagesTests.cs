@@ -38,8 +38,7 @@ public sealed class ReferencePagesTests
                 new RootCommand
                 {
                     new Command("evict") { threshold, name },
-                },
-                ""
+                }
             )
             .First()
             .Text;
