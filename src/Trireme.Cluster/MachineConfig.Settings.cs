@@ -53,7 +53,7 @@ public sealed partial record MachineConfig
 
         new(VirtualIPKey, Scope.Cluster, "Virtual IP for the API, which fails over between healthy servers",
             c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = IPAddress.Parse(v) })
-            { Syntax = SettingSyntax.Address, Flag = "--virtual-ip IP", FixedBecause = "kubeconfigs and load balancer Services use it, and servers that disagree would announce both addresses" },
+            { Syntax = SettingSyntax.Address, Flag = "--virtual-ip IP", Restarts = ["keepalived", "controller-manager", "proxy", "ingress"] },
         new("virtualIPMode", Scope.Cluster, "vrrp: one server on a shared link holds the virtual IP. routed: every healthy server holds it on lo and advertises it to bgpPeers",
             c => c.VirtualIPIsRouted ? "routed" : "vrrp", (c, v) => c with { VirtualIPIsRouted = v == "routed" })
             { Syntax = SettingSyntax.OneOf("routed", "vrrp"), FixedBecause = "servers in different modes would hold the virtual IP at the same time" },

@@ -152,7 +152,7 @@ public sealed class MachineConfigTests
         using var temporary = new TempDirectory();
         var directory = new MachineDirectory(temporary.Path);
         (Config with { CreatedCluster = true, VirtualIP = former is null ? null : IPAddress.Parse(former) }).Save(directory);
-        Assert.Matches($"{said}.*'trireme reset'", Assert.Throws<PhaseException>(() => MachineSetup.ForInit(directory, Config)).Message);
+        Assert.Matches($"{said}.*'trireme config set virtualIP=10.0.0.100'", Assert.Throws<PhaseException>(() => MachineSetup.ForInit(directory, Config)).Message);
     }
 
     [Fact]

@@ -28,6 +28,7 @@ replace-kube-proxy 20 lab busybox kube-proxy | kube-proxy replaces the Service p
 replace-traefik    20 lab busybox traefik | Traefik replaces the built-in ingress
 settings           30 lab | Settings survive bad flags, a lockout, a power cut, a restore and a join
 settings-upgrade   75 lab dotnet git | Settings work after an upgrade from a release that has none, and after a rollback
+settings-address   30 lab curl | The virtual IP changes under a client, rolls back, and reaches a server that was off
 settings-witness   30 lab | Settings reach a witness, and a server that was off
 situations        150 lab curl openssl mmdebstrap | The shop recovers from each chaos situation without losing an order
 soak              150 root amd64 dotnet | The shop through the loss of each machine, and eight situations in a row
@@ -62,6 +63,7 @@ run_replace-kube-proxy() { "$system/replacements-test" "$binary" "$lab" kube-pro
 run_replace-traefik() { "$system/replacements-test" "$binary" "$lab" traefik; }
 run_settings() { "$system/settings-test" "$binary" "$lab" single; }
 run_settings-upgrade() { old=$(binary_of b074c2c3); "$system/settings-test" "$binary" "$lab" upgrade "$old"; }
+run_settings-address() { "$system/settings-test" "$binary" "$lab" virtual-ip; }
 run_settings-witness() { "$system/settings-test" "$binary" "$lab" witness; }
 run_situations() { TRIREME=$binary "$system/situations"; }
 run_soak() { ./test endtoend --soak; }

@@ -36,6 +36,7 @@ internal sealed class ApiBalancer : IDisposable
     private readonly BackendProber _prober;
     private readonly HaltWatch _halts;
     private volatile HttpClient? _http;
+    private volatile IPAddress? _virtualIP;
     private (DateTime Certificate, DateTime Authority) _credentialTimes;
 
     public ApiBalancer(MachineDirectory directory, EndpointBook endpoints, MachineConfig config, HandedSockets inherited, Random random, TimeProvider time, ILogger logger)
@@ -46,16 +47,10 @@ internal sealed class ApiBalancer : IDisposable
         _time = time;
         _logger = logger;
         Pool = new BackendPool(random);
+        _virtualIP = config.VirtualIP;
         UpdatePool();
-        var own = config.IsServer ? new IPEndPoint(config.AdvertiseAddress, Ports.ApiServer) : null;
-        var listeners = new List<BalancerListener> { new(new IPEndPoint(IPAddress.Loopback, Ports.Balancer), own) };
-        if (config is { IsServer: true, VirtualIP: { } virtualIP })
-        {
-            listeners.Add(new BalancerListener(new IPEndPoint(virtualIP, Ports.ApiServer), null));
-        }
-
         _halts = new HaltWatch(time);
-        _balancer = new ConnectionForwarder(Pool, listeners, inherited, _halts, time, logger);
+        _balancer = new ConnectionForwarder(Pool, Listeners(_virtualIP), inherited, _halts, time, logger);
         _prober = new BackendProber(Pool, ProbeAsync, FollowAsync, time, logger);
         LoadCredentials();
     }
@@ -78,14 +73,30 @@ internal sealed class ApiBalancer : IDisposable
     public void UpdatePool()
     {
         // The virtual address leads to a balancer, in the end to this one: it is no server.
-        var known = _endpoints.Known.ApiServerAddresses().Where(a => !a.Address.Equals(_config.VirtualIP));
+        var known = _endpoints.Known.ApiServerAddresses().Where(a => !a.Address.Equals(_virtualIP));
         Pool.Update(_config.IsServer ? known.Append(new IPEndPoint(_config.AdvertiseAddress, Ports.ApiServer)) : known);
+    }
+
+    /// <summary>Serves another virtual IP, or none, in place of the former one.</summary>
+    /// <exception cref="SocketException">Another program listens there.</exception>
+    public void MoveTo(IPAddress? virtualIP)
+    {
+        _balancer.Replace(Listeners(virtualIP));
+        _virtualIP = virtualIP;
+        UpdatePool();
     }
 
     public void Dispose()
     {
         _halts.Dispose();
         _http?.Dispose();
+    }
+
+    private List<BalancerListener> Listeners(IPAddress? virtualIP)
+    {
+        var own = _config.IsServer ? new IPEndPoint(_config.AdvertiseAddress, Ports.ApiServer) : null;
+        var local = new BalancerListener(new IPEndPoint(IPAddress.Loopback, Ports.Balancer), own);
+        return _config.IsServer && virtualIP is not null ? [local, new(new IPEndPoint(virtualIP, Ports.ApiServer), null)] : [local];
     }
 
     private async Task<bool> ProbeAsync(IPEndPoint address, CancellationToken cancellationToken)

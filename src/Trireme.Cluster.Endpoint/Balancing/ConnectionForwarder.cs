@@ -38,6 +38,9 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
     private readonly ConcurrentDictionary<IPEndPoint, Socket> _sockets = new();
     private readonly ConcurrentQueue<(IPEndPoint Server, Socket Client, Socket Connection)> _handed = new();
     private readonly CancellationTokenSource _handOver = new();
+    private readonly Lock _binding = new(); // guards the next two fields, and changes of _sockets
+    private IReadOnlyList<BalancerListener> _listeners = listeners;
+    private TaskCompletionSource _replaced = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _accepting = Task.CompletedTask;
 
     /// <summary>Whether the accept loops run; completes when every address is bound.</summary>
@@ -62,9 +65,12 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
         halts.Resumed += CloseConnections;
         try
         {
-            foreach (var listener in listeners)
+            lock (_binding)
             {
-                _sockets[listener.Address] = inherited.Listeners.GetValueOrDefault(listener.Address) ?? Listen(listener.Address);
+                foreach (var listener in _listeners.Where(l => !_sockets.ContainsKey(l.Address)))
+                {
+                    _sockets[listener.Address] = inherited.Listeners.GetValueOrDefault(listener.Address) ?? Listen(listener.Address);
+                }
             }
 
             foreach (var (_, unwanted) in inherited.Listeners.Where(l => !_sockets.ContainsKey(l.Key)))
@@ -78,8 +84,7 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
                 Keep(ResumeAsync(server, client, connection));
             }
 
-            _accepting = Task.WhenAll(listeners.Select(listener => AcceptAsync(_sockets[listener.Address], listener, cancellationToken)));
-            await Task.WhenAll(_accepting, WatchAddressesAsync(cancellationToken));
+            await ServeAsync(cancellationToken);
         }
         catch (SocketException e)
         {
@@ -96,9 +101,61 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
                     socket.Dispose();
                 }
 
+                _sockets.Clear();
                 CloseConnections();
                 await Task.WhenAll(_connections.Keys);
             }
+        }
+    }
+
+    /// <summary>Listens on other addresses. Connections end only at those that are given up.</summary>
+    /// <exception cref="SocketException">A new address is in use. The former ones are still served.</exception>
+    public void Replace(IReadOnlyList<BalancerListener> wanted)
+    {
+        lock (_binding)
+        {
+            foreach (var listener in wanted.Where(l => !_sockets.ContainsKey(l.Address)))
+            {
+                _sockets[listener.Address] = Listen(listener.Address);
+            }
+
+            _listeners = wanted;
+            _replaced.TrySetResult();
+        }
+    }
+
+    private async Task ServeAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested && !_handOver.IsCancellationRequested)
+        {
+            using var outdated = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            Task serving, replaced;
+            lock (_binding)
+            {
+                foreach (var address in _sockets.Keys.Except(_listeners.Select(l => l.Address)))
+                {
+                    _sockets.TryRemove(address, out var unwanted);
+                    unwanted?.Dispose();
+                    CloseConnections(address.Address);
+                }
+
+                _replaced = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                replaced = _replaced.Task;
+                _accepting = Task.WhenAll(_listeners.Select(l => AcceptAsync(_sockets[l.Address], l, outdated.Token, cancellationToken)));
+                serving = Task.WhenAll(_accepting, WatchAddressesAsync(_listeners, outdated.Token));
+            }
+
+            await Task.WhenAny(serving, replaced);
+            await outdated.CancelAsync();
+            await serving;
+        }
+    }
+
+    private void CloseConnections(IPAddress address)
+    {
+        foreach (var backend in pool.Backends)
+        {
+            backend.CloseConnections(address);
         }
     }
 
@@ -110,9 +167,9 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
         }
     }
 
-    private async Task WatchAddressesAsync(CancellationToken cancellationToken)
+    private async Task WatchAddressesAsync(IReadOnlyList<BalancerListener> watched, CancellationToken cancellationToken)
     {
-        var movable = listeners.Select(l => l.Address.Address).Where(a => !IPAddress.IsLoopback(a)).ToList();
+        var movable = watched.Select(l => l.Address.Address).Where(a => !IPAddress.IsLoopback(a)).ToList();
         while (movable.Count > 0 && !cancellationToken.IsCancellationRequested)
         {
             // Where the address is not, nobody is connected to it, and nothing is to be asked.
@@ -121,10 +178,7 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
             {
                 foreach (var address in used.Where(a => !SocketOptions.IsOwn(a)))
                 {
-                    foreach (var backend in pool.Backends)
-                    {
-                        backend.CloseConnections(address);
-                    }
+                    CloseConnections(address);
                 }
             }
             catch (SocketException e)
@@ -159,9 +213,9 @@ internal sealed class ConnectionForwarder(BackendPool pool, IReadOnlyList<Balanc
         }
     }
 
-    private async Task AcceptAsync(Socket socket, BalancerListener listener, CancellationToken cancellationToken)
+    private async Task AcceptAsync(Socket socket, BalancerListener listener, CancellationToken outdated, CancellationToken cancellationToken)
     {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _handOver.Token);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(outdated, _handOver.Token);
         while (!end.IsCancellationRequested)
         {
             Socket client;

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace Trireme.Cluster.Settings;
 
 /// <summary>The content of a machine's <c>settings.json</c>.</summary>
@@ -14,7 +16,22 @@ internal sealed record AppliedSettings(
     SettingsUndo? Last = null,
     SettingsUndo? Trial = null,
     SettingsFailure? Failure = null
-);
+)
+{
+    /// <summary>Where the file keeps the virtual IP. Release 0.3.0 would erase it if it were among the values.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? VirtualIP { get; init; }
+
+    public AppliedSettings ToStored() =>
+        this with
+        {
+            VirtualIP = Values.GetValueOrDefault(MachineConfig.VirtualIPKey),
+            Values = Values.Where(entry => entry.Key != MachineConfig.VirtualIPKey).ToDictionary(),
+        };
+
+    public AppliedSettings FromStored() =>
+        VirtualIP is null ? this : this with { Values = new(Values) { [MachineConfig.VirtualIPKey] = VirtualIP } };
+}
 
 /// <summary>What a change replaces on one machine.</summary>
 /// <param name="From">The id of the revision before.</param>
@@ -36,6 +53,8 @@ internal sealed record SettingsPlan(
 )
 {
     public List<ClusterSetting> Changed => [.. Undo.Changed.Select(ClusterSetting.Find).OfType<ClusterSetting>()];
+
+    public bool ChangesVirtualIP => Undo.Changed.Contains(MachineConfig.VirtualIPKey);
 
     public bool NeedsTurn => Changed.Exists(setting => setting.NeedsTurnOn(Config.Role));
 }

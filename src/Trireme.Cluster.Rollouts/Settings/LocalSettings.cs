@@ -27,7 +27,7 @@ internal sealed class LocalSettings(MachineDirectory directory)
     /// <exception cref="ConfigurationException">The file is damaged.</exception>
     public AppliedSettings Load() =>
         File.Exists(_path)
-            ? SettingsJson.Parse(File.ReadAllText(_path), SettingsJson.Default.AppliedSettings, _path)
+            ? SettingsJson.Parse(File.ReadAllText(_path), SettingsJson.Default.AppliedSettings, _path).FromStored()
             : new(SettingsRevision.Initial, [], []);
 
     /// <summary>The value that a setting has on this machine.</summary>
@@ -194,7 +194,8 @@ internal sealed class LocalSettings(MachineDirectory directory)
             applied.Revision.Number,
             [.. overrides.Order(StringComparer.Ordinal)],
             SettingsReport.FingerprintsOf(config),
-            applied.Failure
+            applied.Failure,
+            CanChangeVirtualIP: true
         );
 
         string Expected(ClusterSetting setting) =>
@@ -273,7 +274,7 @@ internal sealed class LocalSettings(MachineDirectory directory)
     private void Save(AppliedSettings applied) =>
         PrivateFile.Write(
             _path,
-            JsonSerializer.Serialize(applied, SettingsJson.Default.AppliedSettings),
+            JsonSerializer.Serialize(applied.ToStored(), SettingsJson.Default.AppliedSettings),
             durable: true
         );
 }

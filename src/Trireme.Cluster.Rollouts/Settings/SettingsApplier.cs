@@ -10,6 +10,12 @@ internal interface ISettingsTarget
     /// <exception cref="PhaseException">The change would harm it.</exception>
     Task CheckAsync(SettingsPlan plan, CancellationToken cancellationToken);
 
+    /// <summary>Learns of a change of the virtual IP that other servers may make before this machine's turn.</summary>
+    /// <param name="next">The configuration after that turn; null if no such change awaits this machine.</param>
+    /// <param name="isCommitted">Whether the rollout has ended without this machine.</param>
+    /// <param name="cancellationToken">Ends the preparation.</param>
+    Task ExpectVirtualIPAsync(MachineConfig? next, bool isCommitted, CancellationToken cancellationToken);
+
     /// <summary>Makes the components use what is on disk, and waits until they are healthy.</summary>
     /// <exception cref="PhaseException">They are not.</exception>
     Task ActivateAsync(IReadOnlyList<ClusterSetting> changed, bool isUndo, CancellationToken cancellationToken);

@@ -52,6 +52,11 @@ internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget targ
                 await _applier.RecoverAsync(stop);
                 record = await channel.ReadAsync(stop);
 
+                if (record is not null && local.Config.Role == role)
+                {
+                    await ExpectAsync(record, stop);
+                }
+
                 // After a change of role the supervisor restarts, and gets the right channel.
                 var isBehind = record is { Pending: null } && local.Config.Role == role && !local.Has(record.Current);
                 Request = isBehind ? await CatchUpAsync(record!.Current, stop) : null;
@@ -109,6 +114,15 @@ internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget targ
 
     public Task FinishAsync(Rollout ended, IApiClient admin, CancellationToken cancellationToken) =>
         SettingsPublisher.SettleAsync(admin, ended.Argument, ended, cancellationToken);
+
+    private Task ExpectAsync(SettingsRecord record, CancellationToken cancellationToken)
+    {
+        const string Key = MachineConfig.VirtualIPKey;
+        var next = record.Pending ?? record.Current;
+        var differs = next.Values.GetValueOrDefault(Key) != local.Load().Values.GetValueOrDefault(Key);
+        var config = differs ? local.Plan(next).Config : null;
+        return target.ExpectVirtualIPAsync(config, isCommitted: record.Pending is null, cancellationToken);
+    }
 
     private async Task<TurnRequest?> CatchUpAsync(SettingsRevision revision, CancellationToken cancellationToken)
     {

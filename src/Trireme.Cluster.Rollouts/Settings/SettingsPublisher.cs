@@ -101,6 +101,29 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
         }
     }
 
+    /// <summary>Makes this server's virtual IP the cluster's. A snapshot may hold one that was given up since.</summary>
+    public Task<SettingsRecord> KeepVirtualIPAsync(CancellationToken cancellationToken)
+    {
+        const string Key = MachineConfig.VirtualIPKey;
+        var own = _local.Config.ValueOf(Key);
+        return SettingsSecret
+            .OfServers(admin)
+            .UpdateAsync(record => Task.FromResult(Keep(record ?? Seed())), cancellationToken);
+
+        SettingsRecord Keep(SettingsRecord record)
+        {
+            var wasChanged =
+                record.Current.Baseline.ContainsKey(Key) || _local.Load().Revision.Baseline.ContainsKey(Key);
+            return wasChanged && record.Current.Values.GetValueOrDefault(Key) != own
+                ? record with
+                {
+                    Current = record.Current.With(Key, own),
+                    Previous = record.Previous?.With(Key, own),
+                }
+                : record;
+        }
+    }
+
     public SettingsRecord Seed()
     {
         var (revision, config) = (_local.Load().Revision, _local.Config);

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using Trireme.Cluster.Turns;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Settings;
@@ -33,6 +34,15 @@ public sealed record SettingsRevision(
 
         bool IsSent(KeyValuePair<string, string> entry) => ClusterSetting.Find(entry.Key)?.IsSentTo(role) == true;
     }
+
+    /// <summary>This revision with another value. It gets a new id, so that machines look at it again.</summary>
+    internal SettingsRevision With(string key, string value) =>
+        this with
+        {
+            Id = Rollout.NewId(),
+            Values = new(Values) { [key] = value },
+            Baseline = new(Baseline) { [key] = value },
+        };
 
     internal static List<string> ChangedKeys(Dictionary<string, string> from, Dictionary<string, string> to) =>
         [
@@ -75,7 +85,8 @@ internal sealed record SettingsReport(
     int Number,
     string[] Overrides,
     Dictionary<string, string> Fingerprints,
-    SettingsFailure? Failure = null
+    SettingsFailure? Failure = null,
+    bool CanChangeVirtualIP = false
 )
 {
     public const string Annotation = "trireme.dev/settings";

@@ -25,7 +25,11 @@ public sealed record MachineSettings(
     int? Revision,
     IReadOnlyList<string> Overrides,
     string? Message
-);
+)
+{
+    /// <summary>Whether its version follows a change of the virtual IP. Release 0.3.0 ignores one.</summary>
+    public bool CanChangeVirtualIP { get; init; }
+}
 
 /// <summary>Collects the reports of all machines, and compares them with what a joining server gets.</summary>
 internal sealed class SettingsSurvey(
@@ -80,14 +84,10 @@ internal sealed class SettingsSurvey(
         var edited = SettingsRevision
             .ChangedKeys(expected, report?.Fingerprints ?? expected)
             .Except(wanted.Values.Keys);
-        return new(
-            name,
-            role,
-            status.State,
-            report?.Number,
-            [.. edited.Union(report?.Overrides ?? [])],
-            status.Message
-        );
+        return new(name, role, status.State, report?.Number, [.. edited.Union(report?.Overrides ?? [])], status.Message)
+        {
+            CanChangeVirtualIP = report?.CanChangeVirtualIP == true,
+        };
     }
 
     private static SettingsReport? TryParse(string? json)

@@ -21,9 +21,8 @@ public static class MachineSetup
             if (wanted.VirtualIP is { } other && !other.Equals(present.VirtualIP))
             {
                 throw new PhaseException(
-                    $"This cluster was created with {(present.VirtualIP is { } former ? $"the virtual IP {former}" : "no virtual IP")}, and init cannot "
-                        + $"change that. To use {other}, delete the cluster with 'trireme reset' and run init again; to keep its data, restore a snapshot "
-                        + $"on a clean machine with --virtual-ip {other}");
+                    $"This cluster already exists, with {(present.VirtualIP is { } former ? $"the virtual IP {former}" : "no virtual IP")}: "
+                        + $"run 'trireme config set virtualIP={other}'");
             }
 
             if (wanted.Disabled != BuiltIn.None && wanted.Disabled != present.Disabled)

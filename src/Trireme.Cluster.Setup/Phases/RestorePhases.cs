@@ -1,6 +1,8 @@
 using Trireme.Cluster.Balancing;
+using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Settings;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Supervision;
 
@@ -31,7 +33,7 @@ public static class RestorePhases
         [Store(snapshot)],
         [ComponentPhases.Start("start-api", MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer)],
         [ComponentPhases.WaitApi(), EtcdPhases.Confirm()],
-        [ComponentPhases.Start("start-components", [.. MachineComponents.Order.Except([MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer])])],
+        [ComponentPhases.Start("start-components", [.. MachineComponents.Order.Except([MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer])]), KeepVirtualIP()],
         [ClusterPhases.UploadConfig(), ClusterPhases.UploadCertificates(), ClusterPhases.Token(), ClusterPhases.ClusterInfo(), ContainerdPhase.Images(), NodeNamePhases.MarkControlPlane()],
     ];
 
@@ -42,6 +44,12 @@ public static class RestorePhases
         [Survivor()],
         [ComponentPhases.WaitApi(), EtcdPhases.Confirm()],
     ];
+
+    private static Phase KeepVirtualIP() => new(
+        "keep-virtual-ip",
+        "the cluster's settings have this server's virtual IP",
+        _ => ["replace another virtual IP in the restored settings with this server's"],
+        (context, stop) => ApiRetry.RunAsync(new SettingsPublisher(context.Directory, context.Admin(), context.Time).KeepVirtualIPAsync, context.Time, stop));
 
     private static Phase Files(OpenedSnapshot snapshot) => new(
         "restore-files",

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
 using Trireme.Api;
+using Trireme.Cluster.VirtualIp;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Phases;
@@ -51,32 +52,10 @@ internal static class SecondClusterPhase
             }
         });
 
-    // A connection that is taken or refused proves a device. An answer to ARP would not: proxies and virtual switches give it for addresses that nobody has.
-    // Beyond the link a firewall on the way may refuse in anybody's name.
-    private static async Task<bool> IsVirtualIPTakenAsync(PhaseContext context, CancellationToken cancellationToken)
-    {
-        if (context.Config is not { SpeaksVrrp: true, VirtualIP: { } address } || !context.Config.HasVirtualIPOnLink(InterfaceAddress.All()))
-        {
-            return false;
-        }
-
-        using var timeout = new CancellationTokenSource(s_patience, context.Time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-        using var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        try
-        {
-            await socket.ConnectAsync(address, Ports.ApiServer, either.Token);
-            return true;
-        }
-        catch (SocketException e)
-        {
-            return e.SocketErrorCode == SocketError.ConnectionRefused;
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            return false;
-        }
-    }
+    private static async Task<bool> IsVirtualIPTakenAsync(PhaseContext context, CancellationToken cancellationToken) =>
+        context.Config is { SpeaksVrrp: true, VirtualIP: { } address }
+        && context.Config.HasVirtualIPOnLink(InterfaceAddress.All())
+        && await VirtualIpCheck.IsInUseAsync(address, isOnLink: true, context.Time, cancellationToken);
 
     private static async Task RefuseWhoAnswersAsync(PhaseContext context, CancellationToken cancellationToken)
     {

@@ -1,5 +1,3 @@
-using System.Net.Sockets;
-
 namespace Trireme.Cluster.Supervision;
 
 /// <content>The table of the supervisor's loops.</content>
@@ -11,9 +9,6 @@ public sealed partial class SupervisorHost
         var node = _config.IsNode;
         var server = _config.IsServer;
         var etcd = _config.HoldsStore;
-        var vrrp = _config is { SpeaksVrrp: true, VirtualIP: not null };
-        var routed = _config is { IsServer: true, VirtualIPIsRouted: true, VirtualIP: not null };
-        var arp = vrrp && _config.VirtualIP?.AddressFamily == AddressFamily.InterNetwork;
         return
         [
             new("control socket", Everywhere, ServeControlSocketAsync),
@@ -57,9 +52,7 @@ public sealed partial class SupervisorHost
             new("fencing", server && _config.FenceProgram is not null, FenceAsync),
             new("fencing promises", server, ServeFencingPromisesAsync),
             new("fenced pod takeover", server, TakeOverFencedPodsAsync),
-            new("routed virtual IP", routed, RouteVirtualIpAsync),
-            new("virtual IP heartbeat", vrrp, BeatAsync),
-            new("virtual IP announcer", arp, AnnounceAsync),
+            new("virtual IP", server, HoldVirtualIpAsync),
         ];
     }
 

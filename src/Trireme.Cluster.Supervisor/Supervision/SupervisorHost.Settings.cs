@@ -19,8 +19,14 @@ public sealed partial class SupervisorHost : ISettingsTarget
     private readonly SettingsFollower _settings;
     private readonly SettingsHealth _settingsHealth;
 
-    Task ISettingsTarget.CheckAsync(SettingsPlan plan, CancellationToken cancellationToken) =>
-        _settingsHealth.CheckBeforeAsync(plan, cancellationToken);
+    async Task ISettingsTarget.CheckAsync(SettingsPlan plan, CancellationToken cancellationToken)
+    {
+        await _settingsHealth.CheckBeforeAsync(plan, cancellationToken);
+        if (plan.ChangesVirtualIP)
+        {
+            await CheckVirtualIpAsync(plan.Config, cancellationToken);
+        }
+    }
 
     async Task ISettingsTarget.ActivateAsync(
         IReadOnlyList<ClusterSetting> changed,
@@ -49,7 +55,23 @@ public sealed partial class SupervisorHost : ISettingsTarget
         }
 
         var hadPodNetwork = _config.Runs(BuiltIn.PodNetwork);
-        Reload();
+        var movesAddress = changed.Any(setting => setting.Key == MachineConfig.VirtualIPKey);
+        if (movesAddress && _config.IsServer)
+        {
+            await MoveVirtualIpAsync(isUndo, cancellationToken);
+            names.Remove(MachineComponents.Keepalived);
+        }
+        else
+        {
+            Reload();
+        }
+
+        // The virtual IP is among the addresses that they reach without the proxy.
+        if (movesAddress && _config.OutboundProxy().IsSet)
+        {
+            names.UnionWith(MachineConfig.ProxyUsers);
+        }
+
         if (_config.IsNode && changed.Any(setting => setting.Key == ClusterSetting.ContainerdKey))
         {
             await ApplyDropInSettingAsync(isUndo, cancellationToken);
@@ -182,7 +204,7 @@ public sealed partial class SupervisorHost : ISettingsTarget
         {
             RegistryFiles.Write(_directory);
         }
-        else if (key == "controlPlaneEndpoint" && _config.IsServer)
+        else if (key is "controlPlaneEndpoint" or MachineConfig.VirtualIPKey && _config.IsServer)
         {
             await new CertificateRenewal(_directory, _config, _time, _logger).RunAsync(cancellationToken);
             using var admin = CreateClient(ServerCertificates.Admin);

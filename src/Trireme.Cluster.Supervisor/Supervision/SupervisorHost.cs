@@ -58,6 +58,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         _directory = directory;
         _chosen = chosen;
         _config = config;
+        _held = new(config.VirtualIP);
         _loggerFactory = loggerFactory;
         _logger = loggerFactory.CreateLogger("Supervisor");
         _time = time;
@@ -281,7 +282,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
     /// <summary>Writes what a machine that was set up by another version has in another form.</summary>
     private void ConfigureKeepalived()
     {
-        if (!_config.Components.Contains(MachineComponents.Keepalived))
+        if (_config.VirtualIP is null || !_config.Components.Contains(MachineComponents.Keepalived))
         {
             return;
         }

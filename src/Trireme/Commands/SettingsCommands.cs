@@ -255,6 +255,7 @@ internal static class SettingsCommands
             (files, config) => ComponentValidation.RunAsync(root, files, config, stop),
             stop
         );
+        await new VirtualIpPreflight(server.Context).RunAsync(proposal, stop);
         SettingsText.WriteChanges(proposal, server.Format);
         if (isDryRun)
         {

@@ -52,6 +52,53 @@ public sealed class MovingAddressTests : IDisposable
         await machine;
     }
 
+    [Fact]
+    public async Task Replacing_one_listener_keeps_the_connections_of_the_others()
+    {
+        var (kept, next) = (new IPEndPoint(IPAddress.Parse("10.9.0.2"), 7443), new IPEndPoint(IPAddress.Parse("10.9.0.101"), 6443));
+        _machine.Ip($"addr add {next.Address}/32 dev eth0");
+        using var stop = new CancellationTokenSource();
+        using var halts = new HaltWatch(TimeProvider.System);
+        var started = new TaskCompletionSource<ConnectionForwarder>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var machine = _machine.RunWithinAsync(async () =>
+        {
+            await using var server = new EchoServer("a");
+            var pool = new BackendPool(new Random(1));
+            pool.Update([server.Address]);
+            var forwarder = new ConnectionForwarder(pool, [new(kept, null), new(s_virtual, null)], HandedSockets.None, halts, TimeProvider.System, NullLogger.Instance);
+            var running = forwarder.RunAsync(stop.Token);
+            await forwarder.Bound;
+            started.SetResult(forwarder);
+            await running;
+        });
+        await await Task.WhenAny(started.Task, machine);
+        var balancer = await started.Task;
+        using var local = await GreetedAsync(kept);
+        using var former = await GreetedAsync(s_virtual);
+
+        await _machine.RunWithinAsync(() =>
+        {
+            balancer.Replace([new(kept, null), new(next, null)]);
+            return Task.CompletedTask;
+        });
+
+        using var moved = await GreetedAsync(next);
+        await Assert.ThrowsAsync<SocketException>(async () => await former.ReceiveAsync(new byte[1], TestContext.Current.CancellationToken));
+        await Assert.ThrowsAsync<SocketException>(() => GreetedAsync(s_virtual));
+        await local.SendAsync("x\n"u8.ToArray(), TestContext.Current.CancellationToken);
+        Assert.NotEqual(0, await local.ReceiveAsync(new byte[8], TestContext.Current.CancellationToken));
+        await stop.CancelAsync();
+        await machine;
+    }
+
+    private async Task<Socket> GreetedAsync(IPEndPoint address)
+    {
+        var client = _client.Within(() => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
+        await client.ConnectAsync(address, TestContext.Current.CancellationToken);
+        Assert.Equal(2, await client.ReceiveAsync(new byte[2], TestContext.Current.CancellationToken));
+        return client;
+    }
+
     public void Dispose()
     {
         _client.Dispose();

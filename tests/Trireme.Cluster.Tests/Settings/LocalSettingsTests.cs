@@ -44,6 +44,18 @@ public sealed class LocalSettingsTests : IDisposable
     }
 
     [Fact]
+    public async Task The_latest_of_an_edit_and_a_value_for_this_machine_wins()
+    {
+        await _machine.SetAsync("maxPods@a: 70");
+        _machine.ConfigText += "maxPods: 200\n";
+        Assert.Equal("200", Values.MaxPods);
+
+        await _machine.SetAsync("maxPods@a: 80");
+        await _machine.SetAsync("maxPods: 50");
+        Assert.Equal("80", Values.MaxPods);
+    }
+
+    [Fact]
     public async Task Later_local_edits_survive_other_changes_until_they_are_removed()
     {
         await _machine.SetAsync(Change);

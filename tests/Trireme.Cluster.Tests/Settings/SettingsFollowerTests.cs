@@ -101,6 +101,38 @@ public sealed class SettingsFollowerTests : IAsyncDisposable
         Assert.Contains("user:word@proxy", worker.Config.HttpProxy);
     }
 
+    [Fact]
+    public async Task A_server_learns_of_a_new_virtual_IP_before_its_turn()
+    {
+        await StartAsync();
+        var revision = _machine.Propose("virtualIP: 10.0.0.101").To;
+
+        await StoreAsync(new(SettingsRevision.Initial, revision));
+        await Eventually.HoldsAsync(() => _machine.Expected == "10.0.0.101 pending", "it prepares for the rollout");
+        await StoreAsync(new(revision));
+        await Eventually.HoldsAsync(() => _follower.Request is not null, "it asks for the turn that it missed");
+
+        Assert.Equal("10.0.0.101 committed", _machine.Expected);
+        Assert.Null(_machine.Config.VirtualIP);
+    }
+
+    [Theory]
+    [InlineData("maxPods: 50")]
+    [InlineData("virtualIP: 10.0.0.101")]
+    public async Task A_restore_keeps_the_virtual_IP_that_is_in_use(string beforeSnapshot)
+    {
+        var snapshot = await _machine.SetAsync(beforeSnapshot);
+        await _machine.SetAsync("{virtualIP: 10.0.0.102, maxPods: 60}");
+        await _machine.SetAsync("maxPods: 70");
+        await StoreAsync(new(snapshot));
+
+        var publisher = new SettingsPublisher(_machine.Directory, _api, TimeProvider.System);
+        var restored = _machine.Local.Plan((await publisher.KeepVirtualIPAsync(_stop.Token)).Current).Config;
+
+        Assert.Equal("10.0.0.102", restored.ValueOf("virtualIP"));
+        Assert.Equal(snapshot.Values.GetValueOrDefault("maxPods"), restored.MaxPods);
+    }
+
     private Task<SettingsRecord> StoreAsync(SettingsRecord record) =>
         Stored.UpdateAsync(_ => Task.FromResult(record), _stop.Token);
 

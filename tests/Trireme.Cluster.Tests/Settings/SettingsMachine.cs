@@ -35,6 +35,8 @@ internal sealed class SettingsMachine : ISettingsTarget, IDisposable
 
     public List<string> Restarted { get; } = [];
 
+    public string? Expected { get; private set; }
+
     public bool FailsHealthCheck { get; set; }
 
     public string ConfigText
@@ -63,6 +65,12 @@ internal sealed class SettingsMachine : ISettingsTarget, IDisposable
         Applier.ApplyAsync(revision, TestContext.Current.CancellationToken);
 
     public Task CheckAsync(SettingsPlan plan, CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task ExpectVirtualIPAsync(MachineConfig? next, bool isCommitted, CancellationToken cancellationToken)
+    {
+        Expected = $"{next?.VirtualIP} {(isCommitted ? "committed" : "pending")}";
+        return Task.CompletedTask;
+    }
 
     public Task ActivateAsync(IReadOnlyList<ClusterSetting> changed, bool isUndo, CancellationToken cancellationToken)
     {
