@@ -1,7 +1,9 @@
 using System.CommandLine;
 using Trireme.Api.Documents;
 using Trireme.Cluster;
+using Trireme.Cluster.Apply;
 using Trireme.Cluster.Upgrades;
+using Trireme.Migration;
 using Trireme.Output;
 using Trireme.Primitives;
 
@@ -20,8 +22,9 @@ internal static class ConfigCommand
         SettingsCommands.Rollback(),
         Check(),
         Print(),
-        OfFile("validate", "Report all errors in a configuration file", Validate),
-        OfFile("migrate", "Print a configuration file in the current format, including new settings", Migrate),
+        OfFile("validate", "Report all errors in a configuration file", async (_, path, stop) => Validate(await InputFile.ReadAsync(path, stop), InputFile.NameOf(path))),
+        Migrate(),
+        Schema(),
         State(),
     };
 
@@ -49,6 +52,47 @@ internal static class ConfigCommand
             ? throw new ConfigurationException(string.Join("; ", problems))
             : $"{path} is valid\n";
     }
+
+    private static Command Schema()
+    {
+        var kind = new Argument<string>("KIND")
+        {
+            Description = "config for config.yaml and --config, or cluster for cluster.yaml",
+            DefaultValueFactory = _ => "config",
+        }.AcceptOnlyFromAmong("config", "cluster");
+        return new Command("schema", "Print the JSON Schema of a configuration file, for editors") { kind }.Runs((parsed, _) =>
+        {
+            var schema = parsed.GetValue(kind) == "cluster" ? ClusterFileSchema.Create() : SettingsSchema.OfMachine();
+            Console.WriteLine(schema.ToString());
+            return Task.FromResult(ExitCode.Done);
+        });
+    }
+
+    private static Command Migrate() => OfFile("migrate", "Print a configuration file in the current format, or translate that of k3s", async (parsed, path, stop) =>
+    {
+        // k3s also starts with drop-ins alone.
+        var dropIns = K3sConfig.DropInsOf(path);
+        var yaml = dropIns.Count > 0 && !File.Exists(path) ? "" : await InputFile.ReadAsync(path, stop);
+        if (!K3sConfig.IsOne(yaml, InputFile.NameOf(path), hasDropIns: dropIns.Count > 0))
+        {
+            return Migrate(yaml, InputFile.NameOf(path));
+        }
+
+        var k3s = new K3sConfig();
+        k3s.Add(yaml, InputFile.NameOf(path));
+        foreach (var dropIn in dropIns)
+        {
+            k3s.Add(await InputFile.ReadAsync(dropIn, stop), dropIn);
+        }
+
+        var translation = new K3sTranslation(k3s, parsed.RootCommandResult.Command);
+        foreach (var omission in translation.Omissions)
+        {
+            await Console.Error.WriteLineAsync(TerminalText.Escape($"Not translated: {omission}"));
+        }
+
+        return translation.ToYaml();
+    });
 
     // A machine's own file is shown with what the machine has learned: defaults in its place would be wrong if put back.
     private static string Migrate(string yaml, string path)
@@ -105,14 +149,14 @@ internal static class ConfigCommand
         });
     }
 
-    private static Command OfFile(string name, string description, Func<string, string, string> output)
+    private static Command OfFile(string name, string description, Func<ParseResult, string, CancellationToken, Task<string>> output)
     {
         var file = new Argument<string?>("FILE") { Description = "Configuration file, or - for standard input; DATA-DIR/config.yaml by default", Arity = ArgumentArity.ZeroOrOne };
         var dataDirectory = MachineOptions.DataDirectory();
         return new Command(name, description) { file, dataDirectory }.Runs(async (parsed, cancellationToken) =>
         {
             var path = parsed.GetValue(file) ?? MachineOptions.Directory(parsed, dataDirectory).Config;
-            Console.Write(output(await InputFile.ReadAsync(path, cancellationToken), InputFile.NameOf(path)));
+            Console.Write(await output(parsed, path, cancellationToken));
             return ExitCode.Done;
         });
     }

@@ -27,6 +27,8 @@ internal static class CommandExamples
         new("Start a configuration file from the defaults", "trireme config print --defaults > config.yaml"),
         new("Check a file before using it", "trireme config validate config.yaml"),
         new("Print a file in the current format", "trireme config migrate config.yaml"),
+        new("Translate the configuration of k3s", "trireme config migrate /etc/rancher/k3s/config.yaml"),
+        new("Give an editor the schema of cluster.yaml", "trireme config schema cluster > cluster.schema.json"),
         new("Print the cluster's settings", "trireme config get"),
         new("Change a setting on all machines", "trireme config set maxPods=200"),
         new("Give all servers an audit policy", "trireme config set --from-file auditPolicy=policy.yaml"),
