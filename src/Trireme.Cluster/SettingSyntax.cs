@@ -133,6 +133,7 @@ internal sealed record SettingSyntax
             maximum == int.MaxValue ? $"a whole number, at least {minimum}" : $"a number from {minimum} to {maximum}",
             text =>
                 int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+                && (number > 0 || text == "0") // older versions cannot load 00
                 && number >= minimum
                 && number <= maximum
         )

@@ -20,15 +20,15 @@ public static class SettingsSchema
             fields.Add(key, new ApiObject { { "description", "Written by Trireme" }, { "doNotSuggest", true } });
         }
 
-        return Document(MachineConfig.Kind, Mapping(fields));
+        return Document(MachineConfig.Kind, Mapping(fields), MachineConfig.ApiVersion);
     }
 
     /// <summary>Makes the schema of a mapping that of a file of a kind.</summary>
-    internal static ApiObject Document(string kind, ApiObject mapping)
+    internal static ApiObject Document(string kind, ApiObject mapping, params string[] versions)
     {
         var fields = mapping.GetOrAddObject("properties");
         fields.SetFirst("kind", new ApiObject { { "const", kind } });
-        fields.SetFirst("apiVersion", new ApiObject { { "const", MachineConfig.ApiVersion } });
+        fields.SetFirst("apiVersion", new ApiObject { { "enum", ApiArray.OfStrings(versions) } });
         var required = mapping.GetArray("required")?.Strings ?? [];
         mapping.Set("required", ApiArray.OfStrings(required.Union(["apiVersion", "kind"])));
         mapping.SetFirst("title", $"Trireme {kind}");

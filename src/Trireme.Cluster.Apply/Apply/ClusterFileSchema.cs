@@ -32,7 +32,8 @@ public static class ClusterFileSchema
             fields.Add(section.Name, Optional(section.Meaning, SettingsSchema.Mapping(own)));
         }
 
-        return SettingsSchema.Document("Cluster", SettingsSchema.Mapping(fields, "name", "release", "hosts"));
+        var mapping = SettingsSchema.Mapping(fields, "name", "release", "hosts");
+        return SettingsSchema.Document("Cluster", mapping, ClusterFile.CurrentApiVersion, ClusterFile.ApiVersion);
     }
 
     private static ApiObject Host()

@@ -11,6 +11,9 @@ namespace Trireme.Cluster.VirtualIp;
 /// <summary>Checks from a server whether an address can become the virtual IP, and whether it works.</summary>
 internal sealed class VirtualIpCheck(MachineDirectory directory, TimeProvider time)
 {
+    private const int ServedAttempts = 3;
+
+    private static readonly TimeSpan s_reloadTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_probeTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_poll = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(45);
@@ -75,11 +78,14 @@ internal sealed class VirtualIpCheck(MachineDirectory directory, TimeProvider ti
         }
     }
 
+    /// <param name="config">The configuration with the address.</param>
+    /// <param name="isReturn">Whether the machine had it before. Setup accepts more addresses than a change does.</param>
+    /// <param name="cancellationToken">Ends the check.</param>
     /// <exception cref="PhaseException">This machine cannot have the address, or another device has it.</exception>
-    public async Task EnsureUsableAsync(MachineConfig config, CancellationToken cancellationToken)
+    public async Task EnsureUsableAsync(MachineConfig config, bool isReturn, CancellationToken cancellationToken)
     {
         var present = InterfaceAddress.All();
-        if (Problems(config, present).FirstOrDefault() is { } problem)
+        if (!isReturn && Problems(config, present).FirstOrDefault() is { } problem)
         {
             throw new PhaseException($"virtualIP {problem}");
         }
@@ -98,8 +104,21 @@ internal sealed class VirtualIpCheck(MachineDirectory directory, TimeProvider ti
     }
 
     /// <summary>Whether an API server of this cluster answers at an address, with a certificate for it.</summary>
-    public async Task<bool> IsServedAsync(IPAddress address, CancellationToken cancellationToken) =>
-        (await ProbeAsync(address, new(address, Ports.ApiServer), cancellationToken)).IsVerified;
+    public async Task<bool> IsServedAsync(IPAddress address, CancellationToken cancellationToken)
+    {
+        // A probe may reach an API server that has not loaded its new certificate yet, which takes a second.
+        for (var attempt = 1; attempt <= ServedAttempts; attempt++)
+        {
+            if ((await ProbeAsync(address, new(address, Ports.ApiServer), cancellationToken)).IsVerified)
+            {
+                return true;
+            }
+
+            await Task.Delay(s_reloadTime, time, cancellationToken);
+        }
+
+        return false;
+    }
 
     /// <summary>Waits until every ready API server has a certificate for an address, as any may get its clients.</summary>
     /// <exception cref="PhaseException">One has none in time.</exception>

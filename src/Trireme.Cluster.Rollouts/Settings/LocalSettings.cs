@@ -115,6 +115,10 @@ internal sealed class LocalSettings(MachineDirectory directory)
             && SettingsRevision.ChangedKeys(applied.Values, values.ToDictionary()).Count == 0;
     }
 
+    /// <summary>Whether a configuration returns to the virtual IP that this machine had before its last change.</summary>
+    public bool RestoresVirtualIP(MachineConfig next) =>
+        Load().Last?.Before.GetValueOrDefault(MachineConfig.VirtualIPKey) == next.ValueOf(MachineConfig.VirtualIPKey);
+
     /// <summary>Applies a revision before the components start.</summary>
     public void Join(SettingsRevision revision)
     {

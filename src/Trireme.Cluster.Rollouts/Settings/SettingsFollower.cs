@@ -107,6 +107,13 @@ internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget targ
 
             error = local.Has(revision) ? null : await _applier.ApplyAsync(revision, cancellationToken);
             Request = null;
+
+            // An undo takes back a virtual IP that this server may have given up.
+            if (error is not null)
+            {
+                await TryAsync(stop => ExpectAgainAsync(channel, stop), cancellationToken);
+            }
+
             await TryAsync(stop => channel.ReportAsync(local.Report(), stop), cancellationToken);
         });
         return error is null ? TurnOutcome.Done : TurnOutcome.Failed(error);
@@ -114,6 +121,14 @@ internal sealed class SettingsFollower(LocalSettings local, ISettingsTarget targ
 
     public Task FinishAsync(Rollout ended, IApiClient admin, CancellationToken cancellationToken) =>
         SettingsPublisher.SettleAsync(admin, ended.Argument, ended, cancellationToken);
+
+    private async Task ExpectAgainAsync(ISettingsChannel channel, CancellationToken cancellationToken)
+    {
+        if (await channel.ReadAsync(cancellationToken) is { Pending: null } record)
+        {
+            await ExpectAsync(record, cancellationToken);
+        }
+    }
 
     private Task ExpectAsync(SettingsRecord record, CancellationToken cancellationToken)
     {

@@ -102,26 +102,24 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
     }
 
     /// <summary>Makes this server's virtual IP the cluster's. A snapshot may hold one that was given up since.</summary>
-    public Task<SettingsRecord> KeepVirtualIPAsync(CancellationToken cancellationToken)
+    /// <param name="own">The address of this server.</param>
+    /// <param name="inSnapshot">The address that the cluster had at the time of the snapshot.</param>
+    /// <param name="cancellationToken">Ends the update.</param>
+    public Task<SettingsRecord> KeepVirtualIPAsync(string own, string inSnapshot, CancellationToken cancellationToken)
     {
         const string Key = MachineConfig.VirtualIPKey;
-        var own = _local.Config.ValueOf(Key);
         return SettingsSecret
             .OfServers(admin)
             .UpdateAsync(record => Task.FromResult(Keep(record ?? Seed())), cancellationToken);
 
-        SettingsRecord Keep(SettingsRecord record)
-        {
-            var wasChanged =
-                record.Current.Baseline.ContainsKey(Key) || _local.Load().Revision.Baseline.ContainsKey(Key);
-            return wasChanged && record.Current.Values.GetValueOrDefault(Key) != own
+        SettingsRecord Keep(SettingsRecord record) =>
+            own != (record.Current.Values.GetValueOrDefault(Key) ?? inSnapshot)
                 ? record with
                 {
                     Current = record.Current.With(Key, own),
                     Previous = record.Previous?.With(Key, own),
                 }
                 : record;
-        }
     }
 
     public SettingsRecord Seed()

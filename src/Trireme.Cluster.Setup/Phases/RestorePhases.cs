@@ -33,7 +33,7 @@ public static class RestorePhases
         [Store(snapshot)],
         [ComponentPhases.Start("start-api", MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer)],
         [ComponentPhases.WaitApi(), EtcdPhases.Confirm()],
-        [ComponentPhases.Start("start-components", [.. MachineComponents.Order.Except([MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer])]), KeepVirtualIP()],
+        [ComponentPhases.Start("start-components", [.. MachineComponents.Order.Except([MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer])]), KeepVirtualIP(snapshot)],
         [ClusterPhases.UploadConfig(), ClusterPhases.UploadCertificates(), ClusterPhases.Token(), ClusterPhases.ClusterInfo(), ContainerdPhase.Images(), NodeNamePhases.MarkControlPlane()],
     ];
 
@@ -45,11 +45,17 @@ public static class RestorePhases
         [ComponentPhases.WaitApi(), EtcdPhases.Confirm()],
     ];
 
-    private static Phase KeepVirtualIP() => new(
+    private static Phase KeepVirtualIP(OpenedSnapshot snapshot) => new(
         "keep-virtual-ip",
         "the cluster's settings have this server's virtual IP",
         _ => ["replace another virtual IP in the restored settings with this server's"],
-        (context, stop) => ApiRetry.RunAsync(new SettingsPublisher(context.Directory, context.Admin(), context.Time).KeepVirtualIPAsync, context.Time, stop));
+        (context, stop) =>
+        {
+            var publisher = new SettingsPublisher(context.Directory, context.Admin(), context.Time);
+            var own = context.Config.ValueOf(MachineConfig.VirtualIPKey);
+            var inSnapshot = context.Config.WithClusterYaml(snapshot.Manifest.Settings).ValueOf(MachineConfig.VirtualIPKey);
+            return ApiRetry.RunAsync(token => publisher.KeepVirtualIPAsync(own, inSnapshot, token), context.Time, stop);
+        });
 
     private static Phase Files(OpenedSnapshot snapshot) => new(
         "restore-files",

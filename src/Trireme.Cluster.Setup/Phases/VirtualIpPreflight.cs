@@ -23,14 +23,19 @@ public sealed class VirtualIpPreflight(PhaseContext context)
         var machines = await settings.MachinesAsync(proposal.From, cancellationToken);
         var nodes = await admin.ListAsync<Node>(null, null, cancellationToken);
         var services = await admin.ListAsync<Service>(null, null, cancellationToken);
-        var next = new LocalSettings(context.Directory).Plan(proposal.To).Config;
+        var local = new LocalSettings(context.Directory);
+        var next = local.Plan(proposal.To).Config;
         var former = IPAddress.TryParse(change.From, out var address) ? address : null;
         if (Problems(former, next, machines, nodes.Items, services.Items).FirstOrDefault() is { } problem)
         {
             throw new PhaseException($"virtualIP cannot be changed: {problem}");
         }
 
-        await new VirtualIpCheck(context.Directory, context.Time).EnsureUsableAsync(next, cancellationToken);
+        await new VirtualIpCheck(context.Directory, context.Time).EnsureUsableAsync(
+            next,
+            local.RestoresVirtualIP(next),
+            cancellationToken
+        );
     }
 
     internal static IEnumerable<string> Problems(

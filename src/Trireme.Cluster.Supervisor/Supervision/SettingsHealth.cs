@@ -43,7 +43,10 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
     public async Task CheckBeforeAsync(SettingsPlan plan, CancellationToken cancellationToken)
     {
         var config = plan.Config;
-        if (config.IsNode && plan.Changed.Exists(setting => setting.Restarts.Contains(MachineComponents.Kubelet)))
+        var mayRestartKubelet =
+            plan.ChangesVirtualIP
+            || plan.Changed.Exists(setting => setting.Restarts.Contains(MachineComponents.Kubelet));
+        if (config.IsNode && mayRestartKubelet)
         {
             var (disk, capacity) = (new DriveInfo(directory.Root), MachineResources.Capacity());
             foreach (var key in plan.Undo.Changed)

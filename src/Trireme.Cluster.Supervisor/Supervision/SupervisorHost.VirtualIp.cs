@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Settings;
@@ -56,28 +57,35 @@ public sealed partial class SupervisorHost
             throw new PhaseException("a virtual IP needs the package keepalived: install it on every server");
         }
 
-        await AddressCheck.EnsureUsableAsync(next, cancellationToken);
         if (next is { IsServer: true, VirtualIP: { } address })
         {
             AddToCertificate(address);
             await AddressCheck.AwaitCertificatesAsync(address, _pool, cancellationToken);
         }
+
+        await AddressCheck.EnsureUsableAsync(
+            next,
+            new LocalSettings(_directory).RestoresVirtualIP(next),
+            cancellationToken
+        );
     }
 
     // While servers disagree, the holders of both addresses send clients to every API server.
     private void AddToCertificate(IPAddress address)
     {
+        var pki = new PkiDirectory(_directory.Pki, _time, _logger);
+        using var present = PemKeyPair.TryLoad(pki.PathOf(ServerCertificates.ApiServer))?.ToCertificate();
+        var alternatives = present?.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault();
+        var kept = alternatives?.EnumerateIPAddresses().ToList() ?? [];
         var names = _config.CertificateNames();
         var leaves = ServerCertificates.For(
             names with
             {
-                EndpointAddresses = [.. names.EndpointAddresses, address],
+                EndpointAddresses = [.. names.EndpointAddresses, .. kept, address],
             },
             _config.HoldsStore
         );
-        new PkiDirectory(_directory.Pki, _time, _logger).EnsureLeaves(
-            leaves.Where(leaf => leaf.Name == ServerCertificates.ApiServer)
-        );
+        pki.EnsureLeaves(leaves.Where(leaf => leaf.Name == ServerCertificates.ApiServer));
     }
 
     /// <summary>Reloads the configuration, and serves its virtual IP in place of the former one.</summary>
@@ -89,6 +97,7 @@ public sealed partial class SupervisorHost
             await former.StopAsync(cancellationToken);
         }
 
+        var formerAddress = _config.VirtualIP;
         await ReleaseAsync(_config, cancellationToken);
         if (MachineConfig.Update(_directory, WithKeepalivedIfNeeded) is { SpeaksVrrp: true } next)
         {
@@ -96,6 +105,13 @@ public sealed partial class SupervisorHost
         }
 
         Reload();
+
+        // A new controlPlaneEndpoint in the same change renews the certificate, while others still serve this address.
+        if (formerAddress is not null)
+        {
+            AddToCertificate(formerAddress);
+        }
+
         try
         {
             _balancer?.MoveTo(_config.VirtualIP);

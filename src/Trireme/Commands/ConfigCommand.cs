@@ -86,6 +86,11 @@ internal static class ConfigCommand
         }
 
         var translation = new K3sTranslation(k3s, parsed.RootCommandResult.Command);
+        if (!translation.IsRecognized && dropIns.Count == 0)
+        {
+            return Migrate(yaml, InputFile.NameOf(path));
+        }
+
         foreach (var omission in translation.Omissions)
         {
             await Console.Error.WriteLineAsync(TerminalText.Escape($"Not translated: {omission}"));

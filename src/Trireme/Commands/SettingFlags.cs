@@ -55,8 +55,9 @@ internal sealed class SettingFlags(params string[] keys)
 
         try
         {
-            // Released scripts may pass these in spellings that a file may not use, such as 10.42.1.0/16.
-            return key is "podCIDR" or "serviceCIDR" or "controlPlaneEndpoint"
+            // Released scripts may pass these in spellings that a file may not use, such as 10.42.1.0/16 or [fd00::1].
+            var isIPv6Address = key == MachineConfig.VirtualIPKey && text.Contains(':', StringComparison.Ordinal);
+            return isIPv6Address || key is "podCIDR" or "serviceCIDR" or "controlPlaneEndpoint"
                 ? MachineConfig.ParseWishes(null, "").WithValue(key, text).ValueOf(key)
                 : MachineConfig.Normalize(key, text);
         }

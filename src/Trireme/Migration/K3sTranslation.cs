@@ -44,6 +44,7 @@ internal sealed class K3sTranslation
     {
         (_k3s, _root) = (k3s, root);
         _omissions.AddRange(k3s.Unreadable);
+        var given = k3s.Keys;
 
         // The file does not say whether it is for a server or an agent, but only servers know these.
         if (k3s.Keys.Any(IsServerOption))
@@ -61,6 +62,7 @@ internal sealed class K3sTranslation
         TranslateFlags("kubelet-arg", "kubelet", "kubeletArgs");
         TranslateFlags("kube-proxy-arg", "proxy", "proxyArgs");
         TranslateFlags("etcd-arg", "etcd", "etcdArgs");
+        IsRecognized = given.Count > k3s.Keys.Count || given.Any(key => K3sAdvice.For(key) is not null);
         foreach (var key in k3s.Keys)
         {
             Omit(key, K3sAdvice.For(key) ?? K3sAdvice.Default);
@@ -69,6 +71,9 @@ internal sealed class K3sTranslation
         var combined = MachineConfig.ParseWishes(null, "").WithValues(_settings);
         _omissions.AddRange(combined.Contradictions().Select(problem => $"edit the result: {problem}"));
     }
+
+    /// <summary>Whether any key is a known option of k3s.</summary>
+    public bool IsRecognized { get; }
 
     /// <summary>What was not translated, and what to do instead. It has names, and no values.</summary>
     public IReadOnlyList<string> Omissions => _omissions;
@@ -143,7 +148,10 @@ internal sealed class K3sTranslation
         Set("node-taint", "schedulable", isReserved > 0 ? "false" : null);
         AddFlag("node-taint", "kubelet", "kubeletArgs", "register-with-taints", string.Join(',', taints));
         AddFlag("resolv-conf", "kubelet", "kubeletArgs", "resolv-conf", _k3s.Take("resolv-conf"));
-        Set("embedded-registry", "imageMirror", _k3s.TakeSwitch("embedded-registry") ? "true" : null);
+        if (_k3s.Keys.Contains("embedded-registry"))
+        {
+            Set("embedded-registry", "imageMirror", _k3s.TakeSwitch("embedded-registry") ? "true" : "false");
+        }
     }
 
     private void TranslateNetwork()
@@ -222,8 +230,14 @@ internal sealed class K3sTranslation
         }
 
         Set("etcd-snapshot-retention", "snapshotKeep", _k3s.Take("etcd-snapshot-retention"));
-        if (!_k3s.TakeSwitch("etcd-s3") || _k3s.Take("etcd-s3-bucket") is not { } bucket)
+        var usesS3 = _k3s.TakeSwitch("etcd-s3");
+        if (!usesS3 || _k3s.Take("etcd-s3-bucket") is not { } bucket)
         {
+            if (usesS3)
+            {
+                Omit("etcd-s3", "set snapshotTarget, as the files name no bucket");
+            }
+
             Set("etcd-snapshot-dir", "snapshotTarget", _k3s.Take("etcd-snapshot-dir"));
             return;
         }

@@ -126,8 +126,12 @@ public sealed class SettingsFollowerTests : IAsyncDisposable
         await _machine.SetAsync("maxPods: 70");
         await StoreAsync(new(snapshot));
 
-        var publisher = new SettingsPublisher(_machine.Directory, _api, TimeProvider.System);
-        var restored = _machine.Local.Plan((await publisher.KeepVirtualIPAsync(_stop.Token)).Current).Config;
+        // The restore runs on a new machine, and this one follows.
+        using var restoring = new SettingsMachine();
+        var publisher = new SettingsPublisher(restoring.Directory, _api, TimeProvider.System);
+        var inSnapshot = snapshot.Values.GetValueOrDefault("virtualIP", "");
+        var record = await publisher.KeepVirtualIPAsync("10.0.0.102", inSnapshot, _stop.Token);
+        var restored = _machine.Local.Plan(record.Current).Config;
 
         Assert.Equal("10.0.0.102", restored.ValueOf("virtualIP"));
         Assert.Equal(snapshot.Values.GetValueOrDefault("maxPods"), restored.MaxPods);

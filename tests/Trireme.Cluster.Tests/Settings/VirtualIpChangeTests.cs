@@ -118,6 +118,8 @@ public sealed class VirtualIpChangeTests
 
         machine.FailsHealthCheck = false;
         var revision = await machine.SetAsync("virtualIP: 10.0.0.101");
+        Assert.True(machine.Local.RestoresVirtualIP(s_next with { VirtualIP = s_former }));
+        Assert.False(machine.Local.RestoresVirtualIP(s_next));
         Assert.Null(
             await machine.ApplyAsync(SettingsProposal.Rollback(new(revision, Previous: SettingsRevision.Initial)).To)
         );

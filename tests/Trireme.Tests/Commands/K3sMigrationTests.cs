@@ -122,7 +122,8 @@ public sealed class K3sMigrationTests : IDisposable
     [Theory]
     [InlineData("apiVersion: trireme.dev/v1alpha1\nkind: MachineConfig\nmaxPods: 60", "maxPods: \"60\"")]
     [InlineData("maxPods: 60\ndisable: dns", "must have apiVersion")]
-    public async Task A_file_of_Trireme_is_not_taken_for_one_of_k3s(string yaml, string expected)
+    [InlineData("replicas: 3", "must have apiVersion")]
+    public async Task Another_file_is_not_taken_for_one_of_k3s(string yaml, string expected)
     {
         Write("config.yaml", yaml);
 
