@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;
