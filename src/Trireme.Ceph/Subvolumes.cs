@@ -154,7 +154,7 @@ public sealed class Subvolumes(CephClient ceph) : IVolumeStore
 
     private async Task RemoveInternalSnapshotsAsync(string name, CancellationToken cancellationToken)
     {
-        var snapshots = await ceph.QueryAsync(Command("snapshot list", name), cancellationToken);
+        var snapshots = await ceph.QueryAsync(Command("snapshot ls", name), cancellationToken);
         foreach (var snapshot in snapshots.EnumerateArray().Select(entry => entry.GetProperty("name").GetString()!))
         {
             if (!snapshot.StartsWith(SnapshotHandle.Prefix, StringComparison.Ordinal))

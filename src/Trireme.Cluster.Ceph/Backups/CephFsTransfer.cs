@@ -38,7 +38,7 @@ internal sealed class CephFsTransfer(CephClient ceph, TemporaryMount mount, Time
 
     public async Task<List<string>> ListSnapshotsAsync(VolumeHandle volume, CancellationToken cancellationToken)
     {
-        var command = new CephCommand("fs subvolume snapshot list")
+        var command = new CephCommand("fs subvolume snapshot ls")
         {
             ["vol_name"] = CephNames.FileSystem,
             ["sub_name"] = volume.Name,
