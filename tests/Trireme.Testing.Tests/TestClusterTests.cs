@@ -8,6 +8,9 @@ using static Trireme.Testing.Tests.Objects;
 
 namespace Trireme.Testing.Tests;
 
+// Fifty clusters that start at once starve the TLS handshakes of other tests on a slow host.
+[CollectionDefinition(nameof(TestClusterTests), DisableParallelization = true)]
+[Collection(nameof(TestClusterTests))]
 public sealed class TestClusterTests
 {
     private const string Deployment = """
