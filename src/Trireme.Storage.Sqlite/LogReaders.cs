@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using Microsoft.Data.Sqlite;
+using Trireme.Primitives;
 
 namespace Trireme.Storage.Sqlite;
 
@@ -36,7 +37,7 @@ internal sealed class LogReaders : IDisposable
         LogReader reader;
         try
         {
-            reader = await _idle.Reader.ReadAsync(cancellationToken);
+            reader = await _idle.Reader.TakeAsync(cancellationToken);
         }
         catch (ChannelClosedException)
         {

@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 using Trireme.ApiServer.Requests;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.CustomResources;
@@ -66,7 +67,7 @@ internal sealed class CustomResourceController(
         {
             while (true)
             {
-                await _wake.Reader.ReadAsync(cancellationToken);
+                await _wake.Reader.TakeAsync(cancellationToken);
                 if (!await TrySyncAsync(cancellationToken))
                 {
                     await Task.Delay(s_retry, time, cancellationToken);

@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
+using Trireme.Primitives;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Requests;
@@ -61,7 +62,7 @@ internal sealed class ChangeLoop(IResourceReader reader, TimeProvider time, ILog
         {
             try
             {
-                await _wake.Reader.ReadAsync(cancellationToken);
+                await _wake.Reader.TakeAsync(cancellationToken);
                 await work(cancellationToken);
             }
             catch (Exception e)

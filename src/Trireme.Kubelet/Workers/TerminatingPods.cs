@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
+using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Workers;
 
@@ -20,7 +21,7 @@ internal sealed class TerminatingPods
             while (!stopping.IsCompleted)
             {
                 await refresh();
-                await Task.WhenAny(stopping, changes.Reader.ReadAsync().AsTask());
+                await Task.WhenAny(stopping, changes.Reader.TakeAsync(CancellationToken.None).AsTask());
             }
         }
         finally

@@ -4,6 +4,7 @@ using System.Threading.Channels;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Links;
 using Trireme.Lab.Readiness;
+using Trireme.Primitives;
 
 namespace Trireme.Lab.Cables;
 
@@ -101,7 +102,7 @@ public sealed partial class FrameRelay : IAsyncDisposable
                 await Task.Delay(left, time, cancellationToken);
             }
 
-            Send((await _held.Reader.ReadAsync(CancellationToken.None)).Frame);
+            Send((await _held.Reader.TakeAsync(CancellationToken.None)).Frame);
         }
     }
 

@@ -41,7 +41,6 @@ public sealed class JobDeathTests
     {
         await using var bench = new JobBench();
         var writes = 0;
-        var isDead = false;
 
         // Whether the controller is dead for this request; the test itself writes the status of pods only.
         Exception? Die(ApiCall call, bool now)
@@ -51,8 +50,8 @@ public sealed class JobDeathTests
                 return null;
             }
 
-            isDead |= now && Interlocked.Increment(ref writes) == write;
-            return isDead ? new ApiUnavailableException("dead") : null;
+            var count = now ? Interlocked.Increment(ref writes) : Volatile.Read(ref writes);
+            return count >= write ? new ApiUnavailableException("dead") : null;
         }
 
         bench.Harness.Api.Intercept = call => Die(call, now: !done);
@@ -61,13 +60,13 @@ public sealed class JobDeathTests
         await bench.Harness.StartAsync();
         await bench.CreateAsync(new JobSpec { Completions = 3, Parallelism = 3 });
 
-        var fails = true;
+        var (fails, hasTakenOver) = (true, false);
         for (var round = 0; round < 4000 && bench.Job?.IsFinished() != true; round++)
         {
-            if (isDead)
+            if (!hasTakenOver && Volatile.Read(ref writes) >= write)
             {
                 await bench.Harness.EndTermAsync();
-                (bench.Harness.Api.Intercept, bench.Harness.Api.LoseAnswer, isDead) = (null, null, false);
+                (bench.Harness.Api.Intercept, bench.Harness.Api.LoseAnswer, hasTakenOver) = (null, null, true);
                 bench.Harness.StartTerm();
             }
 
