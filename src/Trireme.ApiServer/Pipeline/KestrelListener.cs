@@ -24,6 +24,8 @@ internal sealed class KestrelListener : IListener
     {
         _halts = new HaltWatch(time);
         _halted = new HaltedConnections(_halts);
+        var logger = loggers.CreateLogger<KestrelListener>();
+        _halts.Resumed += () => logger.LogWarning("The process was stopped for over 2 s: closing its connections, whose requests may be stale");
         var builder = Listening.CreateBuilder(loggers, time);
         builder.Services.AddHttpForwarder();
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = Timeout.InfiniteTimeSpan);
