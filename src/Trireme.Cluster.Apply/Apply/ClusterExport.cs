@@ -1,5 +1,4 @@
 using Trireme.Api;
-using Trireme.Api.Corefiles;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Sections;
@@ -41,21 +40,21 @@ public sealed class ClusterExport(SectionContext context)
                 live.Values[$"{key}@{member.Name}"] = value;
             }
 
+            _warnings.AddRange(
+                own.OtherFiles.Select(file =>
+                    $"{file} on {member.Name} is not exported: copy it to a new host yourself"
+                )
+            );
             var hasOwnDirectory = own.DataDirectory.Length > 0 && !context.IsLab;
             machines.Add(new(member.Name, member.Role, address, hasOwnDirectory ? own.DataDirectory : null));
         }
 
         _warnings.AddRange(Omissions(live, members, config.Name));
-        if (File.Exists(directory.EncryptionConfig))
-        {
-            _warnings.Add("encryption.yaml is not exported: copy it to the servers of a new cluster yourself");
-        }
 
-        if (await client.FindAsync<ConfigMap>(DnsSettings.Namespace, DnsSettings.ConfigMaps[1], stop) is not null)
+        // That ConfigMap then belongs to the user's own CoreDNS.
+        if (!config.Runs(BuiltIn.Dns))
         {
-            _warnings.Add(
-                $"the ConfigMap {DnsSettings.ConfigMaps[1]} is not exported: move its settings to dns.custom"
-            );
+            live.Values.Keys.Where(DnsSection.Kubeadm.Has).ToList().ForEach(key => live.Values.Remove(key));
         }
 
         var exported = new ClusterFileWriter(live, options).Write(machines);

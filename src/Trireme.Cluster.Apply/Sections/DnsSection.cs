@@ -4,44 +4,65 @@ using Trireme.Api.Documents;
 
 namespace Trireme.Cluster.Sections;
 
-/// <summary>The ConfigMap <c>coredns-custom</c>.</summary>
-internal sealed partial class DnsSection() : ClusterSection("dns", "Cluster DNS", Custom)
+/// <summary>The ConfigMaps <c>coredns-custom</c> and <c>coredns</c>.</summary>
+internal sealed partial class DnsSection() : ClusterSection("dns", "Cluster DNS", Custom, Kubeadm)
 {
     public static SectionField Custom { get; } =
-        new(
+        Declare(
             "dns.custom",
             "The keys of the ConfigMap coredns-custom, such as corp.server or main.override, in CoreDNS's syntax",
+            "the DNS entry"
+        );
+
+    public static SectionField Kubeadm { get; } =
+        Declare("dns.coredns", "The keys of kubeadm's ConfigMap coredns, such as Corefile", "the coredns entry");
+
+    private IEnumerable<(SectionField Field, string Name)> Maps => Fields.Zip(DnsSettings.ConfigMaps);
+
+    internal override async Task<Dictionary<string, string>> ReadAsync(SectionContext context, CancellationToken stop)
+    {
+        var values = new Dictionary<string, string>();
+        foreach (var (field, name) in Maps)
+        {
+            foreach (var (key, text) in await SystemConfigMap.ReadAsync(context.Client, name, stop))
+            {
+                values[field.KeyOf(key)] = text;
+            }
+        }
+
+        return values;
+    }
+
+    internal override async Task ApplyAsync(
+        SectionContext context,
+        IReadOnlyDictionary<string, string> values,
+        CancellationToken stop
+    )
+    {
+        foreach (var (field, name) in Maps)
+        {
+            var changes = values
+                .Where(entry => field.Has(entry.Key))
+                .ToDictionary(entry => field.EntryOf(entry.Key), entry => entry.Value);
+            if (changes.Count > 0)
+            {
+                await SystemConfigMap.ChangeAsync(context, name, changes, stop);
+            }
+        }
+    }
+
+    private static SectionField Declare(string path, string meaning, string noun) =>
+        new(
+            path,
+            meaning,
             new($$"""{"type":"object","additionalProperties":{{FieldSyntax.TextSchema}}}""", Parse, Write)
         )
         {
-            Noun = "the DNS entry",
+            Noun = noun,
             IsHidden = true,
             Respell = value => string.IsNullOrWhiteSpace(value) ? "" : value,
             InLab = (entries, _) => entries.Where(entry => AsksNoServer(entry.Key, entries)),
         };
-
-    private static string MapName => DnsSettings.ConfigMaps[0];
-
-    internal override async Task<Dictionary<string, string>> ReadAsync(
-        SectionContext context,
-        CancellationToken stop
-    ) =>
-        (await SystemConfigMap.ReadAsync(context.Client, MapName, stop)).ToDictionary(
-            entry => Custom.KeyOf(entry.Key),
-            entry => entry.Value
-        );
-
-    internal override Task ApplyAsync(
-        SectionContext context,
-        IReadOnlyDictionary<string, string> values,
-        CancellationToken stop
-    ) =>
-        SystemConfigMap.ChangeAsync(
-            context,
-            MapName,
-            values.ToDictionary(entry => Custom.EntryOf(entry.Key), entry => entry.Value),
-            stop
-        );
 
     private static Dictionary<string, string> Parse(ApiNode node, string baseDirectory)
     {

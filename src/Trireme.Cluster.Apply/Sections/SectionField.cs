@@ -49,6 +49,8 @@ public sealed record SectionField(string Path, string Meaning, FieldSyntax Synta
     /// <summary>The one spelling of a value, which is empty for the default.</summary>
     internal string Canonical(string value) => Respell(value) is var usual && usual != Default ? usual : "";
 
+    internal bool Has(string key) => key.Split('/', '@')[0] == Path;
+
     internal string KeyOf(string entry = "", string? host = null) => FileKey.Of(Path, entry, host);
 
     internal string EntryOf(string key) => FileKey.WithoutHost(key)[Path.Length..] is ['/', .. var entry] ? entry : "";

@@ -13,7 +13,7 @@ public static class SectionTable
 
     /// <summary>The field of any key, also of a setting; null for a key of a newer version.</summary>
     internal static SectionField? Find(string key) =>
-        IsSetting(key) ? SettingFields.Find(key) : Fields.FirstOrDefault(field => field.Path == key.Split('/', '@')[0]);
+        IsSetting(key) ? SettingFields.Find(key) : Fields.FirstOrDefault(field => field.Has(key));
 
     /// <summary>The entries of each field and host, in a fixed order.</summary>
     internal static IEnumerable<(SectionField Field, string? Host, SortedDictionary<string, string> Entries)> Group(

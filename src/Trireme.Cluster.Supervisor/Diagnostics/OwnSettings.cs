@@ -7,6 +7,9 @@ namespace Trireme.Cluster.Diagnostics;
 /// <param name="Values">The machine settings whose value it does not inherit. None is secret.</param>
 public sealed record OwnSettings(string DataDirectory, Dictionary<string, string> Values)
 {
+    /// <summary>The hand-written files that no setting describes, relative to the data directory.</summary>
+    public IReadOnlyList<string> OtherFiles { get; set; } = [];
+
     public static OwnSettings Read(MachineDirectory directory)
     {
         var local = new LocalSettings(directory);
@@ -29,8 +32,20 @@ public sealed record OwnSettings(string DataDirectory, Dictionary<string, string
             }
         }
 
-        return new(directory.Root, values);
+        return new(directory.Root, values) { OtherFiles = ListOtherFiles(directory) };
     }
+
+    private static List<string> ListOtherFiles(MachineDirectory directory) =>
+        [
+            .. new[] { directory.Manifests, directory.ContainerdDropIns }
+                .Where(Directory.Exists)
+                .SelectMany(Directory.GetFiles)
+                .Except([directory.Within(ClusterSetting.Find(ClusterSetting.ContainerdKey)!.FileName!)])
+                .Append(directory.EncryptionConfig)
+                .Where(File.Exists)
+                .Select(path => Path.GetRelativePath(directory.Root, path))
+                .Order(StringComparer.Ordinal),
+        ];
 
     private static bool IsOfMachine(ClusterSetting setting) =>
         setting

@@ -1,4 +1,5 @@
 using Trireme.Cluster.Apply;
+using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Members;
 using Trireme.Cluster.Packaging;
 using Trireme.Cluster.Sections;
@@ -11,6 +12,8 @@ namespace Trireme.Cluster.Tests.Apply;
 
 public class ClusterExportTests
 {
+    private const string Corefile = ".:53 {\n    forward . 192.0.2.54\n}\n";
+
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
@@ -55,6 +58,22 @@ public class ClusterExportTests
             rebuilt.Machine.Config is { Zone: "007", ImageMirror: true, NotifyWebhook: "https://hook.example/planted" }
         );
         Assert.Equal("by hand\n", rebuilt.Machine.Policy);
+        Assert.Equal(Corefile, Assert.Single(await SystemConfigMap.ReadAsync(rebuilt.Api, "coredns", Stop)).Value);
+        Assert.Equal(["a.server"], (await SystemConfigMap.ReadAsync(rebuilt.Api, "coredns-custom", Stop)).Keys);
+    }
+
+    [Fact]
+    public async Task A_machine_names_the_files_that_no_setting_describes()
+    {
+        await using var cluster = await ByHandAsync();
+        var directory = cluster.Machine.Directory;
+        string[] handWritten = ["containerd.d/10-own.toml", "encryption.yaml", "manifests/web.yaml"];
+        foreach (var file in handWritten.Append("containerd.d/50-cluster.toml"))
+        {
+            PrivateFile.Write(directory.Within(file), "text");
+        }
+
+        Assert.Equal(handWritten, OwnSettings.Read(directory).OtherFiles);
     }
 
     [Fact]
@@ -139,6 +158,7 @@ public class ClusterExportTests
             new() { ["a.server"] = "a.example {\r\n\tforward . 192.0.2.53 \r\n}" },
             Stop
         );
+        await SystemConfigMap.ChangeAsync(cluster.Context, "coredns", new() { ["Corefile"] = Corefile }, Stop);
         return cluster;
     }
 }
