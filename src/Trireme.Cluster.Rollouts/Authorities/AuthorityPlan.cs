@@ -8,6 +8,10 @@ namespace Trireme.Cluster.Authorities;
 /// <param name="Authorities">By their names in <see cref="PkiDirectory"/>.</param>
 public sealed record AuthorityPlan(int Revision, IReadOnlyDictionary<string, AuthorityTrust> Authorities)
 {
+    /// <summary>Whether the operator's last request was to stop the rotation. Only the status uses it.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsCancelled { get; init; }
+
     /// <summary>Whether no further revision is needed.</summary>
     [JsonIgnore]
     public bool IsSettled => Authorities.Values.All(a => a.IsSettled);

@@ -13,7 +13,9 @@ internal static class AuthorityPlanner
     public static AuthorityPlan? Next(AuthorityPlan plan, bool isTakenUp)
     {
         var next = plan.Authorities.ToDictionary(a => a.Key, a => Next(a.Value, isTakenUp));
-        return next.Values.All(t => t is null) ? null : new AuthorityPlan(plan.Revision + 1, next.ToDictionary(n => n.Key, n => n.Value ?? Learn(plan.Authorities[n.Key], isTakenUp)));
+        return next.Values.All(t => t is null)
+            ? null
+            : plan with { Revision = plan.Revision + 1, Authorities = next.ToDictionary(n => n.Key, n => n.Value ?? Learn(plan.Authorities[n.Key], isTakenUp)) };
     }
 
     /// <summary>Stops with the CA that signs now. Only a new CA that has never signed loses its trust.</summary>

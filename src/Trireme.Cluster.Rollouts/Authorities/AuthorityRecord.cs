@@ -27,18 +27,10 @@ internal sealed class AuthorityRecord(IApiClient client)
 
     /// <summary>Changes what is wanted of each CA.</summary>
     /// <exception cref="PhaseException">No rotation was ever started.</exception>
-    public async Task ChangeAsync(Func<AuthorityTrust, AuthorityTrust> change, CancellationToken cancellationToken)
-    {
-        while (await ReadAsync(cancellationToken) is ({ } plan, { } version))
-        {
-            if (await WriteAsync(plan with { Authorities = plan.Authorities.ToDictionary(a => a.Key, a => change(a.Value)) }, version, cancellationToken))
-            {
-                return;
-            }
-        }
+    public Task ChangeAsync(Func<AuthorityTrust, AuthorityTrust> change, CancellationToken cancellationToken) => ChangeAsync(change, isCancelled: false, cancellationToken);
 
-        throw new PhaseException("No CA rotation has been started: run 'trireme certs rotate-ca' to start one");
-    }
+    /// <inheritdoc cref="AuthorityPlanner.Cancel"/>
+    public Task CancelAsync(CancellationToken cancellationToken) => ChangeAsync(AuthorityPlanner.Cancel, isCancelled: true, cancellationToken);
 
     public static string ToJson(AuthorityPlan plan) => JsonSerializer.Serialize(plan, AuthorityPlanJson.Default.AuthorityPlan);
 
@@ -59,4 +51,18 @@ internal sealed class AuthorityRecord(IApiClient client)
 
     /// <exception cref="ConfigurationException">The plan is damaged.</exception>
     public static (AuthorityPlan Plan, string Version)? In(ConfigMap? map) => map is null ? null : (Parse(RolloutTopic.Rotation.TextIn(map) ?? ""), map.Metadata.ResourceVersion!);
+
+    private async Task ChangeAsync(Func<AuthorityTrust, AuthorityTrust> change, bool isCancelled, CancellationToken cancellationToken)
+    {
+        while (await ReadAsync(cancellationToken) is ({ } plan, { } version))
+        {
+            var changed = plan with { Authorities = plan.Authorities.ToDictionary(a => a.Key, a => change(a.Value)), IsCancelled = isCancelled };
+            if (await WriteAsync(changed, version, cancellationToken))
+            {
+                return;
+            }
+        }
+
+        throw new PhaseException("No CA rotation has been started: run 'trireme certs rotate-ca' to start one");
+    }
 }

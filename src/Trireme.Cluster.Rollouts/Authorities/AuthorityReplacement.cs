@@ -72,7 +72,7 @@ public sealed class AuthorityReplacement(IApiClient admin, PkiDirectory pki, Wit
         }
 
         await new AuthorityKeys(admin, pki).AddAsync(keys, cancellationToken);
-        if (!await _record.WriteAsync(plan, present?.Version, cancellationToken))
+        if (!await _record.WriteAsync(plan with { IsCancelled = false }, present?.Version, cancellationToken))
         {
             throw new PhaseException("A server updated the CA rotation at the same time: run this command again");
         }

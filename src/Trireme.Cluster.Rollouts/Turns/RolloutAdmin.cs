@@ -85,7 +85,7 @@ public sealed class RolloutAdmin(IApiClient client, TimeProvider time)
                 );
                 break;
             case { Kind: Rollout.CaRotation }:
-                await new AuthorityRecord(client.Confirmed()).ChangeAsync(AuthorityPlanner.Cancel, cancellationToken);
+                await new AuthorityRecord(client.Confirmed()).CancelAsync(cancellationToken);
                 progress("Cancelled the CA rotation. The CAs that sign now stay in use, and no kubeconfig is lost.");
                 break;
             case var rollout:

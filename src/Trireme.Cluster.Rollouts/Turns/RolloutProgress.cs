@@ -47,7 +47,12 @@ internal static class RolloutProgress
             Id = $"ca-{plan.Revision}",
             Kind = Rollout.CaRotation,
             Cause = $"revision {plan.Revision}: {RotationProgress.Describe(plan)}",
-            State = plan.IsSettled ? RolloutState.Done : RolloutState.Running,
+            State = plan switch
+            {
+                { IsSettled: false } => RolloutState.Running,
+                { IsCancelled: true } => RolloutState.Cancelled,
+                _ => RolloutState.Done,
+            },
         };
 
     /// <summary>With a turn for each machine. It lasts until all of them have applied the last revision.</summary>
@@ -58,8 +63,8 @@ internal static class RolloutProgress
                 ? new Turn(machine.Name) { Phase = TurnPhase.Acting, Message = machine.Trouble }
                 : new Turn(machine.Name) { Phase = TurnPhase.Done }
         );
-        var isDone = plan.IsSettled && awaited.Count == 0;
-        return Of(plan) with { State = isDone ? RolloutState.Done : RolloutState.Running, Turns = [.. turns] };
+        var rollout = Of(plan) with { Turns = [.. turns] };
+        return awaited.Count == 0 ? rollout : rollout with { State = RolloutState.Running };
     }
 
     private static Turn TurnOf(UpgradeMachine machine, UpgradeOrder order, List<UpgradeTurn> left)

@@ -211,6 +211,30 @@ public sealed class RolloutEngineTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_cancelled_rotation_is_shown_as_cancelled_and_the_next_one_is_not()
+    {
+        await StartAsync(Rollout.CaRotation);
+        await _cluster.RunAsync(1);
+        await Admin.CancelAsync(force: false, _ => { }, Token);
+        Assert.Equal(RolloutState.Cancelled, await FinishAsync());
+
+        var replacement = new AuthorityReplacement(_cluster.Api, OpenPki(), null, _cluster.Time);
+        await replacement.BeginAsync([PkiDirectory.ClusterCa], keepsFormer: true, Token);
+        Assert.Equal(RolloutState.Done, await FinishAsync());
+
+        async Task<RolloutState> FinishAsync()
+        {
+            for (var step = 0; step < 4; step++)
+            {
+                await ApplyEverywhereAsync(s_nodes);
+                await _cluster.RunAsync(1);
+            }
+
+            return (await FirstAsync()).State;
+        }
+    }
+
+    [Fact]
     public async Task The_cleanup_of_a_rotation_spares_the_keys_of_the_next()
     {
         var pki = CreatePki();
@@ -269,9 +293,11 @@ public sealed class RolloutEngineTests : IAsyncDisposable
 
     private async Task<Rollout> FirstAsync() => (await Admin.ReadAsync(Token)).Rollouts[0];
 
+    private PkiDirectory OpenPki() => new(_cluster["server-1"].Data.Pki, _cluster.Time, NullLogger.Instance);
+
     private PkiDirectory CreatePki()
     {
-        var pki = new PkiDirectory(_cluster["server-1"].Data.Pki, _cluster.Time, NullLogger.Instance);
+        var pki = OpenPki();
         pki.EnsureAuthorities();
         new EncryptionKeyFile(pki.PathOf(PkiDirectory.EncryptionKey)).Add(new byte[32]);
         return pki;
