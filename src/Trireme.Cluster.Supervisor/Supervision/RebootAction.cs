@@ -17,8 +17,8 @@ internal sealed class RebootAction(MachineDirectory directory, MachineReboot? re
     /// <summary>Gives up the virtual IP and elected roles, runs its argument, and takes part again after it.</summary>
     public required Func<Func<Task>, CancellationToken, Task> WithoutRolesAsync { get; init; }
 
-    /// <summary>Waits a limited time for the machine to be healthy, and returns why it is not.</summary>
-    public required Func<CancellationToken, Task<string?>> ProveHealthAsync { get; init; }
+    /// <summary>Waits a limited time for the machine to be healthy.</summary>
+    public required Func<CancellationToken, Task<TurnOutcome>> ProveHealthAsync { get; init; }
 
     public string Kind => Rollout.Reboot;
 
@@ -51,10 +51,8 @@ internal sealed class RebootAction(MachineDirectory directory, MachineReboot? re
         if (turn.Boot != boot)
         {
             // A cold start can take longer than the restart for which the check is timed.
-            var isHealthy = await ProveHealthAsync(cancellationToken) is null;
-            return !isHealthy && await ProveHealthAsync(cancellationToken) is { } trouble
-                ? TurnOutcome.Failed(trouble)
-                : TurnOutcome.Done;
+            var first = await ProveHealthAsync(cancellationToken);
+            return first == TurnOutcome.Done ? first : await ProveHealthAsync(cancellationToken);
         }
 
         if (reboot is null)

@@ -188,11 +188,12 @@ public sealed partial class SupervisorHost
     private UpgradeHands CreateUpgradeHands(IApiClient? client) =>
         new(_directory, () => _config, _chosen, _endpoints, _pool, client, this, _time, _logger);
 
-    /// <summary>Waits up to two minutes for the components, the Node and the etcd member. Returns what fails.</summary>
-    private async Task<string?> ProveHealthAsync(CancellationToken cancellationToken)
+    /// <summary>Waits up to two minutes for the components, the Node and the etcd member.</summary>
+    private async Task<TurnOutcome> ProveHealthAsync(CancellationToken cancellationToken)
     {
         using var client = _config.IsNode ? CreateClient(ServerCertificates.KubeletClient) : null;
-        return await CreateUpgradeHands(client).ProveAsync(cancellationToken);
+        var trouble = await CreateUpgradeHands(client).ProveAsync(cancellationToken);
+        return trouble is null ? TurnOutcome.Done : TurnOutcome.Failed(trouble);
     }
 
     private async Task WithoutRolesAsync(Func<Task> action, CancellationToken cancellationToken)

@@ -243,7 +243,7 @@ internal sealed class SteppedCluster : IAsyncDisposable
             {
                 Window = () => _cluster.Window,
                 WithoutRolesAsync = (action, _) => action(),
-                ProveHealthAsync = _ => Task.FromResult<string?>(null),
+                ProveHealthAsync = _ => Task.FromResult(TurnOutcome.Done),
             };
             RolloutChannel channel =
                 _name == Witness
