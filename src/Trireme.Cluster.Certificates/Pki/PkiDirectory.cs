@@ -18,6 +18,8 @@ public sealed class PkiDirectory(string root, TimeProvider time, ILogger logger)
     /// <summary>The cluster's authority once more, signed by the one before it; API servers show it with their certificate. There once an authority was replaced.</summary>
     public const string ClusterLink = "ca-link.crt";
 
+    private static readonly Lock s_issuing = new();
+
     /// <summary>Common names of the authorities.</summary>
     public static IReadOnlyDictionary<string, string> Authorities { get; } =
         new Dictionary<string, string> { [ClusterCa] = "kubernetes", [EtcdCa] = "etcd-ca", [FrontProxyCa] = "front-proxy-ca" };
@@ -71,6 +73,8 @@ public sealed class PkiDirectory(string root, TimeProvider time, ILogger logger)
     /// <returns>Names of the certificates that were made.</returns>
     public IReadOnlyList<string> EnsureLeaves(IEnumerable<LeafCertificate> certificates, bool anew = false)
     {
+        // Between the writes of a key and its certificate, another loop would take the pair for damaged and replace it.
+        using var issuing = s_issuing.EnterScope();
         var made = new List<string>();
         foreach (var group in certificates.GroupBy(c => c.Authority))
         {

@@ -3,6 +3,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Cluster.Channels;
 using Trireme.Cluster.Joining;
+using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Reconciling;
 using Trireme.Cluster.Turns;
@@ -13,6 +14,8 @@ namespace Trireme.Cluster.Settings;
 /// <summary>Runs on every server. It keeps the settings record, and the copies that other machines read.</summary>
 internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient admin, TimeProvider time)
 {
+    private const string SnapshotAddressFile = "snapshot-virtual-ip";
+
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_retry = TimeSpan.FromSeconds(2);
 
@@ -49,6 +52,8 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
     /// <summary>Updates the nodes' copy, and returns the record.</summary>
     public async Task<SettingsRecord> PublishAsync(CancellationToken cancellationToken)
     {
+        await ReplaceSnapshotAddressAsync(cancellationToken);
+
         // The record is read after the copy, so that a slow server cannot overwrite a newer copy.
         SettingsRecord? record = null;
         await SettingsSecret
@@ -101,26 +106,12 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
         }
     }
 
-    /// <summary>Makes this server's virtual IP the cluster's. A snapshot may hold one that was given up since.</summary>
-    /// <param name="own">The address of this server.</param>
+    /// <summary>Makes this server's virtual IP the restored cluster's. The snapshot's may have been given up since.</summary>
+    /// <remarks>It leaves a note for the supervisor, because the restore may be killed once etcd is replaced.</remarks>
+    /// <param name="directory">The restoring server, while its API server is stopped.</param>
     /// <param name="inSnapshot">The address that the cluster had at the time of the snapshot.</param>
-    /// <param name="cancellationToken">Ends the update.</param>
-    public Task<SettingsRecord> KeepVirtualIPAsync(string own, string inSnapshot, CancellationToken cancellationToken)
-    {
-        const string Key = MachineConfig.VirtualIPKey;
-        return SettingsSecret
-            .OfServers(admin)
-            .UpdateAsync(record => Task.FromResult(Keep(record ?? Seed())), cancellationToken);
-
-        SettingsRecord Keep(SettingsRecord record) =>
-            own != (record.Current.Values.GetValueOrDefault(Key) ?? inSnapshot)
-                ? record with
-                {
-                    Current = record.Current.With(Key, own),
-                    Previous = record.Previous?.With(Key, own),
-                }
-                : record;
-    }
+    public static void KeepVirtualIP(MachineDirectory directory, string inSnapshot) =>
+        PrivateFile.Write(directory.Within(SnapshotAddressFile), inSnapshot, durable: true);
 
     public SettingsRecord Seed()
     {
@@ -138,6 +129,43 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
         return new(revision);
     }
 
+    private async Task ReplaceSnapshotAddressAsync(CancellationToken cancellationToken)
+    {
+        const string Key = MachineConfig.VirtualIPKey;
+        var note = directory.Within(SnapshotAddressFile);
+        if (await ReadNoteAsync() is not { } inSnapshot)
+        {
+            return;
+        }
+
+        var own = _local.Config.ValueOf(Key);
+        await SettingsSecret
+            .OfServers(admin)
+            .UpdateAsync(record => Task.FromResult(Keep(record ?? Seed())), cancellationToken);
+        File.Delete(note);
+
+        async Task<string?> ReadNoteAsync()
+        {
+            try
+            {
+                return File.Exists(note) ? await File.ReadAllTextAsync(note, cancellationToken) : null;
+            }
+            catch (FileNotFoundException)
+            {
+                return null; // The supervisor and the restore both publish, and the other was faster.
+            }
+        }
+
+        SettingsRecord Keep(SettingsRecord record) =>
+            own != (record.Current.Values.GetValueOrDefault(Key) ?? inSnapshot)
+                ? record with
+                {
+                    Current = record.Current.With(Key, own),
+                    Previous = record.Previous?.With(Key, own),
+                }
+                : record;
+    }
+
     private async Task RoundAsync(CancellationToken cancellationToken)
     {
         var record = await PublishAsync(cancellationToken);
@@ -153,7 +181,10 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
         }
 
         await SettleAbandonedAsync(record, cancellationToken);
-        await UpdateObjectsAsync(record.Current, config, cancellationToken);
+
+        // A rollout that has just ended makes the record outdated.
+        var latest = record.Pending is null ? record : await EnsureAsync(cancellationToken);
+        await UpdateObjectsAsync(latest.Current, config, cancellationToken);
 
         using var changed = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task[] watches =
@@ -190,6 +221,14 @@ internal sealed class SettingsPublisher(MachineDirectory directory, IApiClient a
             new MachineConfig { Name = config.Name, AdvertiseAddress = config.AdvertiseAddress }
         );
         var after = before.WithValues(values);
+
+        // This comes first, because the ConfigMap is what shows the difference after a crash.
+        if (after.PublicServer != before.PublicServer)
+        {
+            var authority = await File.ReadAllTextAsync(Path.Combine(directory.Pki, "ca.crt"), cancellationToken);
+            await Manifest.Of(JoinMaterial.ClusterInfo(after, authority)).ApplyAsync(admin, cancellationToken);
+        }
+
         if (after.ToClusterYaml() != before.ToClusterYaml())
         {
             map.Data = JoinMaterial.Config(after).Data;

@@ -1,5 +1,4 @@
 using Trireme.Cluster.Balancing;
-using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Settings;
@@ -33,7 +32,7 @@ public static class RestorePhases
         [Store(snapshot)],
         [ComponentPhases.Start("start-api", MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer)],
         [ComponentPhases.WaitApi(), EtcdPhases.Confirm()],
-        [ComponentPhases.Start("start-components", [.. MachineComponents.Order.Except([MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer])]), KeepVirtualIP(snapshot)],
+        [ComponentPhases.Start("start-components", [.. MachineComponents.Order.Except([MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer])])],
         [ClusterPhases.UploadConfig(), ClusterPhases.UploadCertificates(), ClusterPhases.Token(), ClusterPhases.ClusterInfo(), ContainerdPhase.Images(), NodeNamePhases.MarkControlPlane()],
     ];
 
@@ -44,18 +43,6 @@ public static class RestorePhases
         [Survivor()],
         [ComponentPhases.WaitApi(), EtcdPhases.Confirm()],
     ];
-
-    private static Phase KeepVirtualIP(OpenedSnapshot snapshot) => new(
-        "keep-virtual-ip",
-        "the cluster's settings have this server's virtual IP",
-        _ => ["replace another virtual IP in the restored settings with this server's"],
-        (context, stop) =>
-        {
-            var publisher = new SettingsPublisher(context.Directory, context.Admin(), context.Time);
-            var own = context.Config.ValueOf(MachineConfig.VirtualIPKey);
-            var inSnapshot = context.Config.WithClusterYaml(snapshot.Manifest.Settings).ValueOf(MachineConfig.VirtualIPKey);
-            return ApiRetry.RunAsync(token => publisher.KeepVirtualIPAsync(own, inSnapshot, token), context.Time, stop);
-        });
 
     private static Phase Files(OpenedSnapshot snapshot) => new(
         "restore-files",
@@ -108,9 +95,14 @@ public static class RestorePhases
         context => [$"restore {snapshot.Header.Objects} objects to {context.Directory.Etcd}, and move the existing data aside"],
         async (context, cancellationToken) =>
         {
-            var contents = await StoreReplacement.RunAsync(
-                context, $"trireme restore {snapshot.Name}", snapshot.Work, _ => Task.FromResult(snapshot.Database), cancellationToken);
+            var contents = await StoreReplacement.RunAsync(context, $"trireme restore {snapshot.Name}", snapshot.Work, ProvideAsync, cancellationToken);
             context.Say($"[restore-store] restored {contents.Count} objects as of {snapshot.Header.Created:yyyy-MM-dd HH:mm:ss'Z'}");
+
+            Task<string> ProvideAsync(CancellationToken stop)
+            {
+                SettingsPublisher.KeepVirtualIP(context.Directory, context.Config.WithClusterYaml(snapshot.Manifest.Settings).ValueOf(MachineConfig.VirtualIPKey));
+                return Task.FromResult(snapshot.Database);
+            }
         });
 
     private static Phase Survivor() => new(

@@ -44,7 +44,7 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
     {
         var config = plan.Config;
         var mayRestartKubelet =
-            plan.ChangesVirtualIP
+            (plan.ChangesVirtualIP && config.OutboundProxy().IsSet)
             || plan.Changed.Exists(setting => setting.Restarts.Contains(MachineComponents.Kubelet));
         if (config.IsNode && mayRestartKubelet)
         {

@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster.Disruptions;
-using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
@@ -207,10 +206,6 @@ public sealed partial class SupervisorHost : ISettingsTarget
         else if (key is "controlPlaneEndpoint" or MachineConfig.VirtualIPKey && _config.IsServer)
         {
             await new CertificateRenewal(_directory, _config, _time, _logger).RunAsync(cancellationToken);
-            using var admin = CreateClient(ServerCertificates.Admin);
-            var ca = await File.ReadAllTextAsync(Path.Combine(_directory.Pki, "ca.crt"), cancellationToken);
-            var clusterInfo = Manifest.Of(JoinMaterial.ClusterInfo(_config, ca));
-            await ApiRetry.RunAsync(stop => clusterInfo.ApplyAsync(admin, stop), _time, cancellationToken);
         }
         else if (key is "zone" or "schedulable" && _config.IsNode)
         {

@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
+using Trireme.Cluster.Joining;
 using Trireme.Cluster.Settings;
 using Trireme.Cluster.Turns;
 using Trireme.TestKit;
@@ -128,13 +130,34 @@ public sealed class SettingsFollowerTests : IAsyncDisposable
 
         // The restore runs on a new machine, and this one follows.
         using var restoring = new SettingsMachine();
+        restoring.ConfigText += "virtualIP: 10.0.0.102\n";
+        SettingsPublisher.KeepVirtualIP(restoring.Directory, snapshot.Values.GetValueOrDefault("virtualIP", ""));
         var publisher = new SettingsPublisher(restoring.Directory, _api, TimeProvider.System);
-        var inSnapshot = snapshot.Values.GetValueOrDefault("virtualIP", "");
-        var record = await publisher.KeepVirtualIPAsync("10.0.0.102", inSnapshot, _stop.Token);
+        var record = await publisher.PublishAsync(_stop.Token);
         var restored = _machine.Local.Plan(record.Current).Config;
 
         Assert.Equal("10.0.0.102", restored.ValueOf("virtualIP"));
         Assert.Equal(snapshot.Values.GetValueOrDefault("maxPods"), restored.MaxPods);
+
+        // A later change is not taken back.
+        await StoreAsync(new(record.Current.With("virtualIP", "10.0.0.103")));
+        Assert.Equal("10.0.0.103", (await publisher.PublishAsync(_stop.Token)).Current.Values["virtualIP"]);
+    }
+
+    [Fact]
+    public async Task Cluster_info_has_the_committed_address_whatever_the_publishing_server_has()
+    {
+        _machine.ConfigText += "virtualIP: 10.0.0.100\n";
+        PrivateFile.Write(Path.Combine(_machine.Directory.Pki, "ca.crt"), "authority");
+        await _api.CreateAsync(JoinMaterial.Config(_machine.Config), _stop.Token);
+        await _api.CreateAsync(JoinMaterial.ClusterInfo(_machine.Config, "authority"), _stop.Token);
+
+        var publisher = new SettingsPublisher(_machine.Directory, _api, TimeProvider.System);
+        await publisher.UpdateObjectsAsync(_machine.Propose("virtualIP: 10.0.0.101").To, _machine.Config, _stop.Token);
+
+        var info = await _api.GetAsync<ConfigMap>(JoinMaterial.Public, JoinMaterial.ClusterInfoName, _stop.Token);
+        Assert.Contains("https://10.0.0.101:6443", info.Data!["kubeconfig"], StringComparison.Ordinal);
+        Assert.DoesNotContain("10.0.0.100", info.Data["kubeconfig"], StringComparison.Ordinal);
     }
 
     private Task<SettingsRecord> StoreAsync(SettingsRecord record) =>
