@@ -32,7 +32,7 @@ internal static class SettingsSteps
         );
         Assert.Equal(Policy, await File.ReadAllTextAsync(lab.PathOn("server-2", "audit-policy.yaml")));
         await lab.RunAsync("server-2", "config", "check");
-        Assert.Contains("\"maxPods\"", await lab.RunAsync(Server, "config", "schema"), StringComparison.Ordinal);
+        Assert.Contains("\"maxPods\"", await LabFixture.TriremeAsync(["config", "schema"]), StringComparison.Ordinal);
         var after = await ProcessesAsync(lab);
         Assert.Equal(["kubelet", "kubelet"], after.Except(before).Select(process => process.Name));
 
