@@ -23,6 +23,7 @@ internal static class PluginTable
         List<IAdmissionPlugin> plugins =
         [
             new NamespaceLifecycle(lookup),
+            new DeletionProtection(reader),
             new LimitRanger(lookup),
             new ServiceAccountAdmission(lookup, names, time),
             new TaintNodesByCondition(),
