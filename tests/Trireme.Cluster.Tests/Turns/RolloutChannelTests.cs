@@ -1,5 +1,7 @@
+using System.Net;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
 using Trireme.Cluster.Channels;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
@@ -17,7 +19,8 @@ public sealed class RolloutChannelTests
     {
         await using var api = new TestApi();
         await RolloutTopic.Upgrade.TryWriteAsync(api, null, "order", Token);
-        api.Allows = request => request.Verb == "get";
+        var forbidden = new ApiException(HttpStatusCode.Forbidden, new() { Code = 403 });
+        api.Intercept = call => call.Verb == "get" ? null : forbidden;
 
         var read = await new NodeChannel(RolloutTopic.Upgrade, "node", api, _time).ReadAsync(Token);
 

@@ -183,9 +183,9 @@ public sealed class RolloutEngineTests : IAsyncDisposable
     {
         await StartAsync(Rollout.Settings);
         await _cluster.RunAsync(1);
-        _cluster[Worker].StaysOff = true;
-        _cluster[Worker].PowerOff();
-        await _cluster.RunAsync(1);
+        _cluster["server-2"].StaysOff = true;
+        _cluster["server-2"].PowerOff();
+        Assert.True(await _cluster.RunAsync(1) is { Current: { Machine: "server-2", Phase: TurnPhase.Waiting } });
         await StartAsync(Rollout.CaRotation);
         await _cluster.RunAsync(1);
         _cluster.Time.Advance(TimeSpan.FromHours(1));
