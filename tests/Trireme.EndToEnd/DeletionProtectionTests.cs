@@ -4,7 +4,6 @@ namespace Trireme.EndToEnd;
 
 public class DeletionProtectionTests(LabFixture lab)
 {
-    private const string Page = "docs/guides/backup-restore.md";
     private const string Shop = "protected-shop";
     private const string Lift = "trireme.dev/deletion-protection-";
     private const string Timeout = "--timeout=180s";
@@ -25,7 +24,8 @@ public class DeletionProtectionTests(LabFixture lab)
             """;
         await lab.AskAsync(["apply", "-n", Shop, "-f", "-"], claim);
 
-        await lab.AskAsync(PageCommand.Of(Page, "kubectl annotate pvc").With("shop", Shop).Arguments);
+        var protectClaim = PageCommand.Of("docs/guides/backup-restore.md", "kubectl annotate pvc");
+        await lab.AskAsync(protectClaim.With("shop", Shop).Arguments);
         await lab.KubectlAsync("delete", "configmap", "owner", "-n", Shop);
         await AssertRefusedAsync("it has the protected claim orders", "namespace", Shop);
         await AssertRefusedAsync("it is protected", "pvc", "--all", "-n", Shop, "--force");
@@ -34,7 +34,8 @@ public class DeletionProtectionTests(LabFixture lab)
         await lab.KubectlAsync("annotate", "pvc", "orders", "-n", Shop, Lift);
         await lab.KubectlAsync("wait", "pvc/orders", "-n", Shop, "--for=delete", Timeout);
 
-        await lab.AskAsync(PageCommand.Of(Page, "kubectl annotate namespace").With("shop", Shop).Arguments);
+        var protectNamespace = PageCommand.Of("docs/guides/backup-restore.md", "kubectl annotate namespace");
+        await lab.AskAsync(protectNamespace.With("shop", Shop).Arguments);
         await AssertRefusedAsync("it is protected", "namespace", Shop);
         await lab.KubectlAsync("annotate", "namespace", Shop, Lift);
         await lab.KubectlAsync("delete", "namespace", Shop, Timeout);
