@@ -20,6 +20,9 @@ public static class ClusterDefaults
     /// <summary>The image of Trireme itself, which every node has without a registry.</summary>
     public const string TriremeImage = "localhost/trireme:dev";
 
+    /// <summary>How long deleted objects and volumes are kept.</summary>
+    public static readonly TimeSpan TrashRetention = TimeSpan.FromHours(24);
+
     /// <summary>Where a recycler pod mounts the volume that it empties.</summary>
     public const string RecyclerMountPath = "/trireme-recycled-volume";
 

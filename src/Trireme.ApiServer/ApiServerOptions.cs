@@ -86,6 +86,9 @@ public sealed record ApiServerOptions
     /// <summary>Bytes that all objects of one namespace may take together, but for the cluster's own namespaces; 0 for no bound.</summary>
     public long NamespaceBytesMax { get; init; } = Registry.ResourceRegistryOptions.DefaultNamespaceBytesMax;
 
+    /// <inheritdoc cref="Registry.ResourceRegistryOptions.TrashRetention"/>
+    public TimeSpan TrashRetention { get; init; } = Api.ClusterDefaults.TrashRetention;
+
     /// <summary>How long Events are kept after their last change.</summary>
     public TimeSpan EventTtl { get; init; } = TimeSpan.FromHours(1);
 

@@ -76,7 +76,13 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
         }
     }
 
-    public async Task DeleteAsync(string name, CancellationToken cancellationToken)
+    public Task DeleteAsync(string name, CancellationToken cancellationToken) =>
+        DeleteAsync(name, skipsTrash: false, cancellationToken);
+
+    /// <param name="name">The image.</param>
+    /// <param name="skipsTrash">Whether its space is freed now, instead of after a day in RBD's trash.</param>
+    /// <param name="cancellationToken">Stops waiting.</param>
+    public async Task DeleteAsync(string name, bool skipsTrash, CancellationToken cancellationToken)
     {
         // An image with snapshots could never be purged from the trash.
         await ceph.RbdAsync(["snap", "purge", Spec(name), NoProgress], cancellationToken)
@@ -84,13 +90,14 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
 
         // A full pool blocks the move to the trash, but allows removal.
         var isFull = (await HealthChecksAsync(cancellationToken)).Exists(check => check is "OSD_FULL" or "POOL_FULL");
-        var deletion = isFull
-            ? ceph.RbdAsync(
-                ["rm", Spec(name), NoProgress, "--rbd-move-parent-to-trash-on-remove=true"],
-                s_bulkTimeout,
-                cancellationToken
-            )
-            : ceph.RbdAsync(["trash", "mv", Spec(name)], cancellationToken);
+        var deletion =
+            isFull || skipsTrash
+                ? ceph.RbdAsync(
+                    ["rm", Spec(name), NoProgress, "--rbd-move-parent-to-trash-on-remove=true"],
+                    s_bulkTimeout,
+                    cancellationToken
+                )
+                : ceph.RbdAsync(["trash", "mv", Spec(name)], cancellationToken);
 
         // rbd also reports "not found" when it could not write to the trash.
         var isDeleted = await deletion.IgnoreAsync(CephException.NotFound);
@@ -131,13 +138,16 @@ public sealed class RbdImages(CephClient ceph) : IVolumeStore
         await new Blocklist(ceph).WaitUntilEnforcedAsync(VolumeKind.Rbd, cancellationToken);
     }
 
+    /// <summary>Whether a disk or pool is full or nearly so.</summary>
+    public async Task<bool> IsFillingAsync(CancellationToken cancellationToken) =>
+        (await HealthChecksAsync(cancellationToken)).Exists(check =>
+            check is "OSD_NEARFULL" or "OSD_BACKFILLFULL" or "OSD_FULL" or "POOL_FULL"
+        );
+
     /// <summary>Removes the images that were deleted a day ago, or all deleted ones if space is short.</summary>
     public async Task PurgeTrashAsync(CancellationToken cancellationToken)
     {
-        var checks = await HealthChecksAsync(cancellationToken);
-        var isFilling = checks.Exists(check =>
-            check is "OSD_NEARFULL" or "OSD_BACKFILLFULL" or "OSD_FULL" or "POOL_FULL"
-        );
+        var isFilling = await IsFillingAsync(cancellationToken);
         var version = await VersionOfAsync("rbd_trash", cancellationToken);
         if (!isFilling && _purged is { Skipped: < PurgesToSkip } last && last.Version == version)
         {

@@ -110,7 +110,7 @@ public sealed partial record MachineConfig
             { Syntax = SettingSyntax.AbsolutePath, Restarts = ["apiserver"] },
         new("etcdKeyFile", Scope.Cluster, "Private key for etcdCertFile", c => c.ExternalEtcd.KeyFile, (c, v) => c with { ExternalEtcd = c.ExternalEtcd with { KeyFile = v } })
             { Syntax = SettingSyntax.AbsolutePath, Restarts = ["apiserver"] },
-        new("snapshotInterval", Scope.Cluster, "Interval between etcd snapshots; 0 disables them",
+        new("snapshotInterval", Scope.Cluster, "Interval between backups of etcd and volumes; 0 disables them",
             c => c.IsServer ? c.SnapshotInterval : null, (c, v) => c with { SnapshotInterval = v }) { Syntax = SettingSyntax.Duration },
         new("snapshotKeep", Scope.Cluster, "Number of snapshots to keep",
             c => c.IsServer ? c.SnapshotKeep : null, (c, v) => c with { SnapshotKeep = v }) { Syntax = SettingSyntax.Number(1) },
@@ -118,6 +118,8 @@ public sealed partial record MachineConfig
             c => c.IsServer ? c.SnapshotKeepFor : null, (c, v) => c with { SnapshotKeepFor = v }) { Syntax = SettingSyntax.Duration },
         new("snapshotTarget", Scope.Cluster, "Where snapshots are stored: a directory or s3://BUCKET/PREFIX; DATA-DIR/snapshots by default",
             c => c.SnapshotTarget, (c, v) => c with { SnapshotTarget = v }) { Syntax = new("an absolute path or s3://BUCKET", IsTarget) { Pattern = $"(/|{S3Scheme}).*" } },
+        new("trashRetention", Scope.Cluster, "How long 'trireme undelete' can bring back deleted objects and volumes; 24h by default, 0 turns the trash off",
+            c => c.TrashRetention, (c, v) => c with { TrashRetention = v }) { Syntax = SettingSyntax.Duration, Restarts = ["apiserver"] },
         .. ProxySettings(),
         .. NotificationSettings(),
         .. RebootSettings(),

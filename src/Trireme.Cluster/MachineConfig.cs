@@ -156,6 +156,9 @@ public sealed partial record MachineConfig
     /// <summary>Where snapshots are kept: a directory, or <c>s3://BUCKET/PREFIX</c>; null for <see cref="MachineDirectory.Snapshots"/>.</summary>
     public string? SnapshotTarget { get; init; }
 
+    /// <summary>How long deleted objects and volumes are kept, such as <c>48h</c>; null for the default.</summary>
+    public string? TrashRetention { get; init; }
+
     /// <summary>The settings of snapshots as one.</summary>
     public SnapshotRetention SnapshotRetention => new(DurationOf(SnapshotInterval), int.Parse(SnapshotKeep, CultureInfo.InvariantCulture), DurationOf(SnapshotKeepFor));
 

@@ -12,6 +12,7 @@ using Trireme.Component.Metrics;
 using Trireme.Component.Mounts;
 using Trireme.Component.Resources;
 using Trireme.Kubelet.Admission;
+using Trireme.Kubelet.Backups;
 using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Containers;
@@ -135,7 +136,8 @@ public static class KubeletHost
             loggers.CreateLogger<FencedPods>());
         using var http = new HttpActions();
         var probeMetrics = new MetricsRegistry();
-        await using var probes = new ProbeManager(new Prober(cri, http, time), events, time) { Counts = new ProbeCounts(probeMetrics), IsStarved = starvation.IsStarved };
+        var freezer = new PodFreezer(Cgroup.Root, store, time);
+        await using var probes = new ProbeManager(new Prober(cri, http, time), events, time) { Counts = new ProbeCounts(probeMetrics), IsStarved = () => starvation.IsStarved() || freezer.IsFreezing };
         var metrics = new MetricsRegistry();
         var pulled = new PulledImages(store, secrets);
         using var mirror = ImageMirror.Create(
@@ -175,9 +177,10 @@ public static class KubeletHost
             Health = volumeHealth,
             Local = new LocalVolumeMounts(paths, events),
         };
+        var directories = new LocalVolumeDirectories(paths.LocalVolumes, total => options.Reserved(EvictionSignal.NodeFsAvailable, total));
         var localVolumes = new LocalVolumeProvisioner(
-            options.NodeName, new LocalVolumeDirectories(paths.LocalVolumes, total => options.Reserved(EvictionSignal.NodeFsAvailable, total)),
-            persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>());
+            options.NodeName, directories, persistent, client, informers, events, time, loggers.CreateLogger<LocalVolumeProvisioner>(),
+            path => DiskUsage.AllocatedIn(path, time.GetUtcNow()).Bytes);
         var statuses = new StatusManager(client, checkpoints, time, loggers.CreateLogger<StatusManager>());
         var allocations = new Allocations(store, loggers.CreateLogger<Allocations>());
         var admission = new PodAdmission(node.NewNode(), allocatable, new Sysctls(options.AllowedUnsafeSysctls), new AppArmor(), client, statuses, allocations)
@@ -316,12 +319,14 @@ public static class KubeletHost
             running.Set(pleg.Pods.Count);
             containers.Set(pleg.RunningContainers);
         });
+        await using var quiescer = new Quiescer(pods.Find, cgroups.PodCgroup, cri, freezer, store, events, time);
         var endpoints = new KubeletEndpoints(
             pods, statuses, cri, new ContainerLogReader(new LogDirectory(paths.PodLogs), time),
             new UsageReader(options.NodeName, cri, cgroups, machine, time), machine, metrics, probeMetrics, () => pleg.Unhealthy, time,
             streaming?.Invoke(cri))
         {
             Mirror = mirror?.Endpoints,
+            Backups = new BackupEndpoints(new VolumeCopies(directories, paths, time), quiescer, time),
             NodeLogs = options.ServesNodeLogs ? new NodeLogs("/var/log", options.ComponentLogDirectory) : null,
         };
         await using var server = await KubeletServer.StartAsync(options, paths, client, endpoints, loggers, time, cancellationToken);
@@ -344,6 +349,7 @@ public static class KubeletHost
             objects.RunAsync,
             objects.FollowTokenKeyAsync,
             localVolumes.RunAsync,
+            quiescer.RecoverAsync,
             new LocalVolumeExpansion(volumes.Local, paths, client, events, time, log).RunAsync,
             plugins.RunAsync,
             stop => devices.RunAsync(() => pods.Pods.Where(pod => !pods.HasEnded(pod.Uid())), stop),

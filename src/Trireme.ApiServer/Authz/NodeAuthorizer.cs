@@ -2,6 +2,7 @@ using Trireme.Api;
 using Trireme.Api.Models.Rbac.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Selectors;
+using Trireme.Api.Trash;
 using Trireme.Api.Volumes;
 using Trireme.ApiServer.Requests;
 
@@ -25,6 +26,12 @@ public sealed class NodeAuthorizer(NodeGraph graph, IReadOnlyList<PolicyRule> no
         if (attributes.User.NodeName is not { } node)
         {
             return Authorization.NoOpinion();
+        }
+
+        // The handler shows a node only its own.
+        if (!attributes.IsResourceRequest && $"{attributes.Path}/".StartsWith(TrashEntry.VolumesPath + "/", StringComparison.Ordinal))
+        {
+            return new Authorization(AuthorizationDecision.Allow);
         }
 
         var refusal = attributes.IsResourceRequest ? Judge(node, attributes) : null;

@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Trireme.Api;
 using Trireme.Api.Schema;
+using Trireme.Api.Trash;
 using Trireme.ApiServer.Authn;
 using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Connect;
@@ -47,6 +48,11 @@ internal sealed class DispatchStage(
         if (info is { IsResourceRequest: true, Group: "" } && s_deprecations.TryGetValue(info.Resource, out var deprecation))
         {
             new Warnings(http).Add(deprecation);
+        }
+
+        if (!info.IsResourceRequest && http.Request.Path.StartsWithSegments(TrashEntry.Path, StringComparison.Ordinal))
+        {
+            return resources.HandleTrashAsync(http, info, user);
         }
 
         return info.IsResourceRequest ? ResourceAsync(http, info, user) : PathAsync(http, info);

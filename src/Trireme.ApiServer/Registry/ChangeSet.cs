@@ -17,6 +17,9 @@ internal sealed class ChangeSet(string root)
 
     public void Delete(string key, Revision expected) => Add(new Condition(key, expected), Operation.Delete(key));
 
+    /// <summary>Adds a write that has no condition of its own.</summary>
+    public void Add(Operation operation) => _operations.Add(operation);
+
     /// <summary>Takes what is newly claimed and gives back what no longer is.</summary>
     public void Claim(IReadOnlyList<Claim> before, IReadOnlyList<Claim> after)
     {

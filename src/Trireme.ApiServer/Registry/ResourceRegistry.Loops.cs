@@ -14,6 +14,7 @@ public sealed partial class ResourceRegistry
         cancellationToken,
         _reflector.RunAsync,
         _reserve.RunAsync,
+        _trashKeeper.RunAsync,
         new Compactor(_store, _options, _time, _loggers.CreateLogger<Compactor>()).RunAsync,
         new EventExpiry(_store, this, _options, _time, _loggers.CreateLogger<EventExpiry>()).RunAsync,
         new QuotaStatusKeeper(_store, this, _quotas, _time, _loggers.CreateLogger<QuotaStatusKeeper>()).RunAsync,

@@ -11,6 +11,7 @@ using Trireme.ApiServer.CustomResources;
 using Trireme.ApiServer.Registry.Strategies;
 using Trireme.ApiServer.Registry.Subresources;
 using Trireme.ApiServer.Requests;
+using Trireme.ApiServer.Trash;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry;
@@ -43,6 +44,8 @@ public sealed partial class ResourceRegistry : IResourceRegistry
     private readonly CustomResourceController _customResources;
     private readonly QuotaBook _quotas;
     private readonly StoreReserve _reserve;
+    private readonly TrashKeeper _trashKeeper;
+    private readonly TrashHandler _trash;
 
     /// <param name="options">Settings.</param>
     /// <param name="store">Where everything is; not disposed here.</param>
@@ -75,7 +78,10 @@ public sealed partial class ResourceRegistry : IResourceRegistry
 
         var configured = new ConfiguredAdmission(this, lookup, this, new Loopback(this, new NoAuthorizer()), time);
         var admission = PluginTable.Create(lookup, this, _quotas, names, configured, options.AdmissionPlugins, time);
-        _objects = new ResourceStore(store, commits, admission, room, _reserve, names, options.NewUid, time, options.StoreRoot) { FeatureGates = options.FeatureGates };
+        var trash = new TrashStore(store, options.StoreRoot, options.TrashRetention, time);
+        _trash = new TrashHandler(trash);
+        _trashKeeper = new TrashKeeper(trash, this, options.TrashBytesMax, _reserve.TryTakeSpare, time, loggers.CreateLogger<TrashKeeper>());
+        _objects = new ResourceStore(store, commits, admission, room, _reserve, names, options.NewUid, time, options.StoreRoot) { FeatureGates = options.FeatureGates, Trash = _trashKeeper };
         _writes = new WriteHandlers(_objects, _reads, time);
         _subresources = SubresourceTable.Create(_objects, _reads, this, options.StoreRoot, time);
         _customStrategy = new CustomResourceStrategy(this);
@@ -90,6 +96,9 @@ public sealed partial class ResourceRegistry : IResourceRegistry
             ? HandleAsync(http, info, user, resource)
             : HandleVirtualAsync(http, info, user);
     }
+
+    /// <inheritdoc/>
+    public Task HandleTrashAsync(HttpContext http, RequestInfo info, UserInfo user) => _trash.HandleAsync(http, info, user);
 
     /// <inheritdoc/>
     public Task AdmitConnectAsync(HttpContext http, RequestInfo info, UserInfo user)

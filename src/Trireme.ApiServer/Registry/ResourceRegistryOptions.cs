@@ -39,6 +39,12 @@ public sealed record ResourceRegistryOptions
     /// <summary>How long an Event is kept after its last change.</summary>
     public TimeSpan EventTtl { get; init; } = TimeSpan.FromHours(1);
 
+    /// <summary>How long deleted objects are kept for <c>trireme undelete</c>; zero for not at all.</summary>
+    public TimeSpan TrashRetention { get; init; }
+
+    /// <summary>What they may take together.</summary>
+    public long TrashBytesMax => Math.Min(128 << 20, (StoreSpace?.MaxBytes ?? long.MaxValue) / 16);
+
     /// <summary>What all objects of one namespace may take together, but for the cluster's own namespaces; 0 for no bound.</summary>
     public long NamespaceBytesMax { get; init; } = DefaultNamespaceBytesMax;
 

@@ -5,6 +5,7 @@ using Trireme.Api.Validation;
 using Trireme.ApiServer.Admission;
 using Trireme.ApiServer.Authz;
 using Trireme.ApiServer.Requests;
+using Trireme.ApiServer.Trash;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry;
@@ -20,6 +21,8 @@ internal sealed partial class ResourceStore
 {
     private const string OrphanFinalizer = "orphan";
     private const string ForegroundFinalizer = "foregroundDeletion";
+
+    public required TrashKeeper Trash { get; init; }
 
     /// <summary>Deletes an object, or marks it.</summary>
     /// <param name="request">The request.</param>
@@ -135,8 +138,18 @@ internal sealed partial class ResourceStore
             return attempt.IsFresh ? (WithVersion(obj, entry.ModRevision), !marked) : null;
         }
 
+        await KeepCopyAsync(request, entry, old, isFinal: !marked, changes);
         var outcome = await commits.CommitAsync(request, changes);
         return outcome.Succeeded ? (WithVersion(obj, outcome.Revision), !marked) : null;
+    }
+
+    private async ValueTask KeepCopyAsync(WriteRequest request, StoredEntry entry, ApiDocument old, bool isFinal, ChangeSet changes)
+    {
+        var deletion = new Deletion(request.Resource.Definition.GroupResource, entry, old, isFinal, request.User.Name);
+        if (await Trash.PrepareAsync(deletion, request.Warn, request.Cancelled) is { } copy)
+        {
+            changes.Add(copy);
+        }
     }
 
     private static void CheckPreconditions(GroupResource resource, string name, DeleteOptions options, ApiDocument old)

@@ -236,6 +236,7 @@ internal sealed partial class ResourceStore(
         {
             changes.Delete(entry.Key, entry.ModRevision);
             changes.Claim(strategy.Claims(old), []);
+            await KeepCopyAsync(request, entry, old, isFinal: true, changes);
         }
         else
         {

@@ -82,6 +82,14 @@ internal sealed class StoreReserve(StoreSpace? space, Func<long> changedBytes, T
         Interlocked.Add(ref _used, bytes);
     }
 
+    /// <summary>Takes room for something that the cluster can do without; false once three quarters are used.</summary>
+    public bool TryTakeSpare(long bytes)
+    {
+        var hasRoom = space is null || Volatile.Read(ref _used) < space.MaxBytes / 4 * 3;
+        Interlocked.Add(ref _used, hasRoom ? bytes : 0);
+        return hasRoom;
+    }
+
     // A machine may die meanwhile too: it is tainted, fenced and drained, and its pods leave their Services and start elsewhere. Or rights have to be withdrawn.
     private static bool MayUse(WriteRequest request, long bytes) =>
         request.IsForTheCluster || request.User.NodeName is not null || request.User.Name == ClusterIdentities.ControllerManager

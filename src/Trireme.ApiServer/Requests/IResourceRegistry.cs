@@ -17,6 +17,9 @@ public interface IResourceRegistry : IResourceRequestHandler, IResourceReader
     /// <exception cref="ApiStatusException">One refuses.</exception>
     Task AdmitConnectAsync(HttpContext http, RequestInfo info, UserInfo user);
 
+    /// <summary>Answers a request for the copies of deleted objects.</summary>
+    Task HandleTrashAsync(HttpContext http, RequestInfo info, UserInfo user);
+
     /// <summary>Resources (<c>pods</c>, <c>deployments.apps</c>) whose cache was not filled yet; empty when the server can answer everything.</summary>
     IReadOnlyList<string> UnsyncedResources { get; }
 

@@ -81,6 +81,9 @@ public sealed class EventRecorder : IEventRecorder
         _queue.Writer.TryWrite(new Occurrence(reference, type, reason, message.Length > 1024 ? message[..1024] : message, _time.GetUtcNow()));
     }
 
+    /// <summary>Lets <see cref="RunAsync"/> return once it has written what is queued.</summary>
+    public void Complete() => _queue.Writer.TryComplete();
+
     /// <summary>Writes what was recorded, until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {

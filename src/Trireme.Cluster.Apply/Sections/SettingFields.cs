@@ -61,6 +61,7 @@ internal static class SettingFields
         {
             "snapshotKeep" or "snapshotKeepFor" or "snapshotInterval" =>
                 "the default may delete backups. To accept that, set it to null",
+            "trashRetention" => "the default may empty the trash. To accept that, set it to null",
             "snapshotTarget" => "volume backups would end. To accept that, set it to null",
             MachineConfig.VirtualIPKey => "clients use it. To remove it, set it to null",
             "etcdServers" or "etcdCAFile" or "etcdCertFile" or "etcdKeyFile" => "the cluster's data is in that etcd",

@@ -290,6 +290,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--service-account-issuer", $"https://kubernetes.default.svc.{config.ClusterDomain}",
         "--service-cluster-ip-range", config.ServiceCidr,
         "--namespace-max-bytes", (config.EtcdQuotaBytes / 8).ToString(System.Globalization.CultureInfo.InvariantCulture),
+        .. config.TrashRetention is { } retention ? ["--trash-retention", retention] : Array.Empty<string>(),
         .. config.RuntimeConfig is { } beta ? ["--runtime-config", beta] : Array.Empty<string>(),
         .. config.FeatureGates is { } gates ? ["--feature-gates", gates] : Array.Empty<string>(),
         "--proxy-client-cert-file", Pki(ServerCertificates.FrontProxyClient + ".crt"),

@@ -2,6 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace Trireme.Component.Resources;
 
+/// <summary>A time since 1970, which may be outside the range of <see cref="DateTime"/>.</summary>
+[StructLayout(LayoutKind.Sequential)]
+public readonly record struct FileTime(long Seconds, uint Nanoseconds);
+
 /// <summary>The fields of <c>struct statx</c> that .NET does not expose.</summary>
 /// <remarks>Unlike <c>struct stat</c>, it has the same layout on every architecture.</remarks>
 [StructLayout(LayoutKind.Explicit, Size = 256)]
@@ -13,6 +17,9 @@ public readonly partial struct FileStatus
     [field: FieldOffset(16)]
     public uint Links { get; }
 
+    [field: FieldOffset(20)]
+    public uint User { get; }
+
     [field: FieldOffset(24)]
     public uint Group { get; }
 
@@ -22,8 +29,18 @@ public readonly partial struct FileStatus
     [field: FieldOffset(32)]
     public ulong Inode { get; }
 
+    [field: FieldOffset(40)]
+    public long Length { get; }
+
     [field: FieldOffset(48)]
     public long Blocks { get; }
+
+    /// <summary>When the content or the metadata last changed. No program can set it.</summary>
+    [field: FieldOffset(96)]
+    public FileTime Changed { get; }
+
+    [field: FieldOffset(112)]
+    public FileTime Modified { get; }
 
     /// <summary>The major and minor number that a device file stands for; 0 for other files.</summary>
     [field: FieldOffset(128)]

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Logging;
+using Trireme.Component.Files;
 using Trireme.Kubelet.Devices.Wire;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Plugins;

@@ -1,4 +1,4 @@
-using Trireme.Kubelet.Os;
+using Trireme.Component.Files;
 
 namespace Trireme.Kubelet.Logs;
 

@@ -1,10 +1,10 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Extensions;
+using Trireme.Component.Files;
 using Trireme.Component.Logging;
 using Trireme.Component.Mounts;
 using Trireme.Component.Resources;
-using Trireme.Kubelet.Os;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Kubelet.Logs;

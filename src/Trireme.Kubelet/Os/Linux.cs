@@ -1,17 +1,8 @@
 using System.Runtime.InteropServices;
+using Trireme.Component.Files;
 using Trireme.Component.Resources;
 
 namespace Trireme.Kubelet.Os;
-
-/// <summary>What a path leads to, as the kernel numbers it in a file's mode.</summary>
-internal enum FileKind
-{
-    CharacterDevice = 0x2000,
-    Directory = 0x4000,
-    BlockDevice = 0x6000,
-    Regular = 0x8000,
-    Socket = 0xC000,
-}
 
 /// <summary>The few system calls that .NET has no name for.</summary>
 internal static partial class Linux

@@ -1,4 +1,5 @@
 using System.Text;
+using Trireme.Component.Files;
 
 namespace Trireme.Kubelet.Os;
 

@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Net.Client;
-using Trireme.Kubelet.Os;
+using Trireme.Component.Files;
 
 namespace Trireme.Kubelet.Plugins;
 

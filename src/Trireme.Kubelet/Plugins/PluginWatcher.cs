@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Component.Files;
 using Trireme.Kubelet.Os;
 using Trireme.Kubelet.Plugins.V1;
 using Trireme.Primitives;

@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Trireme.Component.Files;
 using Trireme.Component.Lifetime;
-using Trireme.Kubelet.Os;
 
 namespace Trireme.Kubelet.Plugins;
 

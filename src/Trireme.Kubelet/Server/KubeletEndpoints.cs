@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Component.Health;
 using Trireme.Component.Http;
 using Trireme.Component.Metrics;
+using Trireme.Kubelet.Backups;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Images.Mirror;
 using Trireme.Kubelet.Logs;
@@ -37,6 +38,9 @@ internal sealed class KubeletEndpoints(
     /// <summary>Serves <c>/logs/</c>; null when that is off.</summary>
     public NodeLogs? NodeLogs { get; init; }
 
+    /// <summary>Serves <c>/backup/</c>; null on a node without volumes.</summary>
+    public BackupEndpoints? Backups { get; init; }
+
     /// <summary>Answers one request, whatever it is.</summary>
     public async Task HandleAsync(HttpContext http)
     {
@@ -55,6 +59,7 @@ internal sealed class KubeletEndpoints(
                 ["metrics", "resource"] => ResourceMetrics.WriteAsync(http.Response, usage, cancellationToken),
                 ["stats", "summary"] => StatsSummary.WriteAsync(http.Response, usage, cancellationToken),
                 ["logs", .. var path] when NodeLogs is not null => NodeLogs.HandleAsync(http, string.Join('/', path)),
+                ["backup", .. var path] when Backups is not null => Backups.HandleAsync(http, path),
                 ["containerLogs", var ns, var pod, var container] => LogsAsync(http, ns, pod, container),
                 ["exec", var ns, var pod, var container] => StreamAsync(http, StreamingVerb.Exec, ns, pod, container),
                 ["exec", var ns, var pod, _, var container] => StreamAsync(http, StreamingVerb.Exec, ns, pod, container),

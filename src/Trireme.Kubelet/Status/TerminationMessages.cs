@@ -1,7 +1,7 @@
 using System.Text;
+using Trireme.Component.Files;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Logs;
-using Trireme.Kubelet.Os;
 
 namespace Trireme.Kubelet.Status;
 

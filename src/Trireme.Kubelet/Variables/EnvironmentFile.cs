@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using Trireme.Api.Models.Core.V1;
-using Trireme.Kubelet.Os;
+using Trireme.Component.Files;
 
 namespace Trireme.Kubelet.Variables;
 

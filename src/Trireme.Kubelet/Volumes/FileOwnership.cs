@@ -1,4 +1,5 @@
 using Trireme.Api.Models.Core.V1;
+using Trireme.Component.Files;
 using Trireme.Kubelet.Os;
 
 namespace Trireme.Kubelet.Volumes;

@@ -1,4 +1,5 @@
 using Trireme.Api.Models.Core.V1;
+using Trireme.Component.Files;
 using Trireme.Component.Mounts;
 using Trireme.Component.Resources;
 using Trireme.Kubelet.Os;

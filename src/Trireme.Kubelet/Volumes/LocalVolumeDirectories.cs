@@ -18,6 +18,14 @@ internal sealed class LocalVolumeDirectories(string parent, Func<long, long> res
         return Math.Max(0, free - reserve(total));
     }
 
+    /// <summary>What the trash and backups may take. It keeps a distance from evictions, and can be negative.</summary>
+    public long SpareBytes()
+    {
+        EnsureParent();
+        var (total, free) = (space ?? Linux.DiskSpace)(parent);
+        return free - reserve(total) - Math.Min(total / 20, 4L << 30);
+    }
+
     /// <summary>Makes the directory of a volume, or finds it as an earlier try left it.</summary>
     public string Create(string volume)
     {

@@ -7,6 +7,7 @@ using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
+using Trireme.Client.Trash;
 using Trireme.Primitives;
 
 namespace Trireme.Kubelet.Volumes;
@@ -15,13 +16,18 @@ namespace Trireme.Kubelet.Volumes;
 /// <remarks>
 /// <code>
 /// claim names this node ──► directory ──► PersistentVolume ──► bound by the volume controller
-/// volume Released, policy Delete ──► directory removed ──► PersistentVolume deleted
+/// volume Released, policy Delete ──► noted as deleted ──► PersistentVolume deleted ──► it leaves the trash ──► directory removed
 /// </code>
 /// Each step can be done again: who is killed in between finds the claim, or the volume, as it was. See <see cref="LocalVolumes"/> for why none is made twice.
 /// </remarks>
 internal sealed class LocalVolumeProvisioner
 {
     private const int Workers = 4;
+
+    // No volume has this name.
+    private static readonly NamespacedName s_sweep = new("", ".trash");
+    private static readonly TimeSpan s_spaceInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_sweepInterval = TimeSpan.FromSeconds(30);
 
     private readonly string _node;
     private readonly LocalVolumeDirectories _directories;
@@ -32,21 +38,27 @@ internal sealed class LocalVolumeProvisioner
     private readonly ISharedInformer<PersistentVolumeClaim> _claims;
     private readonly ISharedInformer<PersistentVolume> _volumes;
     private readonly WorkQueue<NamespacedName> _queue;
+    private readonly DeletedLocalVolumes _deleted;
+    private readonly TimeProvider _time;
 
     // Kept beside the informer, in which a volume that somebody else deletes is gone before its directory is.
     private readonly ConcurrentDictionary<string, PersistentVolume> _released = new(StringComparer.Ordinal);
 
+    private long _sweptAt;
+    private volatile bool _isSweepDue = true;
+
     public LocalVolumeProvisioner(
         string node, LocalVolumeDirectories directories, IPersistentVolumes mounted, IApiClient client, IInformerFactory informers,
-        IEventRecorder events, TimeProvider time, ILogger<LocalVolumeProvisioner> logger)
+        IEventRecorder events, TimeProvider time, ILogger<LocalVolumeProvisioner> logger, Func<string, long>? sizeOf = null)
     {
+        (_time, _deleted) = (time, new DeletedLocalVolumes(node, directories, client, logger) { SizeOf = sizeOf ?? (_ => 0) });
         (_node, _directories, _mounted, _client, _events, _logger) = (node, directories, mounted, client, events, logger);
         _queue = new WorkQueue<NamespacedName>(time, TimeSpan.FromMilliseconds(50));
         var own = new ListOptions { FieldSelector = $"{LocalVolumes.NodeField}={node}" };
         _claims = informers.Filtered<PersistentVolumeClaim>(null, own);
         _volumes = informers.Filtered<PersistentVolume>(null, own);
         _claims.AddEventHandler(new ResourceEventHandler<PersistentVolumeClaim>(OnClaim, (_, now) => OnClaim(now)));
-        _volumes.AddEventHandler(new ResourceEventHandler<PersistentVolume>(OnVolume, (_, now) => OnVolume(now)));
+        _volumes.AddEventHandler(new ResourceEventHandler<PersistentVolume>(OnVolume, (_, now) => OnVolume(now), SweepIfDeleted));
     }
 
     /// <summary>Works until cancelled.</summary>
@@ -55,6 +67,7 @@ internal sealed class LocalVolumeProvisioner
         using (_queue)
         {
             await Task.WhenAll(_claims.WaitForSyncAsync(cancellationToken), _volumes.WaitForSyncAsync(cancellationToken));
+            _queue.Add(s_sweep);
             await Task.WhenAll(Enumerable.Range(0, Workers).Select(_ => Task.Run(() => _queue.WorkAsync(ProcessAsync, cancellationToken, LoopWatch.Unbounded), CancellationToken.None)));
         }
     }
@@ -77,6 +90,32 @@ internal sealed class LocalVolumeProvisioner
         else
         {
             _released.TryRemove(volume.Metadata.Name!, out _);
+            SweepIfDeleted(volume);
+        }
+    }
+
+    private void SweepIfDeleted(PersistentVolume volume)
+    {
+        if (_deleted.Contains(volume.Metadata.Name!))
+        {
+            _isSweepDue = true;
+            _queue.Add(s_sweep);
+        }
+    }
+
+    // Between sweeps only the disk is looked at, and nothing while the trash is empty.
+    private async Task SweepAsync(CancellationToken cancellationToken)
+    {
+        if ((await _deleted.ListAsync(cancellationToken)).Count == 0)
+        {
+            return;
+        }
+
+        _queue.AddAfter(s_sweep, s_spaceInterval);
+        if (_isSweepDue || _time.GetElapsedTime(_sweptAt) >= s_sweepInterval || _directories.SpareBytes() <= 0)
+        {
+            (_isSweepDue, _sweptAt) = (false, _time.GetTimestamp());
+            await new VolumeTrash(_client, _deleted).SweepAsync(cancellationToken);
         }
     }
 
@@ -90,7 +129,12 @@ internal sealed class LocalVolumeProvisioner
     {
         try
         {
-            await (string.IsNullOrEmpty(key.Namespace) ? RemoveAsync(key.Name, cancellationToken) : ProvisionAsync(key, cancellationToken));
+            await (key switch
+            {
+                _ when key == s_sweep => SweepAsync(cancellationToken),
+                { Namespace: "" } => RemoveAsync(key.Name, cancellationToken),
+                _ => ProvisionAsync(key, cancellationToken),
+            });
             _queue.Forget(key);
         }
         catch (Exception e) when (e is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
@@ -140,7 +184,7 @@ internal sealed class LocalVolumeProvisioner
     /// <summary>Why this node cannot make the volume; null when it can.</summary>
     private string? Obstacle(PersistentVolumeClaim claim, StorageClass? storageClass)
     {
-        var free = _directories.AvailableBytes();
+        var free = _directories.AvailableBytes() + _deleted.Bytes;
         var size = claim.Spec?.Resources?.Requests?.GetValueOrDefault("storage") ?? default;
         return storageClass?.Provisioner != LocalVolumes.Provisioner ? "the StorageClass does not exist or uses another provisioner"
             : claim.Spec?.VolumeMode == PersistentVolumeMode.Block ? "only volumeMode Filesystem is supported"
@@ -184,19 +228,16 @@ internal sealed class LocalVolumeProvisioner
                 throw new VolumeException("a claim still names the volume");
             }
 
-            if (!_directories.TryRemove(name))
-            {
-                const string problem = "failed to empty the volume directory: check for mounts under it";
-                _events.Event(volume, "Warning", "VolumeFailedDelete", problem);
-                throw new VolumeException(problem);
-            }
-
+            await BlockingCall.RunAsync(() => _deleted.Add(name));
             if (newest is { Metadata.DeletionTimestamp: null })
             {
-                await _client.DeleteAsync<PersistentVolume>(null, name, new DeleteRequest(PreconditionUid: newest.Metadata.Uid), cancellationToken);
+                // 'trireme undelete' may have just given it to a claim again.
+                var unchanged = new DeleteRequest(PreconditionUid: newest.Metadata.Uid, PreconditionResourceVersion: newest.Metadata.ResourceVersion);
+                await _client.DeleteAsync<PersistentVolume>(null, name, unchanged, cancellationToken);
             }
 
-            _logger.LogInformation("Deleted volume {Volume} and its data", name);
+            SweepIfDeleted(volume);
+            _logger.LogInformation("Deleted volume {Volume}", name);
         }
 
         _released.TryRemove(name, out _);

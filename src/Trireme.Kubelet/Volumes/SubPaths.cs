@@ -1,4 +1,5 @@
 using System.Globalization;
+using Trireme.Component.Files;
 using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
 using Trireme.Primitives;

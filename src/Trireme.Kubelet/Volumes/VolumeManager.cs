@@ -227,7 +227,8 @@ internal sealed class VolumeManager(
 
     private async Task<string> SetUpNfsAsync(Pod pod, Volume volume, string name, NfsExport export, CancellationToken cancellationToken)
     {
-        var path = await Nfs.SetUpAsync(pod.Uid(), volume.Name!, export, cancellationToken);
+        var mountName = volume.Nfs is null ? MountNames.Of(pod, volume, name, paths.NfsVolumes(pod.Uid())) : volume.Name!;
+        var path = await Nfs.SetUpAsync(pod.Uid(), mountName, export, cancellationToken);
         var isWritten = !export.ReadOnly && IsWritten(pod, volume);
         Health?.Add(new(pod, name, path, isWritten) { IsNfs = true, Unmount = stop => Nfs.TearDownAsync(pod.Uid(), stop) });
         return path;

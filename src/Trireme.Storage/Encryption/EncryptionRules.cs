@@ -80,9 +80,10 @@ public sealed class EncryptionRules
     /// <summary>The rule for a key; null for one that is stored as it is.</summary>
     internal EncryptionRule? Find(string key)
     {
+        var original = TrashKeys.Original(key);
         foreach (var (prefix, rule) in _rules)
         {
-            if (key.StartsWith(prefix, StringComparison.Ordinal))
+            if (original.StartsWith(prefix, StringComparison.Ordinal))
             {
                 return rule;
             }

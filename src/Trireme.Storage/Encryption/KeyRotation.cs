@@ -57,7 +57,7 @@ public sealed class KeyRotation(IRevisionedStore inner, EncryptingStore store, K
         }
 
         await PatientlyAsync(() => ring.ReadAsync(revision, cancellationToken), cancellationToken);
-        var written = await RewriteAsync(cancellationToken);
+        var written = await RewriteAsync("/", cancellationToken) + await RewriteAsync(TrashKeys.Prefix, cancellationToken);
         say($"{written} objects were rewritten");
         while (!await PatientlyAsync(() => TryRetireAsync(record.Keys[0].Id, cancellationToken), cancellationToken))
         {
@@ -106,14 +106,14 @@ public sealed class KeyRotation(IRevisionedStore inner, EncryptingStore store, K
     }
 
     /// <summary>Writes again what is not stored as it would be now. Whatever others write meanwhile is written so already.</summary>
-    private async Task<int> RewriteAsync(CancellationToken cancellationToken)
+    private async Task<int> RewriteAsync(string prefix, CancellationToken cancellationToken)
     {
         var (written, lost) = (0, new List<string>());
         string? after = null;
         while (true)
         {
             var page = await PatientlyAsync(
-                () => store.ListAsync(new ListRequest("/", Limit: PageSize, After: after), cancellationToken).AsTask(), cancellationToken);
+                () => store.ListAsync(new ListRequest(prefix, Limit: PageSize, After: after), cancellationToken).AsTask(), cancellationToken);
             foreach (var entry in page.Entries)
             {
                 if (entry.IsOutdated)

@@ -6,8 +6,9 @@ using Trireme.Client;
 
 namespace Trireme.Volumes.Controllers;
 
-/// <summary>Deletes a volume whose PersistentVolume is released and has the Delete policy, and no other.</summary>
-internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVolume>(context, context.Informers)
+/// <summary>Moves a volume to the trash if its PersistentVolume is released and has the Delete policy.</summary>
+internal sealed class Reclaimer(VolumeContext context, ReplicatedTrash trash)
+    : Reconciler<PersistentVolume>(context, context.Informers)
 {
     private static readonly TimeSpan s_pollInterval = TimeSpan.FromSeconds(2);
 
@@ -25,6 +26,8 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
             { PersistentVolumeReclaimPolicy: PersistentVolumeReclaimPolicy.Delete, ClaimRef.Uid.Length: > 0 };
         if (!isDeletable || cached.Status?.Phase != PersistentVolumePhase.Released)
         {
+            trash.OnVolume(cached.Metadata.Name!);
+
             // A finalizer cannot be added during deletion.
             if (!isDeletable || cached.Metadata.DeletionTimestamp is null)
             {
@@ -45,13 +48,10 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
             await DeleteDataAsync(cached, handle, cancellationToken);
         }
 
-        await Client.SetFinalizerAsync(cached, VolumeReclaim.Finalizer, false, cancellationToken);
-        await Client.DeleteAsync<PersistentVolume>(
-            null,
-            cached.Metadata.Name!,
-            new DeleteRequest(PreconditionUid: cached.Metadata.Uid),
-            cancellationToken
-        );
+        // 'trireme undelete' may give it to a claim again at any moment.
+        var left = (await Client.SetFinalizerAsync(cached, VolumeReclaim.Finalizer, false, cancellationToken)).Metadata;
+        var unchanged = new DeleteRequest(PreconditionUid: left.Uid, PreconditionResourceVersion: left.ResourceVersion);
+        await Client.DeleteAsync<PersistentVolume>(null, left.Name!, unchanged, cancellationToken);
         return null;
     }
 
@@ -113,7 +113,7 @@ internal sealed class Reclaimer(VolumeContext context) : Reconciler<PersistentVo
             );
         }
 
-        await Context.StoreOf(handle.Kind).DeleteAsync(handle.Name, cancellationToken);
+        await trash.AddAsync(volume.Metadata.Name!, handle, cancellationToken);
         await Context.Access.RemoveAsync(handle, cancellationToken);
         Context.Logger.LogInformation("Deleted volume {Volume}, whose claim was deleted", handle);
     }

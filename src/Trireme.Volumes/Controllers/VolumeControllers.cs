@@ -30,6 +30,7 @@ public static class VolumeControllers
         var snapshotInformers = NewInformers();
         var objects = new DriverObjects(context, NewInformers());
         var cleanup = new Housekeeping(context);
+        var trash = new ReplicatedTrash(context, options.Ceph);
         return Loops.RunTogetherAsync(
             cancellationToken,
             new Attacher(context).RunAsync,
@@ -37,7 +38,8 @@ public static class VolumeControllers
             new Provisioner(context, forCopies: true).RunAsync,
             new CloneProtector(context).RunAsync,
             new Resizer(context).RunAsync,
-            new Reclaimer(context).RunAsync,
+            new Reclaimer(context, trash).RunAsync,
+            trash.RunAsync,
             new SnapshotBinder(context, snapshotInformers).RunAsync,
             new Snapshotter(context, snapshotInformers).RunAsync,
             context.Informers.RunAsync,

@@ -34,6 +34,7 @@ internal static class ApiServerProcess
             FeatureGates = options.FeatureGates,
             NamespaceBytesMax = options.NamespaceBytesMax,
             EventTtl = options.EventTtl,
+            TrashRetention = options.TrashRetention,
             StoreSpace = space,
         };
         var metrics = new MetricsRegistry();

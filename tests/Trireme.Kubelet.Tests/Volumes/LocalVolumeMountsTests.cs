@@ -125,6 +125,21 @@ public sealed class LocalVolumeMountsTests : IEventRecorder, IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_directory_is_shown_where_Velero_looks_for_it_until_the_pod_ends()
+    {
+        var shown = _directory["kubelet/pods/a/volumes/kubernetes.io~local-volume/pv-data/orders"];
+        AddClaim(Directory.CreateDirectory(_directory["volume"]).FullName, null);
+        await File.WriteAllTextAsync(_directory["volume/orders"], "1", Token);
+
+        await SetUpAsync("a");
+        Assert.True(File.Exists(shown));
+
+        await _mounts.TearDownAsync("a");
+        Assert.False(File.Exists(shown));
+        Assert.True(File.Exists(_directory["volume/orders"]));
+    }
+
+    [Fact]
     public async Task A_mounted_file_system_grows_after_its_volume_and_device()
     {
         await using var disk = await LoopDisk.CreateAsync(_directory["disk"], "1G");

@@ -7,6 +7,7 @@ using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
+using Trireme.Client.Trash;
 using Trireme.Component.Checkpoints;
 using Trireme.Kubelet.Volumes;
 using Trireme.TestKit;
@@ -20,7 +21,7 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
     private const string Node = "n1";
 
     private readonly TempDirectory _directory = new();
-    private readonly TestApi _api = new();
+    private readonly TestApi _api = TestApi.WithTrash();
     private readonly List<string> _events = [];
     private readonly PersistentVolumes _mounted;
     private CancellationTokenSource _stop = new();
@@ -69,7 +70,7 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
         Assert.True(Directory.Exists(volume.Spec!.Local!.Path));
 
         _mounted.Release(pod.Metadata.Uid!);
-        await Eventually.HoldsAsync(() => !Directory.Exists(volume.Spec.Local.Path) && IsGone(volume), "the volume is gone");
+        await RemovedAsync(volume);
     }
 
     [Fact]
@@ -93,7 +94,7 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
         Directory.CreateDirectory(Path.Combine(volume.Spec.Local.Path!, "a", "b"));
         Directory.CreateSymbolicLink(Path.Combine(volume.Spec.Local.Path!, "a", "link"), precious);
         await ReleaseAsync(volume);
-        await Eventually.HoldsAsync(() => !Directory.Exists(volume.Spec.Local.Path) && IsGone(volume), "the volume is gone");
+        await RemovedAsync(volume);
         Assert.True(File.Exists(Path.Combine(precious, "file")));
     }
 
@@ -138,14 +139,38 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
         Assert.True(File.Exists(Path.Combine(volume.Spec.Local.Path!, "data")));
         Assert.Equal(2, _api.PeekAll<PersistentVolume>().Count);
 
-        // The directory is removed, but not the volume.
+        // The deletion is noted, but the volume is not deleted.
         _api.Intercept = r => r is { Resource: "persistentvolumes", Verb: "delete" } ? new ApiUnavailableException("killed") : null;
         await ReleaseAsync(volume);
-        await Eventually.HoldsAsync(() => !Directory.Exists(volume.Spec.Local.Path), "the directory is gone");
+        await Eventually.HoldsAsync(() => _api.Requests.Any(r => r is { Resource: "persistentvolumes", Verb: "delete" }), "the kubelet has tried");
         await StopAsync();
         _api.Intercept = null;
         Start();
-        await Eventually.HoldsAsync(() => IsGone(volume), "the volume is gone");
+        await RemovedAsync(volume);
+    }
+
+    [Theory]
+    [InlineData("purged")]
+    [InlineData("disk is short")]
+    public async Task A_deleted_volume_keeps_its_files_while_it_is_in_the_trash(string end)
+    {
+        var (token, trash) = (TestContext.Current.CancellationToken, new TrashClient(_api));
+        Start();
+        var volume = await VolumeOfAsync(_api.Seed(Claim("c")));
+        await _api.DeleteAsync<PersistentVolumeClaim>("default", "c", null, token);
+        await ReleaseAsync(volume);
+        await FinalizeAsync(volume);
+        await Eventually.HoldsAsync(() => _api.Requests.Any(r => r.Resource == "trash/volumes"), "the kubelet has looked at the trash");
+        await StopAsync();
+        Assert.Equal([volume.Metadata.Name!], await trash.ListVolumesAsync(token));
+        Assert.True(Directory.Exists(volume.Spec!.Local!.Path));
+
+        _free = end == "purged" ? _free : 0;
+        await (end == "purged" ? trash.RemoveAllAsync(token) : Task.CompletedTask);
+        Start();
+
+        await Eventually.HoldsAsync(() => !Directory.Exists(volume.Spec.Local.Path), "the directory is gone");
+        Assert.Empty(await trash.ListVolumesAsync(token));
     }
 
     [Fact]
@@ -176,8 +201,7 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
             _api.Seed(volume);
         }
 
-        await Eventually.HoldsAsync(() => IsGone(deleted), "the volume is gone");
-        Assert.False(Directory.Exists(deleted.Spec!.Local!.Path));
+        await RemovedAsync(deleted);
         Assert.True(Directory.Exists(kept.Spec!.Local!.Path));
     }
 
@@ -236,6 +260,23 @@ public sealed class LocalVolumeProvisionerTests : IAsyncDisposable, IEventRecord
 
     /// <summary>Gone but for the finalizer, which is a controller's to remove.</summary>
     private bool IsGone(PersistentVolume volume) => _api.Peek<PersistentVolume>(null, volume.Metadata.Name!) is null or { Metadata.DeletionTimestamp: not null };
+
+    /// <summary>Waits for the deletion of a volume, and removes its finalizer as the volume controller does.</summary>
+    private async Task FinalizeAsync(PersistentVolume volume)
+    {
+        await Eventually.HoldsAsync(() => IsGone(volume), "the volume is deleted");
+        if (_api.Peek<PersistentVolume>(null, volume.Metadata.Name!) is not null)
+        {
+            var patch = Patch.Merge("""{"metadata":{"finalizers":null}}"""u8.ToArray());
+            await _api.PatchAsync<PersistentVolume>(null, volume.Metadata.Name!, patch, null, TestContext.Current.CancellationToken);
+        }
+    }
+
+    private async Task RemovedAsync(PersistentVolume volume)
+    {
+        await FinalizeAsync(volume);
+        await Eventually.HoldsAsync(() => !Directory.Exists(volume.Spec!.Local!.Path), "the directory is gone");
+    }
 
     private async Task<PersistentVolume> VolumeOfAsync(PersistentVolumeClaim claim)
     {

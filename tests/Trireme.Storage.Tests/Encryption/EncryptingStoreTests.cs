@@ -27,6 +27,17 @@ public sealed class EncryptingStoreTests
     }
 
     [Fact]
+    public async Task A_secret_stays_encrypted_in_the_trash()
+    {
+        const string Copy = TrashKeys.Prefix + A + "/1-uid";
+        var park = await new ServerPark().WithAsync("s1", "s2");
+        await ServerPark.PutAsync(park["s1"], Copy, "the password");
+
+        Assert.Equal("the password", await ServerPark.GetAsync(park["s2"], Copy));
+        Assert.Equal(-1, (await park.RawAsync(Copy)).AsSpan().IndexOf("password"u8));
+    }
+
+    [Fact]
     public async Task The_same_value_never_looks_the_same_twice()
     {
         var park = await new ServerPark().WithAsync("s1");

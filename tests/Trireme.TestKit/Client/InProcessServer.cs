@@ -48,10 +48,12 @@ internal sealed class InProcessServer : IAsyncDisposable
     /// <param name="authorizer">Who may do what, for those who ask.</param>
     /// <param name="nodes">What the nodes say of what they use.</param>
     /// <param name="gates">Feature gates that are on.</param>
-    public InProcessServer(IRevisionedStore store, TimeProvider clock, IAuthorizer authorizer, INodeReader nodes, FeatureGates gates = default)
+    /// <param name="trash">How long deleted objects are kept.</param>
+    public InProcessServer(IRevisionedStore store, TimeProvider clock, IAuthorizer authorizer, INodeReader nodes, FeatureGates gates = default, TimeSpan trash = default)
     {
         (_authorizer, _time) = (authorizer, new ServerTime(clock));
-        _registry = new ResourceRegistry(new ResourceRegistryOptions { Seed = 7, FeatureGates = gates, OptionalResources = BuiltInResources.SwitchedOn([], gates) }, store, _time, NullLoggerFactory.Instance);
+        var settings = new ResourceRegistryOptions { Seed = 7, FeatureGates = gates, OptionalResources = BuiltInResources.SwitchedOn([], gates), TrashRetention = trash };
+        _registry = new ResourceRegistry(settings, store, _time, NullLoggerFactory.Instance);
         var options = new ApiServerOptions { TlsCertificateFile = "", TlsPrivateKeyFile = "" };
         var reachable = new ReachableAddresses(_registry, options);
         _connect = new ConnectHandler(

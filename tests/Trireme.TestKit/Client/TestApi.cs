@@ -30,6 +30,7 @@ public sealed class TestApi : IApiClient, IAsyncDisposable
     private readonly List<ApiCall> _requests = [];
     private readonly List<InProcessServer> _stopped = [];
     private readonly FeatureGates _gates;
+    private readonly TimeSpan _trashRetention;
     private volatile InProcessServer _server;
     private volatile bool _unreachable;
 
@@ -42,8 +43,13 @@ public sealed class TestApi : IApiClient, IAsyncDisposable
 
     /// <summary>An API with feature gates switched on.</summary>
     public TestApi(FeatureGates gates, TimeProvider? time, params IEnumerable<string> namespaces)
+        : this(gates, TimeSpan.Zero, time, namespaces)
     {
-        _gates = gates;
+    }
+
+    private TestApi(FeatureGates gates, TimeSpan trashRetention, TimeProvider? time, IEnumerable<string> namespaces)
+    {
+        (_gates, _trashRetention) = (gates, trashRetention);
         _time = time ?? TimeProvider.System;
         _objects = new StoredObjects(_store, _time);
         _usage = new NodesUsage(_objects, _time);
@@ -109,6 +115,9 @@ public sealed class TestApi : IApiClient, IAsyncDisposable
 
     /// <summary>Those that change anything.</summary>
     public IEnumerable<ApiCall> Writes => Requests.Where(r => r.IsWrite);
+
+    /// <summary>An API that keeps deleted objects, as a cluster's does.</summary>
+    public static TestApi WithTrash(TimeProvider? time = null, params IEnumerable<string> namespaces) => new(FeatureGates.None, ClusterDefaults.TrashRetention, time, namespaces);
 
     public void ClearRequests()
     {
@@ -205,7 +214,7 @@ public sealed class TestApi : IApiClient, IAsyncDisposable
 
     public IApiClient Impatient(TimeSpan attemptTimeout) => _client.Impatient(attemptTimeout);
 
-    private InProcessServer StartServer() => new(_store, _time, new Rights(this), _usage, _gates);
+    private InProcessServer StartServer() => new(_store, _time, new Rights(this), _usage, _gates, _trashRetention);
 
     private async Task HandleAsync(HttpContext http)
     {

@@ -12,9 +12,9 @@ public sealed class TestApiServer : IAsyncDisposable
     private readonly InProcessServer _server;
     private readonly InProcessListener _listener;
 
-    public TestApiServer(IRevisionedStore store)
+    public TestApiServer(IRevisionedStore store, TimeSpan trashRetention = default)
     {
-        _server = new InProcessServer(store, TimeProvider.System, new Everything(), new NodesUsage(new StoredObjects(store, TimeProvider.System), TimeProvider.System));
+        _server = new InProcessServer(store, TimeProvider.System, new Everything(), new NodesUsage(new StoredObjects(store, TimeProvider.System), TimeProvider.System), trash: trashRetention);
         _listener = new InProcessListener(http => Around(http, _server.HandleAsync));
         Options = new ApiClientOptions { Servers = [new Uri("https://localhost")], Connections = _listener.Connect };
     }

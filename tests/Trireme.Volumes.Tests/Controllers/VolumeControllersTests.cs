@@ -23,7 +23,10 @@ public sealed class VolumeControllersTests(RunningControllers cluster) : IClassF
         await RbdAsync("bench", volume.ImageSpec, "--io-type=write", "--io-total=4K");
         await cluster.ReleaseAsync("db", volume);
         await cluster.UntilAsync<PersistentVolume>(volume.Name, found => found is null);
-        Assert.Contains(volume.Name, await RbdAsync("trash", "ls", TestCeph.Pool), StringComparison.Ordinal);
+        await Eventually.HoldsAsync(
+            async () => !(await RbdAsync("ls", TestCeph.Pool)).Split('\n').Contains(volume.Name),
+            "the image is erased"
+        );
 
         var restored = await cluster.ProvisionAsync(
             "restored",

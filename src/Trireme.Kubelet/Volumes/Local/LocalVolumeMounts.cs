@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client.Events;
+using Trireme.Component.Files;
 using Trireme.Component.Mounts;
 using Trireme.Kubelet.Os;
 using Trireme.Primitives;
@@ -38,7 +39,10 @@ internal sealed class LocalVolumeMounts(KubeletPaths paths, IEventRecorder? even
         var isDevice = IsDeviceToMount(source);
         var isMountedReadOnly = options.IsReadOnly || (isDevice && source.IsReadOnlyMany);
         var isWritable = !isMountedReadOnly && volume.PersistentVolumeClaim?.ReadOnly != true;
-        var path = isDevice ? Path.Combine(paths.LocalDevices(pod.Uid()), name) : source.Path;
+        var devices = paths.LocalDevices(pod.Uid());
+        var path = isDevice
+            ? Path.Combine(devices, MountNames.Of(pod, volume, source.VolumeName, devices))
+            : source.Path;
         if (!isDevice)
         {
             CheckPath(source);
@@ -53,6 +57,11 @@ internal sealed class LocalVolumeMounts(KubeletPaths paths, IEventRecorder? even
         if (source is { IsManaged: true, IsBlock: false } && isWritable)
         {
             await ApplyFsGroupAsync(pod, name, path);
+        }
+
+        if (source is { IsManaged: true, IsBlock: false } && !isDevice && !_inUse.ContainsKey((pod.Uid(), name)))
+        {
+            ShowInPodDirectory(pod, source);
         }
 
         var isNew = _inUse.TryAdd((pod.Uid(), name), new LocalMount(source, path));
@@ -78,8 +87,8 @@ internal sealed class LocalVolumeMounts(KubeletPaths paths, IEventRecorder? even
             _inUse.TryRemove(key, out _);
         }
 
-        var directory = paths.LocalDevices(podUid);
-        foreach (var mount in Directory.Exists(directory) ? MountPoints.Below(directory) : [])
+        string[] directories = [paths.LocalDevices(podUid), paths.Volume(podUid, "local-volume", "")];
+        foreach (var mount in directories.Where(Directory.Exists).SelectMany(MountPoints.Below))
         {
             if (!await BlockingCall.RunAsync(() => Linux.TryUnmount(mount)))
             {
@@ -145,10 +154,46 @@ internal sealed class LocalVolumeMounts(KubeletPaths paths, IEventRecorder? even
         }
     }
 
+    /// <summary>Binds a directory where Kubernetes has it, for tools such as Velero. Containers do not depend on that.</summary>
+    private void ShowInPodDirectory(Pod pod, HostVolume source)
+    {
+        var target = paths.Volume(pod.Uid(), "local-volume", source.VolumeName);
+        if (source.VolumeName.Length == 0 || MountPoints.IsMountPoint(target))
+        {
+            return;
+        }
+
+        Directory.CreateDirectory(target);
+        try
+        {
+            Linux.Bind(source.Path, target, shared: false);
+        }
+        catch (IOException error) when (!MountPoints.IsMountPoint(target))
+        {
+            // An empty directory would be saved as the volume.
+            Directory.Delete(target);
+            events?.Event(
+                pod,
+                "Warning",
+                "VolumeNotExposed",
+                $"Backup tools cannot find {source.VolumeName}: {error.Message}"
+            );
+        }
+    }
+
     /// <summary>Once per pod, because the volume may hold many files.</summary>
     private async Task ApplyFsGroupAsync(Pod pod, string name, string path)
     {
-        var done = paths.Volume(pod.Uid(), "local-volume", name);
+        var done = Path.Combine(paths.Pod(pod.Uid()), "fs-group", name);
+
+        // Earlier versions left their marker where backup tools take it for the volume.
+        var former = paths.Volume(pod.Uid(), "local-volume", name);
+        if (Directory.Exists(former) && !MountPoints.IsMountPoint(former))
+        {
+            Directory.CreateDirectory(done);
+            Directory.Delete(former);
+        }
+
         if (pod.Spec?.SecurityContext is { FsGroup: not null } security && !Directory.Exists(done))
         {
             await BlockingCall.RunAsync(() => FileOwnership.GiveTo(path, security));

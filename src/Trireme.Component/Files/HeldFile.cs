@@ -1,12 +1,13 @@
 using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
+using Trireme.Component.Resources;
 
-namespace Trireme.Kubelet.Os;
+namespace Trireme.Component.Files;
 
 /// <summary>Where the way to a file may lead; it never leaves the directory where it begins.</summary>
 [Flags]
-internal enum Way : ulong
+public enum Way : ulong
 {
     /// <summary>Over symbolic links too, as long as they point below.</summary>
     Any = 0,
@@ -19,13 +20,13 @@ internal enum Way : ulong
 }
 
 /// <summary>The way to a file leads where it must not.</summary>
-internal sealed class ForbiddenWayException(string message) : IOException(message);
+public sealed class ForbiddenWayException(string message) : IOException(message);
 
 /// <summary>
 /// A file or directory held by its descriptor. What pods can write to is opened in no other way: names in it may be made to lead elsewhere between a look and
 /// the next (CVE-2017-1002101, CVE-2021-25741), and the kernel alone can judge a name and open it in one step (openat2, Linux 5.6).
 /// </summary>
-internal sealed partial class HeldFile : IDisposable
+public sealed partial class HeldFile : IDisposable
 {
     private const ulong Beneath = 0x08;
     private const ulong NoMagicLinks = 0x02;
@@ -46,7 +47,7 @@ internal sealed partial class HeldFile : IDisposable
     /// <summary>A path that leads to this very file as long as it is held, whatever has become of its name.</summary>
     public string Path => $"/proc/self/fd/{_handle.DangerousGetHandle()}";
 
-    public FileKind? Kind => Linux.KindOf(Path);
+    public FileKind? Kind => (FileKind?)(FileStatus.Of(Path)?.Mode & 0xF000);
 
     /// <summary>Opens what a path leads to, links followed: for paths that root alone decides on.</summary>
     /// <exception cref="IOException">There is nothing, or it cannot be opened.</exception>

@@ -1,0 +1,74 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace Trireme.Component.Files;
+
+/// <summary>System calls on the content of files that .NET lacks.</summary>
+public static partial class FileData
+{
+    /// <summary>The parts of a file that are not holes.</summary>
+    public static List<(long Offset, long Length)> Extents(SafeFileHandle file, long length)
+    {
+        const int SeekData = 3;
+        const int SeekHole = 4;
+        const int NoMoreData = 6;
+        var extents = new List<(long, long)>();
+        for (long offset = 0; offset < length; )
+        {
+            var start = Seek(file, offset, SeekData);
+            if (start < 0 && Marshal.GetLastPInvokeError() != NoMoreData)
+            {
+                return [(0, length)];
+            }
+
+            if (start < 0 || start >= length)
+            {
+                break;
+            }
+
+            // tar needs whole blocks, and the file may be changing.
+            var end = Seek(file, start, SeekHole);
+            offset = end <= start ? length : Math.Min((end + 511) / 512 * 512, length);
+            extents.Add((start, offset - start));
+        }
+
+        return extents;
+    }
+
+    /// <summary>Writes dirty pages out. Only after that does a write through mmap change the file's time again.</summary>
+    public static void CleanPages(SafeFileHandle file)
+    {
+        const uint WaitAndWrite = 3;
+        _ = SyncRange(file, 0, 0, WaitAndWrite);
+    }
+
+    /// <summary>Makes a file share another's blocks, at once. False where the file system cannot, as on ext4.</summary>
+    public static bool TryClone(SafeFileHandle source, SafeFileHandle target)
+    {
+        const nuint Clone = 0x40049409;
+        return Control(target, Clone, source) == 0;
+    }
+
+    /// <exception cref="IOException">Something on the directory's file system could not be written.</exception>
+    public static void FlushFileSystem(string directory)
+    {
+        using var held = HeldFile.Open(directory);
+        using var opened = held.OpenForBackup();
+        if (SyncFileSystem(opened) != 0)
+        {
+            throw new IOException($"Cannot flush {directory}: {Marshal.GetLastPInvokeErrorMessage()}");
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "lseek", SetLastError = true)]
+    private static partial long Seek(SafeFileHandle file, long offset, int whence);
+
+    [LibraryImport("libc", EntryPoint = "sync_file_range")]
+    private static partial int SyncRange(SafeFileHandle file, long offset, long length, uint flags);
+
+    [LibraryImport("libc", EntryPoint = "ioctl")]
+    private static partial int Control(SafeFileHandle file, nuint request, SafeFileHandle argument);
+
+    [LibraryImport("libc", EntryPoint = "syncfs", SetLastError = true)]
+    private static partial int SyncFileSystem(SafeFileHandle file);
+}

@@ -1,0 +1,85 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+using Trireme.Component.Resources;
+
+namespace Trireme.Component.Files;
+
+/// <content>What a backup reads of a file, without disturbing the program that uses it.</content>
+public sealed partial class HeldFile
+{
+    /// <summary>The status of an entry of this directory, not of what it links to. Null if it is gone.</summary>
+    /// <param name="name">Ends with a zero. A zero alone means this file itself.</param>
+    public FileStatus? StatusOf(byte[] name)
+    {
+        const int NoFollowOrItself = 0x1100;
+        const uint BasicFields = 0x7ff;
+        if (Statx(Descriptor, ref name[0], NoFollowOrItself, BasicFields, out var status) == 0)
+        {
+            return status;
+        }
+
+        var error = Marshal.GetLastPInvokeError();
+        return error == NotThere ? null : throw Failure(Text(name), error);
+    }
+
+    /// <summary>Null if the entry is gone, or is no longer a link.</summary>
+    public byte[]? ReadLink(byte[] name)
+    {
+        const int NoLink = 22;
+        var target = new byte[4096];
+        var length = (int)ReadLinkAt(Descriptor, ref name[0], ref target[0], (nuint)target.Length);
+        if (length >= 0)
+        {
+            return target[..length];
+        }
+
+        var error = Marshal.GetLastPInvokeError();
+        return error is NotThere or NoLink ? null : throw Failure(Text(name), error);
+    }
+
+    /// <summary>Unlike a FileStream, it takes no lock and leaves the access time alone.</summary>
+    public SafeFileHandle OpenForBackup()
+    {
+        const ulong NoAccessTime = 0x40000;
+        return Open(CurrentDirectory, Terminated(Path), NoAccessTime, 0, out var error) ?? throw Failure(Path, error);
+    }
+
+    /// <summary>The extended attributes, which include ACLs and capabilities.</summary>
+    public List<(byte[] Name, byte[] Value)> ReadAttributes()
+    {
+        const int NotSupported = 95;
+        const int MaxBytes = 64 << 10;
+        var (path, attributes) = (Terminated(Path), new List<(byte[], byte[])>());
+        var length = (int)ListAttributes(ref path[0], ref path[0], 0);
+        if (length <= 0)
+        {
+            var error = Marshal.GetLastPInvokeError();
+            return length == 0 || error == NotSupported ? attributes : throw Failure(Path, error);
+        }
+
+        var (names, value) = (new byte[MaxBytes], new byte[MaxBytes]);
+        length = Math.Max(0, (int)ListAttributes(ref path[0], ref names[0], MaxBytes));
+        foreach (var range in names.AsSpan(0, length).TrimEnd((byte)0).Split((byte)0))
+        {
+            byte[] name = [.. names[range], 0];
+            if ((int)GetAttribute(ref path[0], ref name[0], ref value[0], MaxBytes) is >= 0 and var size)
+            {
+                attributes.Add((name[..^1], value[..size]));
+            }
+        }
+
+        return attributes;
+    }
+
+    [LibraryImport("libc", EntryPoint = "statx", SetLastError = true)]
+    private static partial int Statx(int directory, ref byte name, int flags, uint mask, out FileStatus status);
+
+    [LibraryImport("libc", EntryPoint = "readlinkat", SetLastError = true)]
+    private static partial nint ReadLinkAt(int directory, ref byte name, ref byte target, nuint size);
+
+    [LibraryImport("libc", EntryPoint = "listxattr", SetLastError = true)]
+    private static partial nint ListAttributes(ref byte path, ref byte names, nuint size);
+
+    [LibraryImport("libc", EntryPoint = "getxattr", SetLastError = true)]
+    private static partial nint GetAttribute(ref byte path, ref byte name, ref byte value, nuint size);
+}

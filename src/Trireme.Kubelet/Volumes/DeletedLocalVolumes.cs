@@ -1,0 +1,89 @@
+using System.Globalization;
+using System.Text;
+using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Client;
+using Trireme.Client.Trash;
+using Trireme.Component.Checkpoints;
+using Trireme.Primitives;
+
+namespace Trireme.Kubelet.Volumes;
+
+/// <summary>This node's deleted volumes. Their directories stay in place, and a note beside them holds the size.</summary>
+internal sealed class DeletedLocalVolumes(
+    string node,
+    LocalVolumeDirectories directories,
+    IApiClient client,
+    ILogger logger
+) : IDeletedVolumes
+{
+    /// <summary>Measures a directory.</summary>
+    public Func<string, long> SizeOf { get; init; } = _ => 0;
+
+    /// <summary>The space that erasing them would free.</summary>
+    public long Bytes =>
+        Notes()
+            .Sum(note =>
+                long.TryParse(File.ReadAllText(note.FullName), CultureInfo.InvariantCulture, out var n) ? n : 0
+            );
+
+    private string Folder => directories.PathOf(".deleted");
+
+    public void Add(string name)
+    {
+        var size = SizeOf(directories.PathOf(name)).ToString(CultureInfo.InvariantCulture);
+        var notes = new CheckpointStore(Folder);
+        try
+        {
+            notes.Save(name, Encoding.ASCII.GetBytes(size));
+        }
+        catch (IOException) when (directories.SpareBytes() <= 0 && directories.TryRemove(name))
+        {
+            // Deleting a claim must free a disk that has no room even for the note.
+            notes.Save(name, "0"u8);
+        }
+    }
+
+    public bool Contains(string name) => File.Exists(Path.Combine(Folder, name));
+
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<string>>([
+            .. Notes().OrderBy(note => note.LastWriteTimeUtc).Select(note => note.Name),
+        ]);
+
+    // Under any name: an operator may have written a PersistentVolume for the directory.
+    public async Task<PersistentVolume?> FindUserAsync(string name, CancellationToken cancellationToken)
+    {
+        var own = new ListOptions { FieldSelector = $"{LocalVolumes.NodeField}={node}" };
+        var volumes = await client.Confirmed().ListAsync<PersistentVolume>(null, own, cancellationToken);
+        return volumes.Items.Find(volume => volume.Spec?.Local?.Path == directories.PathOf(name));
+    }
+
+    public Task<bool> CanStayAsync(string name, CancellationToken cancellationToken) =>
+        Task.FromResult(directories.SpareBytes() > 0 && Directory.Exists(directories.PathOf(name)));
+
+    public Task KeepAsync(string name, CancellationToken cancellationToken)
+    {
+        File.Delete(Path.Combine(Folder, name));
+        return Task.CompletedTask;
+    }
+
+    public async Task EraseAsync(string name, CancellationToken cancellationToken)
+    {
+        if (!await BlockingCall.RunAsync(() => directories.TryRemove(name)))
+        {
+            // The others must still get their turn.
+            logger.LogWarning("Failed to erase the deleted volume {Volume}: check for mounts under it", name);
+            return;
+        }
+
+        File.Delete(Path.Combine(Folder, name));
+        logger.LogInformation("Erased the data of the deleted volume {Volume}", name);
+    }
+
+    private FileInfo[] Notes() =>
+        Directory.Exists(Folder)
+            ? new DirectoryInfo(Folder).GetFiles("pvc-*").Where(note => note.Extension != ".tmp").ToArray()
+            : [];
+}

@@ -1,0 +1,100 @@
+using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Ceph;
+using Trireme.Client.Trash;
+
+namespace Trireme.Volumes.Controllers;
+
+/// <summary>Keeps deleted volumes in Ceph for as long as their PersistentVolumes are in the trash.</summary>
+internal sealed class ReplicatedTrash(VolumeContext context, CephClient ceph) : IDeletedVolumes
+{
+    // The trash must not be the cause of the warning that storage is filling up.
+    private const int ShortPercent = StorageUsage.WarningPercent - 5;
+
+    private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(30);
+
+    private readonly DeletedVolumes _notes = new(ceph);
+    private Dictionary<string, VolumeHandle> _volumes = [];
+    private bool? _isShort;
+    private volatile bool _hasChanged = true;
+
+    public async Task AddAsync(string name, VolumeHandle volume, CancellationToken cancellationToken)
+    {
+        await _notes.AddAsync(name, volume, cancellationToken);
+        _hasChanged = true;
+    }
+
+    /// <summary>Has a volume looked at soon, because it may have come back.</summary>
+    public void OnVolume(string name) => _hasChanged |= _volumes.ContainsKey(name);
+
+    public Task RunAsync(CancellationToken cancellationToken)
+    {
+        var (remaining, swept) = (1, context.Time.GetTimestamp());
+        return context.RepeatAsync("erase deleted volumes", s_tick, SweepAsync, cancellationToken);
+
+        // While nothing is deleted, this asks neither Ceph nor the API.
+        async Task SweepAsync()
+        {
+            if (_hasChanged || (remaining > 0 && context.Time.GetElapsedTime(swept) >= s_interval))
+            {
+                (_hasChanged, _isShort, remaining, swept) = (false, null, 1, context.Time.GetTimestamp());
+                remaining = await new VolumeTrash(context.Client, this).SweepAsync(cancellationToken);
+            }
+        }
+    }
+
+    public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+    {
+        _volumes = await _notes.ListAsync(cancellationToken);
+        return [.. _volumes.Keys];
+    }
+
+    public async Task<PersistentVolume?> FindUserAsync(string name, CancellationToken cancellationToken)
+    {
+        var all = await context.Client.ListAsync<PersistentVolume>(null, null, cancellationToken);
+        return all.Items.Find(volume => VolumeContext.HandleOf(volume) == _volumes[name]);
+    }
+
+    // Once for a sweep: Ceph reports freed space too late to stop after the first volume.
+    public async Task<bool> CanStayAsync(string name, CancellationToken cancellationToken)
+    {
+        if (_isShort is null)
+        {
+            var map = await context.Client.FindAsync<ConfigMap>(
+                "kube-system",
+                ReplicatedStorage.StatusConfigMap,
+                cancellationToken
+            );
+            var usage = map is null ? null : StorageReport.Of(map, context.Time.GetUtcNow()).Usage;
+            _isShort = usage?.Percent >= ShortPercent || await context.Images.IsFillingAsync(cancellationToken);
+        }
+
+        return !_isShort.Value;
+    }
+
+    public Task KeepAsync(string name, CancellationToken cancellationToken) =>
+        _notes.RemoveAsync(name, cancellationToken);
+
+    public async Task EraseAsync(string name, CancellationToken cancellationToken)
+    {
+        var volume = _volumes[name];
+        try
+        {
+            await (
+                volume.Kind == VolumeKind.Rbd
+                    ? context.Images.DeleteAsync(volume.Name, skipsTrash: true, cancellationToken)
+                    : context.Subvolumes.DeleteAsync(volume.Name, cancellationToken)
+            );
+            await _notes.RemoveAsync(name, cancellationToken);
+            context.Logger.LogInformation("Erased the data of the deleted volume {Volume}", volume);
+        }
+        catch (CephException error)
+        {
+            // The others must still get their turn.
+            context.Logger.LogWarning("Failed to erase the deleted volume {Volume}: {Error}", volume, error.Message);
+            _hasChanged = true;
+        }
+    }
+}

@@ -1,0 +1,91 @@
+using System.Text;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+using Trireme.Api.Documents;
+using Trireme.ApiServer.Trash;
+using Trireme.Storage;
+using Trireme.Storage.InMemory;
+
+namespace Trireme.ApiServer.Tests.Trash;
+
+public sealed class TrashKeeperTests : IAsyncDisposable
+{
+    private readonly FakeTimeProvider _time = new(DateTimeOffset.UnixEpoch.AddYears(50));
+    private readonly InMemoryStore _store = new();
+    private readonly TrashStore _trash;
+    private readonly TrashKeeper _keeper;
+
+    public TrashKeeperTests()
+    {
+        _trash = new(_store, "/registry/", TimeSpan.FromHours(24), _time);
+        _keeper = new(_trash, null!, long.MaxValue, _ => false, _time, NullLogger.Instance);
+    }
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public ValueTask DisposeAsync() => _store.DisposeAsync();
+
+    [Fact]
+    public async Task Copies_expire_without_leaving_a_gap()
+    {
+        await AddAsync("shop", "old");
+        _time.Advance(TimeSpan.FromHours(23));
+        await AddAsync("shop", "young");
+        _time.Advance(TimeSpan.FromHours(2));
+
+        await _keeper.SweepAsync(long.MaxValue, Token);
+
+        Assert.Equal(["young"], await NamesAsync());
+        Assert.Single(await _trash.ScanAsync("", Token).ToListAsync(Token));
+        Assert.Null(await _trash.ReadGapAsync(Token));
+    }
+
+    [Fact]
+    public async Task A_busy_namespace_cannot_push_out_the_copies_of_another()
+    {
+        await AddAsync("shop", "precious");
+        foreach (var number in Enumerable.Range(0, 9))
+        {
+            await AddAsync("ci", $"build-{number}");
+        }
+
+        Assert.InRange(await _keeper.SweepAsync(3600, Token), 1, 3600);
+
+        Assert.Equal(["build-7", "build-8", "precious"], await NamesAsync());
+        Assert.NotNull(await _trash.ReadGapAsync(Token));
+    }
+
+    [Fact]
+    public async Task A_full_datastore_gets_no_copy_and_the_user_a_warning()
+    {
+        var (entry, warnings) = (await StoreAsync("shop", "settings"), new List<string>());
+        var deletion = new Deletion(
+            new("", "configmaps"),
+            entry,
+            ApiDocument.Parse(entry.Value.Span),
+            IsFinal: true,
+            "admin"
+        );
+
+        Assert.Null(await _keeper.PrepareAsync(deletion, warnings.Add, Token));
+
+        Assert.Contains("not kept in the trash", Assert.Single(warnings), StringComparison.Ordinal);
+    }
+
+    private async Task<StoredEntry> StoreAsync(string space, string name)
+    {
+        var key = $"/registry/configmaps/{space}/{name}";
+        var json = $$"""{"metadata":{"namespace":"{{space}}","name":"{{name}}"},"data":"{{new string('x', 1000)}}"}""";
+        await _store.CommitAsync(Transaction.Create(key, Encoding.UTF8.GetBytes(json)), Token);
+        return (await _store.GetAsync(key, null, Token)).Entry!;
+    }
+
+    private async Task AddAsync(string space, string name) =>
+        await _trash.WriteAsync(
+            _trash.Copy(await StoreAsync(space, name), "uid", new() { ["plural"] = "configmaps" }),
+            Token
+        );
+
+    private async Task<List<string?>> NamesAsync() =>
+        await _trash.ListAsync("", Token).Select(entry => entry.Document.Metadata.Name).ToListAsync(Token);
+}
