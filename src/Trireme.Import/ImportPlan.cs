@@ -85,6 +85,7 @@ public sealed class ImportPlan
                 catch (ApiException e) when (e.Code != HttpStatusCode.Unauthorized)
                 {
                     item.Decide(ImportAction.Fail, TargetWriter.Describe(item, e));
+                    item.Error = e.Code;
                 }
             }
         );
@@ -133,7 +134,7 @@ public sealed class ImportPlan
                 {
                     item.Decide(
                         ImportAction.Fail,
-                        $"Not registered, and so NOT enforced: Service {space}/{name} has no ready pod. Import again when it has"
+                        $"Not registered, and so NOT enforced: Service {space}/{name} has no ready pod. Run this again when it has"
                     );
                     return;
                 }
@@ -164,7 +165,7 @@ public sealed class ImportPlan
         var policies = item.PodSpec is null
             ? []
             : _pending.Where(other =>
-                other is { Kind: "NetworkPolicy", Action: ImportAction.Fail } && other.Namespace == item.Namespace
+                other.Action == ImportAction.Fail && _writer.GuardsWorkloads(other) && other.Namespace == item.Namespace
             );
         return item.Owners.Concat(policies).FirstOrDefault(needed => needed.TargetUid is null);
     }

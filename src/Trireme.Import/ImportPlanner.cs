@@ -45,7 +45,7 @@ public sealed class ImportPlanner(ApiReader source, IApiClient target, ImportOpt
         await KeepTargetReleasesAsync(items, record, cancellationToken);
         await FailUnservedAsync(items, cancellationToken);
 
-        var writer = new TargetWriter(target, record);
+        var writer = new ImportWriter(target, record);
         var pending = items.FindAll(item => item.IsWritten);
         await ImportPlan.ForEachAsync(
             pending,

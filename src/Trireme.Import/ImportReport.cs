@@ -13,7 +13,7 @@ public sealed record ImportReport(
     IReadOnlyList<UnreadResource> Unread
 )
 {
-    public string Notice { get; } =
+    public string Notice { get; init; } =
         "Volume data is NOT copied: workloads start with empty volumes, and keep running in the source.";
 
     public string ToJson() => JsonSerializer.Serialize(this, ImportJson.Default.ImportReport);

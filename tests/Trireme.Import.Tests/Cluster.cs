@@ -15,7 +15,7 @@ public sealed class Cluster : IAsyncDisposable
     public Cluster() =>
         Client = ApiClient.Create(Server.Options, NullLoggerFactory.Instance, TimeProvider.System, "test");
 
-    public TestApiServer Server { get; } = new(new InMemoryStore());
+    public TestApiServer Server { get; } = new(new InMemoryStore(), TimeSpan.FromHours(24));
 
     public ApiClient Client { get; }
 
@@ -35,6 +35,17 @@ public sealed class Cluster : IAsyncDisposable
             YamlDocuments.Parse($"{{{fields}}}"),
             "application/merge-patch+json"
         );
+
+    /// <summary>Also removes the finalizers, as the controllers would.</summary>
+    public async Task DeleteAsync(string kind, string name)
+    {
+        using var response = await Client.SendAsync(HttpMethod.Delete, PathOf(kind, name), null, null, Stop);
+        await ApiReader.ReadAsync(response, Stop);
+        if (kind != "Namespace" && await FindAsync(kind, name) is not null)
+        {
+            await EditAsync(kind, name, "metadata: {finalizers: null}");
+        }
+    }
 
     public Task<ApiDocument?> FindAsync(string kind, string name) =>
         new ApiReader(Client).FindAsync(PathOf(kind, name), Stop);
@@ -62,7 +73,7 @@ public sealed class Cluster : IAsyncDisposable
             ? ResourceOf(kind).Path(space, rest)
             : ResourceOf(kind).Path("shop", name);
 
-    private static ResourceInfo ResourceOf(string kind) =>
+    public static ResourceInfo ResourceOf(string kind) =>
         BuiltInResources.All.FirstOrDefault(r => r.Kind == kind) is { } found
             ? new(found.Group, found.Version, kind, found.Plural, found.Namespaced)
             : new("example.org", "v1", "Database", "databases", true);

@@ -65,7 +65,7 @@ internal sealed class ImportRecord(string sourceId)
             );
 
     // The target creates this account by itself, and the source's often carries the namespace's pull secrets.
-    private static bool IsBlankDefaultAccount(ImportItem item, ApiDocument form) =>
+    public static bool IsBlankDefaultAccount(ImportItem item, ApiDocument form) =>
         item is { Kind: "ServiceAccount", Name: "default" }
         && form.Metadata is { Labels: null, Annotations: null }
         && form.Root.All(pair => pair.Key is "apiVersion" or "kind" or "metadata");

@@ -62,6 +62,13 @@ internal static class PortableForm
         return desired;
     }
 
+    /// <summary>Removes what describes a claim's former binding.</summary>
+    public static void Unbind(ApiDocument claim)
+    {
+        Remove(claim.Spec, "volumeName", "dataSource", "dataSourceRef");
+        claim.Metadata.Annotations?.RemoveAll(IsAssigned);
+    }
+
     public static ApiDocument Of(string kind, ApiDocument original)
     {
         var copy = original.Clone();
@@ -70,9 +77,7 @@ internal static class PortableForm
 
         // Controllers add their finalizers again. One whose controller stays behind would block deletion for ever.
         copy.Metadata.Node?.RemoveAll(name => name is not ("name" or "namespace" or "labels" or "annotations"));
-        copy.Metadata.Annotations?.RemoveAll(key =>
-            s_assignedAnnotations.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal))
-        );
+        copy.Metadata.Annotations?.RemoveAll(IsAssigned);
         Remove(copy.Metadata.Labels, s_assignedLabels);
         RemoveEmptyMaps(copy);
         return copy;
@@ -103,6 +108,9 @@ internal static class PortableForm
 
         return patch;
     }
+
+    private static bool IsAssigned(string annotation) =>
+        s_assignedAnnotations.Any(prefix => annotation.StartsWith(prefix, StringComparison.Ordinal));
 
     private static void RemoveAssignedFields(string kind, ApiDocument copy)
     {

@@ -28,13 +28,19 @@ internal static class ServiceAddresses
         var refused = (error.Status.Details?.Causes ?? []).ConvertAll(cause => cause.Field ?? "");
         if (
             refused.Exists(path => path.StartsWith("spec.clusterIP", StringComparison.Ordinal))
-            && PinnedClusterIP(item) is { } address
-            && spec.Remove("clusterIP")
+            && spec.Text("clusterIP") is not ("" or "None") and var address
         )
         {
+            spec.RemoveAll(name => name is "clusterIP" or "clusterIPs");
             item.Warnings.Add(
                 $"Cluster IP {address} is not available in the target, so the Service gets another. Update its manifest and clients"
             );
+            return true;
+        }
+
+        if (refused.Contains("spec.healthCheckNodePort") && spec.Remove("healthCheckNodePort"))
+        {
+            item.Warnings.Add("Its health check node port is not available in the target, so the Service gets another");
             return true;
         }
 

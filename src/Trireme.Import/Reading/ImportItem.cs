@@ -1,3 +1,4 @@
+using System.Net;
 using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
@@ -25,6 +26,9 @@ internal sealed class ImportItem(ResourceInfo resource, ApiDocument source)
 
     public string? Reason { get; private set; }
 
+    /// <summary>How the target answered, if it rejected the object.</summary>
+    public HttpStatusCode? Error { get; set; }
+
     public List<string> Warnings { get; } = [];
 
     /// <summary>The owners that are imported too.</summary>
@@ -41,6 +45,8 @@ internal sealed class ImportItem(ResourceInfo resource, ApiDocument source)
     public bool IsWritten => Action is ImportAction.Create or ImportAction.Update;
 
     public bool IsWebhook => Kind is "MutatingWebhookConfiguration" or "ValidatingWebhookConfiguration";
+
+    public bool IsClaim => Kind == "PersistentVolumeClaim";
 
     public bool IsHelmRecord => Kind is "Secret" or "ConfigMap" && source.Metadata.GetLabel("owner") == "helm";
 
@@ -114,7 +120,7 @@ internal sealed class ImportItem(ResourceInfo resource, ApiDocument source)
 
     public string? Annotation(string key) => source.Metadata.GetAnnotation(key);
 
-    public void Decide(ImportAction action, string? reason = null) => (Action, Reason) = (action, reason);
+    public void Decide(ImportAction action, string? reason = null) => (Action, Reason, Error) = (action, reason, null);
 
     /// <summary>Leaves the object out. A warning is for omissions that the user must act on.</summary>
     public void Skip(string reason, string? warning = null)

@@ -102,7 +102,7 @@ internal static class DerivedObjects
         };
     }
 
-    private static bool IsFinished(ImportItem item) =>
+    public static bool IsFinished(ImportItem item) =>
         item.Kind switch
         {
             "Job" => item.Source.HasCondition("Complete") || item.Source.HasCondition("Failed"),
