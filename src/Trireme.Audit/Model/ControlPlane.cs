@@ -79,6 +79,13 @@ internal sealed class ControlPlane(ClusterModel cluster)
             ? time
             : null;
 
+    /// <summary>Trireme's last snapshot at its snapshotTarget.</summary>
+    public Api.Volumes.TargetSnapshot? TargetSnapshot =>
+        Json(cluster.Find<ConfigMap>(ClusterModel.System, "trireme-snapshots")?.Data?.GetValueOrDefault("last"))?["atTarget"] is { } saved
+        && DateTimeOffset.TryParse(saved["taken"]?.AsString(), CultureInfo.InvariantCulture, out var taken)
+            ? new(saved["target"]?.AsString() ?? "", taken, saved["isOnServer"]?.AsBoolean() == true)
+            : null;
+
     /// <summary>The static pods of a component of kubeadm or RKE2.</summary>
     public IEnumerable<Pod> PodsOf(string component) => cluster.In<Pod>(ClusterModel.System).Where(p => p.Label("component") == component && p.Label("tier") == "control-plane");
 

@@ -27,7 +27,7 @@ public static class RuleTable
 
         // Storage
         new VolumeTiedRule(), new VolumeOneServerRule(), new VolumeUnboundRule(),
-        new StorageDegradedRule(), new StorageFillingRule(), new StoragePlacementRule(), new StorageOrphansRule(),
+        new StorageDegradedRule(), new StorageFillingRule(), new StoragePlacementRule(), new StorageOrphansRule(), new BackupCoverageRule(),
 
         // Workloads
         new SingleReplicaRule(), new BarePodRule(), new ReplicasTogetherRule(), new OnePlaceRule(), new NoSpreadRule(), new HostPortRule(), new SlowEvictionRule(), new CannotRestartRule(),

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Trireme.Cluster.Recovery;
 using Trireme.Cluster.Upgrades;
 
 namespace Trireme.Cluster.Apply;
@@ -20,6 +21,11 @@ internal sealed record AgentRequest(AgentAction Action, string DataDirectory, st
     public Dictionary<string, string>? Values { get; init; }
 
     public FileRecord? Record { get; init; }
+
+    public RecoverySource? Source { get; init; }
+
+    /// <summary>The snapshot that was chosen for <see cref="Source"/>. Later ones must not take its place.</summary>
+    public string? Snapshot { get; init; }
 }
 
 internal enum AgentAction
@@ -40,6 +46,11 @@ internal enum AgentAction
     Update,
     Record,
     Unset,
+
+    // Only a release that restores sites serves the following.
+    FindBackup,
+    Restore,
+    Refill,
 }
 
 internal sealed record AgentReply
@@ -54,6 +65,8 @@ internal sealed record AgentReply
     public Invitation? Invitation { get; init; }
 
     public ClusterCredentials? Credentials { get; init; }
+
+    public BackupFacts? Backup { get; init; }
 }
 
 /// <param name="Address">The address that the host advertises, or would.</param>
@@ -63,6 +76,8 @@ internal sealed record MachineFacts(string Address, ProgramId Binary, MemberFact
 {
     /// <summary>False for releases that can apply only hosts and settings.</summary>
     public bool KnowsSections { get; init; }
+
+    public bool RestoresSites { get; init; }
 
     /// <summary>What it lacks for running Ceph.</summary>
     public IReadOnlyList<string>? MissingCephPackages { get; init; }
@@ -81,6 +96,9 @@ internal sealed record MemberFacts(string Name, MachineRole Role, IReadOnlyList<
 
     /// <summary>Whether <c>init</c> or <c>join</c> began and did not finish.</summary>
     public bool IsIncomplete { get; init; }
+
+    /// <summary>The snapshot from which it has begun to restore the cluster.</summary>
+    public string? Restoring { get; init; }
 
     /// <summary>On a worker, this means that a change of role was interrupted.</summary>
     public bool HasServerKeys { get; init; }
@@ -101,6 +119,12 @@ internal sealed record ClusterFacts(string Id, IReadOnlyList<ClusterMachine> Mac
 {
     /// <summary>Null from a release that knows no sections.</summary>
     public LiveState? State { get; init; }
+
+    /// <summary>Null unless this site was restored from another one's backups.</summary>
+    public RecoveryStage? Recovery { get; init; }
+
+    /// <summary>The snapshot of that restore.</summary>
+    public string? RestoredFrom { get; init; }
 }
 
 internal sealed record ClusterMachine(string Name, string Address, bool IsReady)

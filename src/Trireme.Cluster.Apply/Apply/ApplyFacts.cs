@@ -1,4 +1,5 @@
 using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Recovery;
 using Trireme.Cluster.Reporting;
 using Trireme.Cluster.Sections;
 
@@ -12,6 +13,9 @@ public sealed record ApplyOptions(string Kubeconfig)
     public IReadOnlyList<string> Replace { get; init; } = [];
 
     public bool AllowDowngrade { get; init; }
+
+    /// <summary>With it, bare hosts get a lost cluster instead of a new one.</summary>
+    public RecoverySource? Restore { get; init; }
 
     /// <summary>Whether keys that were removed from the file keep their values.</summary>
     public bool KeepRemoved { get; init; }
@@ -92,6 +96,9 @@ internal sealed record ApplyFacts(ClusterFile File, ApplyOptions Options, IReadO
 
     /// <summary>Null if no server answered.</summary>
     public ClusterFacts? Cluster { get; init; }
+
+    /// <summary>Null unless the first server is yet to be restored.</summary>
+    public BackupFacts? Backup { get; init; }
 
     /// <summary>Null if every host is known to run the release.</summary>
     public UpgradePlan? Upgrade { get; init; }

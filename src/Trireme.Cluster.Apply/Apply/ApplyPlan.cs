@@ -24,6 +24,12 @@ public enum ApplyAction
     Update,
     Demote,
     Remove,
+
+    /// <summary>Takes the place of <see cref="Create"/>. What follows it is planned again.</summary>
+    Restore,
+
+    /// <summary>Fills the volumes of a restored cluster.</summary>
+    Refill,
 }
 
 /// <param name="Action">Its kind.</param>

@@ -14,7 +14,7 @@ internal sealed class ApplyPlanner
 
     private ApplyPlanner(ApplyFacts facts) => _facts = facts;
 
-    public static ApplyPlan Plan(ApplyFacts facts) => new ApplyPlanner(facts).Build();
+    public static ApplyPlan Plan(ApplyFacts facts) => RecoveryPlanner.Adapt(new ApplyPlanner(facts).Build(), facts);
 
     private ApplyPlan Build()
     {
@@ -69,12 +69,12 @@ internal sealed class ApplyPlanner
                     + "Add one, or see 'trireme restore' if all are lost"
             );
         }
-        else if (_facts.KnownClusterId is not null)
+        else if (_facts is { KnownClusterId: not null, Options.Restore: null })
         {
             Refuse(
                 null,
                 $"{_facts.Options.Kubeconfig} already has a cluster \"{_facts.File.Name}\", but no host belongs to it. "
-                    + "List one of its servers, or use 'trireme restore'. "
+                    + "List one of its servers, or pass --restore-from. "
                     + "To create a new, empty cluster, use another name or --kubeconfig"
             );
         }
@@ -347,7 +347,7 @@ internal sealed class ApplyPlanner
         }
 
         // Without an answer from the cluster, all of its values would seem to be missing.
-        if (_facts.Failures.Count == 0)
+        if (_facts.Failures.Count == 0 && _facts is not { Cluster: null, Options.Restore: not null })
         {
             _problems.AddRange(diff.Problems);
         }

@@ -10,6 +10,7 @@ public sealed class ClusterApply : IAsyncDisposable
     private ApplyFacts _facts;
     private RemoteHost? _admin;
     private ReleaseKey? _signer;
+    private FactGatherer? _gatherer;
 
     /// <param name="file">What is wanted.</param>
     /// <param name="options">What is allowed.</param>
@@ -45,10 +46,8 @@ public sealed class ClusterApply : IAsyncDisposable
             return new([], failures, []);
         }
 
-        var gatherer = new FactGatherer(_hosts, release);
-        _facts = await gatherer.GatherAsync(_facts, stop);
-        _admin = gatherer.Admin;
-        return ApplyPlanner.Plan(_facts);
+        _gatherer = new FactGatherer(_hosts, release);
+        return await GatherAsync(_gatherer, stop);
     }
 
     /// <summary>Carries out a plan without problems, and saves the credentials.</summary>
@@ -59,6 +58,17 @@ public sealed class ClusterApply : IAsyncDisposable
         if (_facts.KnownClusterId is null)
         {
             _credentials.EnsureWritable();
+        }
+
+        if (plan.Steps.FirstOrDefault(step => step.Action == ApplyAction.Restore) is { Host: { } founder })
+        {
+            var toInstall = plan.Steps.Where(step => step.Action == ApplyAction.Install).Select(step => step.Host!);
+            await ExecuteAsync(ApplyAction.Install, [.. toInstall], stop);
+            await ExecuteAsync(ApplyAction.Restore, [founder], stop);
+
+            // Only now are the cluster's settings and sections known.
+            plan = await GatherAsync(_gatherer!, stop);
+            ThrowIfAny([.. plan.Problems]);
         }
 
         var diff = _facts.Diff();
@@ -98,6 +108,22 @@ public sealed class ClusterApply : IAsyncDisposable
         }
     }
 
+    private async Task<ApplyPlan> GatherAsync(FactGatherer gatherer, CancellationToken stop)
+    {
+        _facts = await gatherer.GatherAsync(_facts with { Backup = null }, stop);
+        _admin = gatherer.Admin;
+        if (
+            _facts.Options.Restore is not null
+            && ApplyPlanner.Plan(_facts).Steps.FirstOrDefault(step => step.Action == ApplyAction.Create)
+                is { Host: { } founder }
+        )
+        {
+            _facts = await gatherer.FindBackupAsync(_facts, founder, stop);
+        }
+
+        return ApplyPlanner.Plan(_facts);
+    }
+
     private async Task ExecuteAsync(ApplyAction action, IReadOnlyList<string> names, CancellationToken stop)
     {
         var hosts = names.Select(name => _hosts[name]);
@@ -113,8 +139,11 @@ public sealed class ClusterApply : IAsyncDisposable
             case ApplyAction.Install:
                 await EachAsync(hosts, host => InstallAsync(host, stop), stop);
                 break;
-            case ApplyAction.Create:
+            case ApplyAction.Create or ApplyAction.Restore:
                 await EachAsync(hosts, host => CreateAsync(host, stop), stop);
+                break;
+            case ApplyAction.Refill:
+                await Admin.AskAsync(Admin.Request(AgentAction.Refill) with { Source = _facts.Options.Restore }, stop);
                 break;
             case ApplyAction.Trust:
                 // A request is one line, and PEM allows any white space.
@@ -182,8 +211,15 @@ public sealed class ClusterApply : IAsyncDisposable
 
     private async Task CreateAsync(RemoteHost host, CancellationToken stop)
     {
-        host.Say("creating the cluster");
-        await host.AskAsync(AgentAction.Init, stop);
+        host.Say(_facts.Backup is null ? "creating the cluster" : "restoring the cluster");
+        var request = _facts.Backup is { Snapshot: var snapshot }
+            ? host.Request(AgentAction.Restore) with
+            {
+                Source = _facts.Options.Restore,
+                Snapshot = snapshot,
+            }
+            : host.Request(AgentAction.Init);
+        await host.AskAsync(request, stop);
         _admin ??= host;
         await SaveCredentialsAsync(stop);
         await Admin.AskAsync(AgentAction.Wait, [host.Spec.Name], null, stop);
@@ -258,7 +294,12 @@ public sealed class ClusterApply : IAsyncDisposable
         if (failures.Count > 0)
         {
             throw new PhaseException(
-                string.Join("; ", failures.Select(failure => $"{failure.Host}: {failure.Message}"))
+                string.Join(
+                    "; ",
+                    failures.Select(failure =>
+                        failure.Host is null ? failure.Message : $"{failure.Host}: {failure.Message}"
+                    )
+                )
             );
         }
     }

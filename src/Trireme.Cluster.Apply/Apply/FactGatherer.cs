@@ -41,6 +41,27 @@ internal sealed class FactGatherer(HostSet hosts, ReleaseFolder release)
         return failures.Count > 0 ? facts : await SurveyAsync(facts, stop);
     }
 
+    /// <summary>Has the first server read the backup, which proves that it can.</summary>
+    public async Task<ApplyFacts> FindBackupAsync(ApplyFacts facts, string founder, CancellationToken stop)
+    {
+        var (host, machine) = (hosts[founder], facts.Hosts.Single(found => found.Name == founder).Machine);
+        try
+        {
+            var request = machine.RestoresSites
+                ? host.Request(AgentAction.FindBackup) with
+                {
+                    Source = facts.Options.Restore,
+                    Snapshot = machine.Member?.Restoring,
+                }
+                : throw new PhaseException("the release is older than --restore-from: use a newer one");
+            return facts with { Backup = (await host.AskAsync(request, stop)).Backup };
+        }
+        catch (PhaseException error)
+        {
+            return facts with { Failures = [new(founder, error.Message)] };
+        }
+    }
+
     /// <summary>The input of <c>config apply</c>, on one line.</summary>
     public static string SettingsInput(IEnumerable<KeyValuePair<string, string>> values)
     {

@@ -8,6 +8,7 @@ using Trireme.Cluster.Engines;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Recovery;
 using Trireme.Cluster.Sections;
 using Trireme.Cluster.Supervision;
 using Trireme.Cluster.Upgrades;
@@ -43,12 +44,18 @@ public sealed class HostAgent(
                 Machine = Inspect(directory, request.Document) with
                 {
                     KnowsSections = true,
+                    RestoresSites = true,
                     MissingCephPackages = CephPrograms.MissingPackages(),
                     MissingMountPackages = CephPrograms.MissingMountPackages(cephVersion: null),
                 },
             },
             AgentAction.Unset => Unset(directory, request.Values!.Keys),
             AgentAction.Init or AgentAction.Join => await SetUpAsync(directory, request, stop),
+            AgentAction.FindBackup => new()
+            {
+                Backup = await FirstServerOf(request).FindAsync(directory, new($"{HostInstaller.Stage}/backup"), stop),
+            },
+            AgentAction.Restore => await RestoreAsync(directory, request, stop),
             _ => await AdministerAsync(directory, request, stop),
         };
         say(AgentReply.Prefix + JsonSerializer.Serialize(reply, AgentJson.Default.AgentReply));
@@ -56,6 +63,21 @@ public sealed class HostAgent(
 
     // The last phases leave no trace on the disk that would show whether they have run.
     private static string PendingFile(MachineDirectory directory) => Path.Combine(directory.Root, "setup-pending");
+
+    // It names the snapshot. It is not the file above, with which release 0.3.0 would create an empty cluster.
+    private static string RestoringFile(MachineDirectory directory) => Path.Combine(directory.Root, "restore-pending");
+
+    // These are for people who copy the output of init, and nobody has seen them.
+    private static Task RevokeTokensAsync(PhaseContext context, CancellationToken stop)
+    {
+        var admin = new ServerAgent(context);
+        return Task.WhenAll(
+            admin.RevokeAsync(context.Token!.Id, stop),
+            admin.RevokeAsync(context.ServerToken!.Id, stop)
+        );
+    }
+
+    private FirstServer FirstServerOf(AgentRequest request) => new(request.Source!, request.Snapshot, say, time);
 
     private MachineFacts Inspect(MachineDirectory directory, string document)
     {
@@ -80,7 +102,8 @@ public sealed class HostAgent(
             MachineRole.Worker => present.Components.Contains(MachineComponents.Kubelet),
             _ => present.StandsBy || present.Components.Contains(MachineComponents.Etcd),
         };
-        var isPending = File.Exists(PendingFile(directory));
+        var restoring = File.Exists(RestoringFile(directory)) ? File.ReadAllText(RestoringFile(directory)) : null;
+        var isPending = restoring is not null || File.Exists(PendingFile(directory));
         if (present.CreatedCluster && !hasStarted && !isPending)
         {
             // Finishing a restore as if it were an init would start an empty cluster.
@@ -93,6 +116,7 @@ public sealed class HostAgent(
         {
             CreatedCluster = present.CreatedCluster,
             IsIncomplete = !hasStarted || isPending,
+            Restoring = restoring,
             HasServerKeys = File.Exists(Path.Combine(directory.Pki, "ca.key")),
             DifferingSettings = DifferingSettings(present, document),
             OwnSettings = OwnSettings.Read(directory).Values,
@@ -176,17 +200,44 @@ public sealed class HostAgent(
             throw;
         }
 
-        if (isInit)
+        await (isInit ? RevokeTokensAsync(context, stop) : Task.CompletedTask);
+        File.Delete(PendingFile(directory));
+        return new();
+    }
+
+    private async Task<AgentReply> RestoreAsync(
+        MachineDirectory directory,
+        AgentRequest request,
+        CancellationToken stop
+    )
+    {
+        var (present, server) = (MachineConfig.TryLoad(directory), FirstServerOf(request));
+        var wanted = Wanted(request.Document, present).WithProxyFrom(Environment.GetEnvironmentVariable);
+        var wasBlank = MachineSetup.IsBlank(directory);
+        MachineSetup.EnsureRestorable(directory, present);
+        try
         {
-            // These are for people who copy the output of init, and nobody has seen them.
-            var admin = new ServerAgent(context);
-            await Task.WhenAll(
-                admin.RevokeAsync(context.Token!.Id, stop),
-                admin.RevokeAsync(context.ServerToken!.Id, stop)
-            );
+            using var snapshot = await server.OpenAsync(directory, stop);
+            using var context = new PhaseContext(
+                directory,
+                present ?? FirstServer.ConfigOf(wanted, snapshot.Manifest.Settings),
+                loggers,
+                time
+            )
+            {
+                Say = say,
+            };
+            PrivateFile.Write(RestoringFile(directory), snapshot.Name, durable: true);
+            await PhaseRunner.RunAsync(server.Stages(snapshot, directory), context, dryRun: false, stop);
+            await RevokeTokensAsync(context, stop);
+        }
+        catch when (wasBlank && !File.Exists(directory.Config))
+        {
+            MachineSetup.Forget(directory);
+            throw;
         }
 
-        File.Delete(PendingFile(directory));
+        File.Delete(RestoringFile(directory));
         return new();
     }
 

@@ -9,7 +9,7 @@ namespace Trireme.Cluster.Apply;
 internal sealed class HostInstaller
 {
     /// <summary>The scratch directory of <c>session.sh</c>, which goes with the session.</summary>
-    private const string Stage = "/var/lib/trireme-apply";
+    public const string Stage = "/var/lib/trireme-apply";
 
     private readonly SshSession _session;
     private readonly ReleaseFolder _release;

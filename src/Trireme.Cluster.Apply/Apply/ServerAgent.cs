@@ -7,6 +7,7 @@ using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
 using Trireme.Cluster.Phases;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Recovery;
 using Trireme.Cluster.Reporting;
 using Trireme.Cluster.Sections;
 using Trireme.Cluster.Snapshots;
@@ -29,7 +30,22 @@ internal sealed class ServerAgent(PhaseContext context)
             case AgentAction.Survey:
                 var cluster = await SurveyAsync(stop);
                 var state = await context.Readiness.ReadAsync(token => LiveState.ReadAsync(Sections, token), stop);
-                return new() { Cluster = cluster with { State = state } };
+                var recovery = await context.Readiness.ReadAsync(
+                    token => RecoveryRecord.ReadAsync(context.Admin(), context.Directory, token),
+                    stop
+                );
+                return new()
+                {
+                    Cluster = cluster with
+                    {
+                        State = state,
+                        Recovery = recovery?.Stage,
+                        RestoredFrom = recovery?.Snapshot,
+                    },
+                };
+            case AgentAction.Refill:
+                await new SiteRefill(context, request.Source!).RunAsync(stop);
+                break;
             case AgentAction.Credentials:
                 return new() { Credentials = await CredentialsAsync(stop) };
             case AgentAction.InviteWorkers or AgentAction.InviteServers:

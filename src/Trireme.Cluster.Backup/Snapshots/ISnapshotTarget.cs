@@ -19,7 +19,18 @@ public interface ISnapshotTarget : IDisposable
 
     /// <summary>Opens a folder of this target for other files than snapshots. It lists those with the given extension.</summary>
     ISnapshotTarget OpenFolder(string folder, string extension);
+
+    /// <summary>The lock that new files get; null if they get none.</summary>
+    Task<TargetLock?> ReadLockAsync(CancellationToken cancellationToken) => Task.FromResult<TargetLock?>(null);
+
+    /// <summary>Keeps a file from being destroyed until then at least. Only for a target that has a lock.</summary>
+    Task ExtendLockAsync(string name, string mode, DateTimeOffset until, CancellationToken cancellationToken) => throw new NotSupportedException();
 }
+
+/// <summary>A bucket's default retention under Object Lock.</summary>
+/// <param name="Mode">GOVERNANCE or COMPLIANCE.</param>
+/// <param name="Period">Counts from the upload.</param>
+public sealed record TargetLock(string Mode, TimeSpan Period);
 
 /// <summary>A snapshot as its target lists it.</summary>
 /// <param name="Name">Its name there, see <see cref="SnapshotName"/>.</param>

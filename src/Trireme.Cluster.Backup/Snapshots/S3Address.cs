@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace Trireme.Cluster.Snapshots;
 
 /// <summary>A parsed <c>s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME&amp;addressing=path|virtual</c>.</summary>
@@ -8,6 +10,12 @@ namespace Trireme.Cluster.Snapshots;
 /// <param name="IsVirtualHosted">Whether the bucket goes into the host name instead of the path.</param>
 internal sealed record S3Address(string Bucket, string Prefix, string Region, Uri Endpoint, bool IsVirtualHosted)
 {
+    /// <summary>The option <c>asOf</c>: shows a versioned bucket as it was at that time.</summary>
+    public DateTimeOffset? AsOf { get; init; }
+
+    /// <summary>Whether objects behind a delete marker are shown.</summary>
+    public bool ShowsDeleted { get; init; }
+
     /// <exception cref="SnapshotException">The text is not a valid address.</exception>
     public static S3Address Parse(string place)
     {
@@ -43,8 +51,22 @@ internal sealed record S3Address(string Bucket, string Prefix, string Region, Ur
             region,
             new Uri(endpoint, root + "/"),
             isVirtualHosted
-        );
+        )
+        {
+            AsOf = Option(url, "asOf") is { } time ? ParseTime(time) : null,
+        };
     }
+
+    private static DateTimeOffset ParseTime(string text) =>
+        DateTimeOffset.TryParseExact(
+            text,
+            "yyyy-MM-dd'T'HH:mm:ssK",
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.AssumeUniversal,
+            out var time
+        )
+            ? time
+            : throw new SnapshotException($"asOf must be a time such as 2027-01-31T08:00:00Z, not '{text}'");
 
     private static string? Option(Uri url, string name)
     {

@@ -49,11 +49,14 @@ internal sealed class S3Client(S3Address address, S3Credentials credentials, Htt
             var request = executionContext.RequestContext.Request;
             request.SubResources.Remove("x-id");
 
-            // The SDK escapes only parameters, and other services' upload IDs can contain a plus sign.
-            if (request.SubResources.Remove("uploadId", out var id))
+            // The SDK escapes only parameters, and other services' IDs can contain a plus sign.
+            foreach (var name in (string[])["uploadId", "versionId"])
             {
-                request.Parameters["uploadId"] = id;
-                request.UseQueryString = true;
+                if (request.SubResources.Remove(name, out var id))
+                {
+                    request.Parameters[name] = id;
+                    request.UseQueryString = true;
+                }
             }
 
             return base.InvokeAsync<T>(executionContext);
@@ -80,7 +83,8 @@ internal sealed class S3Client(S3Address address, S3Credentials credentials, Htt
             CancellationToken cancellationToken
         )
         {
-            var isDownload = request.Method == HttpMethod.Get && request.RequestUri is { Query: "" };
+            var isDownload =
+                request.Method == HttpMethod.Get && request.RequestUri!.Query.Split('=')[0] is "" or "?versionId";
             var response = await base.SendAsync(request, cancellationToken);
             try
             {

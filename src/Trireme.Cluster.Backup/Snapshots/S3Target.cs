@@ -8,7 +8,7 @@ using Trireme.Primitives;
 namespace Trireme.Cluster.Snapshots;
 
 /// <summary>Snapshots in a bucket of an S3-compatible service, at an <see cref="S3Address"/>.</summary>
-internal sealed class S3Target : ISnapshotTarget
+internal sealed partial class S3Target : ISnapshotTarget
 {
     /// <summary>Beginning of such a place.</summary>
     public const string Scheme = MachineConfig.S3Scheme;
@@ -55,8 +55,18 @@ internal sealed class S3Target : ISnapshotTarget
 
     /// <summary>Opens a place.</summary>
     /// <exception cref="SnapshotException">It makes no sense, or there is no key for it.</exception>
-    public static S3Target Open(MachineDirectory directory, string place, TimeProvider time) =>
-        Open(place, S3Credentials.Read(Path.Combine(directory.Root, CredentialsFile)), time, proxy: ProxyOf(directory));
+    public static S3Target Open(
+        MachineDirectory directory,
+        string place,
+        TimeProvider time,
+        string? credentials = null
+    ) =>
+        Open(
+            place,
+            S3Credentials.Read(Path.Combine(directory.Root, CredentialsFile), credentials),
+            time,
+            proxy: ProxyOf(directory)
+        );
 
     internal static S3Target Open(
         string place,
@@ -83,6 +93,11 @@ internal sealed class S3Target : ISnapshotTarget
     /// <inheritdoc/>
     public async Task<IReadOnlyList<StoredSnapshot>> ListAsync(CancellationToken cancellationToken)
     {
+        if (ReadsVersions)
+        {
+            return await ListVersionsAsync(cancellationToken);
+        }
+
         var found = new List<StoredSnapshot>();
         var tokens = new HashSet<string>();
         string? next = null;
@@ -124,10 +139,8 @@ internal sealed class S3Target : ISnapshotTarget
     /// <inheritdoc/>
     public async Task<Stream> OpenAsync(string name, CancellationToken cancellationToken)
     {
-        var response = await CallAsync(
-            (_, stop) => _client.GetObjectAsync(_address.Bucket, _prefix + name, stop),
-            cancellationToken
-        );
+        var request = await RequestForAsync(name, cancellationToken);
+        var response = await CallAsync((_, stop) => _client.GetObjectAsync(request, stop), cancellationToken);
         return new GuardedStream(response.ResponseStream, new StallGuard(Place, StallGuard.DefaultTimeout, _time));
     }
 
@@ -138,6 +151,7 @@ internal sealed class S3Target : ISnapshotTarget
         CancellationToken cancellationToken
     )
     {
+        RefuseIfReadOnly();
         await using var upload = new Upload(this, name);
         try
         {
@@ -152,8 +166,14 @@ internal sealed class S3Target : ISnapshotTarget
     }
 
     /// <inheritdoc/>
-    public Task DeleteAsync(string name, CancellationToken cancellationToken) =>
-        CallAsync((_, stop) => _client.DeleteObjectAsync(_address.Bucket, _prefix + name, stop), cancellationToken);
+    public Task DeleteAsync(string name, CancellationToken cancellationToken)
+    {
+        RefuseIfReadOnly();
+        return CallAsync(
+            (_, stop) => _client.DeleteObjectAsync(_address.Bucket, _prefix + name, stop),
+            cancellationToken
+        );
+    }
 
     public void Dispose()
     {
@@ -201,7 +221,11 @@ internal sealed class S3Target : ISnapshotTarget
             catch (AmazonServiceException e)
             {
                 reason = e.Message;
-                if (e.StatusCode is > 0 and < HttpStatusCode.InternalServerError and not HttpStatusCode.TooManyRequests)
+                if (
+                    e.StatusCode
+                    is (> 0 and < HttpStatusCode.InternalServerError and not HttpStatusCode.TooManyRequests)
+                        or HttpStatusCode.NotImplemented
+                )
                 {
                     throw new SnapshotException($"{Place} rejected the request: {reason}");
                 }

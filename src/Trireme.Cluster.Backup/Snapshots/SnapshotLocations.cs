@@ -7,12 +7,15 @@ public sealed class SnapshotLocations : IDisposable
 {
     // Opened on first use, so that missing credentials count as a failure of the target like any other.
     private readonly Lazy<ISnapshotTarget> _primary;
+    private readonly bool _isBorrowed;
 
     private SnapshotLocations(MachineDirectory directory, string? place, bool hasFallback, TimeProvider time)
     {
         _primary = new(() => SnapshotTargets.Open(directory, place, time));
         Fallback = hasFallback ? SnapshotTargets.Open(directory, null, time) : null;
     }
+
+    private SnapshotLocations(ISnapshotTarget target) => (_primary, _isBorrowed) = (new(target), true);
 
     /// <exception cref="SnapshotException">Its address is invalid, or it has no credentials.</exception>
     public ISnapshotTarget Primary => _primary.Value;
@@ -26,6 +29,18 @@ public sealed class SnapshotLocations : IDisposable
     /// <summary>A place that the user named, and no other.</summary>
     public static SnapshotLocations Only(MachineDirectory directory, string place, TimeProvider time) =>
         new(directory, place, hasFallback: false, time);
+
+    /// <summary>The name of the newest snapshot that a key opens, in a target that stays open.</summary>
+    public static async Task<string?> FindLatestAsync(
+        ISnapshotTarget target,
+        string? site,
+        RecoveryKey key,
+        CancellationToken cancellationToken
+    )
+    {
+        using var locations = new SnapshotLocations(target);
+        return (await locations.FindLatestAsync(site, default, _ => { }, cancellationToken, key))?.Name;
+    }
 
     /// <summary>Lists both places, by name. A failure of the primary target is thrown if there is no fallback.</summary>
     /// <returns>The snapshots, and why those of the primary target are missing, if they are.</returns>
@@ -58,25 +73,33 @@ public sealed class SnapshotLocations : IDisposable
     /// <param name="recent">While the primary target fails, a local snapshot older than this is refused.</param>
     /// <param name="warn">Told when the primary target may have a newer one.</param>
     /// <param name="cancellationToken">Cancels the search.</param>
+    /// <param name="key">If given, only snapshots that this key opens count.</param>
+    /// <exception cref="SnapshotException">Two sites of the cluster have been taking snapshots.</exception>
     public async Task<LocatedSnapshot?> FindLatestAsync(
         string? cluster,
         DateTimeOffset recent,
         Action<string> warn,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        RecoveryKey? key = null
     )
     {
         var (all, error) = await ListAsync(cancellationToken);
         var own = all.Where(s =>
             cluster is null ? SnapshotName.TimeOf(s.Name) is not null : SnapshotName.IsOf(s.Name, cluster)
         );
-        foreach (var snapshot in own.OrderByDescending(s => SnapshotName.TimeOf(s.Name)))
+        var newestFirst = own.OrderByDescending(s => SnapshotName.TimeOf(s.Name)).ToList();
+        foreach (var snapshot in newestFirst)
         {
-            await using var stream = await snapshot.Target.OpenAsync(snapshot.Name, cancellationToken);
-            var header = await SnapshotArchive.ReadHeaderAsync(stream, cancellationToken);
-            if (header.Reason == SnapshotHeader.BeforeRestore)
+            var header = await ReadHeaderAsync(snapshot, cancellationToken);
+            if (
+                header.Reason == SnapshotHeader.BeforeRestore
+                || (key is not null && key.For(header.Key).Id != header.Key)
+            )
             {
                 continue;
             }
+
+            await RefuseRivalAsync(snapshot, header, newestFirst, cancellationToken);
 
             if (error is not null)
             {
@@ -98,9 +121,42 @@ public sealed class SnapshotLocations : IDisposable
     public void Dispose()
     {
         Fallback?.Dispose();
-        if (_primary.IsValueCreated)
+        if (_primary.IsValueCreated && !_isBorrowed)
         {
             Primary.Dispose();
+        }
+    }
+
+    private static async Task<SnapshotHeader> ReadHeaderAsync(
+        LocatedSnapshot snapshot,
+        CancellationToken cancellationToken
+    )
+    {
+        await using var stream = await snapshot.Target.OpenAsync(snapshot.Name, cancellationToken);
+        return await SnapshotArchive.ReadHeaderAsync(stream, cancellationToken);
+    }
+
+    // If an old site has returned, or a restore was rehearsed, the newest snapshot may be of the wrong one.
+    private static async Task RefuseRivalAsync(
+        LocatedSnapshot newest,
+        SnapshotHeader header,
+        List<LocatedSnapshot> newestFirst,
+        CancellationToken cancellationToken
+    )
+    {
+        var sites = newestFirst.ToLookup(snapshot => snapshot.Name.Split('-')[0]);
+        var own = sites[newest.Name.Split('-')[0]].ToList();
+        foreach (var rival in sites.Select(site => site.First()).Except(own))
+        {
+            if (
+                SnapshotName.TimeOf(rival.Name) > SnapshotName.TimeOf(own[^1].Name)
+                && (await ReadHeaderAsync(rival, cancellationToken)).Cluster == header.Cluster
+            )
+            {
+                throw new SnapshotException(
+                    $"Two sites of this cluster have taken snapshots: name {newest.Name} or {rival.Name}"
+                );
+            }
         }
     }
 

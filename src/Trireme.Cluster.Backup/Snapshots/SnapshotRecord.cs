@@ -2,6 +2,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Cluster.Joining;
 using Trireme.Cluster.Manifests;
@@ -37,6 +38,12 @@ public sealed record SnapshotRecord
 
     /// <summary>How long it took then until the restored store served, in seconds.</summary>
     public double? ProofSeconds { get; init; }
+
+    /// <summary>The last snapshot that is proven to be at a snapshotTarget; null if there is none.</summary>
+    public TargetSnapshot? AtTarget { get; init; }
+
+    /// <summary>The snapshotTarget for which this one was meant; empty for none, and null from earlier releases.</summary>
+    public string? Target { get; init; }
 
     /// <summary>Reads it; null when no snapshot was taken yet.</summary>
     public static async Task<SnapshotRecord?> ReadAsync(IApiClient client, CancellationToken cancellationToken)

@@ -43,7 +43,8 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
         var database = work["saved"];
         var cluster = CertificateInspection.PublicKeyHash(pki.PathOf(PkiDirectory.ClusterCa + ".crt"));
         var (existing, error) = await locations.ListAsync(cancellationToken);
-        var created = await UnusedTimeAsync(existing, cluster, cancellationToken);
+        var site = BackupSite.Of(directory).NameOf(cluster);
+        var created = await UnusedTimeAsync(existing, site, cancellationToken);
         Failpoints.Reach(Moment.BeforeSnapshot);
         var version = await ReceiveAsync(database, cancellationToken);
         var contents = await Task.Run(() => StoreContents.Read(database, cancellationToken), cancellationToken);
@@ -72,7 +73,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
             Members = KnownEndpoints.Load(directory).EtcdServers,
             Files = Files(pki),
         };
-        var name = SnapshotName.Of(header.Cluster, created);
+        var name = SnapshotName.Of(site, created);
         if (locations.Fallback is not { } fallback)
         {
             return await WriteAsync(locations.Primary, cancellationToken);
@@ -172,7 +173,7 @@ public sealed class SnapshotTaker(MachineDirectory directory, MachineConfig conf
     }
 
     private Dictionary<string, byte[]> Files(PkiDirectory pki) => PkiDirectory.SharedFiles.Append(PkiDirectory.EncryptionKey).Select(pki.PathOf)
-        .Concat(directory.ApiServerSettings()).Append(Path.Combine(directory.Root, S3Target.CredentialsFile))
+        .Concat(directory.ApiServerSettings()).Concat(BackupSite.Files(directory)).Append(Path.Combine(directory.Root, S3Target.CredentialsFile))
         .Where(File.Exists).ToDictionary(f => Path.GetRelativePath(directory.Root, f), File.ReadAllBytes);
 }
 

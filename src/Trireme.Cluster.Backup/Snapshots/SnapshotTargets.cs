@@ -1,3 +1,5 @@
+using Trireme.Component.Resources;
+
 namespace Trireme.Cluster.Snapshots;
 
 /// <summary>The places where snapshots can be kept.</summary>
@@ -5,6 +7,10 @@ public static class SnapshotTargets
 {
     /// <summary>Whether a place is not a directory.</summary>
     public static bool IsRemote(string place) => place.StartsWith(S3Target.Scheme, StringComparison.Ordinal);
+
+    /// <summary>Whether a place is on the disk of the system or of the data directory, and so is lost with the machine.</summary>
+    public static bool IsOnOwnDisk(MachineDirectory directory, string place) =>
+        !IsRemote(place) && FileStatus.Of(place)?.Device is { } device && (device == FileStatus.Of("/")?.Device || device == FileStatus.Of(directory.Root)?.Device);
 
     /// <summary>Opens a place.</summary>
     /// <param name="directory">The machine; its own disk is used when no place is given.</param>
@@ -18,4 +24,39 @@ public static class SnapshotTargets
         _ when IsRemote(place) => S3Target.Open(directory, place, time),
         _ => new DirectoryTarget(place, time),
     };
+
+    /// <summary>Opens a place for reading. In a bucket with Object Lock, deleted backups are still there.</summary>
+    /// <param name="directory">The machine.</param>
+    /// <param name="place">A directory or <c>s3://BUCKET/PREFIX</c>.</param>
+    /// <param name="credentials">The content of a credentials file; null for the machine's own.</param>
+    /// <param name="warn">Told if deleted backups cannot be listed.</param>
+    /// <param name="time">Dates the requests to a bucket.</param>
+    /// <param name="cancellationToken">Stops asking.</param>
+    public static async Task<ISnapshotTarget> OpenForRecoveryAsync(
+        MachineDirectory directory, string place, string? credentials, Action<string> warn, TimeProvider time, CancellationToken cancellationToken)
+    {
+        if (!IsRemote(place))
+        {
+            return new DirectoryTarget(place, time);
+        }
+
+        using (var current = S3Target.Open(directory, place, time, credentials))
+        {
+            try
+            {
+                if (await current.ReadLockAsync(cancellationToken) is not null)
+                {
+                    using var probe = current.ShowingDeleted();
+                    await probe.ListAsync(cancellationToken);
+                    return current.ShowingDeleted();
+                }
+            }
+            catch (SnapshotException e) when (e.InnerException is not IOException)
+            {
+                warn($"Deleted backups are not considered: {e.Message}");
+            }
+        }
+
+        return S3Target.Open(directory, place, time, credentials);
+    }
 }

@@ -51,6 +51,18 @@ public static class BackupChoice
             .MaxBy(backup => backup.Name.Taken)
         ?? throw NotFound(backups, $"{source.Namespace}/{source.Claim}");
 
+    /// <summary>The newest backup of a PersistentVolume by this site, or else by the one that it was restored from.</summary>
+    /// <exception cref="BackupException">There is none.</exception>
+    public static StoredBackup Find(List<StoredBackup> backups, BackupSource source, Snapshots.BackupSite site)
+    {
+        var own = site.Lineage.FirstOrDefault(id =>
+            backups.Exists(backup =>
+                backup.Manifest?.Source.Handle == source.Handle && (backup.Manifest.Site ?? "") == id
+            )
+        );
+        return Find(backups.FindAll(backup => backup.Manifest is null || (backup.Manifest.Site ?? "") == own), source);
+    }
+
     /// <summary>The backup with exactly this name, if the key opens any backup of its volume.</summary>
     /// <exception cref="BackupException">There is none, or it may be another cluster's.</exception>
     public static StoredBackup FindOwn(IReadOnlyList<StoredBackup> backups, string name)

@@ -5,16 +5,39 @@ using Trireme.Cluster.Daemons;
 namespace Trireme.Cluster.Backups;
 
 /// <summary>What backups and restores need on a server.</summary>
-public sealed record BackupContext(MachineDirectory Machine, CephClient Ceph, TimeProvider Time, ILogger Logger)
+/// <param name="Machine">The server.</param>
+/// <param name="Storage">Null without replicated storage.</param>
+/// <param name="Time">The clock.</param>
+/// <param name="Logger">For what the user need not know.</param>
+public sealed record BackupContext(MachineDirectory Machine, CephClient? Storage, TimeProvider Time, ILogger Logger)
 {
+    private const string NoStorage = "Replicated storage is not set up on this server: run 'trireme storage enable'";
+
+    /// <exception cref="BackupException">There is no replicated storage.</exception>
+    public CephClient Ceph => Storage ?? throw new BackupException(NoStorage);
+
+    /// <summary>Needed for local volumes, hooks and freezes.</summary>
+    public NodeClient Nodes
+    {
+        get => field ?? throw new InvalidOperationException("This context cannot reach nodes");
+        init;
+    }
+
     /// <summary>Receives progress for the user.</summary>
     public Action<string> Report { get; init; } = _ => { };
+
+    /// <summary>Receives failures that do not end the work, and doubts.</summary>
+    public Action<string> Warn { get; init; } = _ => { };
 
     internal TemporaryMount Mount =>
         new(Ceph.Credentials, Path.Combine(new CephDirectory(Machine).Root, "backup-mounts"), Time);
 
     /// <exception cref="BackupException">This machine has no admin key.</exception>
-    public static CephClient Connect(MachineDirectory machine)
+    public static CephClient Connect(MachineDirectory machine) =>
+        TryConnect(machine) ?? throw new BackupException(NoStorage);
+
+    /// <summary>Null if this machine has no admin key.</summary>
+    public static CephClient? TryConnect(MachineDirectory machine)
     {
         var directory = new CephDirectory(machine);
         return File.Exists(directory.AdminKeyring)
@@ -22,9 +45,7 @@ public sealed record BackupContext(MachineDirectory Machine, CephClient Ceph, Ti
             {
                 Timeout = TimeSpan.FromMinutes(1),
             }
-            : throw new BackupException(
-                "Replicated storage is not set up on this server: run 'trireme storage enable'"
-            );
+            : null;
     }
 
     internal IVolumeTransfer TransferOf(VolumeHandle volume) =>

@@ -12,6 +12,27 @@ internal sealed class BackupLock(string name)
     /// <summary>Separate, so that a restore never waits for a backup.</summary>
     public static BackupLock Restores { get; } = new("trireme-volume-restore");
 
+    /// <summary>Separate, so that neither a restore nor a backup waits for a drill.</summary>
+    public static BackupLock Drills { get; } = new("trireme-volume-drill");
+
+    public async Task<bool> IsHeldAsync(IApiClient client, TimeProvider time, CancellationToken cancellationToken) =>
+        await client.FindAsync<Lease>("kube-system", name, cancellationToken)
+            is { Spec: { HolderIdentity.Length: > 0 } lease }
+        && time.GetUtcNow() - lease.RenewTime < TimeSpan.FromMinutes(5);
+
+    /// <inheritdoc cref="RunAsync"/>
+    public async Task<T> GetAsync<T>(
+        IApiClient client,
+        BackupContext context,
+        Func<CancellationToken, Task<T>> work,
+        CancellationToken cancellationToken
+    )
+    {
+        T result = default!;
+        await RunAsync(client, context, async stop => result = await work(stop), cancellationToken);
+        return result;
+    }
+
     /// <exception cref="BackupException">The Lease was lost, and the work cancelled.</exception>
     public async Task RunAsync(
         IApiClient client,

@@ -4,11 +4,11 @@ namespace Trireme.Cluster.Backups;
 
 /// <summary>Describes a backup. It names all data that a restore needs, so no backup depends on another one.</summary>
 /// <param name="Source">What was backed up.</param>
-/// <param name="Snapshot">The Ceph snapshot that was exported.</param>
+/// <param name="Snapshot">The Ceph snapshot that was exported; empty for a local volume.</param>
 /// <param name="Key">The ID of the recovery key.</param>
 /// <param name="LastFull">When all data of this volume was last exported and verified.</param>
 /// <param name="UploadedBytes">What this backup added to the target.</param>
-/// <param name="Layers">The exported streams, in the order in which they are imported.</param>
+/// <param name="Layers">An image's streams, in the order of their import. For files, see <see cref="FileCatalog"/>.</param>
 public sealed record BackupManifest(
     BackupSource Source,
     string Snapshot,
@@ -20,6 +20,18 @@ public sealed record BackupManifest(
 {
     /// <summary>Of the RBD snapshot as it was exported. The next backup builds on it only if this matches.</summary>
     public string? Fingerprint { get; init; }
+
+    /// <summary>The size of the files, with their headers. Null for an image, and from release 0.3.0.</summary>
+    public long? ContentBytes { get; init; }
+
+    /// <summary>The <see cref="Snapshots.BackupSite"/> that took it; null from release 0.3.0.</summary>
+    public string? Site { get; init; }
+
+    /// <summary>Why it may be inconsistent or unprotected.</summary>
+    public string? Warning { get; init; }
+
+    /// <summary>Until when Object Lock protects all of its chunks.</summary>
+    public DateTimeOffset? LockedUntil { get; init; }
 }
 
 /// <summary>One exported stream.</summary>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using Trireme.Cluster.Snapshots;
 
@@ -8,6 +9,22 @@ public sealed record StoredBackup(BackupName Name, BackupManifest? Manifest, str
 {
     /// <exception cref="BackupException">The manifest cannot be read.</exception>
     public BackupManifest RequireManifest() => Manifest ?? throw new BackupException(Error!);
+
+    public string Type =>
+        Manifest switch
+        {
+            null => "unreadable",
+            _ when Manifest.LastFull == Name.Taken => "full",
+            _ => "incremental",
+        };
+
+    public static string Size(long? bytes) =>
+        bytes switch
+        {
+            null => "",
+            < 1 << 30 => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1048576.0:0.0} MiB"),
+            _ => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1073741824.0:0.0} GiB"),
+        };
 }
 
 /// <summary>The backups in a snapshot target: <c>volumes/NAME.backup</c> and <c>volumes/SERIES/ID.chunk</c>.</summary>
@@ -26,21 +43,34 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
     public async Task<List<StoredBackup>> ListAsync(string? series, CancellationToken cancellationToken)
     {
         var backups = new List<StoredBackup>();
-        var names = (await _manifests.ListAsync(cancellationToken)).Keys.Select(BackupName.Parse).OfType<BackupName>();
-        foreach (var name in names.Where(n => series is null || n.Series == series).OrderBy(n => n.Taken))
+        foreach (var name in (await ListNamesAsync(cancellationToken)).Where(n => series is null || n.Series == series))
         {
-            try
-            {
-                var json = await _manifests.ReadAsync(name.ToString(), cancellationToken);
-                backups.Add(new(name, JsonSerializer.Deserialize(json, BackupJson.Default.BackupManifest)));
-            }
-            catch (Exception e) when (SealedFolder.IsUnreadableFile(e))
-            {
-                backups.Add(new(name, null, e.Message));
-            }
+            backups.Add(await ReadAsync(name, cancellationToken));
         }
 
         return backups;
+    }
+
+    /// <summary>Oldest first. Unlike <see cref="ListAsync"/>, it reads no backup.</summary>
+    public async Task<List<BackupName>> ListNamesAsync(CancellationToken cancellationToken) =>
+        [
+            .. (await _manifests.ListAsync(cancellationToken))
+                .Keys.Select(BackupName.Parse)
+                .OfType<BackupName>()
+                .OrderBy(n => n.Taken),
+        ];
+
+    public async Task<StoredBackup> ReadAsync(BackupName name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var json = await _manifests.ReadAsync(name.ToString(), cancellationToken);
+            return new(name, JsonSerializer.Deserialize(json, BackupJson.Default.BackupManifest));
+        }
+        catch (Exception e) when (SealedFolder.IsUnreadableFile(e))
+        {
+            return new(name, null, e.Message);
+        }
     }
 
     /// <summary>Reads and authenticates all data of a backup.</summary>
@@ -56,6 +86,9 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
         _manifests.Dispose();
         target.Dispose();
     }
+
+    internal Task<TargetLock?> ReadLockAsync(CancellationToken cancellationToken) =>
+        target.ReadLockAsync(cancellationToken);
 
     internal async Task<ChunkStore> OpenChunksAsync(string series, CancellationToken cancellationToken)
     {
@@ -88,9 +121,7 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
         CancellationToken cancellationToken
     )
     {
-        var names = (await _manifests.ListAsync(cancellationToken))
-            .Keys.Select(BackupName.Parse)
-            .OfType<BackupName>()
+        var names = (await ListNamesAsync(cancellationToken))
             .Where(name => name.Series == latest.Series && name.Taken <= latest.Taken)
             .ToDictionary(name => name + SnapshotName.Ending);
         var expired = retention.Expired(names.Keys, latest.Taken).Select(name => names[name]);

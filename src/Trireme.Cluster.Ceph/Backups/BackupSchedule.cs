@@ -1,5 +1,5 @@
-using System.Globalization;
 using Trireme.Api.Documents;
+using Trireme.Api.Volumes;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
@@ -9,16 +9,21 @@ namespace Trireme.Cluster.Backups;
 /// <param name="Problem">An overdue backup, or a setting that cannot be followed.</param>
 internal sealed record BackupSchedule(DateTimeOffset? Due, string? Problem = null)
 {
-    /// <summary>On a claim, replaces snapshotInterval; 0 turns scheduled backups off.</summary>
-    public const string IntervalAnnotation = "trireme.dev/backup-interval";
+    public const string IntervalAnnotation = BackupAnnotations.Interval;
 
     private static readonly TimeSpan s_minInterval = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_firstDelay = TimeSpan.FromHours(1);
     private static readonly TimeSpan s_minGrace = TimeSpan.FromMinutes(15);
 
-    public static BackupSchedule Of(ClaimedVolume claimed, bool hasTarget, TimeSpan defaultInterval, DateTimeOffset now)
+    /// <summary>Whether it follows snapshotInterval, and so is backed up together with etcd.</summary>
+    public bool FollowsCluster { get; private init; }
+
+    /// <summary>Whether the target has a backup, and the last attempt has not failed.</summary>
+    public bool IsInGoodOrder { get; private init; }
+
+    public static BackupSchedule Of(ClaimedVolume claimed, string? target, TimeSpan defaultInterval, DateTimeOffset now)
     {
-        var metadata = claimed.Volume.Metadata;
+        var (metadata, hasTarget) = (claimed.Volume.Metadata, target is not null);
         var recorded = metadata.Annotations?.GetValueOrDefault(ClaimBackups.LastAnnotation);
         var isEphemeral =
             claimed.Claim.Metadata.OwnerReferences?.Exists(owner => owner is { Kind: "Pod", Controller: true }) == true;
@@ -47,8 +52,8 @@ internal sealed record BackupSchedule(DateTimeOffset? Due, string? Problem = nul
         }
 
         // A time in the future comes from a clock that was wrong.
-        var hasBackup =
-            DateTimeOffset.TryParse(recorded, CultureInfo.InvariantCulture, out var last) && last < now + s_minInterval;
+        var last = BackupAnnotations.LastAt(claimed.Volume, target) ?? DateTimeOffset.MaxValue;
+        var hasBackup = last < now + s_minInterval;
         var firstDue = (metadata.CreationTimestamp ?? now) + (interval < s_firstDelay ? interval : s_firstDelay);
         var due = hasBackup ? last + interval : firstDue;
         if (now - due > interval && now - due > s_minGrace)
@@ -58,6 +63,10 @@ internal sealed record BackupSchedule(DateTimeOffset? Due, string? Problem = nul
                 : "The first backup is overdue";
         }
 
-        return new(due, problem);
+        return new(due, problem)
+        {
+            FollowsCluster = interval == defaultInterval,
+            IsInGoodOrder = hasBackup && metadata.Annotations?.ContainsKey(ClaimBackups.ProblemAnnotation) != true,
+        };
     }
 }

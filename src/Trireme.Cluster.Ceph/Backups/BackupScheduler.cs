@@ -1,63 +1,93 @@
-using Microsoft.Extensions.Logging;
+using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Client.Events;
-using Trireme.Cluster.Snapshots;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
 
+/// <summary>What the schedule asks for now.</summary>
+/// <param name="HasClaims">Whether any claim follows the cluster's interval.</param>
+/// <param name="IsRoundDue">Whether those claims are due, and with them a snapshot.</param>
+/// <param name="IsAnyDue">Whether any claim is, such as a new one, or one whose backup has failed.</param>
+/// <param name="IsDrillDue">Whether a backup is to be tried.</param>
+public sealed record DueBackups(bool HasClaims, bool IsRoundDue, bool IsAnyDue, bool IsDrillDue);
+
 /// <summary>Takes the backups that are due, and reports those that fail or are overdue.</summary>
-internal sealed class BackupScheduler(IApiClient client, BackupContext context, IEventRecorder events)
+public sealed class BackupScheduler(IApiClient client, BackupContext context, IEventRecorder events)
 {
-    private static readonly TimeSpan s_retryDelay = TimeSpan.FromMinutes(5);
-
     private readonly ClaimBackups _backups = new(client, context);
-    private readonly Dictionary<string, long> _failedAt = [];
 
-    public async Task TakeDueAsync(
-        Func<BackupRepository> open,
-        SnapshotRetention retention,
+    /// <summary>The claims that are due. A round also takes all others that follow the cluster's interval.</summary>
+    public async Task<List<ClaimedVolume>> ListDueAsync(
+        BackupPolicy policy,
+        bool isRound,
         CancellationToken cancellationToken
     )
     {
-        foreach (var (volume, _) in _failedAt.Where(f => context.Time.GetElapsedTime(f.Value) >= s_retryDelay).ToList())
-        {
-            _failedAt.Remove(volume);
-        }
-
         var now = context.Time.GetUtcNow();
-        var waiting =
-            from claimed in await _backups.ListAsync(cancellationToken)
-            let due = BackupSchedule.Of(claimed, hasTarget: true, retention.Interval, now).Due
-            where due <= now && !_failedAt.ContainsKey(claimed.Source.Volume)
-            orderby due
-            select claimed;
-        foreach (var claimed in waiting.ToList())
+        return
+        [
+            .. from claimed in await _backups.ListAsync(cancellationToken)
+            let schedule = BackupSchedule.Of(claimed, policy.Target, policy.Retention.Interval, now)
+            where schedule.Due <= now || (isRound && schedule.FollowsCluster)
+            orderby schedule.Due
+            select claimed,
+        ];
+    }
+
+    /// <summary>Backs claims up, and returns how many of them failed.</summary>
+    /// <param name="repository">Where to.</param>
+    /// <param name="claims">The claims.</param>
+    /// <param name="full">Whether all data is read.</param>
+    /// <param name="policy">Null if the repository is not the cluster's target, so that nothing is recorded.</param>
+    /// <param name="cancellationToken">Stops after the backups that are committed.</param>
+    public async Task<int> TakeAsync(
+        BackupRepository repository,
+        IReadOnlyList<ClaimedVolume> claims,
+        bool full,
+        BackupPolicy? policy,
+        CancellationToken cancellationToken
+    )
+    {
+        var failed = 0;
+        foreach (var group in await _backups.GroupAsync(claims, cancellationToken))
         {
             try
             {
-                using var repository = open();
-                var backup = await _backups.CreateAsync(
-                    repository,
-                    claimed.Source,
-                    full: false,
-                    retention,
-                    cancellationToken
+                context.Report(
+                    $"Backing up {string.Join(", ", group.Select(claimed => claimed.Name))} to {repository.Place}"
                 );
-                context.Logger.LogInformation("Backed up {Claim} as {Backup}", claimed.Name, backup.Name);
-                events.Event(claimed.Claim, "Normal", "BackedUp", $"Saved the backup {backup.Name}");
+                var sources = group.ConvertAll(claimed => claimed.Source);
+                var backups = await _backups.CreateAsync(repository, sources, IsFull, policy, cancellationToken);
+                foreach (var (claimed, backup) in group.Zip(backups))
+                {
+                    Announce(claimed, backup);
+                }
             }
             catch (Exception e) when (!cancellationToken.IsCancellationRequested)
             {
                 // Whatever the cause, the other volumes still get their turn.
-                _failedAt[claimed.Source.Volume] = context.Time.GetTimestamp();
-                var problem = $"The backup failed: {e.Message.ReplaceLineEndings(" ")}";
-                context.Logger.LogWarning(
-                    ExpectedFailure.Is(e) ? null : e,
-                    "{Claim}: {Problem}",
-                    claimed.Name,
-                    problem
-                );
+                failed += group.Count;
+                var reason = ExpectedFailure.Is(e) ? e.Message : $"{e.GetType().Name}: {e.Message}";
+                foreach (var claimed in group)
+                {
+                    await FailAsync(claimed, $"The backup failed: {reason.ReplaceLineEndings(" ")}");
+                }
+            }
+
+            // A drill that finds damage removes the record, so that nothing is built on that backup.
+            bool IsFull(BackupSource source) =>
+                full
+                || (policy is not null && group.Exists(claimed => claimed.Source == source && !HasRecord(claimed)));
+        }
+
+        return failed;
+
+        async Task FailAsync(ClaimedVolume claimed, string problem)
+        {
+            context.Warn($"{claimed.Name}: {problem}");
+            if (policy is not null)
+            {
                 events.Event(claimed.Claim, "Warning", "BackupFailed", problem);
                 await _backups.AnnotateAsync(
                     claimed.Source.Volume,
@@ -69,32 +99,61 @@ internal sealed class BackupScheduler(IApiClient client, BackupContext context, 
         }
     }
 
-    public async Task ReportAsync(bool hasTarget, TimeSpan interval, CancellationToken cancellationToken)
+    /// <summary>Records what is wrong with the schedule, and says what is due.</summary>
+    public async Task<DueBackups> ReportAsync(BackupPolicy policy, CancellationToken cancellationToken)
     {
+        var (now, due) = (context.Time.GetUtcNow(), new DueBackups(false, false, false, false));
         foreach (var claimed in await _backups.ListAsync(cancellationToken))
         {
-            var metadata = claimed.Volume.Metadata;
-            var schedule = BackupSchedule.Of(claimed, hasTarget, interval, context.Time.GetUtcNow());
-            var reported = metadata.Annotations?.GetValueOrDefault(ClaimBackups.ProblemAnnotation);
-
-            // A failure says more than the delay that follows from it, and stays until a backup succeeds.
-            var isAboutBackup =
-                reported?.StartsWith(BackupSchedule.IntervalAnnotation, StringComparison.Ordinal) == false;
-            if (reported == schedule.Problem || (isAboutBackup && schedule.Due is not null))
-            {
-                continue;
-            }
-
-            await _backups.AnnotateAsync(
-                metadata.Name!,
-                new() { [ClaimBackups.ProblemAnnotation] = schedule.Problem },
-                metadata.ResourceVersion,
-                cancellationToken
+            var schedule = BackupSchedule.Of(claimed, policy.Target, policy.Retention.Interval, now);
+            due = new(
+                due.HasClaims || schedule.FollowsCluster,
+                due.IsRoundDue || (schedule is { FollowsCluster: true, IsInGoodOrder: true } && schedule.Due <= now),
+                due.IsAnyDue || schedule.Due <= now,
+                due.IsDrillDue
+                    || (schedule is { Due: not null, IsInGoodOrder: true } && VolumeDrill.IsDue(claimed.Volume, now))
             );
-            if (schedule.Problem is not null)
-            {
-                events.Event(claimed.Claim, "Warning", "BackupNotOnSchedule", schedule.Problem);
-            }
+            await ReportAsync(claimed, schedule, cancellationToken);
+        }
+
+        return due;
+    }
+
+    private static bool HasRecord(ClaimedVolume claimed) =>
+        BackupAnnotations.TextOf(claimed.Volume, BackupAnnotations.Last) is not null;
+
+    private void Announce(ClaimedVolume claimed, StoredBackup backup)
+    {
+        context.Report($"Saved {backup.Name} ({backup.Type}, {StoredBackup.Size(backup.Manifest?.UploadedBytes)} new)");
+        events.Event(claimed.Claim, "Normal", "BackedUp", $"Saved the backup {backup.Name}");
+        if (backup.Manifest?.Warning is { } warning)
+        {
+            context.Warn($"{claimed.Name}: {warning}");
+            events.Event(claimed.Claim, "Warning", "BackupDoubtful", warning);
+        }
+    }
+
+    private async Task ReportAsync(ClaimedVolume claimed, BackupSchedule schedule, CancellationToken cancellationToken)
+    {
+        var metadata = claimed.Volume.Metadata;
+        var reported = metadata.Annotations?.GetValueOrDefault(ClaimBackups.ProblemAnnotation);
+
+        // A failure says more than the delay that follows from it, and stays until a backup succeeds.
+        var isAboutBackup = reported?.StartsWith(BackupSchedule.IntervalAnnotation, StringComparison.Ordinal) == false;
+        if (reported == schedule.Problem || (isAboutBackup && schedule.Due is not null))
+        {
+            return;
+        }
+
+        await _backups.AnnotateAsync(
+            metadata.Name!,
+            new() { [ClaimBackups.ProblemAnnotation] = schedule.Problem },
+            metadata.ResourceVersion,
+            cancellationToken
+        );
+        if (schedule.Problem is not null)
+        {
+            events.Event(claimed.Claim, "Warning", "BackupNotOnSchedule", schedule.Problem);
         }
     }
 }

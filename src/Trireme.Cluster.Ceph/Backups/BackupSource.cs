@@ -7,6 +7,9 @@ namespace Trireme.Cluster.Backups;
 /// <summary>A volume, with what is needed to create its PersistentVolume and claim in another cluster.</summary>
 public sealed record BackupSource(string Namespace, string Claim, string Volume, string Handle, long Capacity)
 {
+    /// <summary>The node of a local volume, whose handle is <c>local/VOLUME</c>. Null for a replicated one.</summary>
+    public string? Node { get; init; }
+
     public string? StorageClass { get; init; }
 
     public string? VolumeMode { get; init; }
@@ -23,24 +26,32 @@ public sealed record BackupSource(string Namespace, string Claim, string Volume,
 
     public Dictionary<string, string>? Annotations { get; init; }
 
+    internal bool IsShared => VolumeHandle.Parse(Handle)?.Kind == VolumeKind.CephFs;
+
+    /// <summary>Whether its backups hold blocks instead of files.</summary>
+    internal bool IsImage => VolumeHandle.Parse(Handle)?.Kind == VolumeKind.Rbd;
+
     internal static VolumeHandle? HandleOf(PersistentVolume? volume) =>
         volume?.Spec?.Csi is { Driver: ReplicatedStorage.Driver } csi ? VolumeHandle.Parse(csi.VolumeHandle) : null;
 
-    /// <summary>Null unless the two are bound and the volume is replicated.</summary>
+    /// <summary>Null unless the two are bound and the volume is local or replicated.</summary>
     internal static BackupSource? Of(PersistentVolumeClaim claim, PersistentVolume? volume)
     {
-        if (
-            volume?.Spec is not { } spec
-            || HandleOf(volume) is not { } handle
-            || spec.ClaimRef?.Uid != claim.Metadata.Uid
-        )
+        if (volume?.Spec is not { } spec || spec.ClaimRef?.Uid != claim.Metadata.Uid)
+        {
+            return null;
+        }
+
+        var node = LocalVolumes.NodeOf(volume);
+        if ((node is null ? HandleOf(volume)?.ToString() : $"local/{volume.Metadata.Name}") is not { } handle)
         {
             return null;
         }
 
         var capacity = spec.Capacity?.GetValueOrDefault("storage").LongValue ?? 0;
-        return new(claim.Metadata.Namespace!, claim.Metadata.Name!, volume.Metadata.Name!, handle.ToString(), capacity)
+        return new(claim.Metadata.Namespace!, claim.Metadata.Name!, volume.Metadata.Name!, handle, capacity)
         {
+            Node = node,
             StorageClass = spec.StorageClassName,
             VolumeMode = spec.VolumeMode,
             FsType = spec.Csi?.FsType,

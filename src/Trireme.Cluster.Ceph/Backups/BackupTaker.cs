@@ -1,15 +1,12 @@
-using Microsoft.Extensions.Logging;
-using Trireme.Ceph;
 using Trireme.Cluster.Snapshots;
 using Trireme.Component.Resources;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
 
-/// <summary>Backs up a volume from a Ceph snapshot. The caller holds <see cref="BackupLock.Backups"/>.</summary>
+/// <summary>Backs up volumes. The caller holds <see cref="BackupLock.Backups"/>.</summary>
 internal sealed class BackupTaker(BackupContext context, BackupRepository repository)
 {
-    private const int MaxExports = 3;
-
     // These bound the time of a restore, and how long a damaged chunk can go unnoticed.
     private const int MaxLayers = 50;
     private static readonly TimeSpan s_fullInterval = TimeSpan.FromDays(7);
@@ -17,133 +14,151 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
     /// <summary>What must stay free in a directory target; null to choose by its file system.</summary>
     public long? ReservedBytes { get; init; }
 
-    public async Task<StoredBackup> TakeAsync(BackupSource source, bool full, CancellationToken cancellationToken)
+    /// <summary>Takes one volume as it is, whatever its pods do.</summary>
+    public async Task<StoredBackup> TakeAsync(BackupSource source, bool full, CancellationToken cancellationToken) =>
+        (await TakeAsync([source], _ => full, null, cancellationToken))[0];
+
+    /// <summary>Takes several volumes at one instant.</summary>
+    /// <param name="sources">The volumes.</param>
+    /// <param name="isFull">Whether a volume is read whole.</param>
+    /// <param name="writers">Their pods; null to leave them alone.</param>
+    /// <param name="cancellationToken">Cancels the backups that are not committed.</param>
+    public async Task<List<StoredBackup>> TakeAsync(
+        IReadOnlyList<BackupSource> sources,
+        Func<BackupSource, bool> isFull,
+        VolumeWriters? writers,
+        CancellationToken cancellationToken
+    )
     {
-        var volume = source.ParseHandle();
-        var transfer = context.TransferOf(volume);
-        var series = await context.FindSeriesAsync(volume, cancellationToken);
-        if (series is null || await VolumeRestorer.UnfinishedAsync(context.Ceph, cancellationToken) == volume)
+        var (pending, backups) = (new List<Pending>(), new List<StoredBackup>());
+        try
         {
-            throw new BackupException($"Ceph has no volume {volume}: see 'trireme storage backup restore --help'");
+            foreach (var source in sources)
+            {
+                pending.Add(await OpenAsync(source, isFull(source), cancellationToken));
+                await pending[^1].Capture.PrepareAsync(cancellationToken);
+            }
+
+            var taken = context.Time.GetUtcNow();
+            var warning = writers is null ? null : await writers.WhileQuietAsync(CaptureAsync, cancellationToken);
+            await (writers is null ? CaptureAsync(null) : Task.CompletedTask);
+            foreach (var volume in pending)
+            {
+                backups.Add(await CommitAsync(volume, taken, warning, cancellationToken));
+            }
+
+            return backups;
+
+            Task CaptureAsync(TimeSpan? freeze)
+            {
+                taken = context.Time.GetUtcNow();
+                return Task.WhenAll(pending.Select(volume => volume.Capture.CaptureAsync(freeze, cancellationToken)));
+            }
         }
+        finally
+        {
+            foreach (var (index, volume) in pending.Index())
+            {
+                await volume.Capture.CleanUpAsync(index < backups.Count, cancellationToken.IsCancellationRequested);
+                volume.Chunks.Dispose();
+            }
+        }
+    }
 
+    private async Task<Pending> OpenAsync(BackupSource source, bool full, CancellationToken cancellationToken)
+    {
+        var node = source.Node is { } name ? await context.Nodes.FindAsync(name, cancellationToken) : null;
+        var series = node is null
+            ? await FindCephSeriesAsync(source, cancellationToken)
+            : BackupName.SeriesOf($"{node.MachineId} {source.Handle}");
         var earlier = await repository.ListAsync(series, cancellationToken);
-        var name = NextName(series, earlier);
-        using var chunks = await repository.OpenChunksAsync(series, cancellationToken);
-        chunks.BeforeUpload = stop => RequireSpaceAsync(series, stop);
-
-        var last = earlier.LastOrDefault(backup => backup.Name.Taken < name.Taken)?.Manifest;
-        var snapshots = await transfer.ListSnapshotsAsync(volume, cancellationToken);
+        var now = context.Time.GetUtcNow();
+        var last = earlier.LastOrDefault(backup => backup.Name.Taken <= now.AddMinutes(1))?.Manifest;
         var mayBuildOnLast =
             !full
             && last is { Layers.Count: < MaxLayers }
             && last.Key == repository.KeyId
-            && name.Taken - last.LastFull < s_fullInterval
-            && (!transfer.ExportsChanges || snapshots.Contains(last.Snapshot));
-
-        var snapshot = $"{BackupName.SnapshotPrefix}{Guid.NewGuid():N}";
-        var nextBase = transfer.ExportsChanges ? last?.Snapshot : null;
-        try
-        {
-            await transfer.CreateSnapshotAsync(volume, snapshot, cancellationToken);
-            var manifest = await ExportAsync(
-                source,
-                snapshot,
-                name.Taken,
-                mayBuildOnLast ? last : null,
-                chunks,
-                cancellationToken
-            );
-            await repository.CommitAsync(name, manifest, cancellationToken);
-            nextBase = transfer.ExportsChanges ? snapshot : null;
-            return new(name, manifest);
-        }
-        finally
-        {
-            var obsolete = snapshots.Append(snapshot).Where(s => s != nextBase);
-            await DeleteSnapshotsAsync(volume, obsolete, isStopping: cancellationToken.IsCancellationRequested);
-        }
+            && now - last.LastFull < s_fullInterval;
+        var chunks = await repository.OpenChunksAsync(series, cancellationToken);
+        chunks.BeforeUpload = stop => RequireSpaceAsync(series, stop);
+        IVolumeCapture capture = node is null
+            ? new CephCapture(context, source.ParseHandle(), chunks, last, mayBuildOnLast)
+            : new LocalCapture(node, source.Volume, chunks, mayBuildOnLast ? last : null, context.Time);
+        return new(source, series, [.. earlier.Select(backup => backup.Name.Taken)], last, chunks, capture);
     }
 
-    /// <summary>Deletes those that backups created. The next backup deletes what is left.</summary>
-    public async Task DeleteSnapshotsAsync(VolumeHandle volume, IEnumerable<string> snapshots, bool isStopping)
+    private async Task<string> FindCephSeriesAsync(BackupSource source, CancellationToken cancellationToken)
     {
-        using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(isStopping ? 3 : 120), context.Time);
-        foreach (
-            var snapshot in snapshots.Where(s => s.StartsWith(BackupName.SnapshotPrefix, StringComparison.Ordinal))
-        )
-        {
-            try
-            {
-                await context.TransferOf(volume).DeleteSnapshotAsync(volume, snapshot, deadline.Token);
-            }
-            catch (Exception e) when (e is CephException or OperationCanceledException)
-            {
-                context.Logger.LogInformation(
-                    "Snapshot {Snapshot} of {Volume} was not deleted: {Error}",
-                    snapshot,
-                    volume,
-                    e.Message
-                );
-            }
-        }
+        var volume = source.ParseHandle();
+        var series = await context.FindSeriesAsync(volume, cancellationToken);
+        return series is null || await VolumeRestorer.UnfinishedAsync(context.Ceph, cancellationToken) == volume
+            ? throw new BackupException($"Ceph has no volume {volume}: see 'trireme storage backup restore --help'")
+            : series;
     }
 
-    private async Task<BackupManifest> ExportAsync(
-        BackupSource source,
-        string snapshot,
-        DateTimeOffset taken,
-        BackupManifest? last,
-        ChunkStore chunks,
+    private async Task<StoredBackup> CommitAsync(
+        Pending volume,
+        DateTimeOffset instant,
+        string? warning,
         CancellationToken cancellationToken
     )
     {
-        var volume = source.ParseHandle();
-        var transfer = context.TransferOf(volume);
-        for (var attempt = 0; attempt < MaxExports; attempt++)
-        {
-            // No diff shows a late write into the base. In this order, one that lands after the check of the base
-            // changes the new fingerprint, which this backup or the next one notices.
-            var fingerprint = await transfer.FingerprintAsync(volume, snapshot, cancellationToken);
-            var isIncremental =
-                last is not null
-                && last.Fingerprint == await transfer.FingerprintAsync(volume, last.Snapshot, cancellationToken)
-                && await chunks.TryBuildOnAsync(last, cancellationToken);
-            var parent = isIncremental && transfer.ExportsChanges ? last : null;
-            var layer = await transfer.ExportAsync(volume, snapshot, parent?.Snapshot, chunks, cancellationToken);
-
-            // A snapshot that is deleted during an export can read as empty, without an error.
-            var present = await transfer.ListSnapshotsAsync(volume, cancellationToken);
-            if (!present.Contains(snapshot) || (parent is not null && !present.Contains(parent.Snapshot)))
-            {
-                throw new BackupException($"A snapshot of {volume} was deleted during the backup");
-            }
-
-            if (fingerprint == await transfer.FingerprintAsync(volume, snapshot, cancellationToken))
-            {
-                var lastFull = isIncremental ? last!.LastFull : taken;
-                List<BackupLayer> layers = [.. parent?.Layers ?? [], layer];
-                return new(source, snapshot, repository.KeyId, lastFull, chunks.UploadedBytes, layers)
-                {
-                    Fingerprint = fingerprint,
-                };
-            }
-
-            context.Report($"A late write changed the snapshot of {volume}, which is exported again");
-        }
-
-        throw new BackupException($"A client of {volume} keeps writing into its snapshot: check the node that uses it");
-    }
-
-    private BackupName NextName(string series, List<StoredBackup> earlier)
-    {
-        var taken = DateTimeOffset.FromUnixTimeSeconds(context.Time.GetUtcNow().ToUnixTimeSeconds());
-        while (earlier.Exists(backup => backup.Name.Taken == taken))
+        var taken = DateTimeOffset.FromUnixTimeSeconds(instant.ToUnixTimeSeconds());
+        while (volume.EarlierTimes.Contains(taken))
         {
             taken = taken.AddSeconds(1);
         }
 
-        return new(series, taken);
+        var data = await volume.Capture.ExportAsync(cancellationToken);
+        var lastFull = data.IsIncremental ? volume.Last!.LastFull : taken;
+        var manifest = new BackupManifest(
+            volume.Source,
+            data.Snapshot,
+            repository.KeyId,
+            lastFull,
+            volume.Chunks.UploadedBytes,
+            data.Layers
+        )
+        {
+            Fingerprint = data.Fingerprint,
+            ContentBytes = data.ContentBytes,
+            Site = BackupSite.Of(context.Machine).Id,
+            Warning = warning,
+        };
+        manifest = await LockAsync(manifest, volume, data.IsIncremental, cancellationToken);
+        var name = new BackupName(volume.Series, taken);
+        await repository.CommitAsync(name, manifest, cancellationToken);
+        return new(name, manifest);
+    }
+
+    // A bucket locks an object once, when it is uploaded, but a new backup also needs the old chunks.
+    private async Task<BackupManifest> LockAsync(
+        BackupManifest manifest,
+        Pending volume,
+        bool isIncremental,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            if (await repository.ReadLockAsync(cancellationToken) is not { } rule)
+            {
+                return manifest;
+            }
+
+            // Ahead of the need, so that most backups lock only their new chunks.
+            var needed = context.Time.GetUtcNow() + rule.Period + TimeSpan.FromHours(1);
+            var locked = isIncremental && volume.Last?.LockedUntil >= needed ? volume.Last : null;
+            var until = locked?.LockedUntil
+                ?? DateTimeOffset.FromUnixTimeSeconds((needed + (rule.Period / 4)).ToUnixTimeSeconds());
+            await volume.Chunks.ExtendLocksAsync(manifest, locked, rule.Mode, until, cancellationToken);
+            return manifest with { LockedUntil = until };
+        }
+        catch (Exception error) when (ExpectedFailure.Is(error))
+        {
+            var problem = $"Object Lock does not protect all of the backup: {error.Message}";
+            return manifest with { Warning = manifest.Warning is { } other ? $"{other}. {problem}" : problem };
+        }
     }
 
     private async Task RequireSpaceAsync(string series, CancellationToken cancellationToken)
@@ -170,4 +185,13 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
             ? $"{repository.Place} is too full for volume backups, which leave {reserved >> 20} MiB free"
             : null;
     }
+
+    private sealed record Pending(
+        BackupSource Source,
+        string Series,
+        HashSet<DateTimeOffset> EarlierTimes,
+        BackupManifest? Last,
+        ChunkStore Chunks,
+        IVolumeCapture Capture
+    );
 }

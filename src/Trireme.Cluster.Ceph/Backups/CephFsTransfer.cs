@@ -1,28 +1,21 @@
+using System.IO.Pipelines;
 using Trireme.Ceph;
 using Trireme.Ceph.Mounts;
+using Trireme.Cluster.Snapshots;
+using Trireme.Component.Files;
+using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Backups;
 
-/// <summary>Transfers subvolumes with GNU tar.</summary>
-/// <remarks>
-/// Each archive is complete and reproducible, so unchanged files give chunks that are already stored. Tar's incremental
-/// mode trusts time stamps and inode numbers, which can miss a change between two snapshots.
-/// </remarks>
+/// <summary>Transfers subvolumes as files, through a temporary mount.</summary>
 internal sealed class CephFsTransfer(CephClient ceph, TemporaryMount mount, TimeProvider time) : IVolumeTransfer
 {
-    private static readonly string[] s_tarOptions =
-    [
-        "--file=-",
-        "--numeric-owner",
-        "--xattrs",
-        "--xattrs-include=*",
-        "--xattrs-exclude=ceph.*",
-    ];
+    private static readonly TimeSpan s_stallTimeout = TimeSpan.FromHours(1);
 
     private readonly Subvolumes _subvolumes = new(ceph);
 
-    public bool ExportsChanges => false;
+    public bool NeedsBase => false;
 
     public async Task<string?> FindIdentityAsync(VolumeHandle volume, CancellationToken cancellationToken)
     {
@@ -50,37 +43,50 @@ internal sealed class CephFsTransfer(CephClient ceph, TemporaryMount mount, Time
     public Task CreateSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
         _subvolumes.CreateSnapshotAsync(new(volume, snapshot), cancellationToken);
 
-    // Every export reads all files, so the next one has any write that this one missed.
+    // A file that was written shortly before an export is read again by the next one.
     public Task<string?> FingerprintAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
         Task.FromResult<string?>(null);
 
     public Task DeleteSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
         _subvolumes.DeleteSnapshotAsync(new(volume, snapshot), cancellationToken);
 
-    public async Task<BackupLayer> ExportAsync(
+    public async Task<CapturedData> ExportAsync(
         VolumeHandle volume,
         string snapshot,
-        string? since,
+        BackupManifest? parent,
         ChunkStore chunks,
         CancellationToken cancellationToken
     )
     {
         var path = await _subvolumes.GetPathAsync(volume.Name, cancellationToken);
-        return await mount.UseAsync(Path.GetDirectoryName(path)!, ArchiveAsync, cancellationToken);
+        var catalog = await FileCatalog.LoadAsync(chunks, parent, cancellationToken);
+        return await mount.UseAsync(Path.GetDirectoryName(path)!, ReadAsync, cancellationToken);
 
-        Task<BackupLayer> ArchiveAsync(string mountPoint)
+        async Task<CapturedData> ReadAsync(string mountPoint)
         {
-            string[] arguments =
-            [
-                "--create",
-                .. s_tarOptions,
-                "--format=posix",
-                "--sort=name",
-                "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime",
-                $"--directory={Path.Combine(mountPoint, ".snap", snapshot, Path.GetFileName(path))}",
-                ".",
-            ];
-            return new TransferProcess("tar", arguments, time).ExportAsync(chunks, cancellationToken);
+            var pipe = new Pipe(new(pauseWriterThreshold: 4 << 20, resumeWriterThreshold: 2 << 20));
+            using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            var writer = pipe.Writer.AsStream();
+            var output = new TreeOutput(bytes => writer.Write(bytes.Span), stop.Token);
+            var export = new TreeExport(output, catalog.Stamps(), time) { IsSnapshot = true };
+            var directory = Path.Combine(mountPoint, ".snap", snapshot, Path.GetFileName(path));
+
+            // It is not awaited after a failure: it may be blocked until ceph-fuse is killed.
+            _ = BlockingCall
+                .RunAsync(() => export.Run(directory))
+                .ContinueWith(ended => pipe.Writer.Complete(ended.Exception?.InnerException), TaskScheduler.Default);
+            try
+            {
+                await using var frames = new GuardedStream(pipe.Reader.AsStream(), new("CephFS", s_stallTimeout, time));
+                await catalog.UpdateAsync(frames, cancellationToken);
+            }
+            finally
+            {
+                await stop.CancelAsync();
+            }
+
+            var layers = await catalog.SaveAsync(cancellationToken);
+            return new(layers, IsIncremental: parent is { Layers.Count: > 1 }) { ContentBytes = catalog.Bytes };
         }
     }
 
@@ -110,17 +116,8 @@ internal sealed class CephFsTransfer(CephClient ceph, TemporaryMount mount, Time
 
         async Task<ProcessResult> ExtractAsync(string mountPoint)
         {
-            string[] extract =
-            [
-                "--extract",
-                .. s_tarOptions,
-                "--same-owner",
-                "--same-permissions",
-                $"--directory={mountPoint}",
-            ];
-            await new TransferProcess("tar", extract, time).ImportAsync(
-                manifest.Layers.Single(),
-                chunks,
+            await new TransferProcess(TarExtraction.Program, TarExtraction.Arguments(mountPoint), time).ImportAsync(
+                stop => FileCatalog.ReadArchiveAsync(chunks, manifest, stop),
                 cancellationToken
             );
 

@@ -10,6 +10,8 @@ namespace Trireme.Cluster.Backups;
 internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey key, Dictionary<string, long> stored)
     : IDisposable
 {
+    private const int ReadAhead = 3;
+
     private readonly byte[] _namingKey = key.Derive(Encoding.UTF8.GetBytes(series), "chunk names"u8);
     private readonly Chunker _chunker = new(key.Derive(Encoding.UTF8.GetBytes(series), "chunk boundaries"u8));
     private readonly HashSet<string> _verified = [];
@@ -41,11 +43,17 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
 
     public async Task<BackupLayer> WriteAsync(Stream stream, Action progress, CancellationToken cancellationToken)
     {
-        var chunks = await WriteChunksAsync(stream, progress, cancellationToken);
+        var written = await WriteChunksAsync(stream, progress, cancellationToken);
+        return await WriteIndexAsync(written.ConvertAll(part => part.Chunk), cancellationToken);
+    }
+
+    /// <summary>Makes a layer of stored chunks.</summary>
+    public async Task<BackupLayer> WriteIndexAsync(List<BackupChunk> chunks, CancellationToken cancellationToken)
+    {
         using var index = new MemoryStream(
             JsonSerializer.SerializeToUtf8Bytes(chunks, BackupJson.Default.ListBackupChunk)
         );
-        return new(await WriteChunksAsync(index, progress, cancellationToken));
+        return new((await WriteChunksAsync(index, () => { }, cancellationToken)).ConvertAll(part => part.Chunk));
     }
 
     /// <exception cref="BackupException">A chunk is missing or damaged.</exception>
@@ -54,24 +62,70 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        foreach (var chunk in await ReadIndexAsync(layer, cancellationToken))
+        await foreach (
+            var content in ReadChunksAsync(await ReadIndexAsync(layer, cancellationToken), cancellationToken)
+        )
         {
-            yield return await ReadChunkAsync(chunk, cancellationToken);
+            yield return content;
         }
+    }
+
+    /// <summary>Downloads a few chunks ahead, which hides the latency of a distant target.</summary>
+    /// <exception cref="BackupException">A chunk is missing or damaged.</exception>
+    public async IAsyncEnumerable<byte[]> ReadChunksAsync(
+        IEnumerable<BackupChunk> chunks,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var reading = new Queue<Task<byte[]>>();
+        try
+        {
+            foreach (var chunk in chunks)
+            {
+                reading.Enqueue(ReadChunkAsync(chunk, stop.Token));
+                if (reading.Count == ReadAhead)
+                {
+                    yield return await reading.Dequeue();
+                }
+            }
+
+            while (reading.TryDequeue(out var next))
+            {
+                yield return await next;
+            }
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await Task.WhenAll(reading.Cast<Task>()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Locks all chunks of a backup, except those that another one has locked for as long.</summary>
+    public async Task ExtendLocksAsync(
+        BackupManifest manifest,
+        BackupManifest? locked,
+        string mode,
+        DateTimeOffset until,
+        CancellationToken cancellationToken
+    )
+    {
+        var chunks = await ChunksOfAsync(manifest.Layers, cancellationToken);
+        chunks.ExceptWith(await ChunksOfAsync(locked?.Layers ?? [], cancellationToken));
+        var options = new ParallelOptions { MaxDegreeOfParallelism = 8, CancellationToken = cancellationToken };
+        await Parallel.ForEachAsync(chunks, options, (chunk, stop) =>
+            new(folder.ExtendLockAsync(chunk.Id, mode, until, stop))
+        );
     }
 
     /// <summary>Checks that all chunks of a backup exist and, if asked, that they are intact.</summary>
     /// <exception cref="BackupException">One is not.</exception>
     public async Task VerifyAsync(BackupManifest manifest, bool readData, CancellationToken cancellationToken)
     {
-        foreach (var chunk in await ChunksOfAsync(manifest.Layers, cancellationToken))
-        {
-            Require(chunk);
-            if (readData)
-            {
-                await ReadChunkAsync(chunk, cancellationToken);
-            }
-        }
+        var chunks = (await ChunksOfAsync(manifest.Layers, cancellationToken)).ToList();
+        chunks.ForEach(Require);
+        await ReadChunksAsync(readData ? chunks : [], cancellationToken).CountAsync(cancellationToken);
     }
 
     /// <exception cref="BackupException">An index is damaged. Nothing was deleted.</exception>
@@ -87,13 +141,14 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
 
     public void Dispose() => folder.Dispose();
 
-    private async Task<List<BackupChunk>> WriteChunksAsync(
+    /// <summary>Stores a stream, and returns its chunks with the length of their content.</summary>
+    public async Task<List<(BackupChunk Chunk, int Length)>> WriteChunksAsync(
         Stream stream,
         Action progress,
         CancellationToken cancellationToken
     )
     {
-        var chunks = new List<BackupChunk>();
+        var chunks = new List<(BackupChunk, int)>();
         await foreach (var content in _chunker.SplitAsync(stream, cancellationToken))
         {
             var id = Convert.ToHexStringLower(HMACSHA256.HashData(_namingKey, content.Span), 0, 20);
@@ -105,7 +160,7 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
             }
 
             _verified.Add(id);
-            chunks.Add(new(id, stored[id]));
+            chunks.Add((new(id, stored[id]), content.Length));
             progress();
         }
 
@@ -139,7 +194,7 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
         return chunks;
     }
 
-    private async Task<List<BackupChunk>> ReadIndexAsync(BackupLayer layer, CancellationToken cancellationToken)
+    public async Task<List<BackupChunk>> ReadIndexAsync(BackupLayer layer, CancellationToken cancellationToken)
     {
         using var json = new MemoryStream();
         foreach (var chunk in layer.Index)

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
 using Trireme.Api.Models.Core.V1;
@@ -9,17 +8,24 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
 
-/// <summary>A bound claim with a replicated volume.</summary>
+/// <summary>A bound claim with a local or replicated volume.</summary>
 public sealed record ClaimedVolume(PersistentVolumeClaim Claim, PersistentVolume Volume, BackupSource Source)
 {
     public NamespacedName Name => NamespacedName.Of(Claim);
 }
 
+/// <summary>The cluster's settings for backups.</summary>
+/// <param name="Target">The setting snapshotTarget; null without one.</param>
+/// <param name="Retention">The interval, and what is kept.</param>
+public sealed record BackupPolicy(string? Target, SnapshotRetention Retention)
+{
+    public static BackupPolicy Of(MachineConfig config) => new(config.SnapshotTarget, config.SnapshotRetention);
+}
+
 /// <summary>Backs up claims, and records the results on their PersistentVolumes.</summary>
 public sealed class ClaimBackups(IApiClient client, BackupContext context)
 {
-    /// <summary>When the last backup to the snapshot target was taken.</summary>
-    public const string LastAnnotation = "trireme.dev/last-backup";
+    public const string LastAnnotation = BackupAnnotations.Last;
 
     /// <summary>Why a backup failed or is overdue; absent otherwise.</summary>
     public const string ProblemAnnotation = ReplicatedStorage.BackupProblemAnnotation;
@@ -38,39 +44,49 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
         ];
     }
 
-    /// <summary>Takes a backup. With a retention it counts for the schedule, and expired ones are deleted.</summary>
-    public async Task<StoredBackup> CreateAsync(
-        BackupRepository repository,
-        BackupSource source,
-        bool full,
-        SnapshotRetention? retention,
+    /// <summary>Sorts claims into the groups that are backed up at one instant.</summary>
+    public async Task<List<List<ClaimedVolume>>> GroupAsync(
+        IReadOnlyList<ClaimedVolume> claims,
         CancellationToken cancellationToken
     )
     {
-        StoredBackup? backup = null;
-        await BackupLock.Backups.RunAsync(client, context, TakeAsync, cancellationToken);
-        return backup!;
-
-        async Task TakeAsync(CancellationToken stop)
+        var groups = new List<List<ClaimedVolume>>();
+        foreach (var space in claims.GroupBy(claimed => claimed.Name.Namespace))
         {
-            backup = await new BackupTaker(context, repository).TakeAsync(source, full, stop);
-            if (retention is null)
+            groups.AddRange(
+                VolumeWriters.Group(space, (await client.ListAsync<Pod>(space.Key, null, cancellationToken)).Items)
+            );
+        }
+
+        return groups;
+    }
+
+    /// <summary>Backs up a group of claims.</summary>
+    /// <param name="repository">Where to.</param>
+    /// <param name="sources">Claims of one namespace.</param>
+    /// <param name="isFull">Whether a volume is read whole.</param>
+    /// <param name="schedule">With it, they count as the volumes' last backups, and expired ones are deleted.</param>
+    /// <param name="cancellationToken">Cancels those that are not committed.</param>
+    public Task<List<StoredBackup>> CreateAsync(
+        BackupRepository repository,
+        IReadOnlyList<BackupSource> sources,
+        Func<BackupSource, bool> isFull,
+        BackupPolicy? schedule,
+        CancellationToken cancellationToken
+    )
+    {
+        return BackupLock.Backups.GetAsync(client, context, TakeAsync, cancellationToken);
+
+        async Task<List<StoredBackup>> TakeAsync(CancellationToken stop)
+        {
+            var writers = new VolumeWriters(client, context, sources);
+            var backups = await new BackupTaker(context, repository).TakeAsync(sources, isFull, writers, stop);
+            foreach (var backup in schedule is null ? [] : backups)
             {
-                return;
+                await RecordAsync(repository, backup, schedule!, stop);
             }
 
-            var taken = backup.Name.Taken.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
-            await AnnotateAsync(
-                source.Volume,
-                new() { [LastAnnotation] = taken, [ProblemAnnotation] = null },
-                null,
-                stop
-            );
-            if (await PruneAsync(repository, backup.Name, retention, stop) is { } warning)
-            {
-                context.Report(warning);
-                await AnnotateAsync(source.Volume, new() { [ProblemAnnotation] = warning }, null, stop);
-            }
+            return backups;
         }
     }
 
@@ -92,10 +108,17 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
                     context.Report(warning);
                 }
 
-                if (series.MaxBy(backup => backup.Name.Taken)?.Manifest is { } newest)
+                if (
+                    series.MaxBy(backup => backup.Name.Taken)?.Manifest is { Source.Node: null } newest
+                    && context.Storage is not null
+                )
                 {
-                    var taker = new BackupTaker(context, repository);
-                    await taker.DeleteSnapshotsAsync(newest.Source.ParseHandle(), [newest.Snapshot], isStopping: false);
+                    await CephCapture.DeleteSnapshotsAsync(
+                        context,
+                        newest.Source.ParseHandle(),
+                        [newest.Snapshot],
+                        isStopping: false
+                    );
                 }
             }
         }
@@ -125,6 +148,34 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
         }
     }
 
+    private async Task RecordAsync(
+        BackupRepository repository,
+        StoredBackup backup,
+        BackupPolicy schedule,
+        CancellationToken cancellationToken
+    )
+    {
+        var manifest = backup.RequireManifest();
+        var record = new JsonObject
+        {
+            [LastAnnotation] = BackupAnnotations.Format(backup.Name.Taken),
+            [BackupAnnotations.Target] = schedule.Target,
+            [BackupAnnotations.Warning] = manifest.Warning,
+            [ProblemAnnotation] = null,
+        };
+        await AnnotateAsync(manifest.Source.Volume, record, null, cancellationToken);
+        if (await PruneAsync(repository, backup.Name, schedule.Retention, cancellationToken) is { } warning)
+        {
+            context.Report(warning);
+            await AnnotateAsync(
+                manifest.Source.Volume,
+                new() { [ProblemAnnotation] = warning },
+                null,
+                cancellationToken
+            );
+        }
+    }
+
     private async Task<string?> PruneAsync(
         BackupRepository repository,
         BackupName latest,
@@ -135,7 +186,9 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
         try
         {
             // A restore can take hours, and may be reading the backup that expires now.
-            var isRestoring = await VolumeRestorer.UnfinishedAsync(context.Ceph, cancellationToken) is not null;
+            var isRestoring =
+                await BackupLock.Restores.IsHeldAsync(client, context.Time, cancellationToken)
+                || await BackupLock.Drills.IsHeldAsync(client, context.Time, cancellationToken);
             return isRestoring ? null : await repository.PruneAsync(latest, retention, cancellationToken);
         }
         catch (Exception e) when (ExpectedFailure.Is(e))

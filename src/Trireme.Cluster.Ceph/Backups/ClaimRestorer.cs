@@ -1,5 +1,3 @@
-using System.Net;
-using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
@@ -8,14 +6,27 @@ using Trireme.Client;
 
 namespace Trireme.Cluster.Backups;
 
-/// <summary>Restores a backup into a new claim, or into one whose volume does not exist in Ceph.</summary>
+/// <summary>Restores a backup into a new claim, or into one whose data does not exist.</summary>
 public sealed class ClaimRestorer(IApiClient client, BackupContext context, BackupRepository repository)
 {
-    private readonly VolumeRestorer _volumes = new(context);
+    private readonly VolumeObjects _objects = new(client, context.Time);
+    private readonly VolumeFactory _factory = new(client, context, repository);
 
-    /// <summary>Whether Ceph lacks what a PersistentVolume refers to, as after the loss of all machines.</summary>
+    /// <summary>Whether what a PersistentVolume refers to is gone, as after the loss of all machines.</summary>
+    /// <exception cref="BackupException">Its node is in the cluster, but does not answer.</exception>
     public async Task<bool> IsMissingAsync(PersistentVolume volume, CancellationToken cancellationToken)
     {
+        if (LocalVolumes.NodeOf(volume) is { } name)
+        {
+            if (await client.FindAsync<Node>(null, name, cancellationToken) is null)
+            {
+                return true;
+            }
+
+            var node = await context.Nodes.FindAsync(name, cancellationToken);
+            return await node.LocateAsync(volume.Metadata.Name!, cancellationToken) != (volume.Spec!.Local?.Path, true);
+        }
+
         var handle = BackupSource.HandleOf(volume)!.Value;
         var path = volume.Spec!.Csi!.VolumeAttributes?.GetValueOrDefault(CephNames.PathAttribute) ?? "";
         if (await FindCompleteAsync(handle, cancellationToken) is not { } identity)
@@ -29,8 +40,17 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
             && Path.GetDirectoryName(path) == Path.GetDirectoryName(identity);
     }
 
+    /// <param name="backup">The backup.</param>
+    /// <param name="name">The claim.</param>
+    /// <param name="cancellationToken">Discards an unfinished volume.</param>
+    /// <param name="node">For a local volume; null chooses one.</param>
     /// <exception cref="BackupException">The claim has a volume, or the backup is damaged.</exception>
-    public Task RestoreAsync(StoredBackup backup, NamespacedName name, CancellationToken cancellationToken)
+    public Task RestoreAsync(
+        StoredBackup backup,
+        NamespacedName name,
+        CancellationToken cancellationToken,
+        string? node = null
+    )
     {
         var manifest = backup.RequireManifest();
         var source = manifest.Source with { Namespace = name.Namespace, Claim = name.Name };
@@ -46,83 +66,62 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
         async Task RunAsync(CancellationToken stop)
         {
             var claim = await client.FindAsync<PersistentVolumeClaim>(name.Namespace, name.Name, stop);
-            await (claim is null ? CreateAsync(renamed, stop) : RefillAsync(renamed, claim, stop));
+            await (claim is null ? CreateAsync(renamed, node, stop) : RefillAsync(renamed, claim, node, stop));
         }
     }
 
-    private static Dictionary<string, Quantity> CapacityOf(BackupSource source) =>
-        new() { ["storage"] = Quantity.Of(source.Capacity, QuantityFormat.BinarySI) };
+    /// <summary>Replaces a claim whose volume is gone and has no backup, so that its class provisions an empty volume.</summary>
+    public async Task EmptyAsync(PersistentVolumeClaim claim, CancellationToken cancellationToken)
+    {
+        var name = NamespacedName.Of(claim);
+        var release = Patch.Merge(
+            """{"metadata":{"finalizers":null,"annotations":{"trireme.dev/deletion-protection":null}}}"""u8.ToArray()
+        );
+        claim.Metadata.Annotations = claim
+            .Metadata.Annotations?.Where(a => !a.Key.Contains("kubernetes.io/", StringComparison.Ordinal))
+            .ToDictionary();
+        (claim.Metadata.Uid, claim.Metadata.ResourceVersion, claim.Spec!.VolumeName, claim.Status) = (
+            null,
+            null,
+            null,
+            null
+        );
 
-    private static PersistentVolumeClaim NewClaim(BackupSource source, VolumeHandle handle) =>
-        new()
+        // No pod can have mounted it. The finalizer may return between the first two requests.
+        await client.PatchAsync<PersistentVolumeClaim>(name.Namespace, name.Name, release, null, cancellationToken);
+        await client.DeleteAsync<PersistentVolumeClaim>(name.Namespace, name.Name, null, CancellationToken.None);
+        if (
+            await client.FindAsync<PersistentVolumeClaim>(name.Namespace, name.Name, CancellationToken.None) is
+            { Metadata.DeletionTimestamp: not null }
+        )
         {
-            Metadata = new()
-            {
-                Namespace = source.Namespace,
-                Name = source.Claim,
-                Labels = source.Labels,
-                Annotations = source.Annotations,
-            },
-            Spec = new()
-            {
-                AccessModes = source.AccessModes,
-                Resources = new() { Requests = CapacityOf(source) },
-                StorageClassName = source.StorageClass ?? "",
-                VolumeMode = source.VolumeMode,
-                VolumeName = handle.Name,
-            },
-        };
+            await client.PatchAsync<PersistentVolumeClaim>(
+                name.Namespace,
+                name.Name,
+                release,
+                null,
+                CancellationToken.None
+            );
+        }
 
-    private static PersistentVolume NewVolume(
-        BackupSource source,
-        VolumeHandle handle,
-        Dictionary<string, string>? attributes
-    ) =>
-        new()
-        {
-            Metadata = new()
-            {
-                Name = handle.Name,
-                Annotations = new() { [LocalVolumes.ProvisionedBy] = ReplicatedStorage.Driver },
-            },
-            Spec = new()
-            {
-                AccessModes = source.AccessModes,
-                Capacity = CapacityOf(source),
-                ClaimRef = new() { Namespace = source.Namespace, Name = source.Claim },
-                Csi = new()
-                {
-                    Driver = ReplicatedStorage.Driver,
-                    VolumeHandle = handle.ToString(),
-                    FsType = source.FsType,
-                    VolumeAttributes = attributes,
-                },
-                MountOptions = source.MountOptions,
-                PersistentVolumeReclaimPolicy = source.ReclaimPolicy,
-                StorageClassName = source.StorageClass,
-                VolumeMode = source.VolumeMode,
-            },
-        };
+        await _objects.CreateAsync(claim, _ => true);
+    }
 
-    private async Task CreateAsync(StoredBackup backup, CancellationToken cancellationToken)
+    private async Task CreateAsync(StoredBackup backup, string? node, CancellationToken cancellationToken)
     {
         var source = backup.RequireManifest().Source;
-        var handle = source.ParseHandle() with { Name = $"pvc-{Guid.NewGuid()}" };
-        var claim = NewClaim(source, handle);
-        await PrepareAsync(claim, cancellationToken);
-        var attributes = await _volumes.RestoreAsync(repository, backup, handle, cancellationToken);
+        await PrepareAsync(VolumeObjects.NewClaim(source, null), cancellationToken);
+        var volume = (await _factory.CreateLockedAsync(backup, new(null, node), cancellationToken)).Metadata.Name;
         try
         {
-            await CreateObjectAsync(NewVolume(source, handle, attributes), found =>
-                BackupSource.HandleOf(found) == handle
+            await _objects.CreateAsync(VolumeObjects.NewClaim(source, volume), found =>
+                found.Spec?.VolumeName == volume
             );
-            await CreateObjectAsync(claim, found => found.Spec?.VolumeName == handle.Name);
         }
         catch (Exception e) when (e is ApiException or ApiUnavailableException)
         {
             throw new BackupException(
-                $"The data is restored in {handle}, but its claim was not created: {e.Message}. "
-                    + "See 'kubectl get pv' and 'trireme storage orphans list'",
+                $"The data is restored in the volume {volume}, but its claim was not created: {e.Message}",
                 e
             );
         }
@@ -158,114 +157,115 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
     private async Task RefillAsync(
         StoredBackup backup,
         PersistentVolumeClaim claim,
+        string? node,
         CancellationToken cancellationToken
     )
     {
-        var name = NamespacedName.Of(claim);
-        var volume = claim.Spec?.VolumeName is { Length: > 0 } bound
+        var (name, manifest) = (NamespacedName.Of(claim), backup.RequireManifest());
+        var found = claim.Spec?.VolumeName is { Length: > 0 } bound
             ? await client.FindAsync<PersistentVolume>(null, bound, cancellationToken)
             : null;
-        if (BackupSource.Of(claim, volume) is not { } existing || !await IsMissingAsync(volume!, cancellationToken))
+        var volume = found ?? StandIn(claim, manifest.Source);
+        if (
+            BackupSource.Of(claim, volume) is not { } existing
+            || (found is not null && !await IsMissingAsync(found, cancellationToken))
+        )
         {
             throw new BackupException($"The claim {name} exists, and is never overwritten: choose another with --into");
         }
 
-        var (manifest, handle) = (backup.RequireManifest(), existing.ParseHandle());
-        if (handle.Kind != manifest.Source.ParseHandle().Kind || existing.VolumeMode != manifest.Source.VolumeMode)
+        if (
+            existing.Handle.Split('/')[0] != manifest.Source.Handle.Split('/')[0]
+            || existing.VolumeMode != manifest.Source.VolumeMode
+        )
         {
             throw new BackupException($"The claim {name} is for another type of volume: choose another with --into");
-        }
-
-        if (handle.Kind == VolumeKind.CephFs && await FindCompleteAsync(handle, cancellationToken) is { } path)
-        {
-            context.Report($"An earlier restore has already filled {handle}, which is used as it is");
-            await RelinkAsync(volume!, new() { [CephNames.PathAttribute] = path });
-            return;
         }
 
         // The claim may have been expanded since the backup.
         var source = manifest.Source with { Capacity = Math.Max(manifest.Source.Capacity, existing.Capacity) };
         var resized = backup with { Manifest = manifest with { Source = source } };
-        if (await _volumes.RestoreAsync(repository, resized, handle, cancellationToken) is { } attributes)
+        var before = ModelJson.ToUtf8(volume!.Spec!);
+        await (
+            existing.Node is null
+                ? RefillInCephAsync(resized, volume, cancellationToken)
+                : _factory.FillOnNodeAsync(resized, volume, node, cancellationToken)
+        );
+
+        // The new data has no backup yet.
+        volume.Metadata.Annotations?.Remove(BackupAnnotations.Last);
+        volume.Metadata.Annotations?.Remove(ClaimBackups.ProblemAnnotation);
+        if (
+            found is { Metadata.DeletionTimestamp: null }
+            && ModelJson.ToUtf8(volume.Spec!).AsSpan().SequenceEqual(before)
+        )
         {
-            await RelinkAsync(volume!, attributes);
+            var cleared = $$"""{"{{BackupAnnotations.Last}}":null,"{{ClaimBackups.ProblemAnnotation}}":null}""";
+            await _objects.PatchAsync(existing.Volume, """{"metadata":{"annotations":""" + cleared + "}}");
+            return;
         }
+
+        await _objects.ReplaceAsync(volume);
+        if (found is not null)
+        {
+            context.Report($"The volume {existing.Volume} has a new place: delete the pods that were waiting for it");
+        }
+    }
+
+    /// <summary>For a claim whose PersistentVolume is gone, as in a restored site.</summary>
+    private static PersistentVolume? StandIn(PersistentVolumeClaim claim, BackupSource source)
+    {
+        if (claim.Spec?.VolumeName != source.Volume)
+        {
+            return null;
+        }
+
+        var expanded = claim.Status?.Capacity?.GetValueOrDefault("storage").LongValue ?? 0;
+        var volume = VolumeObjects.NewVolume(
+            source with
+            {
+                Capacity = Math.Max(source.Capacity, expanded),
+            },
+            source.Volume
+        );
+        volume.Spec!.ClaimRef = VolumeClaims.ReferenceTo(claim);
+        if (source.Node is { } node)
+        {
+            VolumeObjects.PlaceOnNode(volume, node, "");
+        }
+        else
+        {
+            VolumeObjects.PlaceInCeph(volume, source.ParseHandle(), source.FsType, null);
+        }
+
+        return volume;
+    }
+
+    private async Task RefillInCephAsync(
+        StoredBackup backup,
+        PersistentVolume volume,
+        CancellationToken cancellationToken
+    )
+    {
+        var (handle, csi) = (BackupSource.HandleOf(volume)!.Value, volume.Spec!.Csi!);
+        if (await FindCompleteAsync(handle, cancellationToken) is { } identity)
+        {
+            context.Report($"An earlier restore has already filled {handle}, which is used as it is");
+            csi.VolumeAttributes =
+                handle.Kind == VolumeKind.CephFs ? new() { [CephNames.PathAttribute] = identity } : null;
+            return;
+        }
+
+        csi.VolumeAttributes = await new VolumeRestorer(context).RestoreAsync(
+            repository,
+            backup,
+            handle,
+            cancellationToken
+        ) ?? csi.VolumeAttributes;
     }
 
     private async Task<string?> FindCompleteAsync(VolumeHandle volume, CancellationToken cancellationToken) =>
         await VolumeRestorer.UnfinishedAsync(context.Ceph, cancellationToken) == volume
             ? null
             : await context.TransferOf(volume).FindIdentityAsync(volume, cancellationToken);
-
-    // The attributes of a PersistentVolume are immutable, so it is replaced. Its claim binds again by itself.
-    private async Task RelinkAsync(PersistentVolume volume, Dictionary<string, string> attributes)
-    {
-        var name = volume.Metadata.Name!;
-        await PatchAsync("""{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"""u8.ToArray());
-        await InsistAsync(stop => client.DeleteAsync<PersistentVolume>(null, name, null, stop));
-        await PatchAsync("""{"metadata":{"finalizers":null}}"""u8.ToArray());
-        volume.Metadata = new()
-        {
-            Name = name,
-            Labels = volume.Metadata.Labels,
-            Annotations = volume.Metadata.Annotations,
-        };
-        volume.Spec!.Csi!.VolumeAttributes = attributes;
-        volume.Status = null;
-        await CreateObjectAsync(volume, found => found.Metadata.DeletionTimestamp is null);
-        context.Report($"The volume {name} has a new path: delete the pods that were waiting for it");
-
-        async Task PatchAsync(byte[] patch)
-        {
-            try
-            {
-                await InsistAsync(stop =>
-                    client.PatchAsync<PersistentVolume>(null, name, Patch.Merge(patch), null, stop)
-                );
-            }
-            catch (ApiException e) when (e.IsNotFound)
-            {
-                // No finalizer held it.
-            }
-        }
-    }
-
-    // An attempt whose response was lost may have created it.
-    private async Task CreateObjectAsync<T>(T wanted, Func<T, bool> isOurs)
-        where T : class, IKubernetesObject<T>
-    {
-        try
-        {
-            await InsistAsync(stop => client.CreateAsync(wanted, stop));
-        }
-        catch (ApiException e) when (e.IsAlreadyExists)
-        {
-            var metadata = wanted.Metadata;
-            if (!isOurs(await client.GetAsync<T>(metadata.Namespace, metadata.Name!, CancellationToken.None)))
-            {
-                throw;
-            }
-        }
-    }
-
-    // Once the data is there, neither Ctrl-C nor a short outage of the API may leave it without its claim.
-    private async Task InsistAsync(Func<CancellationToken, Task> write)
-    {
-        const int Attempts = 15;
-        for (var attempt = 1; ; attempt++)
-        {
-            try
-            {
-                await write(CancellationToken.None);
-                return;
-            }
-            catch (Exception e)
-                when (attempt < Attempts
-                    && e is ApiUnavailableException or ApiException { Code: >= HttpStatusCode.InternalServerError }
-                )
-            {
-                await Task.Delay(TimeSpan.FromSeconds(Math.Min(attempt - 1, 2)), context.Time, CancellationToken.None);
-            }
-        }
-    }
 }

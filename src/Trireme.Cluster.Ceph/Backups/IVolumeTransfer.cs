@@ -5,8 +5,8 @@ namespace Trireme.Cluster.Backups;
 /// <summary>Turns one kind of volume into streams, and back.</summary>
 internal interface IVolumeTransfer
 {
-    /// <summary>Whether a stream can hold only the changes since an earlier snapshot.</summary>
-    bool ExportsChanges { get; }
+    /// <summary>Whether an incremental export needs the snapshot of the last one.</summary>
+    bool NeedsBase { get; }
 
     /// <summary>What tells this volume from others that had its name; null if it does not exist.</summary>
     Task<string?> FindIdentityAsync(VolumeHandle volume, CancellationToken cancellationToken);
@@ -20,10 +20,10 @@ internal interface IVolumeTransfer
 
     Task DeleteSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken);
 
-    Task<BackupLayer> ExportAsync(
+    Task<CapturedData> ExportAsync(
         VolumeHandle volume,
         string snapshot,
-        string? since,
+        BackupManifest? parent,
         ChunkStore chunks,
         CancellationToken cancellationToken
     );

@@ -9,7 +9,7 @@ internal sealed class RbdTransfer(CephClient ceph, TimeProvider time) : IVolumeT
 
     private static readonly TimeSpan s_removeTimeout = TimeSpan.FromHours(1);
 
-    public bool ExportsChanges => true;
+    public bool NeedsBase => true;
 
     public async Task<string?> FindIdentityAsync(VolumeHandle volume, CancellationToken cancellationToken)
     {
@@ -43,17 +43,18 @@ internal sealed class RbdTransfer(CephClient ceph, TimeProvider time) : IVolumeT
     public Task DeleteSnapshotAsync(VolumeHandle volume, string snapshot, CancellationToken cancellationToken) =>
         ceph.RbdAsync(["snap", "rm", Quiet, $"{volume.ImageSpec}@{snapshot}"], cancellationToken);
 
-    public Task<BackupLayer> ExportAsync(
+    public async Task<CapturedData> ExportAsync(
         VolumeHandle volume,
         string snapshot,
-        string? since,
+        BackupManifest? parent,
         ChunkStore chunks,
         CancellationToken cancellationToken
     )
     {
-        string[] start = since is null ? [] : ["--from-snap", since];
-        return Rbd(["export-diff", Quiet, .. start, $"{volume.ImageSpec}@{snapshot}", "-"])
+        string[] start = parent is null ? [] : ["--from-snap", parent.Snapshot];
+        var layer = await Rbd(["export-diff", Quiet, .. start, $"{volume.ImageSpec}@{snapshot}", "-"])
             .ExportAsync(chunks, cancellationToken);
+        return new([.. parent?.Layers ?? [], layer], IsIncremental: parent is not null);
     }
 
     public VolumeHandle StagingFor(VolumeHandle volume) => volume with { Name = $"restoring-{Guid.NewGuid()}" };
@@ -73,7 +74,8 @@ internal sealed class RbdTransfer(CephClient ceph, TimeProvider time) : IVolumeT
         List<string> previous = [];
         foreach (var layer in manifest.Layers)
         {
-            await Rbd(["import-diff", Quiet, "-", image]).ImportAsync(layer, chunks, cancellationToken);
+            await Rbd(["import-diff", Quiet, "-", image])
+                .ImportAsync(stop => chunks.ReadAsync(layer, stop), cancellationToken);
             foreach (var snapshot in previous)
             {
                 await DeleteSnapshotAsync(staging, snapshot, cancellationToken);

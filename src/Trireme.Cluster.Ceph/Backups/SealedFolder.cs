@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
@@ -111,6 +112,9 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
     public Task DeleteAsync(string name, CancellationToken cancellationToken) =>
         _files.DeleteAsync(name + extension, cancellationToken);
 
+    public Task ExtendLockAsync(string name, string mode, DateTimeOffset until, CancellationToken cancellationToken) =>
+        _files.ExtendLockAsync(name + extension, mode, until, cancellationToken);
+
     public string PathOf(string name) => $"{_files.Place.TrimEnd('/')}/{name}{extension}";
 
     public void Dispose() => _files.Dispose();
@@ -126,9 +130,20 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
 
         await using var opening = new OpeningStream(file, KeyOf(name, header));
         await using var expanding = new BrotliStream(opening, CompressionMode.Decompress, leaveOpen: true);
-        using var content = new MemoryStream();
-        await expanding.CopyToAsync(content, cancellationToken);
-        return content.ToArray();
+
+        // A growing stream would allocate each chunk several times over.
+        var buffer = ArrayPool<byte>.Shared.Rent(Chunker.MaxLength);
+        try
+        {
+            var length = await expanding.ReadAtLeastAsync(buffer, buffer.Length, false, cancellationToken);
+            using var rest = new MemoryStream();
+            await expanding.CopyToAsync(rest, cancellationToken);
+            return [.. buffer.AsSpan(0, length), .. rest.ToArray()];
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
     }
 
     private byte[] KeyOf(string name, byte[] header)

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.ExceptionServices;
+using Trireme.Component.Files;
 using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
@@ -27,7 +28,7 @@ internal sealed class TransferProcess(string program, string[] arguments, TimePr
         return layer!;
     }
 
-    public async Task ImportAsync(BackupLayer layer, ChunkStore chunks, CancellationToken cancellationToken)
+    public async Task ImportAsync(BlockSource source, CancellationToken cancellationToken)
     {
         // A failed read only ends the input. A killed rbd would block the removal of its image for 30 s.
         ExceptionDispatchInfo? readError = null;
@@ -47,7 +48,7 @@ internal sealed class TransferProcess(string program, string[] arguments, TimePr
 
         async IAsyncEnumerable<byte[]> ReadAsync(Action progress, [EnumeratorCancellation] CancellationToken stop)
         {
-            await using var blocks = chunks.ReadAsync(layer, stop).GetAsyncEnumerator(stop);
+            await using var blocks = source(stop).GetAsyncEnumerator(stop);
             while (await TryReadAsync(blocks))
             {
                 progress();
@@ -75,7 +76,11 @@ internal sealed class TransferProcess(string program, string[] arguments, TimePr
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(stalled.Token, cancellationToken);
         var process = create(() => stalled.CancelAfter(s_stallTimeout));
         process.Environment["CEPH_ARGS"] = null;
-        process.Environment["TAR_OPTIONS"] = null;
+        foreach (var (name, value) in TarExtraction.Environment)
+        {
+            process.Environment[name] = value;
+        }
+
         try
         {
             if ((await process.RunAsync(stop.Token)).Error is { } error)

@@ -7,13 +7,22 @@ namespace Trireme.Cluster.Backups;
 /// The unfinished volume is noted in Ceph's monitors. A note in etcd could come back with an older snapshot, and get a
 /// volume deleted that is long in use.
 /// </remarks>
-public sealed class VolumeRestorer(BackupContext context)
+/// <param name="context">The server.</param>
+/// <param name="isDrill">Whether the volume is discarded once it is filled. That needs the drills' lock instead.</param>
+public sealed class VolumeRestorer(BackupContext context, bool isDrill = false)
 {
-    private const string NoteKey = "trireme/restoring";
+    private const string RestoreKey = "trireme/restoring";
+    private const string DrillKey = "trireme/drilling";
+
+    private string NoteKey => isDrill ? DrillKey : RestoreKey;
 
     /// <summary>The volume that is being restored, or that an interrupted restore has left.</summary>
-    public static async Task<VolumeHandle?> UnfinishedAsync(CephClient ceph, CancellationToken cancellationToken) =>
-        VolumeHandle.Parse((await ReadNoteAsync(ceph, cancellationToken))?.Split(' ')[0]);
+    public static Task<VolumeHandle?> UnfinishedAsync(CephClient ceph, CancellationToken cancellationToken) =>
+        NotedAsync(ceph, RestoreKey, cancellationToken);
+
+    /// <summary>The same for a drill.</summary>
+    public static Task<VolumeHandle?> DrilledAsync(CephClient ceph, CancellationToken cancellationToken) =>
+        NotedAsync(ceph, DrillKey, cancellationToken);
 
     /// <returns>The attributes for its PersistentVolume.</returns>
     /// <exception cref="BackupException">The volume exists, or the backup is damaged.</exception>
@@ -42,12 +51,16 @@ public sealed class VolumeRestorer(BackupContext context)
         try
         {
             var attributes = await transfer.ImportAsync(staging, manifest, chunks, cancellationToken);
-            if (await ReadNoteAsync(context.Ceph, cancellationToken) != note)
+            if (await ReadNoteAsync(context.Ceph, NoteKey, cancellationToken) != note)
             {
                 throw new BackupException("This restore was suspended for too long, and its volume was discarded");
             }
 
-            await transfer.PublishAsync(staging, volume, cancellationToken);
+            await (
+                isDrill
+                    ? transfer.DiscardAsync(staging, cancellationToken)
+                    : transfer.PublishAsync(staging, volume, cancellationToken)
+            );
             await RemoveNoteAsync(cancellationToken);
             return attributes;
         }
@@ -60,7 +73,7 @@ public sealed class VolumeRestorer(BackupContext context)
 
     internal async Task DiscardUnfinishedAsync(CancellationToken cancellationToken)
     {
-        if (await UnfinishedAsync(context.Ceph, cancellationToken) is { } staging)
+        if (await NotedAsync(context.Ceph, NoteKey, cancellationToken) is { } staging)
         {
             context.Report($"Removing the unfinished volume {staging}");
             await context.TransferOf(staging).DiscardAsync(staging, cancellationToken);
@@ -68,11 +81,17 @@ public sealed class VolumeRestorer(BackupContext context)
         }
     }
 
-    private static async Task<string?> ReadNoteAsync(CephClient ceph, CancellationToken cancellationToken)
+    private static async Task<VolumeHandle?> NotedAsync(
+        CephClient ceph,
+        string key,
+        CancellationToken cancellationToken
+    ) => VolumeHandle.Parse((await ReadNoteAsync(ceph, key, cancellationToken))?.Split(' ')[0]);
+
+    private static async Task<string?> ReadNoteAsync(CephClient ceph, string key, CancellationToken cancellationToken)
     {
         try
         {
-            return await ceph.RunAsync(new CephCommand("config-key get") { ["key"] = NoteKey }, cancellationToken);
+            return await ceph.RunAsync(new CephCommand("config-key get") { ["key"] = key }, cancellationToken);
         }
         catch (CephException e) when (e.IsNotFound)
         {
@@ -86,7 +105,7 @@ public sealed class VolumeRestorer(BackupContext context)
         try
         {
             // With another note, the lock was lost and the volume may be another restore's.
-            if (await ReadNoteAsync(context.Ceph, deadline.Token) == note)
+            if (await ReadNoteAsync(context.Ceph, NoteKey, deadline.Token) == note)
             {
                 await DiscardUnfinishedAsync(deadline.Token);
             }

@@ -89,10 +89,13 @@ internal sealed class VolumeScan(IApiClient client, CephClient ceph)
         return [.. handles.Select(VolumeHandle.Parse).OfType<VolumeHandle>()];
     }
 
-    /// <summary>Removes what belongs to a new claim, a VolumeSnapshot or the restore of a backup.</summary>
+    /// <summary>Removes what belongs to a new claim, a VolumeSnapshot, the trash, a restore or a drill.</summary>
     private async Task RemoveOwnedAsync(List<VolumeHandle> handles, CancellationToken cancellationToken)
     {
         var restoring = await VolumeRestorer.UnfinishedAsync(ceph, cancellationToken);
+        var drilling = await VolumeRestorer.DrilledAsync(ceph, cancellationToken);
+        var deleted = await new DeletedVolumes(ceph).ListAsync(cancellationToken);
+        handles.RemoveAll(handle => handle == drilling || deleted.ContainsValue(handle));
         var claims = await _api.ListAsync<PersistentVolumeClaim>(null, null, cancellationToken);
         var claimed = claims
             .Items.Where(claim => claim.Status?.Phase != "Lost")

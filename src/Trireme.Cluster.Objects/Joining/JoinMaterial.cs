@@ -8,6 +8,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Client;
 using Trireme.Cluster.Pki;
+using Trireme.Cluster.Snapshots;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Joining;
@@ -49,7 +50,7 @@ internal static class JoinMaterial
     {
         var keys = PkiDirectory.SharedFiles.Concat(File.Exists(Path.Combine(directory.Pki, PkiDirectory.EncryptionKey)) ? [PkiDirectory.EncryptionKey] : []);
         var data = keys.ToDictionary(SecretKeyOf, f => key.Encrypt(f, File.ReadAllBytes(Path.Combine(directory.Pki, f))));
-        var settings = directory.ApiServerSettings().ToDictionary(f => Path.GetRelativePath(directory.Root, f), File.ReadAllBytes);
+        var settings = directory.ApiServerSettings().Concat(BackupSite.Files(directory)).ToDictionary(f => Path.GetRelativePath(directory.Root, f), File.ReadAllBytes);
         data[SettingsKey] = key.Encrypt(SettingsKey, JsonSerializer.SerializeToUtf8Bytes(settings, JoinJson.Default.DictionaryStringByteArray));
         return new Secret { Metadata = new ObjectMeta { Name = CertificatesName, Namespace = System }, Type = "Opaque", Data = data };
     }

@@ -22,19 +22,15 @@ public static class RestorePhases
     /// <param name="consent">What the user has said.</param>
     /// <param name="isBare">Whether the machine was none of a cluster. Then this is init with a past.</param>
     public static IReadOnlyList<IReadOnlyList<Phase>> Restore(OpenedSnapshot snapshot, ReplacementConsent consent, bool isBare) =>
-    [
-        [PreflightPhase.Create()],
-        [EnginesPhase.Create()],
-        [Files(snapshot)],
-        [CertificatePhases.Certificates()],
-        [Look(snapshot.Manifest.Members, consent, snapshot.Work)],
-        [CertificatePhases.Kubeconfigs(), ContainerdPhase.Configuration(), .. isBare ? [ServicePhase.Create()] : Array.Empty<Phase>()],
-        [Store(snapshot)],
-        [ComponentPhases.Start("start-api", MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer)],
-        [ComponentPhases.WaitApi(), EtcdPhases.Confirm()],
-        [ComponentPhases.Start("start-components", [.. MachineComponents.Order.Except([MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer])])],
-        [ClusterPhases.UploadConfig(), ClusterPhases.UploadCertificates(), ClusterPhases.Token(), ClusterPhases.ClusterInfo(), ContainerdPhase.Images(), NodeNamePhases.MarkControlPlane()],
-    ];
+        Stages([Files(snapshot, isBare)], [Look(snapshot.Manifest.Members, consent, snapshot.Work)], [Store(snapshot)], [], isBare);
+
+    /// <summary>From a snapshot, on the first of the bare machines that take the place of a lost site.</summary>
+    /// <param name="snapshot">The snapshot.</param>
+    /// <param name="first">Runs before the snapshot's files are restored.</param>
+    /// <param name="beforeComponents">Runs when only etcd and the API server do.</param>
+    /// <param name="hasStore">Whether an interrupted run has restored etcd.</param>
+    internal static IReadOnlyList<IReadOnlyList<Phase>> NewSite(OpenedSnapshot snapshot, Phase first, Phase beforeComponents, bool hasStore) =>
+        Stages([first, Files(snapshot, isBare: true)], hasStore ? [] : [LookForFormerSite(snapshot.Manifest.Members)], hasStore ? [] : [Store(snapshot)], [beforeComponents], isBare: true);
 
     /// <summary>From the data of this server's member.</summary>
     public static IReadOnlyList<IReadOnlyList<Phase>> Recover(ReplacementConsent consent) =>
@@ -44,7 +40,38 @@ public static class RestorePhases
         [ComponentPhases.WaitApi(), EtcdPhases.Confirm()],
     ];
 
-    private static Phase Files(OpenedSnapshot snapshot) => new(
+    private static IReadOnlyList<IReadOnlyList<Phase>> Stages(Phase[] files, Phase[] look, Phase[] store, Phase[] beforeComponents, bool isBare) =>
+    [
+        [PreflightPhase.Create()],
+        [EnginesPhase.Create()],
+        .. files.Select(phase => new[] { phase }),
+        [CertificatePhases.Certificates()],
+        look,
+        [CertificatePhases.Kubeconfigs(), ContainerdPhase.Configuration(), .. isBare ? [ServicePhase.Create()] : Array.Empty<Phase>()],
+        store,
+        [ComponentPhases.Start("start-api", MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer)],
+        [ComponentPhases.WaitApi(), EtcdPhases.Confirm()],
+        beforeComponents,
+        [ComponentPhases.Start("start-components", [.. MachineComponents.Order.Except([MachineComponents.Containerd, MachineComponents.Etcd, MachineComponents.ApiServer])])],
+        [ClusterPhases.UploadConfig(), ClusterPhases.UploadCertificates(), ClusterPhases.Token(), ClusterPhases.ClusterInfo(), ContainerdPhase.Images(), NodeNamePhases.MarkControlPlane()],
+    ];
+
+    // Silent servers count as lost: the new site has its own etcd, virtual IP and backups.
+    private static Phase LookForFormerSite(IReadOnlyList<string> members) => new(
+        "look-for-quorum",
+        "the former servers have no quorum",
+        _ => [],
+        async (context, cancellationToken) =>
+        {
+            List<Uri> urls = [.. Members(context, members)];
+            using var client = EtcdMembers.CreateClient(context.Directory, urls, context.Time);
+            if ((await StoreSurvey.AskAsync(client, urls, context.Time, cancellationToken)).IsAlive)
+            {
+                throw new PhaseException("The original cluster still runs, so its applications would run twice: power it off, or use a network that cannot reach it");
+            }
+        });
+
+    private static Phase Files(OpenedSnapshot snapshot, bool isBare) => new(
         "restore-files",
         "the cluster's CAs and keys are restored",
         context => [$"restore any of {string.Join(", ", snapshot.Manifest.Files.Keys)} that are missing from {context.Directory.Root}"],
@@ -57,7 +84,7 @@ public static class RestorePhases
                 {
                     AddKeys(new EncryptionKeyFile(target), content);
                 }
-                else if (!File.Exists(target))
+                else if (!File.Exists(target) && (isBare || path != BackupSite.FileName))
                 {
                     PrivateFile.Write(target, content, durable: true);
                 }

@@ -1,13 +1,10 @@
 using System.Collections.Concurrent;
 using System.Net;
-using System.Net.Security;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
 using Trireme.Cluster.Pki;
-using Trireme.Component.Certificates;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Diagnostics;
@@ -149,26 +146,7 @@ public sealed class MachineClient(MachineDirectory directory, TimeProvider time)
             }
 
             // A client from before a rotation may still be in use. Its connections close once they are idle.
-            var pair = new CertificateFiles(own + ".crt", own + ".key", time, NullLogger.Instance).Current;
-            var handler = new SocketsHttpHandler
-            {
-                UseProxy = false,
-                AllowAutoRedirect = false,
-                ConnectTimeout = ConnectTimeout,
-                SslOptions = new SslClientAuthenticationOptions
-                {
-                    ClientCertificateContext = SslStreamCertificateContext.Create(
-                        pair.Certificate,
-                        null,
-                        offline: true
-                    ),
-                    CertificateChainPolicy = OfflineChain.Trusting(
-                        PemCertificates.Read(caFile, File.ReadAllText(caFile))
-                    ),
-                    AllowTlsResume = false,
-                },
-            };
-            var client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+            var client = PeerHttp.Create(caFile, own, ConnectTimeout, time);
             _clients[ca] = (client, written);
             return client;
         }

@@ -22,7 +22,7 @@ internal static class MachineSecrets
         podCIDR serviceCIDR clusterDomain nodeLocalDNS overlay proxyHealthz podSecrets ingress ingressAccessLog
         runtimeConfig featureGates etcdQuota replaceAfter etcdServers snapshotInterval snapshotKeep snapshotKeepFor
         snapshotTarget noProxy notifyAfter notifyClusterName formerAddress etcdMember etcdInitialCluster
-        etcdJoinsExisting standsBy createdCluster components disable
+        etcdJoinsExisting standsBy createdCluster components disable trashRetention
         """
     );
 

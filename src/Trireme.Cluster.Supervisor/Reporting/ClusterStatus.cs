@@ -28,6 +28,9 @@ public sealed record ClusterStatus
     /// <summary>The last snapshot; null when there is none, or the API does not say.</summary>
     public SnapshotRecord? Snapshot { get; init; }
 
+    /// <summary>What the loss of the site would cost, for each namespace that has volumes.</summary>
+    public IReadOnlyList<BackupCoverage> Backups { get; init => field = value ?? []; } = [];
+
     /// <summary>Running, waiting and recent actions; null without a machine's data directory.</summary>
     public AutomationStatus? Automation { get; init; }
 

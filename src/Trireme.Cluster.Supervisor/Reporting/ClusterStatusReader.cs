@@ -47,6 +47,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
         var leasesTask = TryAsync(LeadersAsync, "Leases", warnings, cancellationToken);
         var sliceTask = TryAsync(stop => client.FindAsync<EndpointSlice>("default", "kubernetes", stop), "API servers", warnings, cancellationToken);
         var snapshotTask = TryAsync<List<SnapshotRecord>>(async stop => await SnapshotRecord.ReadAsync(client, stop) is { } taken ? [taken] : [], "Snapshots", warnings, cancellationToken);
+        var volumesTask = TryAsync(BackedVolumesAsync, "Volumes", [], cancellationToken);
         var membersTask = TryAsync(stop => MembersAsync(directory, QuorumTimeout, time, stop), "etcd members", warnings, cancellationToken, QuorumTimeout);
         var supervisorTask = TryAsync(SupervisorAsync, "This machine's supervisor", warnings, cancellationToken);
         var storageTask = TryAsync(stop => StorageHealth.ReadAsync(client, time, stop), "Replicated storage", [], cancellationToken);
@@ -81,6 +82,9 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             warnings.Add(fallback);
         }
 
+        var backups = (await volumesTask ?? []).GroupBy(v => v.Spec!.ClaimRef!.Namespace ?? "").OrderBy(space => space.Key, StringComparer.Ordinal)
+            .Select(space => BackupCoverage.Of(space.Key, [.. space], snapshot?.AtTarget)).ToList();
+        warnings.AddRange(backups.SelectMany(coverage => coverage.Warnings));
         if (automation?.Paused is { } pause)
         {
             warnings.Add($"automation has been paused since {pause.Since:u} ({pause.Reason}): etcd is not repaired until you run 'trireme automation resume'");
@@ -104,6 +108,7 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
             Nodes = nodes,
             Zones = zones,
             Snapshot = snapshot,
+            Backups = backups,
             Automation = automation,
             Storage = storage,
             Rollout = (await rolloutsTask)?.Record.Latest,
@@ -245,6 +250,13 @@ public sealed class ClusterStatusReader(IApiClient client, MachineDirectory? dir
 
         var what = last is null ? "no snapshot was ever taken" : string.Create(CultureInfo.InvariantCulture, $"the last snapshot is {(now - since).TotalHours:0} h old");
         return $"{what}: run 'trireme snapshot save' on a server to see the error";
+    }
+
+    private async Task<List<PersistentVolume>?> BackedVolumesAsync(CancellationToken cancellationToken)
+    {
+        var claims = await client.ListAsync<PersistentVolumeClaim>(null, null, cancellationToken);
+        var wanted = claims.Items.Where(BackupCoverage.IsWanted).Select(claim => claim.Metadata.Uid).ToHashSet();
+        return (await client.ListAsync<PersistentVolume>(null, null, cancellationToken)).Items.FindAll(volume => wanted.Contains(volume.Spec?.ClaimRef?.Uid));
     }
 
     private async Task<SupervisorResponse?> SupervisorAsync(CancellationToken cancellationToken) =>

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
+using Trireme.Cluster.Backups;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Snapshots;
 using Trireme.Primitives;
@@ -9,7 +11,8 @@ using Trireme.Storage.Etcd.Membership;
 
 namespace Trireme.Cluster.Supervision;
 
-/// <summary>Takes snapshots when they are due: each server looks, and the one whose member leads the store does it for all. The work itself is another process's, whose memory goes with it.</summary>
+/// <summary>Takes snapshots and volume backups when they are due. Each server looks, and the one whose etcd member leads does it for all.</summary>
+/// <remarks>The work itself is another process's, whose memory goes with it.</remarks>
 internal sealed class SnapshotKeeper(
     MachineDirectory directory, Func<MachineConfig> config, Func<IReadOnlyList<string>> program, IApiClient client, IEventRecorder events, TimeProvider time, ILogger logger)
 {
@@ -20,7 +23,9 @@ internal sealed class SnapshotKeeper(
     private static readonly TimeSpan s_retry = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan s_proofInterval = TimeSpan.FromDays(1);
 
+    private readonly VolumeBackupKeeper _volumes = new(directory, program, client, events, time, logger);
     private long _databaseBytes;
+    private long? _failedAt;
 
     /// <summary>Called with the reason when a scheduled snapshot fails.</summary>
     public Action<string>? Failed { get; init; }
@@ -35,7 +40,7 @@ internal sealed class SnapshotKeeper(
             var leads = await LeadsAsync(cancellationToken);
             if (leads && hasLed && !await TendAsync(cancellationToken))
             {
-                await Task.Delay(s_retry, time, cancellationToken);
+                _failedAt = time.GetTimestamp();
             }
 
             hasLed = leads;
@@ -46,12 +51,18 @@ internal sealed class SnapshotKeeper(
     internal static bool IsProofDue(SnapshotRecord? last, DateTimeOffset now) =>
         last is not { Proved: { } proved } || last.DatabaseBytes <= CheapProof || now - proved >= s_proofInterval;
 
+    // A snapshot without the volumes would become the latest, from which a second attempt would start.
+    private async Task<bool> IsBeingRestoredAsync(CancellationToken cancellationToken) =>
+        BackupSite.Of(directory).Id is [_, ..] site
+        && (await client.FindAsync<ConfigMap>("kube-system", BackupSite.RestoreRecord, cancellationToken))?.Data?.GetValueOrDefault(BackupSite.UnfinishedKey) == site;
+
     private async Task<bool> LeadsAsync(CancellationToken cancellationToken)
     {
         var current = config();
-        if (current.EtcdMember.Length == 0 || current.SnapshotRetention.Interval == TimeSpan.Zero)
+        if (current.EtcdMember.Length == 0)
         {
-            return false;
+            // With an external etcd every server tries, and a Lease keeps their volume backups apart.
+            return current.ExternalEtcd.IsUsed;
         }
 
         try
@@ -73,12 +84,24 @@ internal sealed class SnapshotKeeper(
     {
         try
         {
+            if (await IsBeingRestoredAsync(cancellationToken))
+            {
+                return true;
+            }
+
             var last = await SnapshotRecord.ReadAsync(client, cancellationToken);
-            if (config().SnapshotRetention.IsDue(last?.Taken, time.GetUtcNow()))
+            var (current, policy) = (config(), BackupPolicy.Of(config()));
+            var mayTry = current.HoldsStore && policy.Retention.Interval > TimeSpan.Zero && !(_failedAt is { } failed && time.GetElapsedTime(failed) < s_retry);
+
+            // A snapshot that went to an earlier target does not count.
+            var isOfOtherTarget = last?.Target is { } target && target != (policy.Target ?? "");
+            var isDue = mayTry && (policy.Retention.IsDue(last?.Taken, time.GetUtcNow()) || isOfOtherTarget);
+            var isRound = await _volumes.TendAsync(policy, isDue, cancellationToken);
+            if (isDue || (mayTry && isRound))
             {
                 await SaveAsync(IsProofDue(last, time.GetUtcNow()), [], cancellationToken);
             }
-            else if (last?.Warning is not null)
+            else if (mayTry && last?.Warning is not null)
             {
                 // Naming the target turns the fallback off, so that retries do not pile up local snapshots.
                 string[] options = ["--to", config().SnapshotTarget ?? directory.Snapshots];

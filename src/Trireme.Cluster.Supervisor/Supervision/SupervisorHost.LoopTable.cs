@@ -40,7 +40,7 @@ public sealed partial class SupervisorHost
             new("etcd member repair", etcd, HealMemberAsync),
             new("server search responder", _config.Role != MachineRole.Worker, ServerSearch.AnswerAsync),
             new("etcd defragmentation", server && etcd, TendStoreAsync),
-            new("snapshot schedule", server && etcd, KeepSnapshotsAsync),
+            new("snapshot schedule", server, KeepSnapshotsAsync),
             new("alert facts", server, TrackClusterFactsAsync),
             new("notifications", server, NotifyAsync),
             new("storage metrics", server, TrackStorageHealthAsync),

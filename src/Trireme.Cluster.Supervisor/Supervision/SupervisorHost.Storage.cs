@@ -27,8 +27,10 @@ public sealed partial class SupervisorHost
         {
             Repair = (actual, desired) =>
             {
+                // Until the kubelet runs, a restored etcd may hold the Node of a lost machine of this name.
                 _nodeWantsStorageAgent =
-                    actual["metadata"]?["annotations"]?[StorageRecords.AgentAnnotation] is not null;
+                    _config.Components.Contains(MachineComponents.Kubelet)
+                    && actual["metadata"]?["annotations"]?[StorageRecords.AgentAnnotation] is not null;
                 if (_nodeWantsStorageAgent)
                 {
                     _storageRequested.TrySetResult();

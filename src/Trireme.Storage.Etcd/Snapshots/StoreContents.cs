@@ -88,8 +88,30 @@ public sealed record StoreContents(Revision Revision, IReadOnlyDictionary<string
         return false;
     }
 
+    /// <summary>The newest values of the matching keys in a verified database file.</summary>
+    public static Dictionary<string, byte[]> ReadValues(string path, Func<string, bool> matches)
+    {
+        var values = new Dictionary<string, byte[]>(StringComparer.Ordinal);
+        using var file = BoltFile.Open(path);
+        foreach (var (revision, value) in file.Entries("key"))
+        {
+            var entry = KeyValue.Parser.ParseFrom(value.Span);
+            var key = entry.Key.ToStringUtf8();
+            if (revision.Length > 17)
+            {
+                values.Remove(key);
+            }
+            else if (matches(key))
+            {
+                values[key] = entry.Value.ToByteArray();
+            }
+        }
+
+        return values;
+    }
+
     /// <summary>The resource of a key, and its namespace if it has one.</summary>
-    internal static (string Resource, string? Namespace) PlaceOf(string key)
+    public static (string Resource, string? Namespace) PlaceOf(string key)
     {
         if (!key.StartsWith(Root, StringComparison.Ordinal))
         {

@@ -59,6 +59,7 @@ internal static class ClusterCommand
             Description =
                 "Keep the values of keys that were removed from the file, instead of restoring their defaults",
         };
+        var recovery = new RecoveryFlags();
         var dryRun = MachineOptions.DryRun();
         var output = LabOptions.Output();
         var verbosity = ComponentFlags.Verbosity();
@@ -77,6 +78,7 @@ internal static class ClusterCommand
             output,
             verbosity,
         };
+        recovery.AddTo(command);
         return command.Runs(
             async (parsed, stop) =>
             {
@@ -87,6 +89,7 @@ internal static class ClusterCommand
                 {
                     Replace = parsed.GetValue(replace) ?? [],
                     AllowDowngrade = parsed.GetValue(downgrade),
+                    Restore = recovery.Read(parsed, file, folder),
                     KeepRemoved = parsed.GetValue(keepRemoved),
                     MayPrompt = !Console.IsInputRedirected,
                     Verbose = parsed.GetValue(verbosity) > 0,
@@ -167,7 +170,7 @@ internal static class ClusterCommand
         };
     }
 
-    private static bool Confirm()
+    public static bool Confirm()
     {
         Console.Error.Write("Type 'yes' to apply this plan: ");
         var answer = Interruption.ReadInput(Console.ReadLine);

@@ -10,8 +10,8 @@ internal static class CommandTable
     // What --help shows without --all. At most 25, so that it fits one screen.
     private static readonly string[] s_common =
     [
-        "cluster", "init", "join", "token", "config", "reset", "status", "why", "logs", "upgrade", "reboot", "rollout", "certs", "storage",
-        "snapshot", "restore", "recover", "replace", "check", "ui", "advise", "chaos", "up", "down", "lab",
+        "cluster", "init", "join", "token", "config", "reset", "status", "why", "logs", "upgrade", "reboot", "certs", "storage",
+        "undelete", "backup", "restore", "recover", "replace", "check", "ui", "advise", "chaos", "up", "down", "lab",
     ];
 
     public static RootCommand Create()
@@ -64,6 +64,9 @@ internal static class CommandTable
         ]),
         new("Backup and repair",
         [
+            UndeleteCommand.Create(),
+            TrashCommand.Create(),
+            BackupCommand.Create(),
             SnapshotCommand.Create(),
             RestoreCommand.Create(),
             RecoverCommand.Create(),

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using Spectre.Console;
+using Trireme.Api.Volumes;
 using Trireme.Client;
 using Trireme.Cluster;
 using Trireme.Cluster.Engines;
@@ -31,36 +32,55 @@ internal static class SnapshotCommand
             var config = MachineOptions.LoadServer(directory);
             using var loggers = MachineOptions.Loggers(parsed, verbosity, MachineClock.Time);
             using var context = new PhaseContext(directory, config, loggers, MachineClock.Time);
-            using var locations = SnapshotOptions.Open(directory, parsed.GetValue(to));
-            var taken = await new SnapshotTaker(directory, config, MachineClock.Time, context.Logger, Console.WriteLine)
-                .TakeAsync(locations, parsed.GetRequiredValue(reason), cancellationToken);
-            var target = taken.Target;
-            Console.WriteLine($"Saved {taken.Header.Objects} objects in {taken.Name} ({Size(taken.Bytes)}) in {target.Place}");
-
-            // Before the proof: one that cannot be proved counts as taken, else its successors would come every few minutes and push out all good ones.
-            await NoteAsync(context, taken, target, null, cancellationToken);
-            if (parsed.GetValue(prune))
-            {
-                await PruneAsync(directory, config, locations.Fallback, dryRun: false, cancellationToken);
-                if (target != locations.Fallback)
-                {
-                    await PruneAsync(directory, config, target, dryRun: false, cancellationToken);
-                }
-            }
-
-            if (parsed.GetValue(prove))
-            {
-                var proof = await ProveAsync(directory, target, taken.Name, SnapshotOptions.KeyOf(directory, null), cancellationToken);
-                await NoteAsync(context, taken, target, proof, cancellationToken);
-            }
-
-            // Scripts take success to mean that the snapshot is where it was meant to be.
-            return taken.Warning is { } warning ? throw new SnapshotException(warning) : ExitCode.Done;
+            await SaveAsync(context, parsed.GetValue(to), parsed.GetRequiredValue(reason), parsed.GetValue(prove), parsed.GetValue(prune), cancellationToken);
+            return ExitCode.Done;
         });
     }
 
+    /// <summary>Takes a snapshot, reads it back, and records it. Returns its name.</summary>
+    /// <exception cref="SnapshotException">It is not where it was meant to be, which scripts take success to mean.</exception>
+    public static async Task<string> SaveAsync(PhaseContext context, string? to, string reason, bool prove, bool prune, CancellationToken cancellationToken)
+    {
+        var (directory, config) = (context.Directory, context.Config);
+        using var locations = SnapshotOptions.Open(directory, to);
+        var taken = await new SnapshotTaker(directory, config, MachineClock.Time, context.Logger, Console.WriteLine).TakeAsync(locations, reason, cancellationToken);
+        var (target, key) = (taken.Target, SnapshotOptions.KeyOf(directory, null));
+        Console.WriteLine($"Saved {taken.Header.Objects} objects in {taken.Name} ({Size(taken.Bytes)}) in {target.Place}");
+
+        // A copy elsewhere must not delay the next snapshot to the target.
+        var isScheduled = config.SnapshotTarget is null || SnapshotOptions.IsConfigured(config, to);
+
+        // Before the proof: one that cannot be proved counts as taken, else its successors would come every few minutes and push out all good ones.
+        await (isScheduled ? NoteAsync(context, taken, null, null, cancellationToken) : Task.CompletedTask);
+        if (prune)
+        {
+            await PruneAsync(directory, config, locations.Fallback, dryRun: false, cancellationToken);
+            if (target != locations.Fallback)
+            {
+                await PruneAsync(directory, config, target, dryRun: false, cancellationToken);
+            }
+        }
+
+        var proof = prove ? await ProveAsync(directory, target, taken.Name, key, cancellationToken) : null;
+        TargetSnapshot? atTarget = null;
+        if (isScheduled && taken.Warning is null && config.SnapshotTarget is { } setting)
+        {
+            await (prove ? Task.CompletedTask : ReadBackAsync(target, taken.Name, key, cancellationToken));
+            atTarget = new(setting, taken.Header.Created, SnapshotTargets.IsOnOwnDisk(directory, setting));
+        }
+
+        await (isScheduled && (prove || atTarget is not null) ? NoteAsync(context, taken, proof, atTarget, cancellationToken) : Task.CompletedTask);
+        return taken.Warning is { } warning ? throw new SnapshotException(warning) : taken.Name;
+    }
+
+    private static async Task<SnapshotHeader> ReadBackAsync(ISnapshotTarget target, string name, RecoveryKey key, CancellationToken cancellationToken)
+    {
+        await using var stream = await target.OpenAsync(name, cancellationToken);
+        return (await SnapshotArchive.OpenAsync(stream, key, null, cancellationToken)).Header;
+    }
+
     // The snapshot is there whether the cluster can note it or not.
-    private static async Task NoteAsync(PhaseContext context, TakenSnapshot taken, ISnapshotTarget target, DrillResult? proof, CancellationToken cancellationToken)
+    private static async Task NoteAsync(PhaseContext context, TakenSnapshot taken, DrillResult? proof, TargetSnapshot? atTarget, CancellationToken cancellationToken)
     {
         try
         {
@@ -70,7 +90,9 @@ internal static class SnapshotCommand
                 Name = taken.Name,
                 Taken = taken.Header.Created,
                 Machine = taken.Header.Machine,
-                Place = target.Place,
+                Place = taken.Target.Place,
+                Target = context.Config.SnapshotTarget ?? "",
+                AtTarget = atTarget ?? (before?.AtTarget?.Target == context.Config.SnapshotTarget ? before?.AtTarget : null),
                 Warning = taken.Warning,
                 DatabaseBytes = taken.Header.DatabaseBytes,
                 Proved = proof?.Finished ?? before?.Proved,
@@ -83,7 +105,7 @@ internal static class SnapshotCommand
         }
     }
 
-    private static async Task<DrillResult> ProveAsync(MachineDirectory directory, ISnapshotTarget target, string name, RecoveryKey key, CancellationToken cancellationToken)
+    public static async Task<DrillResult> ProveAsync(MachineDirectory directory, ISnapshotTarget target, string name, RecoveryKey key, CancellationToken cancellationToken)
     {
         var config = MachineConfig.TryLoad(directory);
         await using var stream = await target.OpenAsync(name, cancellationToken);
@@ -156,8 +178,7 @@ internal static class SnapshotCommand
             var secret = SnapshotOptions.KeyOf(directory, parsed.GetValue(key));
             if (!parsed.GetValue(drill))
             {
-                await using var stream = await target.OpenAsync(found, cancellationToken);
-                var (header, _) = await SnapshotArchive.OpenAsync(stream, secret, null, cancellationToken);
+                var header = await ReadBackAsync(target, found, secret, cancellationToken);
                 Console.WriteLine($"{found} is intact: {header.Objects} objects as of {MachineOptions.Format(header.Created)}. Add --restore to test a restore");
                 return ExitCode.Done;
             }
@@ -192,7 +213,7 @@ internal static class SnapshotCommand
             return;
         }
 
-        var own = (await target.ListAsync(cancellationToken)).Select(s => s.Name).Where(n => SnapshotName.IsOf(n, SnapshotOptions.ClusterOf(directory)!));
+        var own = (await target.ListAsync(cancellationToken)).Select(s => s.Name).Where(n => SnapshotName.IsOf(n, SnapshotOptions.SiteOf(directory)!));
         foreach (var name in config.SnapshotRetention.Expired(own, MachineClock.Time.GetUtcNow()))
         {
             if (!dryRun)

@@ -46,9 +46,16 @@ internal static class SnapshotOptions
             return SnapshotLocations.Configured(directory, MachineConfig.TryLoad(directory)?.SnapshotTarget, TimeProvider.System);
         }
 
-        var place = SnapshotTargets.IsRemote(given) ? given : Path.GetFullPath(given);
-        return SnapshotLocations.Only(directory, place, TimeProvider.System);
+        return SnapshotLocations.Only(directory, Absolute(given), TimeProvider.System);
     }
+
+    public static string Absolute(string place) => SnapshotTargets.IsRemote(place) ? place : Path.GetFullPath(place);
+
+    /// <summary>Whether a place on the command line is missing, or names snapshotTarget.</summary>
+    public static bool IsConfigured(MachineConfig config, string? given) => given is null || Absolute(given).TrimEnd('/') == config.SnapshotTarget?.TrimEnd('/');
+
+    /// <summary>What the names of this machine's snapshots begin with; null when it belongs to no cluster.</summary>
+    public static string? SiteOf(MachineDirectory directory) => ClusterOf(directory) is { } pin ? BackupSite.Of(directory).NameOf(pin) : null;
 
     /// <summary>The machine's own key, unless another one is given.</summary>
     public static RecoveryKey KeyOf(MachineDirectory directory, RecoveryKey? given) => given ?? RecoveryKey.Of(new PkiDirectory(directory.Pki, TimeProvider.System, NullLogger.Instance));
@@ -71,7 +78,7 @@ internal static class SnapshotOptions
         var interval = locations.Fallback is null ? null : MachineConfig.TryLoad(directory)?.SnapshotRetention.Interval;
         var recent = TimeProvider.System.GetUtcNow() - (interval > TimeSpan.Zero ? interval.Value : TimeSpan.FromHours(1));
         var found = name == Newest
-            ? await locations.FindLatestAsync(ClusterOf(directory), recent, Console.Error.WriteLine, cancellationToken)
+            ? await locations.FindLatestAsync(SiteOf(directory), recent, Console.Error.WriteLine, cancellationToken)
             : await locations.FindAsync(name, cancellationToken);
         return found is null
             ? throw new SnapshotException(

@@ -152,6 +152,13 @@ internal static class StatusCommand
             console.MarkupLine($"[bold]Snapshot[/] {Tables.Plain($"{last.Name}, taken {MachineOptions.Format(last.Taken)} on {last.Machine}, in {last.Place}{proof}")}");
         }
 
+        var backups = Tables.Create("NAMESPACE", "VOLUMES", "A FIRE WOULD COST", "LAST DRILL");
+        foreach (var b in status.Backups)
+        {
+            backups.AddRow(Tables.Plain(b.Namespace), $"{b.Claims.Count}", Tables.Plain(b.Loss(MachineClock.Time.GetUtcNow())), Tables.Plain(b.Drill));
+        }
+
+        WriteRows(console, backups);
         WriteWarnings(console, status);
     }
 

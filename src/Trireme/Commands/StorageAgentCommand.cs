@@ -78,7 +78,7 @@ internal static class StorageAgentCommand
                 new("volume controllers", (api, ceph, stop) =>
                     VolumeControllers.RunAsync(new(api, ceph, time, new Random(), loggers), stop)
                 ),
-                new("volume backups", (api, _, stop) => VolumeBackupHost.RunAsync(directory, api, time, loggers, stop)),
+                new("restore cleanup", (api, _, stop) => RestoreCleanup.RunAsync(directory, api, time, loggers, stop)),
                 new("health report", (api, ceph, stop) =>
                     HealthReporter.RunAsync(api, ceph, time, loggers.CreateLogger("Health"), stop)
                 ),

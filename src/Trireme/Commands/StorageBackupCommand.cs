@@ -1,12 +1,8 @@
 using System.CommandLine;
-using System.Globalization;
 using System.Text.Json.Nodes;
-using Microsoft.Extensions.Logging.Abstractions;
 using Spectre.Console;
 using Trireme.Client;
-using Trireme.Cluster;
 using Trireme.Cluster.Backups;
-using Trireme.Cluster.Phases;
 using Trireme.Cluster.Snapshots;
 using Trireme.Output;
 using Trireme.Primitives;
@@ -20,7 +16,7 @@ internal static class StorageBackupCommand
         "A name from 'trireme storage backup list', or NAMESPACE/CLAIM for its newest backup";
 
     public static Command Create() =>
-        new("backup", "Back up and restore replicated volumes; run on a server")
+        new("backup", "Back up and restore single volumes; run on a server")
         {
             Take(),
             List(),
@@ -37,38 +33,40 @@ internal static class StorageBackupCommand
             Arity = ArgumentArity.ZeroOrMore,
         };
         var full = new Option<bool>("--full") { Description = "Export and verify all data, not only the changes" };
-        var flags = new Flags(isWriting: true);
+        var flags = new BackupFlags(isWriting: true);
         return flags
             .AddTo(new("create", "Back up volumes now") { claims, full })
             .Runs(
                 async (parsed, cancellationToken) =>
                 {
                     var names = (parsed.GetValue(claims) ?? []).Select(text => ParseClaim(text)).Distinct().ToList();
-                    using var server = new Server(flags.Machine(parsed));
+                    await using var server = new BackupServer(flags.Machine(parsed));
                     using var repository = flags.Open(parsed);
-                    var retention = parsed.GetValue(flags.Place) is null ? server.Config.SnapshotRetention : null;
                     var all = await server.Backups.ListAsync(cancellationToken);
                     var chosen =
                         names.Count == 0
-                            ? all
+                            ? all.FindAll(claimed => claimed.Source.Node is null)
                             : names.ConvertAll(name =>
                                 all.Find(claimed => claimed.Name == name)
-                                ?? throw new BackupException($"There is no claim {name} with a replicated volume")
+                                ?? throw new BackupException(
+                                    $"There is no claim {name} with a local or replicated volume"
+                                )
                             );
-                    return await ForEachAsync(chosen, "No claim has a replicated volume", async claimed =>
+                    if (chosen.Count == 0)
                     {
-                        Console.WriteLine($"Backing up {claimed.Name} to {repository.Place}");
-                        var backup = await server.Backups.CreateAsync(
-                            repository,
-                            claimed.Source,
-                            parsed.GetValue(full),
-                            retention,
-                            cancellationToken
-                        );
-                        Console.WriteLine(
-                            $"Saved {backup.Name} ({TypeOf(backup)}, {Size(backup.Manifest?.UploadedBytes)} new)"
-                        );
-                    });
+                        Console.WriteLine("No claim has a replicated volume");
+                    }
+
+                    var failed = await server.Scheduler.TakeAsync(
+                        repository,
+                        chosen,
+                        parsed.GetValue(full),
+                        flags.PolicyOf(parsed, server.Config),
+                        cancellationToken
+                    );
+                    return failed == 0
+                        ? ExitCode.Done
+                        : throw new BackupException($"{failed} of {chosen.Count} claims failed");
                 }
             );
     }
@@ -81,7 +79,7 @@ internal static class StorageBackupCommand
             Arity = ArgumentArity.ZeroOrOne,
         };
         var output = ScriptOutput.Flag();
-        var flags = new Flags(isWriting: false);
+        var flags = new BackupFlags(isWriting: false);
         var command = new Command("list", "List volume backups") { claim, output };
         return flags
             .AddTo(command)
@@ -111,13 +109,16 @@ internal static class StorageBackupCommand
     private static Command Verify()
     {
         var name = new Argument<string>("BACKUP") { Description = BackupHelp };
-        var flags = new Flags(isWriting: false);
+        var flags = new BackupFlags(isWriting: false);
         return flags
             .AddTo(new("verify", "Read and check all data of a volume backup") { name })
             .Runs(
                 async (parsed, cancellationToken) =>
                 {
-                    using var repository = flags.Open(parsed);
+                    using var repository = flags.RepositoryOf(
+                        parsed,
+                        await flags.OpenForRecoveryAsync(parsed, cancellationToken)
+                    );
                     var backup = BackupChoice.Find(
                         await repository.ListAsync(null, cancellationToken),
                         parsed.GetRequiredValue(name)
@@ -141,7 +142,7 @@ internal static class StorageBackupCommand
         {
             Description = "Restore every claim whose volume does not exist in Ceph",
         };
-        var flags = new Flags(isWriting: false);
+        var flags = new BackupFlags(isWriting: false);
         return flags
             .AddTo(new("restore", "Restore a volume backup, without overwriting any data") { name, into, missing })
             .Runs(
@@ -154,8 +155,11 @@ internal static class StorageBackupCommand
                         throw new UsageException("Specify either a backup, optionally with --into, or --missing");
                     }
 
-                    using var server = new Server(flags.Machine(parsed));
-                    using var repository = flags.Open(parsed);
+                    await using var server = new BackupServer(flags.Machine(parsed));
+                    using var repository = flags.RepositoryOf(
+                        parsed,
+                        await flags.OpenForRecoveryAsync(parsed, cancellationToken)
+                    );
                     var restorer = new ClaimRestorer(server.Client, server.Context, repository);
                     var backups = await repository.ListAsync(null, cancellationToken);
                     if (text is not null)
@@ -166,7 +170,9 @@ internal static class StorageBackupCommand
                         return ExitCode.Done;
                     }
 
-                    var claims = await server.Backups.ListAsync(cancellationToken);
+                    var claims = (await server.Backups.ListAsync(cancellationToken)).FindAll(claimed =>
+                        claimed.Source.Node is null
+                    );
                     return await ForEachAsync(
                         claims,
                         "No claim has a replicated volume: name a backup to restore",
@@ -174,7 +180,10 @@ internal static class StorageBackupCommand
                         {
                             if (await restorer.IsMissingAsync(claimed.Volume, cancellationToken))
                             {
-                                await RestoreAsync(BackupChoice.Find(backups, claimed.Source), claimed.Name);
+                                await RestoreAsync(
+                                    BackupChoice.Find(backups, claimed.Source, BackupSite.Of(server.Context.Machine)),
+                                    claimed.Name
+                                );
                             }
                             else
                             {
@@ -200,13 +209,13 @@ internal static class StorageBackupCommand
             Description = "Names from 'trireme storage backup list'",
             Arity = ArgumentArity.OneOrMore,
         };
-        var flags = new Flags(isWriting: false);
+        var flags = new BackupFlags(isWriting: false);
         return flags
             .AddTo(new("delete", "Delete volume backups; all others stay restorable") { names })
             .Runs(
                 async (parsed, cancellationToken) =>
                 {
-                    using var server = new Server(flags.Machine(parsed));
+                    await using var server = new BackupServer(flags.Machine(parsed));
                     using var repository = flags.Open(parsed);
                     var all = await repository.ListAsync(null, cancellationToken);
                     var chosen = parsed
@@ -250,7 +259,7 @@ internal static class StorageBackupCommand
         return failed == 0 ? ExitCode.Done : throw new BackupException($"{failed} of {claims.Count} claims failed");
     }
 
-    private static NamespacedName ParseClaim(string text, string defaultNamespace = "default") =>
+    public static NamespacedName ParseClaim(string text, string defaultNamespace = "default") =>
         BackupChoice.ParseClaim(text, defaultNamespace)
         ?? throw new UsageException($"'{text}' is not a valid claim: use NAMESPACE/NAME");
 
@@ -263,9 +272,9 @@ internal static class StorageBackupCommand
             table.AddRow(
                 backup.Name.ToString(),
                 Tables.Plain(backup.Error ?? $"{BackupChoice.ClaimOf(backup)}"),
-                TypeOf(backup),
-                Size(backup.Manifest?.Source.Capacity),
-                Size(backup.Manifest?.UploadedBytes)
+                backup.Type,
+                StoredBackup.Size(backup.Manifest?.Source.Capacity),
+                StoredBackup.Size(backup.Manifest?.UploadedBytes)
             );
         }
 
@@ -277,7 +286,7 @@ internal static class StorageBackupCommand
         {
             ["name"] = backup.Name.ToString(),
             ["taken"] = backup.Name.Taken.UtcDateTime,
-            ["type"] = TypeOf(backup),
+            ["type"] = backup.Type,
             ["namespace"] = backup.Manifest?.Source.Namespace,
             ["claim"] = backup.Manifest?.Source.Claim,
             ["volume"] = backup.Manifest?.Source.Volume,
@@ -285,92 +294,4 @@ internal static class StorageBackupCommand
             ["newBytes"] = backup.Manifest?.UploadedBytes,
             ["error"] = backup.Error,
         };
-
-    private static string TypeOf(StoredBackup backup) =>
-        backup.Manifest switch
-        {
-            null => "unreadable",
-            var manifest when manifest.LastFull == backup.Name.Taken => "full",
-            _ => "incremental",
-        };
-
-    private static string Size(long? bytes) =>
-        bytes switch
-        {
-            null => "",
-            < 1 << 30 => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1048576.0:0.0} MiB"),
-            _ => string.Create(CultureInfo.InvariantCulture, $"{bytes / 1073741824.0:0.0} GiB"),
-        };
-
-    /// <summary>The flags that say where backups are and what opens them.</summary>
-    private sealed class Flags(bool isWriting)
-    {
-        private readonly Option<string> _dataDirectory = MachineOptions.DataDirectory();
-        private readonly Option<RecoveryKey?> _key = SnapshotOptions.Key();
-
-        public Option<string?> Place { get; } =
-            new(isWriting ? "--to" : "--from")
-            {
-                Description = "Directory or s3://BUCKET/PREFIX; snapshotTarget by default",
-                HelpName = "PLACE",
-            };
-
-        public Command AddTo(Command command)
-        {
-            command.Add(Place);
-            if (!isWriting)
-            {
-                command.Add(_key);
-            }
-
-            command.Add(_dataDirectory);
-            return command;
-        }
-
-        public MachineDirectory Machine(ParseResult parsed) => MachineOptions.Directory(parsed, _dataDirectory);
-
-        public BackupRepository Open(ParseResult parsed)
-        {
-            var machine = Machine(parsed);
-            var place = parsed.GetValue(Place) ?? MachineConfig.TryLoad(machine)?.SnapshotTarget;
-            if (string.IsNullOrWhiteSpace(place))
-            {
-                throw new BackupException($"Volume backups need a target: set snapshotTarget, or pass {Place.Name}");
-            }
-
-            var key = SnapshotOptions.KeyOf(machine, isWriting ? null : parsed.GetValue(_key));
-            var absolute = SnapshotTargets.IsRemote(place) ? place : Path.GetFullPath(place);
-            return new(SnapshotTargets.Open(machine, absolute, TimeProvider.System), key);
-        }
-    }
-
-    /// <summary>This server's connections to the API and to Ceph.</summary>
-    private sealed class Server : IDisposable
-    {
-        private readonly PhaseContext _api;
-
-        public Server(MachineDirectory machine)
-        {
-            Config = MachineOptions.LoadServer(machine);
-            Context = new(machine, BackupContext.Connect(machine), MachineClock.Time, NullLogger.Instance)
-            {
-                Report = Console.WriteLine,
-            };
-            _api = new(machine, Config, NullLoggerFactory.Instance, MachineClock.Time);
-        }
-
-        public MachineConfig Config { get; }
-
-        public BackupContext Context { get; }
-
-        public IApiClient Client => _api.Admin();
-
-        public ClaimBackups Backups => new(Client, Context);
-
-        public void Dispose()
-        {
-            _api.Dispose();
-            Context.Ceph.Dispose();
-        }
-    }
 }

@@ -13,13 +13,13 @@ internal static class Suggestions
     private static readonly Dictionary<string, string> s_synonyms = new()
     {
         ["agent"] = "join",
-        ["backup"] = "snapshot",
         ["bootstrap"] = "init",
         ["certificate"] = "certs",
         ["etcd-snapshot"] = "snapshot",
         ["health"] = "status",
         ["members"] = "status",
         ["rm"] = "delete",
+        ["undo"] = "undelete",
         ["uninstall"] = "reset",
     };
 

@@ -13,6 +13,13 @@ internal sealed class ImportText(TextWriter output)
     {
         WriteLine($"Source: {plan.Source} (read-only)");
         WriteLine($"Target: {plan.Target}");
+        WriteChanges(plan);
+        WriteLine("");
+        WriteLine(plan.Notice);
+    }
+
+    public void WriteChanges(ImportReport plan)
+    {
         var byAction = plan.Objects.ToLookup(item => item.Action);
         WriteSection("To create", Counts(byAction[ImportAction.Create].Select(item => item.Kind)));
         WriteSection("To update", byAction[ImportAction.Update].Select(NameOf));
@@ -30,8 +37,6 @@ internal sealed class ImportText(TextWriter output)
                 .Select(same => $"{same.Key}: {string.Join(", ", same)}")
         );
         WriteRemarks(Remarks(plan));
-        WriteLine("");
-        WriteLine(plan.Notice);
     }
 
     /// <summary>Prints the totals, the failures, and whatever else the plan did not foresee.</summary>
@@ -84,7 +89,7 @@ internal sealed class ImportText(TextWriter output)
         }
     }
 
-    private void WriteSection(string heading, IEnumerable<string> lines)
+    public void WriteSection(string heading, IEnumerable<string> lines)
     {
         foreach (var (index, line) in lines.Index())
         {

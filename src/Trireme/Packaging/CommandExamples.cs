@@ -14,6 +14,10 @@ internal static class CommandExamples
     [
         new("Check all hosts and show the plan", "trireme cluster apply -f cluster.yaml --dry-run"),
         new("Create or update the cluster without a prompt", "trireme cluster apply -f cluster.yaml --yes"),
+        new(
+            "Restore a lost site on bare machines",
+            "trireme cluster apply -f cluster.yaml --restore-from s3://backups/prod"
+        ),
         new("Describe this server's cluster as a file", "trireme cluster export"),
         new("Also save what a rebuild needs", "trireme cluster export --secrets-dir secrets"),
         new("Create a cluster whose API fails over between servers", "trireme init --virtual-ip 192.0.2.10"),
@@ -96,6 +100,19 @@ internal static class CommandExamples
         new("Join a cluster that was restored on another server", "trireme etcd join"),
         new("Repair a corrupted member, on its machine", "trireme etcd rejoin"),
         new("Preview a downgrade", "trireme etcd downgrade --dry-run"),
+        new("Bring back a namespace with its volumes", "trireme undelete namespace shop"),
+        new("Undo 'helm uninstall'", "trireme undelete release shop -n shop"),
+        new("Undo 'kubectl delete -f' in a namespace that still exists", "trireme undelete namespace shop --since 10m"),
+        new("See what can be undeleted", "trireme trash list"),
+        new("Erase a deleted namespace for good", "trireme trash purge -n shop"),
+        new("Back up everything now", "trireme backup create"),
+        new("List the backups", "trireme backup list"),
+        new("Run a drill, and time it", "trireme backup verify --restore"),
+        new("Restore a copy of a namespace", "trireme backup restore --namespace shop --into shop-copy"),
+        new(
+            "Move a claim to replicated storage",
+            "trireme backup restore --claim shop/data --storage-class replicated --replace"
+        ),
         new("Take a snapshot and test that it restores", "trireme snapshot save --prove"),
         new("Back up to S3", "trireme snapshot save --to s3://backups/prod"),
         new("List the snapshots in a bucket", "trireme snapshot list --from s3://backups/prod"),

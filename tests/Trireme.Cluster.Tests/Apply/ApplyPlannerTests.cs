@@ -4,7 +4,7 @@ using Trireme.Cluster.Upgrades;
 
 namespace Trireme.Cluster.Tests.Apply;
 
-public class ApplyPlannerTests
+public partial class ApplyPlannerTests
 {
     private static readonly ProgramId s_release = Binary("0.2.0");
 

@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api;
 using Trireme.Cluster.Balancing;
+using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.TestKit;
 using Trireme.TestKit.Engines;
@@ -108,6 +109,36 @@ public sealed class SnapshotTakerTests : IAsyncLifetime
             locations.FindLatestAsync(null, DateTimeOffset.MaxValue, warnings.Add, Token)
         );
         Assert.Contains(taken.Name, refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_old_site_that_returns_neither_prunes_the_new_one_nor_passes_for_it()
+    {
+        using var locations = SnapshotLocations.Only(Machine, _temporary["target"], TimeProvider.System);
+        var first = await TakeAsync(locations);
+        var key = RecoveryKey.Of(new PkiDirectory(Machine.Pki, TimeProvider.System, NullLogger.Instance));
+        BackupSite.Of(Machine).CreateSuccessor(Machine);
+        var restored = await TakeAfterAsync(first);
+        Assert.Equal(restored.Name, await SnapshotLocations.FindLatestAsync(locations.Primary, null, key, Token));
+
+        // Every release prunes the names that begin as its own do.
+        Assert.False(SnapshotName.IsOf(restored.Name, first.Header.Cluster));
+        File.Delete(Machine.Within(BackupSite.FileName));
+        var returned = await TakeAfterAsync(restored);
+
+        var refusal = await Assert.ThrowsAsync<SnapshotException>(() =>
+            SnapshotLocations.FindLatestAsync(locations.Primary, null, key, Token)
+        );
+        Assert.Contains($"{returned.Name} or {restored.Name}", refusal.Message, StringComparison.Ordinal);
+
+        async Task<TakenSnapshot> TakeAfterAsync(TakenSnapshot earlier)
+        {
+            await Eventually.HoldsAsync(
+                () => TimeProvider.System.GetUtcNow() > earlier.Header.Created.AddSeconds(1),
+                "names differ in their time"
+            );
+            return await TakeAsync(locations);
+        }
     }
 
     public async ValueTask DisposeAsync()

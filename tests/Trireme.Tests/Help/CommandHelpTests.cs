@@ -34,7 +34,7 @@ public sealed class CommandHelpTests
         Assert.DoesNotContain(commands, command => command.Name == "ls");
         Assert.Empty(flags.Intersect(["--status", "--abort"]));
         Assert.Equal(
-            ["trireme storage backup restore", "trireme restore"],
+            ["trireme storage backup restore", "trireme backup restore", "trireme restore"],
             commands.Where(command => command.Name == "restore").Select(command => command.FullName())
         );
 

@@ -49,7 +49,7 @@ public class BackupScheduleTests
 
         var schedule = BackupSchedule.Of(
             new(claim, volume, new("", "", "", "", 0)),
-            hasTarget,
+            hasTarget ? "/backups" : null,
             TimeSpan.FromHours(6),
             start.AddHours(now)
         );

@@ -19,6 +19,7 @@ namespace Trireme.Volumes.Tests.Backups;
 public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
 {
     private static readonly SnapshotRetention s_keepOne = new(TimeSpan.FromHours(6), 1, TimeSpan.Zero);
+    private static readonly BackupPolicy s_policy = new("s3://backups/prod", s_keepOne);
 
     private readonly TempDirectory _directory = new();
     private readonly TestApi _api = new();
@@ -163,21 +164,30 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
     {
         await CreateImageAsync(4096);
         var scheduler = new BackupScheduler(_api, _context, this);
-        await scheduler.ReportAsync(hasTarget: true, s_keepOne.Interval, Token);
+        await scheduler.ReportAsync(s_policy, Token);
         Assert.Contains("overdue", Problem(), StringComparison.Ordinal);
 
         _s3.IsReadOnly = true;
-        await scheduler.TakeDueAsync(Open, s_keepOne, Token);
-        await scheduler.ReportAsync(hasTarget: true, s_keepOne.Interval, Token);
+        await TakeDueAsync(scheduler);
+        await scheduler.ReportAsync(s_policy, Token);
         Assert.Contains("read only", Problem(), StringComparison.Ordinal);
         Assert.Empty(await SnapshotsAsync(_image));
 
         _s3.IsReadOnly = false;
         var successor = new BackupScheduler(_api, _context, this);
-        await successor.TakeDueAsync(Open, s_keepOne, Token);
-        await successor.TakeDueAsync(Open, s_keepOne, Token);
+        await TakeDueAsync(successor);
+        await TakeDueAsync(successor);
         Assert.Null(Problem());
         Assert.Equal(["BackupNotOnSchedule", "BackupFailed", "BackedUp"], _events);
+
+        async Task TakeDueAsync(BackupScheduler taker) =>
+            await taker.TakeAsync(
+                _repository,
+                await taker.ListDueAsync(s_policy, false, Token),
+                false,
+                s_policy,
+                Token
+            );
 
         string? Problem() =>
             _api.Peek<PersistentVolume>(null, "pv")!
@@ -288,8 +298,8 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         );
     }
 
-    private Task<StoredBackup> BackUpAsync(BackupSource source) =>
-        new ClaimBackups(_api, _context).CreateAsync(_repository, source, full: false, s_keepOne, Token);
+    private async Task<StoredBackup> BackUpAsync(BackupSource source) =>
+        (await new ClaimBackups(_api, _context).CreateAsync(_repository, [source], _ => false, s_policy, Token))[0];
 
     private Task<List<string>> SnapshotsAsync(VolumeHandle volume) =>
         _context.TransferOf(volume).ListSnapshotsAsync(volume, Token);

@@ -1,0 +1,222 @@
+using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
+using Trireme.Component.Files;
+
+namespace Trireme.Cluster.Backups;
+
+/// <summary>Says where in the chunks each file of a volume is, so that a backup adds only the files that changed.</summary>
+/// <remarks>
+/// The chunks, one after another, hold tar entries, of which some are outdated. A backup has two layers: the chunks, and
+/// this catalog. Release 0.3.0 keeps the chunks of both, and refuses to restore a shared volume that has two.
+/// </remarks>
+internal sealed class FileCatalog(ChunkStore chunks)
+{
+    private const byte Format = 1;
+    private const int StampLength = 16;
+
+    private readonly List<Piece> _pieces = [];
+    private Dictionary<UInt128, Entry> _entries = [];
+
+    /// <summary>The size of the archive.</summary>
+    public long Bytes => _entries.Values.Sum(entry => entry.Length);
+
+    private long End => _pieces.Count == 0 ? 0 : _pieces[^1].End;
+
+    /// <param name="chunks">The volume's.</param>
+    /// <param name="manifest">Null for an empty catalog. So is that of an archive from release 0.3.0.</param>
+    /// <param name="cancellationToken">Stops reading.</param>
+    public static async Task<FileCatalog> LoadAsync(
+        ChunkStore chunks,
+        BackupManifest? manifest,
+        CancellationToken cancellationToken
+    )
+    {
+        var catalog = new FileCatalog(chunks);
+        if (manifest is { Layers: [var data, var listing] })
+        {
+            using var stream = new MemoryStream();
+            await foreach (var block in chunks.ReadAsync(listing, cancellationToken))
+            {
+                await stream.WriteAsync(block, cancellationToken);
+            }
+
+            stream.Position = 0;
+            catalog.Read(stream, await chunks.ReadIndexAsync(data, cancellationToken));
+        }
+
+        return catalog;
+    }
+
+    /// <summary>A backup of files as one tar archive.</summary>
+    public static async IAsyncEnumerable<byte[]> ReadArchiveAsync(
+        ChunkStore chunks,
+        BackupManifest manifest,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        var blocks = manifest is { Layers: [var whole] }
+            ? chunks.ReadAsync(whole, cancellationToken)
+            : (await LoadAsync(chunks, manifest, cancellationToken)).ReadEntriesAsync(cancellationToken);
+        await foreach (var block in blocks)
+        {
+            yield return block;
+        }
+    }
+
+    /// <summary>What an export need not read.</summary>
+    public HashSet<UInt128> Stamps() => [.. _entries.Keys];
+
+    public byte[] StampBytes()
+    {
+        var bytes = new byte[_entries.Count * StampLength];
+        foreach (var (index, stamp) in _entries.Keys.Index())
+        {
+            BinaryPrimitives.WriteUInt128LittleEndian(bytes.AsSpan(index * StampLength), stamp);
+        }
+
+        return bytes;
+    }
+
+    /// <summary>Stores the changed entries of an export, and forgets the entries that it does not list.</summary>
+    public async Task UpdateAsync(Stream export, CancellationToken cancellationToken)
+    {
+        var (start, listed) = (End, new Dictionary<UInt128, Entry>());
+        await using var changed = new FrameReader(export, Add);
+        foreach (var (chunk, length) in await chunks.WriteChunksAsync(changed, () => { }, cancellationToken))
+        {
+            _pieces.Add(new(chunk, End, length));
+        }
+
+        _entries = listed;
+
+        void Add(TreeFrame frame, long position) =>
+            listed[frame.Stamp] = frame switch
+            {
+                { Length: > 0 } => new(frame.Kind == FrameKind.LateEntry, start + position, frame.Length),
+                _ when _entries.TryGetValue(frame.Stamp, out var unchanged) => unchanged,
+                _ => throw new BackupException("The export of the volume's files names an unknown file"),
+            };
+    }
+
+    /// <summary>Stores the catalog, without the chunks that hold only outdated entries.</summary>
+    public async Task<IReadOnlyList<BackupLayer>> SaveAsync(CancellationToken cancellationToken)
+    {
+        var entries = _entries.OrderBy(pair => pair.Value.Offset).ToList();
+        var used = Ranges(entries.Select(pair => pair.Value)).Select(range => range.Piece).Distinct().ToList();
+        using var stream = new MemoryStream();
+        Write(stream, used, entries);
+        stream.Position = 0;
+        return
+        [
+            await chunks.WriteIndexAsync(used.ConvertAll(piece => piece.Chunk), cancellationToken),
+            await chunks.WriteAsync(stream, () => { }, cancellationToken),
+        ];
+    }
+
+    // Each entry has its distance from the one before, so that a change leaves the rest of the catalog as it was.
+    private static void Write(Stream stream, List<Piece> pieces, List<KeyValuePair<UInt128, Entry>> entries)
+    {
+        using var writer = new BinaryWriter(stream, System.Text.Encoding.ASCII, leaveOpen: true);
+        writer.Write(Format);
+        pieces.ForEach(piece => writer.Write(piece.Length));
+        var (index, pieceStart, previousEnd) = (0, 0L, 0L);
+        Span<byte> stampBytes = stackalloc byte[StampLength];
+        foreach (var (stamp, entry) in entries)
+        {
+            while (pieces[index].End <= entry.Offset)
+            {
+                pieceStart += pieces[index++].Length;
+            }
+
+            var offset = pieceStart + entry.Offset - pieces[index].Start;
+            BinaryPrimitives.WriteUInt128LittleEndian(stampBytes, stamp);
+            writer.Write(stampBytes);
+            writer.Write(entry.IsLate);
+            writer.Write7BitEncodedInt64(offset - previousEnd);
+            writer.Write7BitEncodedInt64(entry.Length);
+            previousEnd = offset + entry.Length;
+        }
+    }
+
+    private void Read(Stream stream, List<BackupChunk> data)
+    {
+        using var reader = new BinaryReader(stream, System.Text.Encoding.ASCII, leaveOpen: true);
+        if (reader.ReadByte() != Format)
+        {
+            throw new BackupException("The backup was written by a newer version");
+        }
+
+        data.ForEach(chunk => _pieces.Add(new(chunk, End, reader.ReadInt32())));
+        for (var previousEnd = 0L; stream.Position < stream.Length; )
+        {
+            var stamp = BinaryPrimitives.ReadUInt128LittleEndian(reader.ReadBytes(StampLength));
+            var entry = _entries[stamp] = new(
+                reader.ReadBoolean(),
+                previousEnd + reader.Read7BitEncodedInt64(),
+                reader.Read7BitEncodedInt64()
+            );
+            previousEnd = entry.Offset + entry.Length;
+        }
+    }
+
+    /// <summary>The parts of chunks that hold these entries, which are ordered by offset. Adjacent parts are joined.</summary>
+    private List<Range> Ranges(IEnumerable<Entry> entries)
+    {
+        var (ranges, index) = (new List<Range>(), 0);
+        foreach (var entry in entries)
+        {
+            for (var (offset, end) = (entry.Offset, entry.Offset + entry.Length); offset < end; )
+            {
+                while (_pieces[index].End <= offset)
+                {
+                    index++;
+                }
+
+                var piece = _pieces[index];
+                var (from, to) = ((int)(offset - piece.Start), (int)(Math.Min(end, piece.End) - piece.Start));
+                if (ranges is [.., var last] && last.Piece == piece && last.To == from)
+                {
+                    ranges[^1] = last with { To = to };
+                }
+                else
+                {
+                    ranges.Add(new(piece, from, to));
+                }
+
+                offset += to - from;
+            }
+        }
+
+        return ranges;
+    }
+
+    // In the order of the chunks, so each is downloaded once, or twice if it also holds directories.
+    private async IAsyncEnumerable<byte[]> ReadEntriesAsync(
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        foreach (var entries in _entries.Values.GroupBy(entry => entry.IsLate).OrderBy(group => group.Key))
+        {
+            var wanted = Ranges(entries.OrderBy(entry => entry.Offset)).GroupBy(range => range.Piece).ToList();
+            var contents = chunks.ReadChunksAsync(wanted.Select(ranges => ranges.Key.Chunk), cancellationToken);
+            await foreach (var (content, ranges) in contents.Zip(wanted.ToAsyncEnumerable()))
+            {
+                foreach (var range in ranges)
+                {
+                    yield return range.To - range.From == content.Length ? content : content[range.From..range.To];
+                }
+            }
+        }
+
+        yield return TarExtraction.End();
+    }
+
+    private sealed record Piece(BackupChunk Chunk, long Start, int Length)
+    {
+        public long End => Start + Length;
+    }
+
+    private readonly record struct Entry(bool IsLate, long Offset, long Length);
+
+    private readonly record struct Range(Piece Piece, int From, int To);
+}

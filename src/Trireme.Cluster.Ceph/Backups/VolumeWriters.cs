@@ -1,0 +1,183 @@
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Volumes;
+using Trireme.Client;
+using Trireme.Primitives;
+
+namespace Trireme.Cluster.Backups;
+
+/// <summary>The pods that write to some claims of one namespace, and the means to keep them still for a backup.</summary>
+internal sealed class VolumeWriters(IApiClient client, BackupContext context, IReadOnlyList<BackupSource> sources)
+{
+    private static readonly TimeSpan s_defaultFreeze = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan s_maxFreeze = TimeSpan.FromMinutes(1);
+
+    /// <summary>Claims that one pod writes to belong together, as a database's data and its log do.</summary>
+    /// <remarks>A shared volume stays alone, or it would tie all of its pods' other volumes together.</remarks>
+    public static List<List<ClaimedVolume>> Group(IEnumerable<ClaimedVolume> claims, IEnumerable<Pod> pods)
+    {
+        var groups = claims.Select(claim => new List<ClaimedVolume> { claim }).ToList();
+        foreach (var pod in pods)
+        {
+            var used = groups.FindAll(group =>
+                group.Exists(claim => !claim.Source.IsShared && Writes(pod, claim.Source))
+            );
+            foreach (var other in used.Skip(1))
+            {
+                used[0].AddRange(other);
+                groups.Remove(other);
+            }
+        }
+
+        return groups;
+    }
+
+    /// <summary>Runs the pods' hooks around a capture, and freezes them where snapshots alone are not enough.</summary>
+    /// <param name="capture">Gets the length of the freeze; null if there is none.</param>
+    /// <param name="cancellationToken">The nodes then release the pods by themselves.</param>
+    /// <returns>Why the copy may be inconsistent; null if it is not.</returns>
+    public async Task<string?> WhileQuietAsync(Func<TimeSpan?, Task> capture, CancellationToken cancellationToken)
+    {
+        var pods = await ListAsync(cancellationToken);
+        var toFreeze = pods.FindAll(NeedsFreeze);
+        var problems = new List<string>();
+        var holds = new List<Hold>();
+        try
+        {
+            foreach (var node in pods.Where(BackupHook.IsDeclaredBy).GroupBy(pod => pod.Spec!.NodeName!))
+            {
+                await TryAsync(problems, () => RunPreHooksAsync(node, holds, cancellationToken));
+            }
+
+            var isCoveredByHooks = problems.Count == 0 && toFreeze.TrueForAll(BackupHook.IsDeclaredBy);
+            var doubts = await CaptureFrozenAsync(toFreeze, capture, cancellationToken);
+            if ((await ListAsync(cancellationToken)).Where(NeedsFreeze).ExceptBy(pods.Select(UidOf), UidOf).Any())
+            {
+                (isCoveredByHooks, doubts) = (false, ["a pod started meanwhile"]);
+            }
+
+            problems.AddRange(isCoveredByHooks ? [] : doubts.Select(doubt => $"the copy may be torn: {doubt}"));
+            foreach (var hold in holds)
+            {
+                await TryAsync(problems, () => RunPostHooksAsync(hold, cancellationToken));
+            }
+
+            return problems.Count == 0 ? null : string.Join("; ", problems);
+        }
+        finally
+        {
+            await Task.WhenAll(holds.Select(hold => hold.Answers.BaseStream.DisposeAsync().AsTask()));
+        }
+    }
+
+    private static string UidOf(Pod pod) => pod.Metadata.Uid!;
+
+    private static string QueryOf(IEnumerable<Pod> pods) => string.Join('&', pods.Select(pod => $"pod={UidOf(pod)}"));
+
+    private static bool Writes(Pod pod, BackupSource source) =>
+        pod is { Spec: { NodeName.Length: > 0, Volumes: { } volumes }, Status.Phase: not ("Succeeded" or "Failed") }
+        && pod.Metadata.Namespace == source.Namespace
+        && volumes.Exists(volume =>
+            VolumeClaims.NameOf(pod, volume) == source.Claim && volume.PersistentVolumeClaim?.ReadOnly != true
+        );
+
+    // A backup with a warning is better than none.
+    private static async Task TryAsync(List<string> problems, Func<Task> step)
+    {
+        try
+        {
+            await step();
+        }
+        catch (Exception error) when (ExpectedFailure.Is(error))
+        {
+            problems.Add(error.Message);
+        }
+    }
+
+    private static async Task ReadProblemsAsync(Hold hold, CancellationToken cancellationToken)
+    {
+        var line = await hold.Answers.ReadLineAsync(cancellationToken);
+        if (line is not "")
+        {
+            throw new BackupException(line ?? $"the node {hold.Node.Name} did not report on its hooks");
+        }
+    }
+
+    private static async Task RunPostHooksAsync(Hold hold, CancellationToken cancellationToken)
+    {
+        await hold.Node.AskAsync("resume", cancellationToken);
+        await ReadProblemsAsync(hold, cancellationToken);
+    }
+
+    private bool NeedsFreeze(Pod pod) =>
+        sources.Where(source => Writes(pod, source)).ToList() is { Count: > 1 } or [{ Node: not null }];
+
+    private async Task<List<Pod>> ListAsync(CancellationToken cancellationToken) =>
+        (await client.ListAsync<Pod>(sources[0].Namespace, null, cancellationToken)).Items.FindAll(pod =>
+            sources.Any(source => Writes(pod, source))
+        );
+
+    private async Task RunPreHooksAsync(
+        IGrouping<string, Pod> pods,
+        List<Hold> holds,
+        CancellationToken cancellationToken
+    )
+    {
+        var node = await context.Nodes.FindAsync(pods.Key, cancellationToken);
+        holds.Add(new(node, new(await node.OpenAsync($"hooks?{QueryOf(pods)}", [], cancellationToken))));
+        await ReadProblemsAsync(holds[^1], cancellationToken);
+    }
+
+    /// <returns>Why the pods were not frozen throughout.</returns>
+    private async Task<List<string>> CaptureFrozenAsync(
+        List<Pod> pods,
+        Func<TimeSpan?, Task> capture,
+        CancellationToken cancellationToken
+    )
+    {
+        var (doubts, frozen, limit) = (new List<string>(), new List<NodeEndpoint>(), TimeSpan.Zero);
+        foreach (var onNode in pods.GroupBy(pod => pod.Spec!.NodeName!))
+        {
+            await TryAsync(doubts, async () =>
+            {
+                limit = sources.Min(FreezeLimitOf);
+                var node = await context.Nodes.FindAsync(onNode.Key, cancellationToken);
+                await node.AskAsync(
+                    $"freeze?milliseconds={(long)limit.TotalMilliseconds}&{QueryOf(onNode)}",
+                    cancellationToken
+                );
+                frozen.Add(node);
+            });
+        }
+
+        await capture(frozen.Count > 0 ? limit : null);
+        foreach (var node in frozen)
+        {
+            await TryAsync(doubts, async () =>
+            {
+                if (await node.AskAsync("thaw", cancellationToken) != "held")
+                {
+                    doubts.Add(
+                        $"it took longer than the freeze of {limit.TotalSeconds} s. "
+                            + $"Raise {BackupAnnotations.Freeze} on the claim, or add a backup hook"
+                    );
+                }
+            });
+        }
+
+        return doubts;
+    }
+
+    private static TimeSpan FreezeLimitOf(BackupSource source)
+    {
+        var limit = s_defaultFreeze;
+        var text = source.Annotations?.GetValueOrDefault(BackupAnnotations.Freeze);
+        if (text is not null && (!GoDuration.TryParse(text, out limit) || limit < TimeSpan.Zero || limit > s_maxFreeze))
+        {
+            throw new BackupException($"{BackupAnnotations.Freeze} must be a duration of at most 1m");
+        }
+
+        return limit > TimeSpan.Zero ? limit : throw new BackupException($"{BackupAnnotations.Freeze} is 0");
+    }
+
+    private sealed record Hold(NodeEndpoint Node, StreamReader Answers);
+}
