@@ -24,7 +24,7 @@ public class DeletionProtectionTests(LabFixture lab)
             """;
         await lab.AskAsync(["apply", "-n", Shop, "-f", "-"], claim);
 
-        var protectClaim = PageCommand.Of("docs/guides/backup-restore.md", "kubectl annotate pvc");
+        var protectClaim = PageCommand.Of("docs/guides/undelete.md", "kubectl annotate pvc");
         await lab.AskAsync(protectClaim.With("shop", Shop).Arguments);
         await lab.KubectlAsync("delete", "configmap", "owner", "-n", Shop);
         await AssertRefusedAsync("it has the protected claim orders", "namespace", Shop);
@@ -34,7 +34,7 @@ public class DeletionProtectionTests(LabFixture lab)
         await lab.KubectlAsync("annotate", "pvc", "orders", "-n", Shop, Lift);
         await lab.KubectlAsync("wait", "pvc/orders", "-n", Shop, "--for=delete", Timeout);
 
-        var protectNamespace = PageCommand.Of("docs/guides/backup-restore.md", "kubectl annotate namespace");
+        var protectNamespace = PageCommand.Of("docs/guides/undelete.md", "kubectl annotate namespace");
         await lab.AskAsync(protectNamespace.With("shop", Shop).Arguments);
         await AssertRefusedAsync("it is protected", "namespace", Shop);
         await lab.KubectlAsync("annotate", "namespace", Shop, Lift);

@@ -86,7 +86,7 @@ public class RecoveryTests(LabFixture lab)
 
         Directory.Delete(machine.DataDirectory, recursive: true);
         await LabFixture.LabAsync("poweron", machine.Name);
-        var restore = PageCommand.Of("docs/guides/disaster-recovery.md", "trireme restore").With("192.0.2.11", $"{machine.Address}").With("KEY", key)
+        var restore = PageCommand.Of("docs/guides/backup-restore.md", "trireme restore").With("192.0.2.11", $"{machine.Address}").With("KEY", key)
             .With("restore FILE", $"restore {Directory.EnumerateFiles(backups.Path).Single()}");
         await LabFaults.RunOnAsync(machine.Name, [.. restore.Arguments, "--zone", "zone-a", "--others-are-gone"]);
         Assert.Equal("dHJpcmVtZQ==", (await lab.AskAsync(["get", "secret", "precious", "-o", "jsonpath={.data.word}"])).Trim());

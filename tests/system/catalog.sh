@@ -8,6 +8,7 @@ catalog() {
 apply              60 lab mmdebstrap ssh sudo openssl rpmbuild | 'cluster apply' grows, upgrades and shrinks a cluster
 arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | The arm64 server runs under qemu-user
 cluster-file       45 lab ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export
+disaster           60 lab curl python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
 failover           90 lab dotnet | Applications recover from each fault of each kind of machine
 failover-stability 90 lab dotnet | CPU load, packet loss, restarts and an upgrade cause no failover
@@ -48,6 +49,7 @@ END
 run_apply() { "$system/apply-test" "$binary" "$lab"; }
 run_arm64() { "$system/arm64-test"; }
 run_cluster-file() { "$system/cluster-file-test" "$binary" "$lab"; }
+run_disaster() { "$system/disaster-test" "$binary" "$lab"; }
 run_dns-compare() { "$system/dns-compare" "$binary"; }
 run_failover() { bench/failover --runs 1 --binary "$binary"; }
 run_failover-stability() { bench/failover stability --binary "$binary"; }
