@@ -123,6 +123,7 @@ public sealed partial class CephClient(CephCredentials credentials) : IDisposabl
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             if (_connection is null or { IsFaulted: true })
             {
+                CephExit.NoteUse();
                 _connection = BlockingCall.RunAsync(() => RadosConnection.Open(credentials, Timeout));
             }
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Runtime;
+using Trireme.Ceph;
 using Trireme.Commands;
 using Trireme.Component.Lifetime;
 using Trireme.Help;
@@ -44,7 +45,7 @@ try
         _ = new LoopWatch().RunAsync(stuckLoops, MachineClock.Time, stopping);
     }
 
-    return Interruption.Run(parsed.CommandResult.Command, () => InvokeAsync(parsed, stopping), Console.Error, stopping);
+    return CephExit.With(Interruption.Run(parsed.CommandResult.Command, () => InvokeAsync(parsed, stopping), Console.Error, stopping));
 }
 catch (Exception e)
 {
