@@ -143,6 +143,7 @@ internal sealed class CsiRig : IEventRecorder, IAsyncDisposable
         }
         finally
         {
+            LeftMounts.Release(_directory.Path);
             _directory.Dispose();
         }
     }

@@ -161,6 +161,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
         await Probes.DisposeAsync();
         await Api.DisposeAsync();
         _http.Dispose();
+        LeftMounts.Release(_directory.Path);
         _directory.Dispose();
     }
 }
