@@ -304,6 +304,27 @@ public sealed class UndeleteTests : TwoClusters
     }
 
     [Fact]
+    public async Task A_finished_Job_returns_finished_and_can_never_start()
+    {
+        const string Status = """
+            status: {succeeded: 1, startTime: '2027-01-01T00:00:00Z', completionTime: '2027-01-01T00:00:09Z',
+            conditions: [{type: SuccessCriteriaMet, status: 'True'}, {type: Complete, status: 'True'}]}
+            """;
+        await Api.ApplyAsync("Job", "migrate", JobSpec);
+        var saved = await Api.EditAsync("Job", "migrate", Status, "/status");
+        await DeleteShopAsync(("Job", "migrate"));
+
+        Reject(Api, request => request.Method == "PATCH");
+        await (await PlanAsync("namespace", "shop")).ApplyAsync(TimeProvider.System, _ => { }, Stop);
+        Assert.Equal("true", await Api.FieldAsync("Job", "migrate", "spec", "suspend"));
+
+        Reject(Api, _ => false);
+        await UndeleteAsync("namespace", "shop");
+        Assert.True(ApiNode.DeepEquals(saved.Status, (await Api.FindAsync("Job", "migrate"))!.Status));
+        Assert.Equal("false", await Api.FieldAsync("Job", "migrate", "spec", "suspend"));
+    }
+
+    [Fact]
     public async Task What_exists_again_is_kept_unless_it_is_to_be_replaced()
     {
         await Api.ApplyAsync("ConfigMap", "settings", "data: {mode: saved}");

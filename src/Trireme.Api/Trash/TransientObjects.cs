@@ -21,7 +21,7 @@ public static class TransientObjects
             ("", "persistentvolumeclaims") => controller?.GetString("kind") == nameof(Models.Core.V1.Pod),
             ("", "pods") => controller is not null || document.Status?.GetString("phase") is "Succeeded" or "Failed",
             ("apps", "replicasets") => controller?.GetString("apiVersion") == "apps/v1",
-            ("batch", "jobs") => controller is not null || HasFinished(document),
+            ("batch", "jobs") => controller is not null,
             ("discovery.k8s.io", "endpointslices") or ("resource.k8s.io", "resourceclaims") => controller is not null,
             ("apiregistration.k8s.io", _) => metadata.GetLabel("kube-aggregator.kubernetes.io/automanaged") is not null,
             ("", "events" or "nodes") or ("events.k8s.io" or "coordination.k8s.io", _) => true,
@@ -42,10 +42,4 @@ public static class TransientObjects
             name.StartsWith("trireme-", StringComparison.Ordinal)
             || name.StartsWith("node-name.", StringComparison.Ordinal)
         );
-
-    private static bool HasFinished(ApiDocument job) =>
-        job.Status?.GetArray("conditions")
-            ?.Objects.Any(condition =>
-                condition.GetString("type") is "Complete" or "Failed" && condition.GetString("status") == "True"
-            ) == true;
 }

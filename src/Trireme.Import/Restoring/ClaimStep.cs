@@ -25,8 +25,8 @@ internal sealed record ClaimStep(ImportItem Item, VolumeRecovery Recovery, strin
                 : ". This DELETES the existing claim and restarts its pods. Its data is kept only while the trash has room"
         );
 
-    /// <summary>Why a claim cannot be deleted; null if it can.</summary>
-    public static async Task<string?> FindObstacleAsync(
+    /// <summary>The API's refusal to delete a claim; null if it can be deleted.</summary>
+    public static async Task<ApiException?> FindRefusalAsync(
         IApiClient client,
         NamespacedName claim,
         CancellationToken cancellationToken
@@ -36,9 +36,7 @@ internal sealed record ClaimStep(ImportItem Item, VolumeRecovery Recovery, strin
         using var response = await client.SendAsync(HttpMethod.Delete, path, null, null, cancellationToken);
         return response.IsSuccessStatusCode
             ? null
-            : ApiException
-                .From(response.StatusCode, await response.Content.ReadAsByteArrayAsync(cancellationToken))
-                .Message;
+            : ApiException.From(response.StatusCode, await response.Content.ReadAsByteArrayAsync(cancellationToken));
     }
 
     public async Task ProvideAsync(CancellationToken cancellationToken)

@@ -1,6 +1,7 @@
 using Trireme.Api.Documents;
 using Trireme.Api.Schema;
 using Trireme.Import.Reading;
+using Trireme.Import.Selecting;
 
 namespace Trireme.Import.Restoring;
 
@@ -47,7 +48,7 @@ internal sealed class Relocation(string from, string to, bool isCopy)
         {
             item.Skip("routes traffic", "Not copied, because it would compete with the original for requests");
         }
-        else if (item.Kind is "CronJob" or "Job")
+        else if (item.Kind is "CronJob" or "Job" && !DerivedObjects.IsFinished(item))
         {
             spec!["suspend"] = true;
             item.Warnings.Add("It is suspended, because the original does its work");

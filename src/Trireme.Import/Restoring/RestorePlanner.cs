@@ -82,7 +82,7 @@ public sealed class RestorePlanner(IApiClient client, IVolumeSource volumes, Res
     private void Adapt(ImportItem item)
     {
         var metadata = item.Source.Metadata;
-        if (DerivedObjects.IsFinished(item))
+        if (item.Kind != "Job" && DerivedObjects.IsFinished(item))
         {
             item.Skip("finished", "Not restored, because it has finished and would run again");
         }
@@ -226,9 +226,9 @@ public sealed class RestorePlanner(IApiClient client, IVolumeSource volumes, Res
                 $"The claim {name} exists with another volume. --replace deletes it and its pods, and --into chooses another namespace"
             );
         }
-        else if (live is not null && await ClaimStep.FindObstacleAsync(client, name, cancellationToken) is { } obstacle)
+        else if (live is not null && await ClaimStep.FindRefusalAsync(client, name, cancellationToken) is { } refusal)
         {
-            problems.Add($"The claim {name} cannot be replaced: {obstacle}");
+            problems.Add($"The claim {name} cannot be replaced: {refusal.Message}");
         }
 
         item.Decide(ImportAction.Create);

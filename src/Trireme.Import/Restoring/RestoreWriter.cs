@@ -4,6 +4,7 @@ using Trireme.Api.Schema;
 using Trireme.Client;
 using Trireme.Import.Planning;
 using Trireme.Import.Reading;
+using Trireme.Import.Selecting;
 
 namespace Trireme.Import.Restoring;
 
@@ -61,6 +62,11 @@ internal sealed class RestoreWriter(IApiClient client, IReadOnlyList<ImportItem>
             body.Spec![field] = item.Source.Spec?[field]?.DeepClone();
         }
 
+        if (IsFinishedJob(item))
+        {
+            body.Spec!["suspend"] = true;
+        }
+
         // A definition without a status subresource takes it here, and built-in kinds have no use for it.
         body["status"] = ImportItem.IsBuiltIn(item.Resource.Group) ? null : SavedStatus(item);
         return body;
@@ -70,6 +76,7 @@ internal sealed class RestoreWriter(IApiClient client, IReadOnlyList<ImportItem>
     {
         if (Managers(stored).Any(IsOwn))
         {
+            await (IsFinishedJob(item) ? FinishJobAsync(item, cancellationToken) : Task.CompletedTask);
             _unfinished.Enqueue(item);
         }
 
@@ -91,6 +98,24 @@ internal sealed class RestoreWriter(IApiClient client, IReadOnlyList<ImportItem>
         catch (ApiException error)
         {
             item.Warnings.Add($"Its status was not restored. {Describe(item, error)}");
+        }
+    }
+
+    private static bool IsFinishedJob(ImportItem item) => item.Kind == "Job" && DerivedObjects.IsFinished(item);
+
+    // Pods often wait for a Job to have succeeded. It stays suspended until it has its status, so it never runs again.
+    private async Task FinishJobAsync(ImportItem item, CancellationToken cancellationToken)
+    {
+        var spec = new ApiObject { ["suspend"] = item.Source.Spec?.GetBoolean("suspend") ?? false };
+        try
+        {
+            var status = new ApiDocument(new() { ["status"] = SavedStatus(item) });
+            await SendAsync(item, status, isDryRun: false, cancellationToken, "/status");
+            await SendAsync(item, new(new() { ["spec"] = spec }), isDryRun: false, cancellationToken);
+        }
+        catch (ApiException error) when (error.IsNotFound)
+        {
+            // Its time to live has passed.
         }
     }
 
@@ -128,6 +153,7 @@ internal sealed class RestoreWriter(IApiClient client, IReadOnlyList<ImportItem>
             // The plan has decided about its data.
             { IsClaim: true } => (ImportAction.Unchanged, null),
             _ when ApiDocument.DeepEquals(saved, current) => (ImportAction.Unchanged, null),
+            _ when IsFinishedJob(item) && Managers(live).Any(IsOwn) => (ImportAction.Unchanged, null),
             _ when ImportRecord.IsBlankDefaultAccount(item, current) => (ImportAction.Update, null),
             _ when !isOverwritable => (ImportAction.Keep, "It exists, and differs from the saved one"),
             _ when replace => (ImportAction.Update, null),
