@@ -47,6 +47,6 @@ public class ChildStreamTests
         await Assert.ThrowsAsync<IOException>(() => writing.RunAsync(Token));
     }
 
-    private static IAsyncEnumerable<byte[]> Blocks() =>
-        AsyncEnumerable.Range(0, 256).Select(value => Enumerable.Repeat((byte)value, 4096).ToArray());
+    private static IAsyncEnumerable<ReadOnlyMemory<byte>> Blocks() =>
+        AsyncEnumerable.Range(0, 256).Select(value => new ReadOnlyMemory<byte>([.. Enumerable.Repeat((byte)value, 4096)]));
 }

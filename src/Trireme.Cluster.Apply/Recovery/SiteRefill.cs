@@ -116,12 +116,22 @@ internal sealed class SiteRefill(PhaseContext context, RecoverySource source)
         var claims = (await _client.ListAsync<PersistentVolumeClaim>(null, null, stop)).Items.FindAll(claim =>
             claim is { Metadata.DeletionTimestamp: null, Spec.VolumeName: [_, ..] volume } && !present.Contains(volume)
         );
+        var backups = new List<(PersistentVolumeClaim Claim, StoredBackup? Backup)>();
+        foreach (var claim in claims)
+        {
+            backups.Add((claim, await index.FindAsync(claim.Spec!.VolumeName!, former, record.AsOf, stop)));
+        }
+
+        // Smallest first, so that most applications serve while the largest volumes are copied.
+        var ordered = backups.OrderBy(pair =>
+            pair.Backup?.Manifest is { } manifest ? manifest.ContentBytes ?? manifest.Source.Capacity : 0
+        );
         var failed = 0;
-        foreach (var (number, claim) in claims.Index())
+        foreach (var (number, (claim, backup)) in ordered.Index())
         {
             try
             {
-                await FillAsync(claim, $"volume {number + 1} of {claims.Count}, {NamespacedName.Of(claim)}");
+                await FillAsync(claim, backup, $"volume {number + 1} of {claims.Count}, {NamespacedName.Of(claim)}");
             }
             catch (Exception error) when (!stop.IsCancellationRequested && ExpectedFailure.Is(error))
             {
@@ -138,9 +148,8 @@ internal sealed class SiteRefill(PhaseContext context, RecoverySource source)
             );
         }
 
-        async Task FillAsync(PersistentVolumeClaim claim, string label)
+        async Task FillAsync(PersistentVolumeClaim claim, StoredBackup? backup, string label)
         {
-            var backup = await index.FindAsync(claim.Spec!.VolumeName!, former, record.AsOf, stop);
             if (backup?.Manifest is { } manifest)
             {
                 var size = manifest.ContentBytes is { } bytes ? $" {StoredBackup.Size(bytes)}" : "";

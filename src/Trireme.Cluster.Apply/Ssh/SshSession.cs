@@ -132,7 +132,7 @@ internal sealed class SshSession : IAsyncDisposable
         }
     }
 
-    private async IAsyncEnumerable<byte[]> InputAsync([EnumeratorCancellation] CancellationToken stop)
+    private async IAsyncEnumerable<ReadOnlyMemory<byte>> InputAsync([EnumeratorCancellation] CancellationToken stop)
     {
         await using var script = typeof(SshSession).Assembly.GetManifestResourceStream("session.sh")!;
         yield return await ReadBlockAsync(script, script.Length, stop);

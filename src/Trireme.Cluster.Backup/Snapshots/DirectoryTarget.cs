@@ -9,6 +9,7 @@ public sealed class DirectoryTarget(string path, TimeProvider time, TimeSpan? ti
     private const string Unfinished = ".part";
 
     private readonly StallGuard _guard = new(path, timeout ?? StallGuard.DefaultTimeout, time);
+    private readonly Lock _search = new();
     private bool _hasWritten;
 
     /// <inheritdoc/>
@@ -80,12 +81,15 @@ public sealed class DirectoryTarget(string path, TimeProvider time, TimeSpan? ti
     {
         PrivateFile.CreateDirectory(path);
 
-        // A folder of volume backups has too many files to search it before each write.
-        var searches = !_hasWritten || Extension == SnapshotName.Ending;
-        _hasWritten = true;
-        foreach (var remains in (searches ? Directory.EnumerateFiles(path, "*" + Extension + Unfinished) : []).Where(f => !IsBeingWritten(f)))
+        // A folder of volume backups has too many files to search it before each write. The other writes wait for the search.
+        lock (_search)
         {
-            File.Delete(remains); // of one that was killed, or stalled
+            var searches = !_hasWritten || Extension == SnapshotName.Ending;
+            _hasWritten = true;
+            foreach (var remains in (searches ? Directory.EnumerateFiles(path, "*" + Extension + Unfinished) : []).Where(f => !IsBeingWritten(f)))
+            {
+                File.Delete(remains); // of one that was killed, or stalled
+            }
         }
 
         return new FileStream(

@@ -15,6 +15,20 @@ public interface ISnapshotTarget : IDisposable
     /// <summary>Writes a snapshot, which is there as a whole and durable when this returns, or not at all.</summary>
     Task WriteAsync(string name, Func<Stream, CancellationToken, Task> write, CancellationToken cancellationToken);
 
+    /// <summary>The same for a file that is in memory.</summary>
+    Task WriteAsync(string name, ArraySegment<byte> content, CancellationToken cancellationToken) =>
+        WriteAsync(
+            name,
+            async (stream, stop) =>
+            {
+                // In pieces, because each write has a deadline.
+                for (var start = 0; start < content.Count; start += Sealing.Piece)
+                {
+                    await stream.WriteAsync(content.AsMemory(start, Math.Min(Sealing.Piece, content.Count - start)), stop);
+                }
+            },
+            cancellationToken);
+
     Task DeleteAsync(string name, CancellationToken cancellationToken);
 
     /// <summary>Opens a folder of this target for other files than snapshots. It lists those with the given extension.</summary>

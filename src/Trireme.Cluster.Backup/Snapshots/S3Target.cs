@@ -166,6 +166,27 @@ internal sealed partial class S3Target : ISnapshotTarget
     }
 
     /// <inheritdoc/>
+    public Task WriteAsync(string name, ArraySegment<byte> content, CancellationToken cancellationToken)
+    {
+        RefuseIfReadOnly();
+        return CallAsync(PutAsync, cancellationToken);
+
+        async Task<PutObjectResponse> PutAsync(Action progress, CancellationToken stop)
+        {
+            using var body = new S3Body(content, progress);
+            var request = new PutObjectRequest
+            {
+                BucketName = _address.Bucket,
+                Key = _prefix + name,
+                InputStream = body,
+                MD5Digest = body.Md5,
+                UseChunkEncoding = false,
+            };
+            return await _client.PutObjectAsync(request, stop);
+        }
+    }
+
+    /// <inheritdoc/>
     public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {
         RefuseIfReadOnly();
@@ -297,7 +318,7 @@ internal sealed partial class S3Target : ISnapshotTarget
         {
             if (_id is null)
             {
-                await target.CallAsync(PutObjectAsync, cancellationToken);
+                await target.WriteAsync(name, new ArraySegment<byte>(_part, 0, _length), cancellationToken);
                 return;
             }
 
@@ -351,20 +372,6 @@ internal sealed partial class S3Target : ISnapshotTarget
             var tag = part.ETag ?? throw new SnapshotException("The S3 service returned no ETag for an uploaded part");
             _tags.Add(new PartETag(_tags.Count + 1, tag));
             _length = 0;
-        }
-
-        private async Task<PutObjectResponse> PutObjectAsync(Action progress, CancellationToken stop)
-        {
-            using var body = new S3Body(new(_part, 0, _length), progress);
-            var request = new PutObjectRequest
-            {
-                BucketName = _bucket,
-                Key = _key,
-                InputStream = body,
-                MD5Digest = body.Md5,
-                UseChunkEncoding = false,
-            };
-            return await target._client.PutObjectAsync(request, stop);
         }
 
         private async Task<UploadPartResponse> PutPartAsync(Action progress, CancellationToken stop)

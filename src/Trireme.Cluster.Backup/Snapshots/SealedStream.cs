@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Trireme.Primitives;
@@ -23,6 +24,18 @@ internal static class Sealing
         nonce[^1] = isLast ? (byte)1 : (byte)0;
         return nonce;
     }
+
+    public static ArraySegment<byte> Rent(int length) => new(ArrayPool<byte>.Shared.Rent(length), 0, length);
+
+    /// <summary>Only for a stream that reached its end. After a failure, an abandoned call may still use the buffer.</summary>
+    public static void Return(ref ArraySegment<byte> buffer)
+    {
+        if (buffer.Array is { } array)
+        {
+            buffer = default;
+            ArrayPool<byte>.Shared.Return(array);
+        }
+    }
 }
 
 /// <summary>
@@ -31,8 +44,8 @@ internal static class Sealing
 internal sealed class SealingStream(Stream target, byte[] key) : WriteOnlyStream
 {
     private readonly AesGcm _aes = new(key, Sealing.TagLength);
-    private readonly byte[] _plain = new byte[Sealing.Piece];
-    private readonly byte[] _sealed = new byte[Sealing.Piece + Sealing.TagLength];
+    private ArraySegment<byte> _plain = Sealing.Rent(Sealing.Piece);
+    private ArraySegment<byte> _sealed = Sealing.Rent(Sealing.Piece + Sealing.TagLength);
     private int _length;
     private long _number;
 
@@ -43,12 +56,12 @@ internal sealed class SealingStream(Stream target, byte[] key) : WriteOnlyStream
         while (buffer.Length > 0)
         {
             // A full piece waits for the next byte: it may be the last one.
-            if (_length == _plain.Length)
+            if (_length == _plain.Count)
             {
                 await target.WriteAsync(Seal(isLast: false), cancellationToken);
             }
 
-            var part = Math.Min(buffer.Length, _plain.Length - _length);
+            var part = Math.Min(buffer.Length, _plain.Count - _length);
             buffer[..part].CopyTo(_plain.AsMemory(_length));
             _length += part;
             buffer = buffer[part..];
@@ -56,7 +69,12 @@ internal sealed class SealingStream(Stream target, byte[] key) : WriteOnlyStream
     }
 
     /// <summary>Writes the last piece.</summary>
-    public async Task FinishAsync(CancellationToken cancellationToken) => await target.WriteAsync(Seal(isLast: true), cancellationToken);
+    public async Task FinishAsync(CancellationToken cancellationToken)
+    {
+        await target.WriteAsync(Seal(isLast: true), cancellationToken);
+        Sealing.Return(ref _plain);
+        Sealing.Return(ref _sealed);
+    }
 
     protected override void Dispose(bool disposing)
     {
@@ -80,8 +98,8 @@ internal sealed class OpeningStream(Stream source, byte[] key) : UnseekableStrea
     private readonly AesGcm _aes = new(key, Sealing.TagLength);
 
     // One byte more than a piece tells whether another one follows.
-    private readonly byte[] _sealed = new byte[Sealing.Piece + Sealing.TagLength + 1];
-    private readonly byte[] _plain = new byte[Sealing.Piece];
+    private ArraySegment<byte> _sealed = Sealing.Rent(Sealing.Piece + Sealing.TagLength + 1);
+    private ArraySegment<byte> _plain = Sealing.Rent(Sealing.Piece);
     private int _ahead;
     private int _position;
     private int _length;
@@ -98,10 +116,12 @@ internal sealed class OpeningStream(Stream source, byte[] key) : UnseekableStrea
         {
             if (_isAtEnd)
             {
+                Sealing.Return(ref _plain);
+                Sealing.Return(ref _sealed);
                 return 0;
             }
 
-            Open(_ahead + await source.ReadAtLeastAsync(_sealed.AsMemory(_ahead), _sealed.Length - _ahead, throwOnEndOfStream: false, cancellationToken));
+            Open(_ahead + await source.ReadAtLeastAsync(_sealed.AsMemory(_ahead), _sealed.Count - _ahead, throwOnEndOfStream: false, cancellationToken));
         }
 
         var count = Math.Min(buffer.Length, _length - _position);
@@ -125,7 +145,7 @@ internal sealed class OpeningStream(Stream source, byte[] key) : UnseekableStrea
 
     private void Open(int available)
     {
-        _isAtEnd = available < _sealed.Length;
+        _isAtEnd = available < _sealed.Count;
         var length = (_isAtEnd ? available : available - 1) - Sealing.TagLength;
         if (length < 0)
         {

@@ -64,8 +64,9 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
     {
         try
         {
-            var json = await _manifests.ReadAsync(name.ToString(), cancellationToken);
-            return new(name, JsonSerializer.Deserialize(json, BackupJson.Default.BackupManifest));
+            using var buffer = new MemoryStream();
+            var json = await _manifests.ReadAsync(name.ToString(), buffer, cancellationToken);
+            return new(name, JsonSerializer.Deserialize(json.Span, BackupJson.Default.BackupManifest));
         }
         catch (Exception e) when (SealedFolder.IsUnreadableFile(e))
         {
@@ -110,7 +111,8 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
         using var chunks = await OpenChunksAsync(name.Series, cancellationToken);
         await chunks.VerifyAsync(manifest, readData: false, cancellationToken);
         var json = JsonSerializer.SerializeToUtf8Bytes(manifest, BackupJson.Default.BackupManifest);
-        await _manifests.WriteAsync(name.ToString(), json, cancellationToken);
+        using var scratch = new MemoryStream();
+        await _manifests.WriteAsync(name.ToString(), json, scratch, cancellationToken);
     }
 
     /// <summary>Applies the retention to the series of a backup that was just taken, which always stays.</summary>

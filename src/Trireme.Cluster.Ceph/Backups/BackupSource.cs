@@ -26,6 +26,8 @@ public sealed record BackupSource(string Namespace, string Claim, string Volume,
 
     public Dictionary<string, string>? Annotations { get; init; }
 
+    public Dictionary<string, string>? VolumeLabels { get; init; }
+
     internal bool IsShared => VolumeHandle.Parse(Handle)?.Kind == VolumeKind.CephFs;
 
     /// <summary>Whether its backups hold blocks instead of files.</summary>
@@ -59,6 +61,7 @@ public sealed record BackupSource(string Namespace, string Claim, string Volume,
             AccessModes = spec.AccessModes,
             MountOptions = spec.MountOptions,
             Labels = claim.Metadata.Labels,
+            VolumeLabels = volume.Metadata.Labels,
 
             // Kubernetes' own annotations describe the old binding.
             Annotations = claim

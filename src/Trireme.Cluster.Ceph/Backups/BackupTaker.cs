@@ -40,7 +40,8 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
             }
 
             var taken = context.Time.GetUtcNow();
-            var warning = writers is null ? null : await writers.WhileQuietAsync(CaptureAsync, cancellationToken);
+            var doubts = writers is null ? [] : await writers.WhileQuietAsync(CaptureAsync, cancellationToken);
+            var warning = doubts.Count == 0 ? null : string.Join("; ", doubts);
             await (writers is null ? CaptureAsync(null) : Task.CompletedTask);
             foreach (var volume in pending)
             {
@@ -54,6 +55,15 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
                 taken = context.Time.GetUtcNow();
                 return Task.WhenAll(pending.Select(volume => volume.Capture.CaptureAsync(freeze, cancellationToken)));
             }
+        }
+        catch (BackupException error) when (error.IsTargetFull)
+        {
+            foreach (var volume in pending.Skip(backups.Count))
+            {
+                await repository.DeleteAsync(volume.Series, [], cancellationToken);
+            }
+
+            throw;
         }
         finally
         {
@@ -80,7 +90,7 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
             && last.Key == repository.KeyId
             && now - last.LastFull < s_fullInterval;
         var chunks = await repository.OpenChunksAsync(series, cancellationToken);
-        chunks.BeforeUpload = stop => RequireSpaceAsync(series, stop);
+        chunks.BeforeUpload = RequireSpaceAsync;
         IVolumeCapture capture = node is null
             ? new CephCapture(context, source.ParseHandle(), chunks, last, mayBuildOnLast)
             : new LocalCapture(node, source.Volume, chunks, mayBuildOnLast ? last : null, context.Time);
@@ -161,7 +171,7 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
         }
     }
 
-    private async Task RequireSpaceAsync(string series, CancellationToken cancellationToken)
+    private async Task RequireSpaceAsync(CancellationToken cancellationToken)
     {
         var guard = new StallGuard(repository.Place, StallGuard.DefaultTimeout, context.Time);
         if (
@@ -169,8 +179,7 @@ internal sealed class BackupTaker(BackupContext context, BackupRepository reposi
             && await guard.CallAsync(FindShortage, cancellationToken) is { } error
         )
         {
-            await repository.DeleteAsync(series, [], cancellationToken);
-            throw new BackupException(error);
+            throw new BackupException(error) { IsTargetFull = true };
         }
     }
 

@@ -10,8 +10,6 @@ namespace Trireme.Cluster.Backups;
 internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey key, Dictionary<string, long> stored)
     : IDisposable
 {
-    private const int ReadAhead = 3;
-
     private readonly byte[] _namingKey = key.Derive(Encoding.UTF8.GetBytes(series), "chunk names"u8);
     private readonly Chunker _chunker = new(key.Derive(Encoding.UTF8.GetBytes(series), "chunk boundaries"u8));
     private readonly HashSet<string> _verified = [];
@@ -57,7 +55,7 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
     }
 
     /// <exception cref="BackupException">A chunk is missing or damaged.</exception>
-    public async IAsyncEnumerable<byte[]> ReadAsync(
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
         BackupLayer layer,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
@@ -70,35 +68,28 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
         }
     }
 
-    /// <summary>Downloads a few chunks ahead, which hides the latency of a distant target.</summary>
+    /// <summary>Each chunk is valid until the next one is requested.</summary>
     /// <exception cref="BackupException">A chunk is missing or damaged.</exception>
-    public async IAsyncEnumerable<byte[]> ReadChunksAsync(
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadChunksAsync(
         IEnumerable<BackupChunk> chunks,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var reading = new Queue<Task<byte[]>>();
-        try
+        await using var downloads = new ChunkTransfers<ReadOnlyMemory<byte>>(cancellationToken);
+        foreach (var chunk in chunks)
         {
-            foreach (var chunk in chunks)
+            if (downloads.IsFull)
             {
-                reading.Enqueue(ReadChunkAsync(chunk, stop.Token));
-                if (reading.Count == ReadAhead)
-                {
-                    yield return await reading.Dequeue();
-                }
+                yield return await downloads.FinishAsync();
             }
 
-            while (reading.TryDequeue(out var next))
-            {
-                yield return await next;
-            }
+            Require(chunk);
+            downloads.Start((buffers, stop) => folder.ReadAsync(chunk.Id, buffers.Content, stop));
         }
-        finally
+
+        while (!downloads.IsEmpty)
         {
-            await stop.CancelAsync();
-            await Task.WhenAll(reading.Cast<Task>()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            yield return await downloads.FinishAsync();
         }
     }
 
@@ -148,34 +139,70 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
         CancellationToken cancellationToken
     )
     {
-        var chunks = new List<(BackupChunk, int)>();
+        var (chunks, begun) = (new List<(string Id, int Length)>(), new HashSet<string>());
+        await using var uploads = new ChunkTransfers<Upload>(cancellationToken);
         await foreach (var content in _chunker.SplitAsync(stream, cancellationToken))
         {
             var id = Convert.ToHexStringLower(HMACSHA256.HashData(_namingKey, content.Span), 0, 20);
-            if (!_verified.Contains(id) && !await IsStoredAsync(id, content, cancellationToken))
+            if (!_verified.Contains(id) && begun.Add(id))
             {
-                await (BeforeUpload?.Invoke(cancellationToken) ?? Task.CompletedTask);
-                stored[id] = await folder.WriteAsync(id, content, cancellationToken);
-                UploadedBytes += stored[id];
+                await (uploads.IsFull ? FinishAsync() : Task.CompletedTask);
+                uploads.Start((buffers, stop) => StoreAsync(id, content, buffers, stop));
             }
 
-            _verified.Add(id);
-            chunks.Add((new(id, stored[id]), content.Length));
+            chunks.Add((id, content.Length));
             progress();
         }
 
-        return chunks;
+        while (!uploads.IsEmpty)
+        {
+            await FinishAsync();
+        }
+
+        return chunks.ConvertAll(chunk => (new BackupChunk(chunk.Id, stored[chunk.Id]), chunk.Length));
+
+        async Task FinishAsync()
+        {
+            var (id, written) = await uploads.FinishAsync();
+            stored[id] = written ?? stored[id];
+            UploadedBytes += written ?? 0;
+            _verified.Add(id);
+        }
     }
 
-    private async Task<bool> IsStoredAsync(string id, ReadOnlyMemory<byte> content, CancellationToken cancellationToken)
+    private Task<Upload> StoreAsync(
+        string id,
+        ReadOnlyMemory<byte> chunk,
+        ChunkBuffers buffers,
+        CancellationToken cancellationToken
+    )
     {
-        try
+        buffers.Content.SetLength(0);
+        buffers.Content.Write(chunk.Span);
+        var (content, isListed) = (buffers.Content.Content(), stored.ContainsKey(id));
+        return Task.Run(UploadAsync, cancellationToken);
+
+        async Task<Upload> UploadAsync()
         {
-            return stored.ContainsKey(id) && await folder.HoldsAsync(id, content, cancellationToken);
+            if (isListed && await IsIntactAsync())
+            {
+                return new(id, null);
+            }
+
+            await (BeforeUpload?.Invoke(cancellationToken) ?? Task.CompletedTask);
+            return new(id, await folder.WriteAsync(id, content, buffers.Scratch, cancellationToken));
         }
-        catch (Exception e) when (SealedFolder.IsUnreadableFile(e))
+
+        async Task<bool> IsIntactAsync()
         {
-            return false;
+            try
+            {
+                return await folder.HoldsAsync(id, content, buffers.Scratch, cancellationToken);
+            }
+            catch (Exception e) when (SealedFolder.IsUnreadableFile(e))
+            {
+                return false;
+            }
         }
     }
 
@@ -197,19 +224,13 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
     public async Task<List<BackupChunk>> ReadIndexAsync(BackupLayer layer, CancellationToken cancellationToken)
     {
         using var json = new MemoryStream();
-        foreach (var chunk in layer.Index)
+        await foreach (var content in ReadChunksAsync(layer.Index, cancellationToken))
         {
-            await json.WriteAsync(await ReadChunkAsync(chunk, cancellationToken), cancellationToken);
+            await json.WriteAsync(content, cancellationToken);
         }
 
         json.Position = 0;
         return (await JsonSerializer.DeserializeAsync(json, BackupJson.Default.ListBackupChunk, cancellationToken))!;
-    }
-
-    private Task<byte[]> ReadChunkAsync(BackupChunk chunk, CancellationToken cancellationToken)
-    {
-        Require(chunk);
-        return folder.ReadAsync(chunk.Id, cancellationToken);
     }
 
     private void Require(BackupChunk chunk)
@@ -219,4 +240,8 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
             throw new BackupException($"{folder.PathOf(chunk.Id)} is missing");
         }
     }
+
+    /// <param name="Id">The chunk.</param>
+    /// <param name="WrittenBytes">Null if the target already had it.</param>
+    private sealed record Upload(string Id, long? WrittenBytes);
 }

@@ -228,6 +228,7 @@ public sealed class ClaimRestorer(IApiClient client, BackupContext context, Back
             },
             source.Volume
         );
+        volume.Metadata.Labels = source.VolumeLabels;
         volume.Spec!.ClaimRef = VolumeClaims.ReferenceTo(claim);
         if (source.Node is { } node)
         {

@@ -48,7 +48,7 @@ internal sealed class FileCatalog(ChunkStore chunks)
     }
 
     /// <summary>A backup of files as one tar archive.</summary>
-    public static async IAsyncEnumerable<byte[]> ReadArchiveAsync(
+    public static async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadArchiveAsync(
         ChunkStore chunks,
         BackupManifest manifest,
         [EnumeratorCancellation] CancellationToken cancellationToken
@@ -191,7 +191,7 @@ internal sealed class FileCatalog(ChunkStore chunks)
     }
 
     // In the order of the chunks, so each is downloaded once, or twice if it also holds directories.
-    private async IAsyncEnumerable<byte[]> ReadEntriesAsync(
+    private async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadEntriesAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
@@ -203,7 +203,7 @@ internal sealed class FileCatalog(ChunkStore chunks)
             {
                 foreach (var range in ranges)
                 {
-                    yield return range.To - range.From == content.Length ? content : content[range.From..range.To];
+                    yield return content[range.From..range.To];
                 }
             }
         }

@@ -5,8 +5,8 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
 
-/// <summary>A stream in blocks, which can be read again from its start.</summary>
-internal delegate IAsyncEnumerable<byte[]> BlockSource(CancellationToken cancellationToken);
+/// <summary>A stream in blocks, which can be read again from its start. A block is valid until the next.</summary>
+internal delegate IAsyncEnumerable<ReadOnlyMemory<byte>> BlockSource(CancellationToken cancellationToken);
 
 /// <summary>Reads a <see cref="TreeExport"/> as the tar entries in it. It ends only where the export is complete.</summary>
 /// <param name="export">Stays open.</param>
@@ -26,7 +26,7 @@ internal sealed class FrameReader(Stream export, Action<TreeFrame, long> onFrame
     public override bool CanWrite => false;
 
     /// <summary>A whole export as an archive.</summary>
-    public static async IAsyncEnumerable<byte[]> ToArchiveAsync(
+    public static async IAsyncEnumerable<ReadOnlyMemory<byte>> ToArchiveAsync(
         Func<CancellationToken, Task<Stream>> open,
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
@@ -36,7 +36,7 @@ internal sealed class FrameReader(Stream export, Action<TreeFrame, long> onFrame
         var block = new byte[BlockLength];
         while (await entries.ReadAtLeastAsync(block, block.Length, false, cancellationToken) is > 0 and var count)
         {
-            yield return block[..count];
+            yield return block.AsMemory(0, count);
         }
 
         yield return TarExtraction.End();

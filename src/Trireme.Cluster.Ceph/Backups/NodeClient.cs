@@ -167,7 +167,7 @@ internal sealed class NodeEndpoint(Node node, Uri url, HttpClient http, StallGua
         }
 
         // HttpClient would report a failure of the target as one of the node.
-        private async Task<bool> NextAsync(IAsyncEnumerator<byte[]> source)
+        private async Task<bool> NextAsync(IAsyncEnumerator<ReadOnlyMemory<byte>> source)
         {
             try
             {

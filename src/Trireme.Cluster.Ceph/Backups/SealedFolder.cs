@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
@@ -36,12 +35,17 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
             .ToDictionary(f => f.Name[..^extension.Length], f => f.Bytes);
 
     /// <summary>Writes a file, reads it back, and returns its size.</summary>
-    public async Task<long> WriteAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken)
+    public async Task<long> WriteAsync(
+        string name,
+        ReadOnlyMemory<byte> content,
+        MemoryStream scratch,
+        CancellationToken cancellationToken
+    )
     {
         byte[] header = [.. Format, .. Convert.FromHexString(key.Id), .. RandomNumberGenerator.GetBytes(SaltLength)];
-        using var file = new MemoryStream();
-        file.Write(header);
-        await using (var sealing = new SealingStream(file, KeyOf(name, header)))
+        scratch.SetLength(0);
+        scratch.Write(header);
+        await using (var sealing = new SealingStream(scratch, KeyOf(name, header)))
         {
             await using (var compressing = new BrotliStream(sealing, CompressionLevel.Fastest, leaveOpen: true))
             {
@@ -51,35 +55,29 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
             await sealing.FinishAsync(cancellationToken);
         }
 
-        await _files.WriteAsync(
-            name + extension,
-            async (stream, stop) =>
-            {
-                // In pieces, because each write has a deadline.
-                for (var start = 0; start < file.Length; start += Sealing.Piece)
-                {
-                    var length = Math.Min(Sealing.Piece, (int)file.Length - start);
-                    await stream.WriteAsync(file.GetBuffer().AsMemory(start, length), stop);
-                }
-            },
-            cancellationToken
-        );
-        if (!await HoldsAsync(name, content, cancellationToken))
+        var file = scratch.Content();
+        await _files.WriteAsync(name + extension, file, cancellationToken);
+        if (!await HoldsAsync(name, content, scratch, cancellationToken))
         {
             await DeleteAsync(name, cancellationToken);
             throw new BackupException($"{PathOf(name)} was read back with other content than was written");
         }
 
-        return file.Length;
+        return file.Count;
     }
 
     /// <summary>Whether an existing file is intact and has this content.</summary>
-    public async Task<bool> HoldsAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken)
+    public async Task<bool> HoldsAsync(
+        string name,
+        ReadOnlyMemory<byte> content,
+        MemoryStream scratch,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
-            var stored = await ReadAsync(name, cancellationToken);
-            return content.Span.SequenceEqual(stored);
+            var stored = await ReadAsync(name, scratch, cancellationToken);
+            return content.Span.SequenceEqual(stored.Span);
         }
         catch (BackupException)
         {
@@ -87,8 +85,13 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
         }
     }
 
+    /// <summary>Returns the content, which is valid until the buffer is used again.</summary>
     /// <exception cref="BackupException">Only if it is damaged or needs another key.</exception>
-    public async Task<byte[]> ReadAsync(string name, CancellationToken cancellationToken)
+    public async Task<ReadOnlyMemory<byte>> ReadAsync(
+        string name,
+        MemoryStream buffer,
+        CancellationToken cancellationToken
+    )
     {
         const int Attempts = 3;
         for (var attempt = 1; ; attempt++)
@@ -96,7 +99,9 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
             await using var file = await _files.OpenAsync(name + extension, cancellationToken);
             try
             {
-                return await DecryptAsync(name, file, cancellationToken);
+                buffer.SetLength(0);
+                await DecryptAsync(name, file, buffer, cancellationToken);
+                return buffer.Content();
             }
             catch (Exception e) when (e is SnapshotException or EndOfStreamException)
             {
@@ -119,7 +124,7 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
 
     public void Dispose() => _files.Dispose();
 
-    private async Task<byte[]> DecryptAsync(string name, Stream file, CancellationToken cancellationToken)
+    private async Task DecryptAsync(string name, Stream file, Stream content, CancellationToken cancellationToken)
     {
         var header = new byte[Format.Length + KeyIdLength + SaltLength];
         await file.ReadExactlyAsync(header, cancellationToken);
@@ -130,20 +135,10 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
 
         await using var opening = new OpeningStream(file, KeyOf(name, header));
         await using var expanding = new BrotliStream(opening, CompressionMode.Decompress, leaveOpen: true);
+        await expanding.CopyToAsync(content, cancellationToken);
 
-        // A growing stream would allocate each chunk several times over.
-        var buffer = ArrayPool<byte>.Shared.Rent(Chunker.MaxLength);
-        try
-        {
-            var length = await expanding.ReadAtLeastAsync(buffer, buffer.Length, false, cancellationToken);
-            using var rest = new MemoryStream();
-            await expanding.CopyToAsync(rest, cancellationToken);
-            return [.. buffer.AsSpan(0, length), .. rest.ToArray()];
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(buffer);
-        }
+        // Brotli stops at its own end, before the sealed stream has seen its end and released its buffers.
+        await opening.CopyToAsync(Stream.Null, cancellationToken);
     }
 
     private byte[] KeyOf(string name, byte[] header)

@@ -46,7 +46,7 @@ internal sealed class TransferProcess(string program, string[] arguments, TimePr
 
         readError?.Throw();
 
-        async IAsyncEnumerable<byte[]> ReadAsync(Action progress, [EnumeratorCancellation] CancellationToken stop)
+        async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(Action progress, [EnumeratorCancellation] CancellationToken stop)
         {
             await using var blocks = source(stop).GetAsyncEnumerator(stop);
             while (await TryReadAsync(blocks))
@@ -56,7 +56,7 @@ internal sealed class TransferProcess(string program, string[] arguments, TimePr
             }
         }
 
-        async Task<bool> TryReadAsync(IAsyncEnumerator<byte[]> blocks)
+        async Task<bool> TryReadAsync(IAsyncEnumerator<ReadOnlyMemory<byte>> blocks)
         {
             try
             {

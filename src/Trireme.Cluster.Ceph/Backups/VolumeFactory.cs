@@ -310,7 +310,7 @@ public sealed class VolumeFactory(IApiClient client, BackupContext context, Back
         var (sent, reported) = (0L, context.Time.GetTimestamp());
         return stop => archive(stop).Select(Count);
 
-        byte[] Count(byte[] block)
+        ReadOnlyMemory<byte> Count(ReadOnlyMemory<byte> block)
         {
             sent += block.Length;
             if (context.Time.GetElapsedTime(reported) > TimeSpan.FromSeconds(10))

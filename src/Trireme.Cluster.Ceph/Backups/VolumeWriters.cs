@@ -34,8 +34,8 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
     /// <summary>Runs the pods' hooks around a capture, and freezes them where snapshots alone are not enough.</summary>
     /// <param name="capture">Gets the length of the freeze; null if there is none.</param>
     /// <param name="cancellationToken">The nodes then release the pods by themselves.</param>
-    /// <returns>Why the copy may be inconsistent; null if it is not.</returns>
-    public async Task<string?> WhileQuietAsync(Func<TimeSpan?, Task> capture, CancellationToken cancellationToken)
+    /// <returns>The reasons why the copy may be inconsistent.</returns>
+    public async Task<IReadOnlyList<string>> WhileQuietAsync(Func<TimeSpan?, Task> capture, CancellationToken cancellationToken)
     {
         var pods = await ListAsync(cancellationToken);
         var toFreeze = pods.FindAll(NeedsFreeze);
@@ -61,7 +61,7 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
                 await TryAsync(problems, () => RunPostHooksAsync(hold, cancellationToken));
             }
 
-            return problems.Count == 0 ? null : string.Join("; ", problems);
+            return problems;
         }
         finally
         {

@@ -111,7 +111,7 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
         }
 
         // Each block is written before the next one is read.
-        async IAsyncEnumerable<byte[]> ReadAsync([EnumeratorCancellation] CancellationToken stop)
+        async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
         {
             var block = new byte[1 << 20];
             while (await archive.ReadAtLeastAsync(block, block.Length, false, stop) is > 0 and var count)
@@ -121,7 +121,7 @@ internal sealed class VolumeCopies(LocalVolumeDirectories directories, KubeletPa
                     throw new VolumeException("the node's disk has no room for the volume");
                 }
 
-                yield return count == block.Length ? block : block[..count];
+                yield return block.AsMemory(0, count);
             }
         }
     }

@@ -19,7 +19,7 @@ public sealed class ChildProcess(string program, IEnumerable<string> arguments, 
     public string? Input { get; init; }
 
     /// <summary>Streams standard input, instead of <see cref="Input"/>. If it throws, the program is killed.</summary>
-    public Func<CancellationToken, IAsyncEnumerable<byte[]>>? InputBlocks { get; init; }
+    public Func<CancellationToken, IAsyncEnumerable<ReadOnlyMemory<byte>>>? InputBlocks { get; init; }
 
     /// <summary>Reads standard output, which is then not captured. If it throws, the program is killed.</summary>
     public Func<Stream, CancellationToken, Task>? ReadOutput { get; init; }

@@ -32,7 +32,7 @@ internal sealed class ProbeProcess(IReadOnlyList<string> command, ILogger logger
 {
     private static readonly TimeSpan s_lifetime = TimeSpan.FromDays(7);
 
-    private readonly Channel<byte[]> _requests = Channel.CreateUnbounded<byte[]>();
+    private readonly Channel<ReadOnlyMemory<byte>> _requests = Channel.CreateUnbounded<ReadOnlyMemory<byte>>();
     private readonly ConcurrentDictionary<string, TaskCompletionSource<ProbeResult>> _pending = new();
     private long _lastId;
 
