@@ -34,6 +34,7 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
     private const string Folder = "volumes";
 
     private readonly SealedFolder _manifests = new(target, Folder, ".backup", key);
+    private readonly ChunkBuffers _buffers = new();
 
     public string Place => target.Place;
 
@@ -96,7 +97,7 @@ public sealed class BackupRepository(ISnapshotTarget target, RecoveryKey key) : 
         var folder = new SealedFolder(target, $"{Folder}/{series}", ".chunk", key);
         try
         {
-            return new(folder, series, key, await folder.ListAsync(cancellationToken));
+            return new(folder, series, key, await folder.ListAsync(cancellationToken), _buffers);
         }
         catch
         {

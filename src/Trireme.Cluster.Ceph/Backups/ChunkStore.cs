@@ -7,11 +7,16 @@ using Trireme.Cluster.Snapshots;
 namespace Trireme.Cluster.Backups;
 
 /// <summary>The data of one volume's backups. Equal chunks are stored once.</summary>
-internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey key, Dictionary<string, long> stored)
-    : IDisposable
+internal sealed class ChunkStore(
+    SealedFolder folder,
+    string series,
+    RecoveryKey key,
+    Dictionary<string, long> stored,
+    ChunkBuffers buffers
+) : IDisposable
 {
     private readonly byte[] _namingKey = key.Derive(Encoding.UTF8.GetBytes(series), "chunk names"u8);
-    private readonly Chunker _chunker = new(key.Derive(Encoding.UTF8.GetBytes(series), "chunk boundaries"u8));
+    private readonly Chunker _chunker = new(key.Derive(Encoding.UTF8.GetBytes(series), "chunk boundaries"u8), buffers);
     private readonly HashSet<string> _verified = [];
 
     /// <summary>Called before each upload, which it can refuse by throwing.</summary>
@@ -75,7 +80,7 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        await using var downloads = new ChunkTransfers<ReadOnlyMemory<byte>>(cancellationToken);
+        await using var downloads = new ChunkTransfers<ReadOnlyMemory<byte>>(buffers, cancellationToken);
         foreach (var chunk in chunks)
         {
             if (downloads.IsFull)
@@ -84,7 +89,7 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
             }
 
             Require(chunk);
-            downloads.Start((buffers, stop) => folder.ReadAsync(chunk.Id, buffers.Content, stop));
+            downloads.Start((buffer, stop) => folder.ReadAsync(chunk.Id, buffer, stop));
         }
 
         while (!downloads.IsEmpty)
@@ -140,14 +145,14 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
     )
     {
         var (chunks, begun) = (new List<(string Id, int Length)>(), new HashSet<string>());
-        await using var uploads = new ChunkTransfers<Upload>(cancellationToken);
+        await using var uploads = new ChunkTransfers<Upload>(buffers, cancellationToken);
         await foreach (var content in _chunker.SplitAsync(stream, cancellationToken))
         {
             var id = Convert.ToHexStringLower(HMACSHA256.HashData(_namingKey, content.Span), 0, 20);
             if (!_verified.Contains(id) && begun.Add(id))
             {
                 await (uploads.IsFull ? FinishAsync() : Task.CompletedTask);
-                uploads.Start((buffers, stop) => StoreAsync(id, content, buffers, stop));
+                uploads.Start((buffer, stop) => StoreAsync(id, content, buffer, stop));
             }
 
             chunks.Add((id, content.Length));
@@ -173,31 +178,32 @@ internal sealed class ChunkStore(SealedFolder folder, string series, RecoveryKey
     private Task<Upload> StoreAsync(
         string id,
         ReadOnlyMemory<byte> chunk,
-        ChunkBuffers buffers,
+        MemoryStream buffer,
         CancellationToken cancellationToken
     )
     {
-        buffers.Content.SetLength(0);
-        buffers.Content.Write(chunk.Span);
-        var (content, isListed) = (buffers.Content.Content(), stored.ContainsKey(id));
+        buffer.Write(chunk.Span);
+        var (content, isListed, scratch) = (ChunkBuffers.ContentOf(buffer), stored.ContainsKey(id), buffers.Take());
         return Task.Run(UploadAsync, cancellationToken);
 
         async Task<Upload> UploadAsync()
         {
-            if (isListed && await IsIntactAsync())
+            long? written = null;
+            if (!isListed || !await IsIntactAsync())
             {
-                return new(id, null);
+                await (BeforeUpload?.Invoke(cancellationToken) ?? Task.CompletedTask);
+                written = await folder.WriteAsync(id, content, scratch, cancellationToken);
             }
 
-            await (BeforeUpload?.Invoke(cancellationToken) ?? Task.CompletedTask);
-            return new(id, await folder.WriteAsync(id, content, buffers.Scratch, cancellationToken));
+            buffers.Return(scratch);
+            return new(id, written);
         }
 
         async Task<bool> IsIntactAsync()
         {
             try
             {
-                return await folder.HoldsAsync(id, content, buffers.Scratch, cancellationToken);
+                return await folder.HoldsAsync(id, content, scratch, cancellationToken);
             }
             catch (Exception e) when (SealedFolder.IsUnreadableFile(e))
             {

@@ -9,7 +9,8 @@ namespace Trireme.Cluster.Backups;
 /// changes only the chunks around it.
 /// </summary>
 /// <param name="key">Seeds the hash, so that the boundaries differ from volume to volume.</param>
-internal sealed class Chunker(byte[] key)
+/// <param name="buffers">Lends its buffer.</param>
+internal sealed class Chunker(byte[] key, ChunkBuffers buffers)
 {
     public const int MinLength = 2 << 20;
     public const int MaxLength = 16 << 20;
@@ -26,14 +27,15 @@ internal sealed class Chunker(byte[] key)
         [EnumeratorCancellation] CancellationToken cancellationToken
     )
     {
-        var buffer = GC.AllocateUninitializedArray<byte>(MaxLength);
-        var filled = 0;
+        var borrowed = buffers.Take();
+        var (buffer, filled) = (borrowed.GetBuffer(), 0);
         while (true)
         {
-            var free = buffer.AsMemory(filled);
+            var free = buffer.AsMemory(filled..MaxLength);
             filled += await stream.ReadAtLeastAsync(free, free.Length, throwOnEndOfStream: false, cancellationToken);
             if (filled == 0)
             {
+                buffers.Return(borrowed);
                 yield break;
             }
 

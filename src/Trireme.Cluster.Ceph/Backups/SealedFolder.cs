@@ -55,7 +55,7 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
             await sealing.FinishAsync(cancellationToken);
         }
 
-        var file = scratch.Content();
+        var file = ChunkBuffers.ContentOf(scratch);
         await _files.WriteAsync(name + extension, file, cancellationToken);
         if (!await HoldsAsync(name, content, scratch, cancellationToken))
         {
@@ -101,7 +101,7 @@ internal sealed class SealedFolder(ISnapshotTarget target, string folder, string
             {
                 buffer.SetLength(0);
                 await DecryptAsync(name, file, buffer, cancellationToken);
-                return buffer.Content();
+                return ChunkBuffers.ContentOf(buffer);
             }
             catch (Exception e) when (e is SnapshotException or EndOfStreamException)
             {

@@ -46,7 +46,10 @@ internal sealed class TransferProcess(string program, string[] arguments, TimePr
 
         readError?.Throw();
 
-        async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(Action progress, [EnumeratorCancellation] CancellationToken stop)
+        async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
+            Action progress,
+            [EnumeratorCancellation] CancellationToken stop
+        )
         {
             await using var blocks = source(stop).GetAsyncEnumerator(stop);
             while (await TryReadAsync(blocks))

@@ -35,7 +35,10 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
     /// <param name="capture">Gets the length of the freeze; null if there is none.</param>
     /// <param name="cancellationToken">The nodes then release the pods by themselves.</param>
     /// <returns>The reasons why the copy may be inconsistent.</returns>
-    public async Task<IReadOnlyList<string>> WhileQuietAsync(Func<TimeSpan?, Task> capture, CancellationToken cancellationToken)
+    public async Task<IReadOnlyList<string>> WhileQuietAsync(
+        Func<TimeSpan?, Task> capture,
+        CancellationToken cancellationToken
+    )
     {
         var pods = await ListAsync(cancellationToken);
         var toFreeze = pods.FindAll(NeedsFreeze);

@@ -236,8 +236,11 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         }
 
         using var chunks = await _repository.OpenChunksAsync(backup.Name.Series, Token);
-        var exported = await chunks.ReadAsync(backup.Manifest!.Layers[^1], Token).SingleAsync(Token);
-        Assert.NotEqual(-1, exported.Span.IndexOf("a late write"u8));
+        var exported = await chunks
+            .ReadAsync(backup.Manifest!.Layers[^1], Token)
+            .Select(block => block.ToArray())
+            .SingleAsync(Token);
+        Assert.NotEqual(-1, exported.AsSpan().IndexOf("a late write"u8));
 
         // Like a write that was sent before the snapshot, this one names no snapshot to preserve.
         async Task WriteLateAsync()
