@@ -15,6 +15,8 @@ public sealed record DueBackups(bool HasClaims, bool IsRoundDue, bool IsAnyDue, 
 /// <summary>Takes the backups that are due, and reports those that fail or are overdue.</summary>
 public sealed class BackupScheduler(IApiClient client, BackupContext context, IEventRecorder events)
 {
+    private const string Apart = "it was not taken at the same instant as its replicas";
+
     private readonly ClaimBackups _backups = new(client, context);
 
     /// <summary>The claims that are due. A round also takes all others that follow the cluster's interval.</summary>
@@ -41,16 +43,50 @@ public sealed class BackupScheduler(IApiClient client, BackupContext context, IE
     /// <param name="full">Whether all data is read.</param>
     /// <param name="policy">Null if the repository is not the cluster's target, so that nothing is recorded.</param>
     /// <param name="cancellationToken">Stops after the backups that are committed.</param>
+    /// <param name="completesWorkloads">Whether a claim takes the scheduled claims of its workload along.</param>
     public async Task<int> TakeAsync(
         BackupRepository repository,
         IReadOnlyList<ClaimedVolume> claims,
         bool full,
         BackupPolicy? policy,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        bool completesWorkloads = false
     )
     {
-        var failed = 0;
-        foreach (var group in await _backups.GroupAsync(claims, cancellationToken))
+        var (failed, now) = (0, context.Time.GetUtcNow());
+        var others =
+            completesWorkloads && policy is not null
+                ? (await _backups.ListAsync(cancellationToken)).FindAll(claimed =>
+                    BackupSchedule.Of(claimed, policy.Target, policy.Retention.Interval, now).Due is not null
+                )
+                : [];
+        var all = claims.UnionBy(others, claimed => claimed.Name);
+        foreach (var workload in await _backups.GroupAsync(all, BackupUnit.Workload, cancellationToken))
+        {
+            if (!workload.Exists(claims.Contains) || await TryTakeAsync(workload, null) is not { } error)
+            {
+                continue;
+            }
+
+            // A node that is down must not keep the other replicas from their backups.
+            var pods = await _backups.GroupAsync(workload, BackupUnit.Pod, cancellationToken);
+            foreach (var group in pods.Where(group => group.Exists(claims.Contains)))
+            {
+                if ((pods.Count == 1 ? error : await TryTakeAsync(group, Apart)) is { } cause)
+                {
+                    failed += group.Count;
+                    var reason = ExpectedFailure.Is(cause) ? cause.Message : $"{cause.GetType().Name}: {cause.Message}";
+                    foreach (var claimed in group)
+                    {
+                        await FailAsync(claimed, $"The backup failed: {reason.ReplaceLineEndings(" ")}");
+                    }
+                }
+            }
+        }
+
+        return failed;
+
+        async Task<Exception?> TryTakeAsync(List<ClaimedVolume> group, string? caveat)
         {
             try
             {
@@ -58,21 +94,25 @@ public sealed class BackupScheduler(IApiClient client, BackupContext context, IE
                     $"Backing up {string.Join(", ", group.Select(claimed => claimed.Name))} to {repository.Place}"
                 );
                 var sources = group.ConvertAll(claimed => claimed.Source);
-                var backups = await _backups.CreateAsync(repository, sources, IsFull, policy, cancellationToken);
+                var backups = await _backups.CreateAsync(
+                    repository,
+                    sources,
+                    IsFull,
+                    policy,
+                    cancellationToken,
+                    caveat
+                );
                 foreach (var (claimed, backup) in group.Zip(backups))
                 {
                     Announce(claimed, backup);
                 }
+
+                return null;
             }
-            catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+            catch (Exception error) when (!cancellationToken.IsCancellationRequested)
             {
                 // Whatever the cause, the other volumes still get their turn.
-                failed += group.Count;
-                var reason = ExpectedFailure.Is(e) ? e.Message : $"{e.GetType().Name}: {e.Message}";
-                foreach (var claimed in group)
-                {
-                    await FailAsync(claimed, $"The backup failed: {reason.ReplaceLineEndings(" ")}");
-                }
+                return error;
             }
 
             // A drill that finds damage removes the record, so that nothing is built on that backup.
@@ -80,8 +120,6 @@ public sealed class BackupScheduler(IApiClient client, BackupContext context, IE
                 full
                 || (policy is not null && group.Exists(claimed => claimed.Source == source && !HasRecord(claimed)));
         }
-
-        return failed;
 
         async Task FailAsync(ClaimedVolume claimed, string problem)
         {

@@ -45,8 +45,9 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
     }
 
     /// <summary>Sorts claims into the groups that are backed up at one instant.</summary>
-    public async Task<List<List<ClaimedVolume>>> GroupAsync(
-        IReadOnlyList<ClaimedVolume> claims,
+    internal async Task<List<List<ClaimedVolume>>> GroupAsync(
+        IEnumerable<ClaimedVolume> claims,
+        BackupUnit unit,
         CancellationToken cancellationToken
     )
     {
@@ -54,7 +55,11 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
         foreach (var space in claims.GroupBy(claimed => claimed.Name.Namespace))
         {
             groups.AddRange(
-                VolumeWriters.Group(space, (await client.ListAsync<Pod>(space.Key, null, cancellationToken)).Items)
+                VolumeWriters.Group(
+                    space,
+                    (await client.ListAsync<Pod>(space.Key, null, cancellationToken)).Items,
+                    unit
+                )
             );
         }
 
@@ -67,19 +72,21 @@ public sealed class ClaimBackups(IApiClient client, BackupContext context)
     /// <param name="isFull">Whether a volume is read whole.</param>
     /// <param name="schedule">With it, they count as the volumes' last backups, and expired ones are deleted.</param>
     /// <param name="cancellationToken">Cancels those that are not committed.</param>
+    /// <param name="caveat">Becomes a warning of each backup.</param>
     public Task<List<StoredBackup>> CreateAsync(
         BackupRepository repository,
         IReadOnlyList<BackupSource> sources,
         Func<BackupSource, bool> isFull,
         BackupPolicy? schedule,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        string? caveat = null
     )
     {
         return BackupLock.Backups.GetAsync(client, context, TakeAsync, cancellationToken);
 
         async Task<List<StoredBackup>> TakeAsync(CancellationToken stop)
         {
-            var writers = new VolumeWriters(client, context, sources);
+            var writers = new VolumeWriters(client, context, sources) { Caveat = caveat };
             var backups = await new BackupTaker(context, repository).TakeAsync(sources, isFull, writers, stop);
             foreach (var backup in schedule is null ? [] : backups)
             {

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
 using Trireme.Client;
@@ -5,21 +6,41 @@ using Trireme.Primitives;
 
 namespace Trireme.Cluster.Backups;
 
+/// <summary>Whose claims are backed up at one instant.</summary>
+internal enum BackupUnit
+{
+    Pod,
+    Workload,
+}
+
 /// <summary>The pods that write to some claims of one namespace, and the means to keep them still for a backup.</summary>
 internal sealed class VolumeWriters(IApiClient client, BackupContext context, IReadOnlyList<BackupSource> sources)
 {
     private static readonly TimeSpan s_defaultFreeze = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan s_flushTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_maxFreeze = TimeSpan.FromMinutes(1);
 
-    /// <summary>Claims that one pod writes to belong together, as a database's data and its log do.</summary>
-    /// <remarks>A shared volume stays alone, or it would tie all of its pods' other volumes together.</remarks>
-    public static List<List<ClaimedVolume>> Group(IEnumerable<ClaimedVolume> claims, IEnumerable<Pod> pods)
+    /// <summary>A doubt that is known beforehand.</summary>
+    public string? Caveat { get; init; }
+
+    /// <summary>Sorts claims into those that belong together.</summary>
+    /// <remarks>
+    /// One pod's do, as a database's data and its log. So do those of its replicas, because a standby that is restored
+    /// ahead of its leader cannot follow it. A shared volume stays alone, or it would tie all others together.
+    /// </remarks>
+    public static List<List<ClaimedVolume>> Group(
+        IEnumerable<ClaimedVolume> claims,
+        IEnumerable<Pod> pods,
+        BackupUnit unit
+    )
     {
         var groups = claims.Select(claim => new List<ClaimedVolume> { claim }).ToList();
-        foreach (var pod in pods)
+        foreach (
+            var writers in pods.GroupBy(pod => (unit == BackupUnit.Workload ? ControllerOf(pod) : null) ?? UidOf(pod))
+        )
         {
             var used = groups.FindAll(group =>
-                group.Exists(claim => !claim.Source.IsShared && Writes(pod, claim.Source))
+                group.Exists(claim => !claim.Source.IsShared && writers.Any(pod => Writes(pod, claim.Source)))
             );
             foreach (var other in used.Skip(1))
             {
@@ -41,7 +62,8 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
     )
     {
         var pods = await ListAsync(cancellationToken);
-        var toFreeze = pods.FindAll(NeedsFreeze);
+        var needsFreeze = sources is not [{ Node: null }];
+        var toFreeze = needsFreeze ? pods : [];
         var problems = new List<string>();
         var holds = new List<Hold>();
         try
@@ -51,9 +73,10 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
                 await TryAsync(problems, () => RunPreHooksAsync(node, holds, cancellationToken));
             }
 
+            await Task.WhenAll(sources.Select(source => FlushAsync(source, pods, cancellationToken)));
             var isCoveredByHooks = problems.Count == 0 && toFreeze.TrueForAll(BackupHook.IsDeclaredBy);
             var doubts = await CaptureFrozenAsync(toFreeze, capture, cancellationToken);
-            if ((await ListAsync(cancellationToken)).Where(NeedsFreeze).ExceptBy(pods.Select(UidOf), UidOf).Any())
+            if (needsFreeze && (await ListAsync(cancellationToken)).ExceptBy(pods.Select(UidOf), UidOf).Any())
             {
                 (isCoveredByHooks, doubts) = (false, ["a pod started meanwhile"]);
             }
@@ -64,7 +87,7 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
                 await TryAsync(problems, () => RunPostHooksAsync(hold, cancellationToken));
             }
 
-            return problems;
+            return Caveat is null ? problems : [.. problems, Caveat];
         }
         finally
         {
@@ -73,6 +96,9 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
     }
 
     private static string UidOf(Pod pod) => pod.Metadata.Uid!;
+
+    private static string? ControllerOf(Pod pod) =>
+        pod.Metadata.OwnerReferences?.Find(owner => owner.Controller == true)?.Uid;
 
     private static string QueryOf(IEnumerable<Pod> pods) => string.Join('&', pods.Select(pod => $"pod={UidOf(pod)}"));
 
@@ -92,7 +118,10 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
         }
         catch (Exception error) when (ExpectedFailure.Is(error))
         {
-            problems.Add(error.Message);
+            lock (problems)
+            {
+                problems.Add(error.Message);
+            }
         }
     }
 
@@ -111,13 +140,36 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
         await ReadProblemsAsync(hold, cancellationToken);
     }
 
-    private bool NeedsFreeze(Pod pod) =>
-        sources.Where(source => Writes(pod, source)).ToList() is { Count: > 1 } or [{ Node: not null }];
-
     private async Task<List<Pod>> ListAsync(CancellationToken cancellationToken) =>
         (await client.ListAsync<Pod>(sources[0].Namespace, null, cancellationToken)).Items.FindAll(pod =>
             sources.Any(source => Writes(pod, source))
         );
+
+    // An image's snapshot lacks what its node has not written back yet, such as a file that was saved seconds ago.
+    private async Task FlushAsync(BackupSource source, List<Pod> pods, CancellationToken cancellationToken)
+    {
+        var writer = pods.Find(pod => pod.Status?.Phase == "Running" && Writes(pod, source));
+        if (writer is null || source is not { IsImage: true, VolumeMode: not PersistentVolumeMode.Block })
+        {
+            return;
+        }
+
+        using var deadline = new CancellationTokenSource(s_flushTimeout, context.Time);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
+        try
+        {
+            var node = await context.Nodes.FindAsync(writer.Spec!.NodeName!, stop.Token);
+            await node.AskAsync($"flush/{source.Volume}?{QueryOf([writer])}", stop.Token);
+        }
+        catch (Exception error)
+            when (!cancellationToken.IsCancellationRequested
+                && (error is OperationCanceledException || ExpectedFailure.Is(error))
+            )
+        {
+            // The backup is still as good as the volume after a power cut.
+            context.Report($"The cached writes of {source.Claim} were not flushed: {error.Message}");
+        }
+    }
 
     private async Task RunPreHooksAsync(
         IGrouping<string, Pod> pods,
@@ -137,37 +189,39 @@ internal sealed class VolumeWriters(IApiClient client, BackupContext context, IR
         CancellationToken cancellationToken
     )
     {
-        var (doubts, frozen, limit) = (new List<string>(), new List<NodeEndpoint>(), TimeSpan.Zero);
+        var (doubts, nodes, limit) = (new List<string>(), new List<(NodeEndpoint Node, string Pods)>(), TimeSpan.Zero);
         foreach (var onNode in pods.GroupBy(pod => pod.Spec!.NodeName!))
         {
             await TryAsync(doubts, async () =>
             {
                 limit = sources.Min(FreezeLimitOf);
-                var node = await context.Nodes.FindAsync(onNode.Key, cancellationToken);
-                await node.AskAsync(
-                    $"freeze?milliseconds={(long)limit.TotalMilliseconds}&{QueryOf(onNode)}",
-                    cancellationToken
-                );
-                frozen.Add(node);
+                nodes.Add((await context.Nodes.FindAsync(onNode.Key, cancellationToken), QueryOf(onNode)));
             });
         }
 
-        await capture(frozen.Count > 0 ? limit : null);
-        foreach (var node in frozen)
+        // All nodes at once, because each one's time runs from its own freeze.
+        var frozen = new ConcurrentBag<NodeEndpoint>();
+        await Task.WhenAll(nodes.Select(one => TryAsync(doubts, () => FreezeAsync(one.Node, one.Pods))));
+        await capture(frozen.IsEmpty ? null : limit);
+        await Task.WhenAll(frozen.Select(node => TryAsync(doubts, () => ThawAsync(node))));
+        return [.. doubts.Distinct()];
+
+        async Task FreezeAsync(NodeEndpoint node, string query)
         {
-            await TryAsync(doubts, async () =>
-            {
-                if (await node.AskAsync("thaw", cancellationToken) != "held")
-                {
-                    doubts.Add(
-                        $"it took longer than the freeze of {limit.TotalSeconds} s. "
-                            + $"Raise {BackupAnnotations.Freeze} on the claim, or add a backup hook"
-                    );
-                }
-            });
+            await node.AskAsync($"freeze?milliseconds={(long)limit.TotalMilliseconds}&{query}", cancellationToken);
+            frozen.Add(node);
         }
 
-        return doubts;
+        async Task ThawAsync(NodeEndpoint node)
+        {
+            if (await node.AskAsync("thaw", cancellationToken) != "held")
+            {
+                throw new BackupException(
+                    $"it took longer than the freeze of {limit.TotalSeconds} s. "
+                        + $"Raise {BackupAnnotations.Freeze} on the claim, or add a backup hook"
+                );
+            }
+        }
     }
 
     private static TimeSpan FreezeLimitOf(BackupSource source)

@@ -33,6 +33,7 @@ internal sealed class BackupEndpoints(VolumeCopies volumes, Quiescer quiescer, T
                     ("POST", ["resume"]) => Task.FromResult(_resumed?.TrySetResult()),
                     ("POST", ["drill"]) => CreateAsync(http, null),
                     ("POST", ["find", var name]) => FindAsync(http, name),
+                    ("POST", ["flush", var name]) => FlushAsync(http, name),
                     ("POST", ["export", var name]) => ExportAsync(http, name),
                     ("POST", ["fill", var name]) => FillAsync(http, name),
                     _ => FailAsync(http, StatusCodes.Status404NotFound, "404 page not found"),
@@ -127,6 +128,12 @@ internal sealed class BackupEndpoints(VolumeCopies volumes, Quiescer quiescer, T
     {
         var path = volumes.PathOf(name, null);
         return AnswerAsync(http, $"{(Directory.Exists(path) ? "present" : "absent")} {path}");
+    }
+
+    private Task FlushAsync(HttpContext http, string name)
+    {
+        var path = volumes.PathOf(name, PodsOf(http).FirstOrDefault());
+        return BlockingCall.RunAsync(() => FileData.FlushFileSystem(path));
     }
 
     /// <summary>With <c>spool</c>, the response starts when the files have been read, so that pods can be thawed.</summary>

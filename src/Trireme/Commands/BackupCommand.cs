@@ -57,7 +57,8 @@ internal static class BackupCommand
                 claims,
                 parsed.GetValue(full),
                 policy,
-                cancellationToken
+                cancellationToken,
+                completesWorkloads: true
             );
 
             // Last, so that a snapshot's name stands for the volume backups before it.

@@ -326,7 +326,7 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
         return Seed(_image, null);
     }
 
-    private BackupSource Seed(VolumeHandle handle, Dictionary<string, string>? attributes)
+    private BackupSource Seed(VolumeHandle handle, Dictionary<string, string>? attributes, string suffix = "")
     {
         var claim = _api.Seed(
             new PersistentVolumeClaim
@@ -334,12 +334,12 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
                 Metadata = new()
                 {
                     Namespace = "default",
-                    Name = "data",
-                    Uid = "claim",
+                    Name = "data" + suffix,
+                    Uid = "claim" + suffix,
                 },
                 Spec = new()
                 {
-                    VolumeName = "pv",
+                    VolumeName = "pv" + suffix,
                     AccessModes = ["ReadWriteOnce"],
                     Resources = new() { Requests = new() { ["storage"] = "1Mi" } },
                 },
@@ -350,7 +350,7 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
             {
                 Metadata = new()
                 {
-                    Name = "pv",
+                    Name = "pv" + suffix,
                     Annotations = new() { [ClaimBackups.LastAnnotation] = "2001-01-01T00:00:00Z" },
                     Finalizers = ["kubernetes.io/pv-protection"],
                 },
@@ -361,8 +361,8 @@ public sealed partial class VolumeBackupTests : IAsyncLifetime, IEventRecorder
                     ClaimRef = new()
                     {
                         Namespace = "default",
-                        Name = "data",
-                        Uid = "claim",
+                        Name = "data" + suffix,
+                        Uid = "claim" + suffix,
                     },
                     Csi = new()
                     {
