@@ -3,11 +3,14 @@ namespace Trireme.Api;
 /// <summary>The annotations that control application failover.</summary>
 public static class FailoverAnnotations
 {
-    /// <summary>On the Namespace kube-system: "true" replaces the stateless pods of a failed node at once.</summary>
-    public const string ClusterFastFailover = "trireme.dev/cluster-fast-failover";
+    /// <summary>On a pod or its namespace: "false" opts out of connection draining.</summary>
+    public const string ConnectionDraining = "trireme.dev/connection-draining";
 
-    /// <summary>On the Namespace kube-system: "true" moves replicas apart that share a node or zone.</summary>
-    public const string ClusterRebalancing = "trireme.dev/cluster-rebalancing";
+    /// <summary>On a Deployment or its namespace: "true" rolls a bad release back.</summary>
+    public const string AutoRollback = "trireme.dev/auto-rollback";
+
+    /// <summary>The reason of the ingress's event about a pod of a release that fails more requests than the last.</summary>
+    public const string ReleaseFailing = "ReleaseFailing";
 
     /// <summary>On a workload, its pods or its namespace: "false" opts out of rebalancing.</summary>
     public const string Rebalance = "trireme.dev/rebalance";

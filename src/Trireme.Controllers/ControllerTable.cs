@@ -86,6 +86,7 @@ public static class ControllerTable
         ("cluster-dns-autoscaler-controller", c => new ClusterDnsController(c)),
         (DnsSpread, c => IsEnabled(c.Options.Controllers, Rebalancing) ? null : new RebalancingController(c) { MovesOtherWorkloads = false }),
         (Rebalancing, c => new RebalancingController(c) { MovesClusterDns = IsEnabled(c.Options.Controllers, DnsSpread) }),
+        ("surge-drain-controller", c => new SurgeDrainController(c)),
         ("outage-controller", c => c.Options is { RecordsOutages: true, LeaderElect: true } ? new OutageController(c) : null),
         ("timeline-controller", c => c.Options.RecordsOutages ? new TimelineController(c) : null),
         ("unattended-objects-controller", c => new UnattendedController(c)),

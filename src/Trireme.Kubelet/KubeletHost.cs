@@ -18,6 +18,7 @@ using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Devices;
+using Trireme.Kubelet.Draining;
 using Trireme.Kubelet.Eviction;
 using Trireme.Kubelet.Fencing;
 using Trireme.Kubelet.HealthChecks;
@@ -188,12 +189,14 @@ public static class KubeletHost
             CurrentAllocatable = node.Allocatable,
         };
         var resizes = new PodResizes(admission, allocations, events, time);
+        var services = informers.For<Api.Models.Core.V1.Service>().Indexer;
         var syncer = new PodSyncer(
             cri, podRuntime, volumes, admission, resizes, new ContainerResizer(cri, cgroups, configs), probes,
             statuses, cgroups, objects, paths, () => node.HostIPs, () => monitor.NetworkProblem, events, time,
             loggers.CreateLogger<PodSyncer>())
         {
             Devices = devices,
+            Drain = new(client, services.List, name => namespaces?.Get(null, name)?.Metadata, pod => new PodTraffic(() => cgroups.ProcessesOf(pod.Uid())), time),
             HasSandboxImage = () => monitor.HasSandboxImage,
         };
         await using var workers = new PodWorkers(syncer, time, options.SyncFrequency, random, loggers.CreateLogger<PodWorkers>());

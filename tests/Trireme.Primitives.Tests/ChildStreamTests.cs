@@ -48,5 +48,7 @@ public class ChildStreamTests
     }
 
     private static IAsyncEnumerable<ReadOnlyMemory<byte>> Blocks() =>
-        AsyncEnumerable.Range(0, 256).Select(value => new ReadOnlyMemory<byte>([.. Enumerable.Repeat((byte)value, 4096)]));
+        AsyncEnumerable
+            .Range(0, 256)
+            .Select(value => new ReadOnlyMemory<byte>([.. Enumerable.Repeat((byte)value, 4096)]));
 }

@@ -27,6 +27,7 @@ replace-coredns    20 lab busybox coredns | CoreDNS replaces the built-in DNS
 replace-crun       20 lab busybox crun | crun serves a RuntimeClass, and a bad containerd drop-in is refused
 replace-kube-proxy 20 lab busybox kube-proxy | kube-proxy replaces the Service proxy
 replace-traefik    20 lab busybox traefik | Traefik replaces the built-in ingress
+rollouts           30 lab curl python3 | Rollouts and drains fail no request, and bad releases roll back
 settings           30 lab | Settings survive bad flags, a lockout, a power cut, a restore and a join
 settings-upgrade   75 lab dotnet git | Settings work after an upgrade from a release that has none, and after a rollback
 settings-address   30 lab curl | The virtual IP changes under a client, rolls back, and reaches a server that was off
@@ -63,6 +64,7 @@ run_replace-coredns() { "$system/replacements-test" "$binary" "$lab" coredns; }
 run_replace-crun() { "$system/replacements-test" "$binary" "$lab" crun; }
 run_replace-kube-proxy() { "$system/replacements-test" "$binary" "$lab" kube-proxy; }
 run_replace-traefik() { "$system/replacements-test" "$binary" "$lab" traefik; }
+run_rollouts() { "$system/rollouts-test" "$binary" "$lab"; }
 run_settings() { "$system/settings-test" "$binary" "$lab" single; }
 run_settings-upgrade() { old=$(binary_of b074c2c3); "$system/settings-test" "$binary" "$lab" upgrade "$old"; }
 run_settings-address() { "$system/settings-test" "$binary" "$lab" virtual-ip; }

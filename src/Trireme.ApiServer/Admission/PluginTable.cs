@@ -42,6 +42,7 @@ internal static class PluginTable
             new RouteWarnings(reader),
             new DnsSettingsValidator(reader),
             new CordonWarning(reader, time),
+            new SurgeClaimWarning(reader),
             new PodSecurityAdmission(lookup, reader),
             new CertificateAdmission(),
             new RbacEscalation(lookup, reader),

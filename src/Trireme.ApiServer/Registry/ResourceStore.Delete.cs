@@ -61,6 +61,29 @@ internal sealed partial class ResourceStore
         }
     }
 
+    /// <summary>Notes on an object why its deletion was refused, unless it has changed since. The server writes this, so admission is not asked.</summary>
+    public async Task TryAnnotateAsync(WriteRequest request, ApiDocument seen, string key, string value)
+    {
+        var path = request.Resource.Stored.Key(request.Namespace, seen.Metadata.Name!);
+        try
+        {
+            if ((await store.GetAsync(path, null, request.Cancelled)).Entry is not { } entry
+                || await ReadAsync(request, entry) is var obj && obj.Metadata.ResourceVersion != seen.Metadata.ResourceVersion)
+            {
+                return;
+            }
+
+            obj.Metadata.SetAnnotation(key, value);
+            var changes = new ChangeSet(root);
+            changes.Update(entry.Key, await request.Resource.ToStoredAsync(obj, request.Cancelled), entry.ModRevision);
+            await commits.CommitAsync(request, changes);
+        }
+        catch (StoreUnavailableException)
+        {
+            // The client repeats its request.
+        }
+    }
+
     /// <summary>Deletes an object that nobody can read, so that neither finalizers nor preconditions nor admission can be asked.</summary>
     /// <exception cref="ApiStatusException">The user may not, there is none, or it can be read.</exception>
     private async Task<ApiDocument> DeleteUnreadableAsync(WriteRequest request, string name)

@@ -77,6 +77,13 @@ internal sealed class FailoverModel(ClusterModel cluster)
     public bool HasMirroredImages(Workload workload) =>
         workload.Serving.Count > 0 && workload.Serving.All(pod => MirroredNodes.Contains(pod.Spec?.NodeName));
 
+    /// <summary>Whether a drain adds a pod before it evicts one.</summary>
+    public bool SurgesInDrains(Workload workload) =>
+        IsSupported
+        && FailoverSwitch.SurgeDrains.IsOn(Settings?.Metadata)
+        && (workload.Object as Deployment)?.Spec?.Strategy?.RollingUpdate?.MaxSurge?.Scaled(1, roundUp: true) > 0
+        && Is(workload, FailoverClass.Stateless);
+
     public bool IsSelfFenced(Workload workload) => IsSupported && Is(workload, FailoverClass.Fenced);
 
     /// <summary>Whether only the cluster's switch keeps a workload from failing over at once.</summary>

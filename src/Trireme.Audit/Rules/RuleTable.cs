@@ -34,7 +34,7 @@ public static class RuleTable
         new QuotaFullRule(), new ServiceEndpointsRule(), new RolloutDowntimeRule(), new ProbeMissingRule(), new ProbeIdenticalRule(), new ProbePortRule(), new AutoscalerMinimumRule(),
         new AutoscalerIdleRule(), new BudgetMissingRule(), new BudgetBlocksRule(), new BudgetIdleRule(), new BudgetOverlapRule(), new BudgetUnhealthyPodsRule(),
         new MajorityTogetherRule(), new RolloutStuckRule(), new ReplicasDownRule(), new SpreadBlocksRule(), new IngressBackendRule(), new RouteRestrictionRule(),
-        new RouteAnnotationRule(), new ZonePinnedRule(), new VolumeSharedRule(), new VolumeEphemeralRule(),
+        new RouteAnnotationRule(), new ZonePinnedRule(), new VolumeSharedRule(), new VolumeEphemeralRule(), new RolloutTwoWritersRule(),
 
         // Trireme's failover
         new FailoverDisabledRule(), new SingleWriterUnfencedRule(), new FailoverAnnotationRule(),

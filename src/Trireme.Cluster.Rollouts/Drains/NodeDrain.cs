@@ -90,11 +90,13 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
     internal async Task<List<string>> PreviewAsync(string node, CancellationToken cancellationToken)
     {
         List<string> refusals = [];
+        var settings = await client.FindAsync<Namespace>(null, FailoverSwitches.NamespaceName, cancellationToken);
         foreach (var pod in await ListEvictableAsync(node, cancellationToken))
         {
             if (await TryEvictAsync(pod, isDryRun: true, cancellationToken) is { } refusal)
             {
-                refusals.Add(refusal);
+                var surges = FailoverSwitch.SurgeDrains.IsOn(settings?.Metadata) && DrainMark.AppliesTo(pod);
+                refusals.Add(surges ? $"{refusal}, unless its replacement can start first" : refusal);
             }
         }
 

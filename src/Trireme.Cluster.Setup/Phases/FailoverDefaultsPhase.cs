@@ -1,4 +1,3 @@
-using Trireme.Api;
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
@@ -7,7 +6,7 @@ using Trireme.Cluster.Manifests;
 
 namespace Trireme.Cluster.Phases;
 
-/// <summary>Turns on fast failover and rebalancing in a new cluster. An existing cluster keeps its settings.</summary>
+/// <summary>Turns on each <see cref="FailoverSwitch"/> in a new cluster. An existing cluster keeps its settings.</summary>
 /// <remarks>
 /// A cluster is new until a kubelet or controller manager has run. This phase comes before either starts, so an
 /// interrupted init has set the switches or still finds a new cluster.
@@ -17,7 +16,7 @@ internal static class FailoverDefaultsPhase
     public static Phase Create() =>
         new(
             "failover-defaults",
-            "a new cluster has fast failover and rebalancing",
+            "a new cluster has the failover settings turned on",
             _ => [$"annotate Namespace {FailoverSwitches.NamespaceName}, if the cluster is new"],
             (context, stop) =>
                 ApiRetry.RunAsync(token => ApplyAsync(context.Admin().Confirmed(), token), context.Time, stop)
@@ -34,8 +33,11 @@ internal static class FailoverDefaultsPhase
 
         var holder = await client.GetAsync<Namespace>(null, FailoverSwitches.NamespaceName, cancellationToken);
         var annotations = holder.Metadata.Annotations ??= [];
-        annotations.TryAdd(FailoverAnnotations.ClusterFastFailover, "true");
-        annotations.TryAdd(FailoverAnnotations.ClusterRebalancing, "true");
+        foreach (var setting in FailoverSwitch.All)
+        {
+            annotations.TryAdd(setting.Annotation, "true");
+        }
+
         await client.UpdateAsync(holder, cancellationToken);
     }
 }

@@ -6,6 +6,7 @@ using Trireme.Audit.Machines;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
+using Trireme.Component.Kernel;
 using Trireme.Component.Lifetime;
 using Trireme.Primitives;
 

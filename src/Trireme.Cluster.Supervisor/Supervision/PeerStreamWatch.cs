@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Cluster.Disruptions;
+using Trireme.Component.Kernel;
 using Trireme.Component.Lifetime;
 
 namespace Trireme.Cluster.Supervision;

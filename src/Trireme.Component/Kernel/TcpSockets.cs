@@ -3,7 +3,7 @@ using System.Net;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 
-namespace Trireme.Cluster.Supervision;
+namespace Trireme.Component.Kernel;
 
 /// <summary>An established TCP connection.</summary>
 /// <param name="Own">The local end.</param>
@@ -11,16 +11,17 @@ namespace Trireme.Cluster.Supervision;
 /// <param name="Silence">The time since it last received data.</param>
 /// <param name="SegmentsIn">Segments with data that it has received.</param>
 /// <param name="SegmentsOut">Segments with data that it has sent.</param>
-internal sealed record TcpConnection(
-    IPEndPoint Own,
-    IPEndPoint Peer,
-    TimeSpan Silence,
-    long SegmentsIn,
-    long SegmentsOut
-);
+public sealed record TcpConnection(IPEndPoint Own, IPEndPoint Peer, TimeSpan Silence, long SegmentsIn, long SegmentsOut)
+{
+    /// <summary>The time since it last sent data.</summary>
+    public TimeSpan SinceSent { get; init; }
+
+    /// <summary>Whether it has received data since it last sent any, or has data left to send.</summary>
+    public bool OwesAnswer { get; init; }
+}
 
 /// <summary>Lists the TCP sockets of this network namespace through sock_diag(7), as <c>ss</c> does.</summary>
-internal static partial class TcpSockets
+public static partial class TcpSockets
 {
     // From linux/netlink.h, sock_diag.h and inet_diag.h.
     private const int AfNetlink = 16;
@@ -41,9 +42,11 @@ internal static partial class TcpSockets
     private const int OwnAddress = 8;
     private const int PeerAddress = 24;
     private const int ReceiveQueue = 56;
+    private const int SendQueue = 60;
     private const int Attributes = 72;
 
     // Offsets in struct tcp_info.
+    private const int LastDataSent = 44;
     private const int LastDataReceived = 52;
     private const int DataSegmentsIn = 152;
     private const int DataSegmentsOut = 156;
@@ -56,6 +59,21 @@ internal static partial class TcpSockets
                 .OfType<TcpConnection>()
                 .Where(connection => connection.Peer.Port == port),
         ];
+
+    /// <summary>The connections that clients have opened to any listening port.</summary>
+    public static List<TcpConnection> Inbound()
+    {
+        var ports = Dump(Listening, ownPort: 0, peerPort: 0)
+            .Select(listener => (int)BinaryPrimitives.ReadUInt16BigEndian(listener.AsSpan(OwnPort)))
+            .ToHashSet();
+        return
+        [
+            .. Dump(Established, ownPort: 0, peerPort: 0)
+                .Select(ToConnection)
+                .OfType<TcpConnection>()
+                .Where(connection => ports.Contains(connection.Own.Port)),
+        ];
+    }
 
     /// <summary>Whether something listens at a port and has accepted every connection.</summary>
     public static bool HasAcceptedAll(int port) =>
@@ -70,13 +88,22 @@ internal static partial class TcpSockets
             var info = message.AsSpan(at + 4, length - 4);
             if (BitConverter.ToUInt16(message, at + 2) == InfoAttribute && info.Length >= DataSegmentsOut + 4)
             {
+                var silence = BitConverter.ToUInt32(info[LastDataReceived..]);
+                var received = BitConverter.ToUInt32(info[DataSegmentsIn..]);
+                var sent = BitConverter.ToUInt32(info[DataSegmentsOut..]);
+                var sinceSent = BitConverter.ToUInt32(info[LastDataSent..]);
+                var isUnanswered = received > 0 && (sent == 0 || sinceSent > silence);
                 return new(
                     EndPointAt(OwnAddress, OwnPort),
                     EndPointAt(PeerAddress, PeerPort),
-                    TimeSpan.FromMilliseconds(BitConverter.ToUInt32(info[LastDataReceived..])),
-                    BitConverter.ToUInt32(info[DataSegmentsIn..]),
-                    BitConverter.ToUInt32(info[DataSegmentsOut..])
-                );
+                    TimeSpan.FromMilliseconds(silence),
+                    received,
+                    sent
+                )
+                {
+                    SinceSent = TimeSpan.FromMilliseconds(sinceSent),
+                    OwesAnswer = isUnanswered || BitConverter.ToUInt32(message, SendQueue) > 0,
+                };
             }
 
             at += Align(length);

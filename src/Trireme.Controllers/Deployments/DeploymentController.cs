@@ -13,11 +13,14 @@ namespace Trireme.Controllers.Deployments;
 /// <remarks>What happens to one Deployment in one pass is <see cref="DeploymentSync"/>; here is when it happens.</remarks>
 internal sealed class DeploymentController : Controller
 {
+    private static readonly TimeSpan s_watchInterval = TimeSpan.FromSeconds(2);
+
     private readonly ISharedInformer<Deployment> _deployments;
     private readonly ISharedInformer<ReplicaSet> _replicaSets;
     private readonly ISharedInformer<Pod> _pods;
     private readonly ControllerRefManager _refs;
     private readonly IEventRecorder _events;
+    private readonly ReleaseGuard _guard;
 
     public DeploymentController(ControllerContext context)
         : base("deployment-controller", context, context.Options.Workers("deployment", 5))
@@ -44,6 +47,14 @@ internal sealed class DeploymentController : Controller
 
         // Recreate waits for the last old pod to be gone, of which the ReplicaSet says nothing.
         _pods.AddEventHandler(new ResourceEventHandler<Pod>(OnUpdate: (_, now) => EnqueueRecreate(now), OnDelete: EnqueueRecreate));
+        _guard = new ReleaseGuard(context, _events);
+        context.Informers.For<Namespace>().AddEventHandler(new ResourceEventHandler<Namespace>(OnUpdate: (old, now) =>
+        {
+            if (ReleaseGuard.ChoiceOf(old.Metadata) != ReleaseGuard.ChoiceOf(now.Metadata))
+            {
+                _deployments.Indexer.List(now.Metadata.Name!).ToList().ForEach(Enqueue);
+            }
+        }));
     }
 
     internal override async Task<ReconcileResult> ReconcileAsync(NamespacedName key, CancellationToken cancellationToken)
@@ -62,8 +73,9 @@ internal sealed class DeploymentController : Controller
         }
 
         var replicaSets = await _refs.ClaimAsync(deployment, selector, _replicaSets.Indexer, cancellationToken);
-        var sync = new DeploymentSync(Client, _events, Time, deployment, replicaSets, PodsOf);
-        return await sync.RunAsync(cancellationToken);
+        var fallback = deployment.Metadata.DeletionTimestamp is null ? await _guard.ReviewAsync(deployment, replicaSets, cancellationToken) : null;
+        var sync = new DeploymentSync(Client, _events, Time, deployment, replicaSets, PodsOf) { Fallback = fallback };
+        return (await sync.RunAsync(cancellationToken)).Or(fallback is { Verdict: null } && !deployment.Spec.Paused ? s_watchInterval : null);
     }
 
     private IReadOnlyCollection<Pod> PodsOf(ReplicaSet replicaSet) => _pods.Indexer.ByIndex(ControllerRefManager.ControllerIndex, replicaSet.Metadata.Uid!);

@@ -21,6 +21,11 @@ internal sealed class DeploymentSync(
     private ReplicaSet? _new;
     private List<ReplicaSet> _old = [];
 
+    // The ReplicaSet of the template while the fallback runs as the new one.
+    private string? _failedUid;
+
+    public Fallback? Fallback { get; init; }
+
     private IReadOnlyList<ReplicaSet> All => _new is null ? _old : [_new, .. _old];
 
     private DateTimeOffset Now => time.GetUtcNow();
@@ -31,11 +36,12 @@ internal sealed class DeploymentSync(
         if (_deployment.Metadata.DeletionTimestamp is not null)
         {
             await FindReplicaSetsAsync(create: false, cancellationToken);
-            await WriteStatusAsync(DeploymentConditions.Measure(_deployment, All, _new, Now), cancellationToken);
+            await WriteStatusAsync(Measure(), cancellationToken);
             return ReconcileResult.Done;
         }
 
         // 2.
+        await NoteEndOfRollbackAsync(cancellationToken);
         await NotePauseAsync(cancellationToken);
 
         // 3.
@@ -48,7 +54,7 @@ internal sealed class DeploymentSync(
                 await CleanUpAsync(cancellationToken);
             }
 
-            await WriteStatusAsync(DeploymentConditions.Measure(_deployment, All, _new, Now), cancellationToken);
+            await WriteStatusAsync(Measure(), cancellationToken);
             return ReconcileResult.Done;
         }
 
@@ -62,10 +68,24 @@ internal sealed class DeploymentSync(
         }
 
         // 6.
-        var status = DeploymentConditions.Measure(_deployment, All, _new, Now);
-        var lookAgain = DeploymentConditions.JudgeProgress(_deployment, status, _new, All, Now);
+        var status = Measure();
+        var lookAgain = _failedUid is not null ? null : DeploymentConditions.JudgeProgress(_deployment, status, _new, All, Now);
         await WriteStatusAsync(status, cancellationToken);
         return ReconcileResult.Done.Or(lookAgain);
+    }
+
+    /// <summary>A rollback counts as an exceeded deadline, which is the only failure that kubectl, Helm and GitOps tools know.</summary>
+    private DeploymentStatus Measure()
+    {
+        var status = DeploymentConditions.Measure(_deployment, All, _old.Find(r => r.Metadata.Uid == _failedUid) ?? _new, Now);
+        var wasRolledBack = DeploymentConditions.Find(status, Fallback.RolledBack) is not null;
+        if (_failedUid is not null && (!wasRolledBack || DeploymentConditions.Find(status, DeploymentConditionType.Progressing)?.Message != Fallback!.Message))
+        {
+            DeploymentConditions.Replace(status, DeploymentConditionType.Progressing, "False", DeploymentConditions.TimedOut, Fallback!.Message, Now);
+            DeploymentConditions.Replace(status, Fallback.RolledBack, "True", Fallback.Verdict!.Reason, Fallback.Message, Now);
+        }
+
+        return status;
     }
 
     /// <summary>Step of a rolling update: grow the new as far as the surge allows, else shrink the old as far as availability allows.</summary>
@@ -250,6 +270,12 @@ internal sealed class DeploymentSync(
             {
                 await NoteProgressAsync("True", "FoundNewReplicaSet", $"Found new replica set \"{_new.Metadata.Name}\"", cancellationToken);
             }
+
+            if (Fallback is { Verdict: not null } && _old.Find(r => r.Metadata.Uid == Fallback.Uid) is { } fallback)
+            {
+                _failedUid = _new.Metadata.Uid;
+                (_new, _old) = (fallback, [.. _old.Where(r => r != fallback), _new]);
+            }
         }
         else if (create)
         {
@@ -318,7 +344,7 @@ internal sealed class DeploymentSync(
             return;
         }
 
-        var alive = _old.Where(r => r.Metadata.DeletionTimestamp is null).OrderBy(ReplicaSetRevisions.Of).ToList();
+        var alive = _old.Where(r => r.Metadata.DeletionTimestamp is null && r.Metadata.Uid != Fallback?.Uid && r.Metadata.Uid != _failedUid).OrderBy(ReplicaSetRevisions.Of).ToList();
         foreach (var old in alive.Take(Math.Max(0, alive.Count - limit)))
         {
             // One that has pods, or of whose state we know too little, is kept.
@@ -326,6 +352,17 @@ internal sealed class DeploymentSync(
             {
                 await client.DeleteAsync<ReplicaSet>(old.Metadata.Namespace, old.Metadata.Name!, new DeleteRequest(PreconditionUid: old.Metadata.Uid), cancellationToken);
             }
+        }
+    }
+
+    private async Task NoteEndOfRollbackAsync(CancellationToken cancellationToken)
+    {
+        if (Fallback?.Verdict is null && DeploymentConditions.Find(_deployment.Status, Fallback.RolledBack) is not null)
+        {
+            var changed = _deployment.Status!.Clone();
+            DeploymentConditions.Remove(changed, Fallback.RolledBack);
+            DeploymentConditions.Replace(changed, DeploymentConditionType.Progressing, "True", "ReplicaSetUpdated", "The rollback has ended.", Now);
+            await WriteStatusAsync(changed, cancellationToken);
         }
     }
 

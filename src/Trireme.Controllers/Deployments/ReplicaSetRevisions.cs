@@ -27,6 +27,7 @@ internal static class ReplicaSetRevisions
     private static readonly HashSet<string> s_notCopied =
     [
         WellKnownAnnotations.LastApplied, Revision, RevisionHistory, DesiredReplicas, MaxReplicas, "deprecated.deployment.rollback.to",
+        FallbackMark.Annotation,
     ];
 
     public static long Of(IKubernetesObject obj) =>

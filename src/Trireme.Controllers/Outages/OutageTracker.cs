@@ -118,7 +118,7 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
             var age = _updatedAt is null ? time.GetUtcNow() - symptom.Since : null;
             _histories[key] = new(
                 symptom,
-                TimeSpan.FromTicks(Math.Clamp(age?.Ticks ?? 0, 0, (symptom.Delay - s_minWatched).Ticks))
+                TimeSpan.FromTicks(Math.Clamp(age?.Ticks ?? 0, 0, Math.Max(0, (symptom.Delay - s_minWatched).Ticks)))
             );
         }
 

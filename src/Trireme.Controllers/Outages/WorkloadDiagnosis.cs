@@ -68,15 +68,22 @@ internal sealed class WorkloadDiagnosis
         var pods = TroubledPods();
         var blocked =
             from workload in TroubledWorkloads()
-            where !pods[workload.Subject].Any(pod => pod.IsActive() || IsInGracePeriod(pod))
+            where !workload.IsRolledBack && !pods[workload.Subject].Any(pod => pod.IsActive() || IsInGracePeriod(pod))
             select new Symptom(workload.Subject, CauseOf(workload), OutageKind.RolloutStuck)
             {
                 // Any progress starts the delay again.
                 Instance = $"{workload.ObservedGeneration}/{workload.Updated}/{workload.Ready}",
                 IsExpected = workload.Failure is null && pods.Contains(workload.Subject),
             }.WithDelayOfAtLeast(TimeSpan.FromSeconds(2L * workload.MinReadySeconds));
-        return pods.SelectMany(group => group.Select(pod => SymptomOf(pod, group.Key)))
-            .OfType<Symptom>()
+        var rolledBack =
+            from workload in TroubledWorkloads()
+            where workload.IsRolledBack
+            select new Symptom(workload.Subject, CauseOf(workload), OutageKind.RolloutStuck)
+            {
+                Delay = TimeSpan.FromSeconds(5),
+            };
+        return rolledBack
+            .Concat(pods.SelectMany(group => group.Select(pod => SymptomOf(pod, group.Key))).OfType<Symptom>())
             .Concat(blocked);
     }
 

@@ -23,16 +23,15 @@ internal sealed record WorkloadState(Subject Subject, ObjectMeta Metadata, PodSp
     /// <summary>Why its controller cannot go on, if it says so.</summary>
     public string? Failure { get; init; }
 
+    public bool IsRolledBack { get; init; }
+
     public bool IsTroubled =>
         Metadata.DeletionTimestamp is null && Desired > 0 && (Ready < Desired || Failure is not null || IsUnprocessed);
 
     public bool IsUnprocessed => ObservedGeneration < Metadata.Generation;
 
     /// <summary>How long its probes allow a container to start.</summary>
-    public TimeSpan StartupTime =>
-        TimeSpan.FromSeconds(
-            Math.Min((Template?.Containers ?? []).Select(StartupSeconds).DefaultIfEmpty().Max(), 3600)
-        );
+    public TimeSpan StartupTime => ProbeTimes.Startup(Template);
 
     public static WorkloadState Of(Deployment deployment) =>
         new(Subject.Of(deployment), deployment.Metadata, deployment.Spec?.Template?.Spec)
@@ -42,6 +41,7 @@ internal sealed record WorkloadState(Subject Subject, ObjectMeta Metadata, PodSp
             Ready = deployment.Status?.ReadyReplicas ?? 0,
             Updated = deployment.Status?.UpdatedReplicas ?? 0,
             ObservedGeneration = deployment.Status?.ObservedGeneration ?? 0,
+            IsRolledBack = DeploymentConditions.Find(deployment.Status, Fallback.RolledBack) is not null,
             Failure = (
                 DeploymentConditions.Find(deployment.Status, DeploymentConditionType.ReplicaFailure)
                 ?? deployment.Status?.Conditions?.Find(condition => condition.Reason == DeploymentConditions.TimedOut)
@@ -68,12 +68,4 @@ internal sealed record WorkloadState(Subject Subject, ObjectMeta Metadata, PodSp
             Updated = set.Status?.UpdatedNumberScheduled ?? 0,
             ObservedGeneration = set.Status?.ObservedGeneration ?? 0,
         };
-
-    private static long StartupSeconds(Container container)
-    {
-        var probe = container.StartupProbe;
-        var startup = probe?.InitialDelaySeconds + ((long?)probe?.PeriodSeconds * probe?.FailureThreshold);
-        var readiness = container.ReadinessProbe?.InitialDelaySeconds + (long?)container.ReadinessProbe?.PeriodSeconds;
-        return (startup ?? 0) + (readiness ?? 0);
-    }
 }

@@ -1,7 +1,9 @@
 using Trireme.Api.Disruption;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Models.Policy.V1;
+using Trireme.Client;
 using Trireme.Client.Informers;
 using Trireme.Controllers.Deployments;
 using Trireme.Controllers.ReplicaSets;
@@ -49,12 +51,13 @@ internal sealed class ClusterView
     public static bool IsSurge(Pod pod) =>
         SurgePod.ReplacedUid(pod) is not null && pod.Metadata.DeletionTimestamp is null;
 
-    /// <summary>The pods of unfinished moves. An annotation that was copied into a template starts none.</summary>
+    /// <summary>The pods of unfinished moves, except those of drains. An annotation that was copied into a template starts none.</summary>
     public List<Pod> Surges() =>
         [
             .. _surges()
                 .Where(pod =>
-                    OwnerReferences.OwnerOf(pod, _replicaSets) is { } owner
+                    DrainMark.Of(pod)?.State != DrainState.Replacement
+                    && OwnerReferences.OwnerOf(pod, _replicaSets) is { } owner
                     && owner.Spec?.Template?.Metadata?.Annotations?.ContainsKey(SurgePod.ReplacesAnnotation) != true
                 ),
         ];
@@ -72,6 +75,21 @@ internal sealed class ClusterView
         && OwnerReferences.IsControlledBy(replicaSet, deployment)
             ? deployment
             : null;
+
+    public ReplicaSet? ReplicaSetOf(NamespacedName name) => _replicaSets.Get(name.Namespace, name.Name);
+
+    public ObjectMeta? NamespaceOf(string name) => _namespaces.Get(null, name)?.Metadata;
+
+    public List<PodDisruptionBudget> BudgetsOf(Pod pod) =>
+        [
+            .. _budgets
+                .List(pod.Metadata.Namespace!)
+                .Where(budget => DisruptionBudgets.Selects(budget, pod.Metadata.Labels)),
+        ];
+
+    /// <summary>Including those that have ended or terminate.</summary>
+    public List<Pod> PodsOf(ReplicaSet owner) =>
+        [.. _pods.ByIndex(ControllerRefManager.ControllerIndex, owner.Metadata.Uid!)];
 
     public Node? NodeOf(Pod pod) => Nodes.Get(null, pod.Spec?.NodeName ?? "");
 
@@ -101,11 +119,10 @@ internal sealed class ClusterView
 
         var pods = SurgeReplicas.Counted(ActivePods(replicaSet.Metadata.Uid!));
         var podsByNode = pods.ToLookup(pod => pod.Spec?.NodeName);
-        var budgets = _budgets.List(podNamespace.Name!);
         var replicas = new List<Replica>();
         foreach (var pod in pods)
         {
-            if (!pod.IsReady() || NodeOf(pod) is not { } node || !node.IsReady())
+            if (!pod.IsReady() || DrainMark.Of(pod) is not null || NodeOf(pod) is not { } node || !node.IsReady())
             {
                 return null;
             }
@@ -113,9 +130,7 @@ internal sealed class ClusterView
             var isLastOnNode = podsByNode[node.Metadata.Name].Count() == 1;
             var mayMove =
                 PodPolicy.MayMove(pod, deployment, podNamespace)
-                && PodPolicy.BudgetsAllow([
-                    .. budgets.Where(budget => DisruptionBudgets.Selects(budget, pod.Metadata.Labels)),
-                ])
+                && PodPolicy.BudgetsAllow(BudgetsOf(pod))
                 && !(isLastOnNode && IsWantedOnItsNode(pod));
             replicas.Add(new Replica(pod, node, mayMove));
         }

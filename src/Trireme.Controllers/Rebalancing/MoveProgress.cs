@@ -1,3 +1,4 @@
+using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Primitives;
 
@@ -10,11 +11,23 @@ internal static class MoveProgress
     private const int MinReadySeconds = 3;
 
     private static readonly TimeSpan s_scheduleTimeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan s_evictionTimeout = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan s_pullTimeout = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_maxTimeout = TimeSpan.FromMinutes(10);
 
-    public static bool IsAvailable(Pod surge, Workload workload, DateTimeOffset now) =>
-        surge.IsAvailable(Math.Max(workload.MinReadySeconds, MinReadySeconds), now);
+    public static bool IsAvailable(Pod surge, Deployment deployment, DateTimeOffset now) =>
+        surge.IsAvailable(Math.Max(deployment.Spec!.MinReadySeconds, MinReadySeconds), now);
+
+    /// <summary>Whether a refused eviction is final. A budget needs a moment to count the surge pod.</summary>
+    public static bool IsEvictionOverdue(Pod surge, Deployment deployment, DateTimeOffset now) =>
+        IsAvailable(surge, deployment, now - s_evictionTimeout);
+
+    /// <summary>The scheduler's refusal of a surge pod, or null. One that preempts others is about to fit.</summary>
+    public static PodCondition? Misfit(Pod surge) =>
+        surge.Condition("PodScheduled") is { Status: "False", Reason: "Unschedulable" } refusal
+        && string.IsNullOrEmpty(surge.Status?.NominatedNodeName)
+            ? refusal
+            : null;
 
     /// <summary>Why the move must be undone, or null while it may continue.</summary>
     /// <param name="surge">The new pod.</param>
@@ -35,7 +48,7 @@ internal static class MoveProgress
         var age = now - surge.Metadata.CreationTimestamp;
         if (string.IsNullOrEmpty(surge.Spec?.NodeName))
         {
-            if (surge.Condition("PodScheduled") is { Status: "False", Reason: "Unschedulable" } refusal)
+            if (Misfit(surge) is { } refusal)
             {
                 return $"the new pod does not fit: {refusal.Message}";
             }
@@ -58,7 +71,7 @@ internal static class MoveProgress
             return "the new pod failed";
         }
 
-        var isOverdue = age > StartTimeout(workload, attempts) && !IsAvailable(surge, workload, now);
+        var isOverdue = age > StartTimeout(workload, attempts) && !IsAvailable(surge, workload.Deployment, now);
         return isOverdue ? "the new pod did not become available" : null;
     }
 

@@ -36,13 +36,12 @@ internal static class PodPolicy
 
     /// <summary>Whether the budgets that select a pod will allow its eviction once an extra pod is ready.</summary>
     public static bool BudgetsAllow(IReadOnlyList<PodDisruptionBudget> budgets) =>
-        budgets switch
-        {
-            [] => true,
-            [{ Spec: { } spec, Status: { } status }] => !ForbidsEvictions(spec)
-                && status.CurrentHealthy >= status.DesiredHealthy,
-            _ => false, // The Eviction API refuses a pod with several budgets.
-        };
+        BudgetsCanAllow(budgets)
+        && budgets.All(budget => budget.Status is { } status && status.CurrentHealthy >= status.DesiredHealthy);
+
+    /// <summary>Whether they could, if all other pods were ready. The Eviction API refuses a pod with several.</summary>
+    public static bool BudgetsCanAllow(IReadOnlyList<PodDisruptionBudget> budgets) =>
+        budgets is [] || (budgets is [{ Spec: { } spec }] && !ForbidsEvictions(spec));
 
     /// <summary>Whether the affinity of <paramref name="neighbor"/> may be asking for this pod.</summary>
     public static bool IsWantedBy(Pod pod, Pod neighbor) =>

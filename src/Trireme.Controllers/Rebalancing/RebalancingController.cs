@@ -21,7 +21,6 @@ internal sealed class RebalancingController : Controller
     private static readonly NamespacedName s_cluster = new("", "cluster");
     private static readonly TimeSpan s_scanInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_moveInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan s_evictionTimeout = TimeSpan.FromSeconds(20);
 
     private readonly ClusterView _cluster;
     private readonly MoveWriter _writer;
@@ -184,14 +183,8 @@ internal sealed class RebalancingController : Controller
                 ? await AdvanceAsync(surge, original, deployment, cancellationToken)
                 : "rebalancing is disabled or paused";
 
-        // The cache may lag behind an eviction, after which the surge pod is needed.
-        if (
-            failure is not null
-            && (await _writer.ReadAsync(original, cancellationToken))?.IsActive() == true
-            && await _writer.ReadAsync(surge, cancellationToken) is { Metadata.DeletionTimestamp: null }
-        )
+        if (failure is not null && await _writer.TryUndoAsync(surge, original, cancellationToken))
         {
-            await _writer.DeleteAsync(surge, cancellationToken);
             Abandon(deployment, $"Pod {original.Metadata.Name} stays: {failure}");
         }
     }
@@ -212,41 +205,22 @@ internal sealed class RebalancingController : Controller
         var now = Time.GetUtcNow();
         var target = _cluster.NodeOf(surge) is { } node && _stability.IsHealthy(node) ? node : null;
         var failure = MoveProgress.Failure(surge, target, workload, Attempts(workload), now);
-        if (failure is not null || !MoveProgress.IsAvailable(surge, workload, now))
+        if (failure is not null || !MoveProgress.IsAvailable(surge, deployment, now))
         {
             return failure;
         }
 
-        var current = await _writer.ReadAsync(surge, cancellationToken);
-        if (current?.Metadata.ResourceVersion != surge.Metadata.ResourceVersion)
-        {
-            return null;
-        }
-
-        try
-        {
-            await _writer.EvictAsync(original, cancellationToken);
-            return null;
-        }
-        catch (ApiException error)
-        {
-            // A budget needs a moment to count the surge pod.
-            var isOverdue = MoveProgress.IsAvailable(surge, workload, now - s_evictionTimeout);
-            return isOverdue ? $"its eviction was refused: {error.Message}" : null;
-        }
+        return
+            await _writer.TryEvictAsync(original, surge, cancellationToken) is { } refusal
+            && MoveProgress.IsEvictionOverdue(surge, deployment, now)
+            ? $"its eviction was refused: {refusal.Message}"
+            : null;
     }
 
     private async Task FinishAsync(Pod surge, Deployment? deployment, CancellationToken cancellationToken)
     {
-        if (surge.Spec?.NodeName is not { Length: > 0 } node)
-        {
-            // The original went early. The ReplicaSet's own replacement may use any node, and may preempt.
-            await _writer.DeleteAsync(surge, cancellationToken);
-            return;
-        }
-
-        await _writer.PromoteAsync(surge, cancellationToken);
-        if (deployment is not null && surge.IsReady())
+        var node = surge.Spec?.NodeName;
+        if (await _writer.FinishAsync(surge, cancellationToken) && deployment is not null && surge.IsReady())
         {
             PacingOf(deployment)?.Succeed(deployment.Replicas(), Elapsed);
             Context.Metrics.CountMove("completed");

@@ -11,7 +11,7 @@ internal static class ControllerProjections
     private const string Metadata =
         "name generateName namespace uid resourceVersion generation creationTimestamp deletionTimestamp deletionGracePeriodSeconds labels ownerReferences finalizers";
 
-    private const string ContainerState = "{waiting{reason} terminated{reason exitCode finishedAt}}";
+    private const string ContainerState = "{waiting{reason} running terminated{reason exitCode finishedAt}}";
 
     public static IReadOnlyDictionary<Type, Projection> All { get; } = new Dictionary<Type, Projection>
     {
@@ -21,7 +21,7 @@ internal static class ControllerProjections
               annotations{
                 controller.kubernetes.io/pod-deletion-cost
                 batch.kubernetes.io/job-completion-index batch.kubernetes.io/job-index-failure-count batch.kubernetes.io/job-index-ignored-failure-count
-                {{{{SurgePod.ReplacesAnnotation}}}} {{{{FailoverAnnotations.Rebalance}}}} {{{{FailoverAnnotations.Failover}}}}
+                {{{{SurgePod.ReplacesAnnotation}}}} {{{{DrainMark.Annotation}}}} {{{{FailoverAnnotations.Rebalance}}}} {{{{FailoverAnnotations.Failover}}}}
                 cluster-autoscaler.kubernetes.io/safe-to-evict karpenter.sh/do-not-disrupt descheduler.alpha.kubernetes.io/prefer-no-eviction
               }
             }
@@ -33,7 +33,7 @@ internal static class ControllerProjections
               volumes[]{name persistentVolumeClaim{claimName} hostPath{path} ephemeral image{}}
             }
             status{
-              phase podIP podIPs startTime conditions resourceClaimStatuses extendedResourceClaimStatus
+              phase nominatedNodeName podIP podIPs startTime conditions resourceClaimStatuses extendedResourceClaimStatus
               containerStatuses[]{name restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
               initContainerStatuses[]{name restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
             }

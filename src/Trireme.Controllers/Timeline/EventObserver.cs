@@ -46,6 +46,7 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
         "Evicted",
         "Preempted",
         "Rebalanced",
+        "RolledBack",
         "ReplicaEjected",
         "StorePlaceChanged",
         "StoreMemberGivenUp",

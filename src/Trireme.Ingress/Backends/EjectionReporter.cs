@@ -1,3 +1,5 @@
+using System.Globalization;
+using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
@@ -8,7 +10,7 @@ namespace Trireme.Ingress.Backends;
 
 internal sealed record EjectionNotice(Member Member, ReplicaChange Change);
 
-/// <summary>Publishes ejections as events and metrics.</summary>
+/// <summary>Publishes ejections and failing releases as events and metrics.</summary>
 internal sealed class EjectionReporter(IEventRecorder events, MetricsRegistry metrics)
 {
     private readonly CounterFamily _ejections = metrics.Counter(
@@ -25,17 +27,8 @@ internal sealed class EjectionReporter(IEventRecorder events, MetricsRegistry me
             _ejections.With(hangs ? "timeouts" : "errors").Increment();
         }
 
-        // Always in the Service's namespace: the author of an EndpointSlice can name any other.
         IKubernetesObject regarding = notice.Member.Pod is { } pod
-            ? new Pod
-            {
-                Metadata = new()
-                {
-                    Namespace = service.Namespace,
-                    Name = pod.Name,
-                    Uid = pod.Uid,
-                },
-            }
+            ? PodOf(service, pod)
             : new Service
             {
                 Metadata = new() { Namespace = service.Namespace, Name = service.Name },
@@ -56,4 +49,28 @@ internal sealed class EjectionReporter(IEventRecorder events, MetricsRegistry me
                 break;
         }
     }
+
+    /// <summary>The Deployment controller rolls a release back on this event.</summary>
+    public void Report(NamespacedName service, ReleaseNotice notice) =>
+        events.Event(
+            PodOf(service, notice.Pod),
+            "Warning",
+            FailoverAnnotations.ReleaseFailing,
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{100 * notice.Own.FailureRate:0} % of the requests to Service {service.Name} fail, against {100 * notice.Before.FailureRate:0} % before"
+            )
+        );
+
+    // Always in the Service's namespace: the author of an EndpointSlice can name any other.
+    private static Pod PodOf(NamespacedName service, ObjectReference pod) =>
+        new()
+        {
+            Metadata = new()
+            {
+                Namespace = service.Namespace,
+                Name = pod.Name,
+                Uid = pod.Uid,
+            },
+        };
 }

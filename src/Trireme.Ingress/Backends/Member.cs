@@ -16,6 +16,8 @@ internal sealed class Member(Target target)
 
     public ObjectReference? Pod { get; } = target.Pod;
 
+    public Release? Release { get; set; }
+
     /// <summary>By kind of request; null while there are none.</summary>
     public Tally[]? Results { get; set; }
 

@@ -11,6 +11,7 @@ internal sealed partial class OutlierDetector
     private const float MaxLimitSeconds = 300;
 
     private readonly Dictionary<IProxiedRequest, OpenTry> _open = [];
+    private readonly Dictionary<IProxiedRequest, Member> _overdue = [];
     private readonly float[] _limitSeconds = new float[RequestKind.Count];
     private double _retryBudget = MaxRetryBudget;
     private long _failedSinceServed;
@@ -47,9 +48,18 @@ internal sealed partial class OutlierDetector
         {
             if (!_open.Remove(request, out var open))
             {
+                if (_overdue.Remove(request, out var member))
+                {
+                    _releases.Count(
+                        member,
+                        outcome == Outcome.Abandoned && !request.IsStreaming ? Outcome.Timeout : outcome
+                    );
+                }
+
                 return false;
             }
 
+            _releases.Count(open.Member, outcome);
             var now = Now;
             if (outcome == Outcome.Abandoned)
             {
@@ -109,6 +119,7 @@ internal sealed partial class OutlierDetector
             else if (now - open.Since >= LimitOf(request.Kind))
             {
                 _open.Remove(request);
+                _overdue[request] = open.Member;
                 Settle(request, open, request.IsStreaming ? Outcome.Served : Outcome.Timeout, now);
             }
         }

@@ -12,6 +12,7 @@ internal sealed partial class OutlierDetector(TimeProvider time)
 
     private readonly Lock _lock = new();
     private readonly Evidence _evidence = new();
+    private readonly ReleaseComparison _releases = new();
     private readonly HashSet<Member> _ejectedOrOnProbation = [];
     private readonly long _started = time.GetTimestamp();
     private Dictionary<Target, Member> _members = [];
@@ -37,6 +38,7 @@ internal sealed partial class OutlierDetector(TimeProvider time)
             if (!known.Values.ToHashSet().SetEquals(_members.Values))
             {
                 _ejectedOrOnProbation.IntersectWith(_members.Values);
+                _releases.Set(_members.Values, Now);
                 Regroup();
             }
         }
@@ -56,6 +58,15 @@ internal sealed partial class OutlierDetector(TimeProvider time)
             SettleOverdue(now);
             Readmit(now);
             return EjectOutlier(now) ?? FollowUp(now);
+        }
+    }
+
+    /// <inheritdoc cref="ReleaseNotice"/>
+    public ReleaseNotice? ReviewReleases()
+    {
+        lock (_lock)
+        {
+            return _releases.Review(Now);
         }
     }
 

@@ -57,13 +57,16 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
     /// <summary>The pod that has this address, if its EndpointSlice names one.</summary>
     public ObjectReference? Pod { get; set; }
 
+    /// <summary>Whether its pod terminates. The kubelet would take needless probes for clients, and wait for them.</summary>
+    public bool IsLeaving { get; set; }
+
     /// <summary>Requests that have no answer yet.</summary>
     public int Waiting => Volatile.Read(ref _waiting);
 
     public bool IsHealthy => !_isDown && verdicts.Current.Of(address.Address) != Verdict.Unreachable;
 
     /// <summary>Who answers needs no probe. The others get one the sooner the more depends on them.</summary>
-    public bool IsProbeDue => !_isProbing
+    public bool IsProbeDue => !_isProbing && (!IsLeaving || _isDown || Waiting > 0)
         && time.GetElapsedTime(Volatile.Read(ref _heard)) >= (Waiting > 0 ? s_haste / 2 : _isDown || _sockets.Count > 0 ? s_haste * 2 : s_haste * 20);
 
     public void Begin() => Interlocked.Increment(ref _waiting);

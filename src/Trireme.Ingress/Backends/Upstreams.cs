@@ -161,6 +161,11 @@ internal sealed class Upstreams : IDisposable
                     {
                         reporter.Report(service, notice);
                     }
+
+                    if (upstream.Outliers.ReviewReleases() is { } release)
+                    {
+                        reporter.Report(service, release);
+                    }
                 }
             }
         }
@@ -186,9 +191,10 @@ internal sealed class Upstreams : IDisposable
 
     private Target Make(IPEndPoint address) => new(address, _dial(address), Verdicts, _time);
 
-    private Target TargetAt(IPEndPoint address, ObjectReference? pod)
+    private Target TargetAt(IPEndPoint address, ObjectReference? pod, bool isReady)
     {
         var target = _targets.GetOrAdd(address, Make);
+        target.IsLeaving = !isReady;
         target.Pod = pod is { Kind: "Pod", Name.Length: > 0 } ? pod : null;
         return target;
     }
@@ -210,7 +216,7 @@ internal sealed class Upstreams : IDisposable
             select (Address: new IPEndPoint(address, number.GetValueOrDefault()), IsReady: isReady, Pod: endpoint.TargetRef)).ToList();
         var hasOwnFamily = found.Exists(e => e.Address.AddressFamily == _family);
         var targets = found.Where(e => !hasOwnFamily || e.Address.AddressFamily == _family).DistinctBy(e => e.Address).Take(MaxTargets)
-            .ToLookup(e => e.IsReady, e => TargetAt(e.Address, e.Pod));
+            .ToLookup(e => e.IsReady, e => TargetAt(e.Address, e.Pod, e.IsReady));
         upstream.Set([.. targets[true]], [.. targets[false]]);
         Count(upstream, 1);
     }

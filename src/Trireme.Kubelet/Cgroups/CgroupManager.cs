@@ -118,6 +118,8 @@ internal sealed partial class CgroupManager : ICgroupManager
     public long? Processes(string podUid) =>
         Candidates(podUid).Select(name => (AllPods with { Name = name }).Pids).FirstOrDefault(count => count is not null);
 
+    public List<int> ProcessesOf(string podUid) => Find(podUid) is { } cgroup ? ProcessesIn(cgroup.DirectoryOf("pids")) : [];
+
     public IReadOnlyDictionary<string, long> ContainerCounts(string podUid, string containerId)
     {
         var counts = new Dictionary<string, long>(StringComparer.Ordinal);

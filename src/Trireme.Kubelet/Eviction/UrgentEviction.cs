@@ -21,8 +21,7 @@ internal sealed class UrgentEviction(
     /// <summary>Pods that have processes, including those in their termination grace period.</summary>
     public List<Pod> Candidates() => [.. pods().Where(p => !p.IsCritical() && cgroups.Processes(p.Uid()) > 0)];
 
-    public IReadOnlyList<int> ProcessesOf(Pod pod) =>
-        cgroups.Find(pod.Uid()) is { } cgroup ? CgroupManager.ProcessesIn(cgroup.DirectoryOf("pids")) : [];
+    public IReadOnlyList<int> ProcessesOf(Pod pod) => cgroups.ProcessesOf(pod.Uid());
 
     /// <inheritdoc cref="EvictionManager.EvictNow"/>
     public void Kill(Pod pod, string message, EvictionSignal? shortage)

@@ -10,6 +10,7 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
 {
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConcurrentDictionary<(ProbeType Type, string ContainerId), ProbeResult> _results = new();
+    private readonly ConcurrentDictionary<string, Task> _pauses = new();
 
     // Guards the workers by pod.
     private readonly Lock _lock = new();
@@ -73,6 +74,14 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
         }
     }
 
+    /// <summary>Starts no probe of a pod until a task has ended.</summary>
+    public async Task PauseAsync(string podUid, Task until)
+    {
+        _pauses[podUid] = until;
+        await until.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _pauses.TryRemove(podUid, out _);
+    }
+
     public void Remove(string podUid, IEnumerable<string> containerIds)
     {
         lock (_lock)
@@ -117,6 +126,11 @@ internal sealed class ProbeManager(IProber prober, IEventRecorder events, TimePr
 
     internal async Task<ProbeAttempt> AttemptAsync(ProbeType type, Probe probe, ProbeTarget target, CancellationToken cancellationToken)
     {
+        if (_pauses.TryGetValue(target.Pod.Uid(), out var pause))
+        {
+            await pause.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
         var attempt = await prober.ProbeAsync(probe, target, cancellationToken);
         lock (_lock)
         {

@@ -8,6 +8,7 @@ using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Cri;
 using Trireme.Kubelet.Devices;
+using Trireme.Kubelet.Draining;
 using Trireme.Kubelet.Fencing;
 using Trireme.Kubelet.Objects;
 using Trireme.Kubelet.Os;
@@ -64,6 +65,8 @@ internal sealed class PodSyncer(
     private readonly ConcurrentDictionary<string, (PodRuntimeStatus Status, long ReadAt)> _settled = new(StringComparer.Ordinal);
 
     public DeviceHost? Devices { get; init; }
+
+    public ConnectionDrain? Drain { get; init; }
 
     /// <summary>Whether the runtime has the pause image.</summary>
     public Func<bool> HasSandboxImage { get; set; } = () => true;
@@ -244,7 +247,7 @@ internal sealed class PodSyncer(
             SetStatus(pod, current, failure, couldHaveRunning: true);
         }
 
-        var stopping = runtime.KillPodAsync(pod, current, grace, cancellationToken);
+        var stopping = DrainAndKillAsync(pod, current, grace, cancellationToken);
         await (pod.Spec is not null && current.HasRunningContainers
             ? _terminating.FollowAsync(pod.Uid(), stopping, () => RefreshTerminatingAsync(pod, failure, cancellationToken))
             : stopping);
@@ -348,6 +351,21 @@ internal sealed class PodSyncer(
         var ip = pod.Spec?.HostNetwork == true ? hostIP : PodRuntimeStatus.InOrderOf(current.IPs, hostIP).FirstOrDefault();
         probes.Observe(pod, current, ip ?? "", isTerminating);
         return current;
+    }
+
+    private async Task DrainAndKillAsync(Pod pod, PodRuntimeStatus current, TimeSpan grace, CancellationToken cancellationToken)
+    {
+        if (Drain is not null && current.HasRunningContainers)
+        {
+            // A readiness probe would look like a client.
+            var draining = Drain.WaitAsync(pod, grace, cancellationToken);
+            await probes.PauseAsync(pod.Uid(), draining);
+
+            // The runtime counts whole seconds, and with none it sends no SIGTERM.
+            grace -= TimeSpan.FromSeconds(Math.Floor((await draining).TotalSeconds));
+        }
+
+        await runtime.KillPodAsync(pod, current, grace, cancellationToken);
     }
 
     private async Task RefreshTerminatingAsync(Pod pod, WaitingReason? failure, CancellationToken cancellationToken)

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Spectre.Console;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Cluster.Sections;
@@ -14,15 +15,12 @@ namespace Trireme.Commands;
 /// <summary><c>trireme failover</c>: shows and changes how applications fail over.</summary>
 internal static class FailoverCommand
 {
-    private const string FastFailover = "fast-failover";
-    private const string Rebalancing = "rebalancing";
-
     public static Command Create() =>
-        new("failover", "Show, enable or disable fast failover and rebalancing of applications")
+        new("failover", "Show, enable or disable how applications are kept available")
         {
             Status(),
-            Switch("enable", "Turn on fast failover and rebalancing", isOn: true),
-            Switch("disable", "Turn off fast failover and rebalancing", isOn: false),
+            Switch("enable", "Turn on fast failover, rebalancing, connection draining and surge drains", isOn: true),
+            Switch("disable", "Turn them off", isOn: false),
         };
 
     private static Command Status()
@@ -43,7 +41,9 @@ internal static class FailoverCommand
             var format = parsed.GetRequiredValue(output);
             if (format == "table")
             {
-                WriteSwitches(new FailoverSwitches(status.FastFailover, status.Rebalancing));
+                WriteSwitches(
+                    namespaces.Items.Find(item => item.Metadata.Name == FailoverSwitches.NamespaceName)?.Metadata
+                );
                 WriteNodes(status.Nodes);
             }
             else
@@ -58,26 +58,28 @@ internal static class FailoverCommand
     private static Command Switch(string name, string description, bool isOn)
     {
         var flags = new TargetFlags();
-        var only = new Option<string?>("--only") { Description = "Change one of the two settings" };
-        only.AcceptOnlyFromAmong(FastFailover, Rebalancing);
+        var only = new Option<string?>("--only") { Description = "Change only this setting" };
+        only.AcceptOnlyFromAmong([.. FailoverSwitch.All.Select(setting => setting.Name)]);
         return flags.AddTo(new Command(name, description) { only }).Runs(RunAsync);
 
         async Task<ExitCode> RunAsync(ParseResult parsed, CancellationToken cancellationToken)
         {
             using var client = await ConnectAsync(flags.Locate(parsed), cancellationToken);
-            WriteSwitches(
-                await FailoverSection.SetAsync(client, For(FastFailover), For(Rebalancing), cancellationToken)
-            );
+            var changes =
+                from setting in FailoverSwitch.All
+                where (parsed.GetValue(only) ?? setting.Name) == setting.Name
+                select (setting, isOn);
+            WriteSwitches(await FailoverSection.SetAsync(client, changes, cancellationToken));
             return ExitCode.Done;
-
-            bool? For(string setting) => (parsed.GetValue(only) ?? setting) == setting ? isOn : null;
         }
     }
 
-    private static void WriteSwitches(FailoverSwitches switches)
+    private static void WriteSwitches(ObjectMeta? kubeSystem)
     {
-        Console.WriteLine($"Fast failover: {(switches.FastFailover ? "on" : "off")}");
-        Console.WriteLine($"Rebalancing:   {(switches.Rebalancing ? "on" : "off")}");
+        foreach (var setting in FailoverSwitch.All)
+        {
+            Console.WriteLine($"{setting.Title + ":", -14} {(setting.IsOn(kubeSystem) ? "on" : "off")}");
+        }
     }
 
     private static void WriteNodes(IReadOnlyList<FailoverNode> nodes)

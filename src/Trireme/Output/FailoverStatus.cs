@@ -5,12 +5,18 @@ using Trireme.Api.Pods;
 namespace Trireme.Output;
 
 /// <summary>What <c>trireme failover status</c> prints.</summary>
-internal sealed record FailoverStatus(bool FastFailover, bool Rebalancing, IReadOnlyList<FailoverNode> Nodes)
+internal sealed record FailoverStatus(
+    bool FastFailover,
+    bool Rebalancing,
+    bool ConnectionDraining,
+    bool SurgeDrains,
+    IReadOnlyList<FailoverNode> Nodes
+)
 {
     public static FailoverStatus Of(IEnumerable<Namespace> namespaces, IEnumerable<Node> nodes, IEnumerable<Pod> pods)
     {
         var byName = namespaces.ToDictionary(item => item.Metadata.Name!, item => item.Metadata);
-        var switches = FailoverSwitches.Of(byName.GetValueOrDefault(FailoverSwitches.NamespaceName));
+        var settings = byName.GetValueOrDefault(FailoverSwitches.NamespaceName);
         var sorted = nodes.OrderBy(node => node.Metadata.Name, StringComparer.Ordinal).ToList();
 
         // A silent node cannot withdraw its last report.
@@ -21,7 +27,13 @@ internal sealed record FailoverStatus(bool FastFailover, bool Rebalancing, IRead
         var fenced = pods.Where(pod => !pod.IsTerminal() && !BelongsToItsNode(pod))
             .Where(pod => PodFailover.IsFenced(pod.Metadata, byName.GetValueOrDefault(pod.Metadata.Namespace!)))
             .ToLookup(pod => pod.Spec?.NodeName ?? "", pod => $"{pod.Metadata.Namespace}/{pod.Metadata.Name}");
-        return new FailoverStatus(switches.FastFailover, switches.Rebalancing, sorted.ConvertAll(Describe));
+        return new FailoverStatus(
+            FailoverSwitch.FastFailover.IsOn(settings),
+            FailoverSwitch.Rebalancing.IsOn(settings),
+            FailoverSwitch.ConnectionDraining.IsOn(settings),
+            FailoverSwitch.SurgeDrains.IsOn(settings),
+            sorted.ConvertAll(Describe)
+        );
 
         FailoverNode Describe(Node node)
         {

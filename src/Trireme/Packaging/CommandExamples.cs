@@ -74,7 +74,7 @@ internal static class CommandExamples
         new("Pause repairs during maintenance", "trireme automation pause --reason maintenance"),
         new("Resume them afterwards", "trireme automation resume"),
         new("Show the settings and unreachable nodes", "trireme failover status"),
-        new("Turn on fast failover and rebalancing after an upgrade", "trireme failover enable"),
+        new("Turn on all of them after an upgrade", "trireme failover enable"),
         new("Turn off rebalancing only", "trireme failover disable --only rebalancing"),
         new("Enable it with a file on each node", "trireme storage enable --size 50Gi"),
         new("Add an empty device", "trireme storage add node-1 --device /dev/sdb"),

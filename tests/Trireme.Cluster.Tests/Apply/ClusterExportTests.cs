@@ -1,3 +1,4 @@
+using Trireme.Api.Pods;
 using Trireme.Cluster.Apply;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Members;
@@ -145,7 +146,7 @@ public class ClusterExportTests
             """
         );
         await new ReleaseTrust(cluster.Api).AddAsync(NewKey(), Stop);
-        await FailoverSection.SetAsync(cluster.Api, fastFailover: false, rebalancing: null, Stop);
+        await FailoverSection.SetAsync(cluster.Api, [(FailoverSwitch.FastFailover, false)], Stop);
         await SystemConfigMap.ChangeAsync(
             cluster.Context,
             "trireme-load-balancer",

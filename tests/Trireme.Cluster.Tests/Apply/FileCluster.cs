@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text.Json;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Cluster.Apply;
 using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Members;
@@ -29,7 +30,7 @@ internal sealed class FileCluster : IAsyncDisposable
     public static async Task<FileCluster> StartAsync()
     {
         var cluster = new FileCluster();
-        await FailoverSection.SetAsync(cluster.Api, fastFailover: true, rebalancing: true, Stop);
+        await FailoverSection.SetAsync(cluster.Api, FailoverSwitch.All.Select(setting => (setting, true)), Stop);
         MachineConfig.Update(cluster.Machine.Directory, config => config.WithValues([new("snapshotKeep", "")]));
         return cluster;
     }

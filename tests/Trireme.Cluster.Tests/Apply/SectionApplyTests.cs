@@ -161,7 +161,7 @@ public class SectionApplyTests
         await using var cluster = await StartAsync();
         await cluster.ApplyAsync(Read(Full));
         await cluster.Machine.SetAsync("{maxPods: 80, notifyToken: other-secret}");
-        await FailoverSection.SetAsync(cluster.Api, fastFailover: null, rebalancing: true, Stop);
+        await FailoverSection.SetAsync(cluster.Api, [(FailoverSwitch.Rebalancing, true)], Stop);
         cluster.Api.Remove<ConfigMap>("kube-system", "coredns-custom");
 
         var plan = await cluster.ApplyAsync(Read(Full.Replace("always", "never", StringComparison.Ordinal)));

@@ -10,13 +10,14 @@ namespace Trireme.Cluster.Tests.Phases;
 public sealed class FailoverDefaultsPhaseTests
 {
     [Fact]
-    public async Task A_new_cluster_gets_both_switches_and_a_repeated_init_keeps_a_choice()
+    public async Task A_new_cluster_gets_all_switches_and_a_repeated_init_keeps_a_choice()
     {
         await using var api = new TestApi();
         Assert.Equal(new FailoverSwitches(true, true), await InitAsync(api));
 
         var holder = api.Peek<Namespace>(null, FailoverSwitches.NamespaceName)!;
-        holder.Metadata.Annotations![FailoverAnnotations.ClusterRebalancing] = "false";
+        Assert.All(FailoverSwitch.All, setting => Assert.True(setting.IsOn(holder.Metadata)));
+        holder.Metadata.Annotations![FailoverSwitch.Rebalancing.Annotation] = "false";
         api.Seed(holder);
         Assert.Equal(new FailoverSwitches(true, false), await InitAsync(api));
     }

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Cluster.Supervision;
+using Trireme.Component.Kernel;
 using Trireme.TestKit;
 
 namespace Trireme.Cluster.Tests.Supervision;

@@ -153,7 +153,7 @@ public sealed class FastFailoverTests : IAsyncDisposable
     private void Switch(string value)
     {
         var holder = _harness.Api.Peek<Namespace>(null, FailoverSwitches.NamespaceName)!;
-        holder.Metadata.Annotations = new() { [FailoverAnnotations.ClusterFastFailover] = value };
+        holder.Metadata.Annotations = new() { [FailoverSwitch.FastFailover.Annotation] = value };
         _harness.Api.Seed(holder);
     }
 

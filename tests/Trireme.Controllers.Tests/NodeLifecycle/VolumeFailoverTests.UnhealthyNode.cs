@@ -259,10 +259,7 @@ public sealed partial class VolumeFailoverTests
     private async Task FallIllAsync(string? type, string ready, string reason = "Failing", bool isEnabled = true)
     {
         var holder = _harness.Api.Peek<Namespace>(null, FailoverSwitches.NamespaceName)!;
-        holder.Metadata.Annotations = new()
-        {
-            [FailoverAnnotations.ClusterFastFailover] = isEnabled ? "true" : "false",
-        };
+        holder.Metadata.Annotations = new() { [FailoverSwitch.FastFailover.Annotation] = isEnabled ? "true" : "false" };
         _harness.Api.Seed(holder);
         var (ill, healthy) = (Objects.Node("n1").Report(type, reason, ready), Objects.Node("n2"));
         ill.Status!.VolumesInUse = [.. _volumes.Select(volume => volume.UniqueName)];

@@ -20,7 +20,7 @@ public sealed class DnsSpreadTests
     )
     {
         await using var bench = new RebalancingBench { IsPaused = isPaused };
-        bench.Annotate(FailoverSwitches.NamespaceName, FailoverAnnotations.ClusterRebalancing, "false");
+        bench.Annotate(FailoverSwitches.NamespaceName, FailoverSwitch.Rebalancing.Annotation, "false");
         foreach (var (index, zone) in zones.Split(' ').Index())
         {
             var node = Objects.Node($"n{index + 1}");

@@ -24,7 +24,7 @@ internal sealed class RebalancingBench : IAsyncDisposable
         _rebalancer = new RebalancingController(Harness.Context);
         Api.Seed(Objects.Node("n1"));
         Api.Seed(Objects.Node("n2"));
-        Annotate(FailoverSwitches.NamespaceName, FailoverAnnotations.ClusterRebalancing, "true");
+        Annotate(FailoverSwitches.NamespaceName, FailoverSwitch.Rebalancing.Annotation, "true");
     }
 
     public ControllerHarness Harness { get; }

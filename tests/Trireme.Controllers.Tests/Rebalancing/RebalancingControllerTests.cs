@@ -188,7 +188,7 @@ public sealed class RebalancingControllerTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData(FailoverSwitches.NamespaceName, FailoverAnnotations.ClusterRebalancing, "false")]
+    [InlineData(FailoverSwitches.NamespaceName, "trireme.dev/cluster-rebalancing", "false")]
     [InlineData(Objects.Ns, FailoverAnnotations.Rebalance, "false")]
     [InlineData(Objects.Ns, FailoverAnnotations.Failover, FailoverAnnotations.Fence)]
     public async Task A_namespace_annotation_prevents_moves(string podNamespace, string key, string value)

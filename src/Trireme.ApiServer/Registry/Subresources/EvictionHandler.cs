@@ -6,10 +6,12 @@ using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Policy.V1;
+using Trireme.Api.Pods;
 using Trireme.Api.Schema;
 using Trireme.Api.Validation;
 using Trireme.ApiServer.Admission;
 using Trireme.ApiServer.Requests;
+using Trireme.Component.Certificates;
 using Trireme.Storage;
 
 namespace Trireme.ApiServer.Registry.Subresources;
@@ -46,14 +48,41 @@ internal sealed class EvictionHandler(ResourceStore store, IResourceReader reade
         var options = OptionsOf(eviction, http);
         request.View = new(admitted => admitted with { Operation = AdmissionOperation.Create, Subresource = info.Subresource, Object = eviction.Clone(), OldObject = null, Options = null });
         string? budget = null;
+        ApiDocument? toReplace = null;
+
+        // The evacuation of an unhealthy node does not wait.
+        var mayWait = !request.DryRun && !options.DryRun && user.Name != ClusterIdentities.ControllerManager;
         try
         {
             await store.DeleteAsync(request, info.Name, options, async (pod, marked) =>
             {
                 SetDisruptionTarget(marked);
+                toReplace = null;
+
+                // What does not run, or is ending already, disrupts nothing.
+                if (pod.Metadata.IsTerminating || pod.Status?.GetString("phase") is "Pending" or "Succeeded" or "Failed")
+                {
+                    return [];
+                }
+
+                await StorageDrainGuard.CheckAsync(reader, pod.Root.GetObject("spec")?.GetString("nodeName"), time, http.RequestAborted);
+                var verdict = mayWait
+                    ? await SurgeDrainGuard.JudgeAsync(reader, ModelJson.Read<Pod>(pod.ToUtf8()), time.GetUtcNow(), http.RequestAborted)
+                    : SurgeVerdict.Evict;
+                toReplace = verdict is SurgeVerdict.Request or SurgeVerdict.EvictOrRequest ? pod : null;
+                if (verdict is SurgeVerdict.Request or SurgeVerdict.Wait)
+                {
+                    throw SurgeDrainGuard.Refusal();
+                }
+
                 (budget, var change) = await ChargeAsync(pod, http.RequestAborted);
                 return change;
             });
+        }
+        catch (ApiStatusException e) when (toReplace is not null && e.Status.Code == StatusCodes.Status429TooManyRequests)
+        {
+            await store.TryAnnotateAsync(request, toReplace, DrainMark.Annotation, new DrainMark(DrainState.Requested, time.GetUtcNow()).ToString());
+            throw;
         }
         catch (ApiStatusException e) when (budget is not null && options.ResourceVersion is null && e.Status.Reason == "Conflict")
         {
@@ -111,14 +140,6 @@ internal sealed class EvictionHandler(ResourceStore store, IResourceReader reade
     /// <exception cref="ApiStatusException">The budget does not allow the eviction now.</exception>
     private async ValueTask<(string? Budget, IReadOnlyList<(Condition, Operation)> Change)> ChargeAsync(ApiDocument pod, CancellationToken cancellationToken)
     {
-        // What does not run, or is ending already, disrupts nothing.
-        if (pod.Metadata.IsTerminating || pod.Status?.GetString("phase") is "Pending" or "Succeeded" or "Failed")
-        {
-            return (null, []);
-        }
-
-        await StorageDrainGuard.CheckAsync(reader, pod.Root.GetObject("spec")?.GetString("nodeName"), time, cancellationToken);
-
         // Each time: after a conflict the budget is another one.
         await reader.WaitUntilCurrentAsync("policy", "poddisruptionbudgets", cancellationToken);
         var labels = (pod.Metadata.Labels ?? []).ToDictionary(l => l.Key, l => l.Value.AsString() ?? "", StringComparer.Ordinal);

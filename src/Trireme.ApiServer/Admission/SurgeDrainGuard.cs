@@ -1,0 +1,71 @@
+using Trireme.Api;
+using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
+using Trireme.ApiServer.Requests;
+
+namespace Trireme.ApiServer.Admission;
+
+/// <summary>What happens to an eviction.</summary>
+internal enum SurgeVerdict
+{
+    Evict,
+
+    /// <summary>Refuse it, and ask for a replacement.</summary>
+    Request,
+
+    /// <summary>Refuse it, because a replacement is on its way.</summary>
+    Wait,
+
+    /// <summary>If a budget refuses it, ask again for the replacement that was declined earlier.</summary>
+    EvictOrRequest,
+}
+
+/// <summary>Makes the drain of a node wait until the replacement of a stateless pod is available.</summary>
+internal static class SurgeDrainGuard
+{
+    // Without a controller that answers, a drain works as it does in Kubernetes.
+    private static readonly TimeSpan s_answerTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_retryAfter = TimeSpan.FromMinutes(1);
+
+    public static async Task<SurgeVerdict> JudgeAsync(
+        IResourceReader reader,
+        Pod pod,
+        DateTimeOffset now,
+        CancellationToken cancellationToken
+    )
+    {
+        var settings = Find<Namespace>(reader, FailoverSwitches.NamespaceName)?.Metadata;
+        if (!FailoverSwitch.SurgeDrains.IsOn(settings) || !DrainMark.AppliesTo(pod))
+        {
+            return SurgeVerdict.Evict;
+        }
+
+        // The cordon may have been written a moment ago, through another server.
+        await reader.WaitUntilCurrentAsync("", "nodes", cancellationToken);
+        var isDraining =
+            Find<Node>(reader, pod.Spec!.NodeName ?? "") is { Spec.Unschedulable: true } node && node.IsReady();
+        return DrainMark.Of(pod) switch
+        {
+            _ when !isDraining => SurgeVerdict.Evict,
+            null => SurgeVerdict.Request,
+            { State: DrainState.Accepted } => SurgeVerdict.Wait,
+            { State: DrainState.Requested } mark when now - mark.Since < s_answerTimeout => SurgeVerdict.Wait,
+            { State: DrainState.Declined } mark when now - mark.Since > s_retryAfter => SurgeVerdict.EvictOrRequest,
+            _ => SurgeVerdict.Evict,
+        };
+    }
+
+    /// <summary>Drain tools repeat an eviction that gets this status.</summary>
+    public static ApiStatusException Refusal() =>
+        new(
+            ApiStatus.TooManyRequests(
+                "Waiting until its replacement is ready. To skip that, drain with --disable-eviction.",
+                retryAfterSeconds: 0
+            )
+        );
+
+    private static T? Find<T>(IResourceReader reader, string name)
+        where T : class, IKubernetesObject<T> =>
+        reader.Get("", T.Resource.Plural, null, name) is { } found ? ModelJson.Read<T>(found.Json.Span) : null;
+}

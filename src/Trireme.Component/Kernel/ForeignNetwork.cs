@@ -1,0 +1,45 @@
+using System.Runtime.ExceptionServices;
+using System.Runtime.InteropServices;
+
+namespace Trireme.Component.Kernel;
+
+/// <summary>Runs code in another network namespace, without starting a program there.</summary>
+public static partial class ForeignNetwork
+{
+    private const int NewNetwork = 0x40000000;
+
+    /// <summary>Sockets that the code opens stay in the namespace, and work on any thread.</summary>
+    /// <exception cref="IOException">The namespace cannot be entered.</exception>
+    public static T Run<T>(string namespaceFile, Func<T> code)
+    {
+        T result = default!;
+        ExceptionDispatchInfo? failure = null;
+
+        // The thread ends afterwards, so no other work ever runs in the namespace.
+        var thread = new Thread(() =>
+        {
+            try
+            {
+                using var file = File.OpenHandle(namespaceFile);
+                result =
+                    SetNamespace(file, NewNetwork) == 0
+                        ? code()
+                        : throw new IOException(
+                            $"cannot enter {namespaceFile}: {Marshal.GetLastPInvokeErrorMessage()}"
+                        );
+            }
+            catch (Exception error)
+            {
+                failure = ExceptionDispatchInfo.Capture(error);
+            }
+        });
+        thread.Start();
+        thread.Join();
+        failure?.Throw();
+        return result;
+    }
+
+    [LibraryImport("libc", EntryPoint = "setns", SetLastError = true)]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static partial int SetNamespace(SafeHandle file, int kind);
+}

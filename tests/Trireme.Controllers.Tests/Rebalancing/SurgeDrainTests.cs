@@ -1,0 +1,188 @@
+using System.Net;
+using Trireme.Api.Models.Apps.V1;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Meta.V1;
+using Trireme.Api.Models.Policy.V1;
+using Trireme.Client;
+using Trireme.Controllers.Deployments;
+using Trireme.Controllers.Rebalancing;
+using Trireme.Controllers.ReplicaSets;
+using Trireme.Controllers.Runtime;
+
+namespace Trireme.Controllers.Tests.Rebalancing;
+
+/// <summary>The API server and the controllers together. The test is the drain, the scheduler and the kubelets.</summary>
+public sealed class SurgeDrainTests : IAsyncDisposable
+{
+    private readonly ControllerHarness _harness = new();
+
+    private List<Pod> Pods => [.. _harness.Api.PeekAll<Pod>().Where(pod => pod.IsActive())];
+
+    private Pod? Surge => Pods.Find(ClusterView.IsSurge);
+
+    public ValueTask DisposeAsync() => _harness.DisposeAsync();
+
+    [Fact]
+    public async Task Each_pod_leaves_only_when_its_replacement_is_available()
+    {
+        var originals = await StartAsync(Objects.Deployment(2));
+        foreach (var pod in originals)
+        {
+            Assert.False(await TryEvictAsync(pod));
+        }
+
+        for (var moved = 1; moved <= 2; moved++)
+        {
+            await _harness.UntilAsync(() => Surge is not null);
+
+            // Long after the API server would have given up on a silent controller.
+            await _harness.StaysAsync(() => Pods.Count == 3, TimeSpan.FromMinutes(2), TimeSpan.FromSeconds(10));
+            Assert.False(await TryEvictAsync(Pods.Find(pod => pod.Spec!.NodeName == "n1")!));
+            var surge = Surge!;
+            surge.Spec!.NodeName = "n2";
+            _harness.SetReady(surge, true);
+            await _harness.UntilAsync(() =>
+                Pods.Count(pod => pod.Spec!.NodeName == "n2" && !ClusterView.IsSurge(pod)) == moved
+            );
+        }
+
+        Assert.Equal([null, null], Pods.Select(DrainMark.Of));
+    }
+
+    [Theory]
+    [InlineData("does not fit")]
+    [InlineData("allows no extra pod")]
+    public async Task A_pod_that_cannot_be_replaced_first_is_evicted_as_usual(string reason)
+    {
+        var pod = Assert.Single(
+            await StartAsync(Objects.Deployment(1, surge: reason == "does not fit" ? 1 : 0, unavailable: 1))
+        );
+        _harness.Kubelet = pending =>
+        {
+            if (ClusterView.IsSurge(pending) && pending.Condition("PodScheduled") is null)
+            {
+                pending.Status = new()
+                {
+                    Phase = "Pending",
+                    Conditions =
+                    [
+                        new()
+                        {
+                            Type = "PodScheduled",
+                            Status = "False",
+                            Reason = "Unschedulable",
+                        },
+                    ],
+                };
+                _harness.Api.Seed(pending);
+            }
+        };
+
+        Assert.False(await TryEvictAsync(pod));
+        await _harness.UntilEventAsync(e =>
+            e.Reason == "SurgeDrainDeclined" && e.Message.Contains(reason, StringComparison.Ordinal)
+        );
+        Assert.True(await TryEvictAsync(pod));
+    }
+
+    [Fact]
+    public async Task A_replacement_that_its_node_rejects_is_removed()
+    {
+        var pod = Assert.Single(await StartAsync(Objects.Deployment(1)));
+        Assert.False(await TryEvictAsync(pod));
+        await _harness.UntilAsync(() => Surge is not null);
+
+        await _harness.ChangeAsync<Pod>(Surge!.Metadata.Name!, surge => surge.Status!.Phase = "Failed", status: true);
+
+        await _harness.UntilAsync(() =>
+            _harness.Api.PeekAll<Pod>() is [var only] && DrainMark.Of(only)?.State == DrainState.Declined
+        );
+    }
+
+    [Fact]
+    public async Task An_uncordon_undoes_it()
+    {
+        var pod = Assert.Single(await StartAsync(Objects.Deployment(1)));
+        Assert.False(await TryEvictAsync(pod));
+        await _harness.UntilAsync(() => Surge is not null);
+
+        _harness.Api.Seed(Objects.Node("n1"));
+
+        await _harness.UntilAsync(() =>
+            Pods is [var only] && only.Metadata.Uid == pod.Metadata.Uid && DrainMark.Of(only) is null
+        );
+        Assert.True(await TryEvictAsync(pod));
+    }
+
+    [Fact]
+    public async Task Without_a_controller_the_drain_continues_after_half_a_minute()
+    {
+        var pod = Assert.Single(await StartAsync(Objects.Deployment(1)));
+        await _harness.EndTermAsync();
+
+        Assert.False(await TryEvictAsync(pod));
+        _harness.Time.Advance(TimeSpan.FromSeconds(25));
+        Assert.False(await TryEvictAsync(pod));
+        _harness.Time.Advance(TimeSpan.FromSeconds(6));
+        Assert.True(await TryEvictAsync(pod));
+    }
+
+    [Fact]
+    public async Task An_upgraded_cluster_drains_as_before() =>
+        Assert.True(await TryEvictAsync(Assert.Single(await StartAsync(Objects.Deployment(1), isOn: false))));
+
+    /// <summary>Runs a Deployment on n1, and cordons that.</summary>
+    private async Task<List<Pod>> StartAsync(Deployment deployment, bool isOn = true)
+    {
+        _harness.Add(context => new DeploymentController(context));
+        _harness.Add(context => new ReplicaSetController(context));
+        _harness.Add(context => new SurgeDrainController(context));
+        _harness.Add(context => new RebalancingController(context));
+        _harness.Api.Seed(
+            new Namespace
+            {
+                Metadata = new()
+                {
+                    Name = FailoverSwitches.NamespaceName,
+                    Annotations = isOn
+                        ? FailoverSwitch.All.ToDictionary(setting => setting.Annotation, _ => "true")
+                        : null,
+                },
+            }
+        );
+        var cordoned = Objects.Node("n1");
+        cordoned.Spec!.Unschedulable = true;
+        _harness.Api.Seed(cordoned);
+        _harness.Api.Seed(Objects.Node("n2"));
+        _harness.Kubelet = _harness.ReadyKubelet;
+        await _harness.StartAsync();
+        await _harness.Api.CreateAsync(deployment, _harness.Token);
+        await _harness.UntilAsync(() => Pods.Count(pod => pod.IsReady()) == deployment.Replicas());
+        _harness.Kubelet = null;
+        return Pods;
+    }
+
+    private async Task<bool> TryEvictAsync(Pod pod)
+    {
+        try
+        {
+            var eviction = new Eviction
+            {
+                Metadata = new() { Namespace = Objects.Ns, Name = pod.Metadata.Name },
+            };
+            await _harness.Api.CreateSubresourceAsync<Eviction, Status>(
+                Pod.Resource,
+                Objects.Ns,
+                pod.Metadata.Name!,
+                "eviction",
+                eviction,
+                _harness.Token
+            );
+            return true;
+        }
+        catch (ApiException error) when (error.Code == HttpStatusCode.TooManyRequests)
+        {
+            return false;
+        }
+    }
+}
