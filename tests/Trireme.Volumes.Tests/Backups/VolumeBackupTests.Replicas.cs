@@ -73,6 +73,7 @@ public sealed partial class VolumeBackupTests
                     Spec = new()
                     {
                         NodeName = "node",
+                        Containers = [new() { Name = "db", Image = "db" }],
                         Volumes =
                         [
                             new()
