@@ -32,7 +32,9 @@ internal static class StorePortRules
     {
         var members = servers.Select(s => s.ToString()).Distinct().Order(StringComparer.Ordinal);
         var (ip, type) = (FamilyOf(servers[0]), servers[0].AddressFamily.Name().ToLowerInvariant() + "_addr");
-        var refusePods = pods is null ? "" : $"{ip} saddr {pods} goto refuse";
+
+        // A pod's reply has these ports too, if masquerading chose one as the source port of a Service connection.
+        var refusePods = pods is null ? "" : $"ct direction reply return; {ip} saddr {pods} goto refuse";
         var store = $"{ip} daddr @servers tcp dport {{ {Ports.EtcdClient}, {Ports.EtcdPeer} }}";
         return $$"""
             table {{ip}} {{Table}}

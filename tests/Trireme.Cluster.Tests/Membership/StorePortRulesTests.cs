@@ -49,6 +49,23 @@ public sealed class StorePortRulesTests : IDisposable
         Assert.False(Reaches(_podOfServer, port));
     }
 
+    // A masqueraded Service connection gets a random source port, which can be one of etcd's.
+    [Fact]
+    public async Task A_pod_may_answer_a_connection_from_the_stores_port()
+    {
+        var listener = _pod.Within(() => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
+        var client = _server.Within(() => new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp));
+        _sockets.AddRange([listener, client]);
+        listener.Bind(IPEndPoint.Parse("10.201.2.2:8080"));
+        listener.Listen();
+        client.Bind(new IPEndPoint(s_server, Ports.EtcdClient));
+
+        await client.ConnectAsync(listener.LocalEndPoint!, TestContext.Current.CancellationToken).AsTask()
+            .WaitAsync(TimeSpan.FromSeconds(10), TestContext.Current.CancellationToken);
+
+        Assert.True(client.Connected);
+    }
+
     [Fact]
     public void Pods_reach_the_servers_other_ports()
     {
