@@ -132,6 +132,8 @@ internal sealed class OutageTracker(TimeProvider time, IEnumerable<Outage> inher
             .Values.Where(history => history.IsRecent)
             .OrderBy(history => history.Latest.Kind)
             .ThenBy(history => history.Latest.Subject.ToString(), StringComparer.Ordinal)
+            // The pods that a rollback removes are its effect.
+            .ThenByDescending(history => history.Latest.Cause.Reason == Cause.RolledBack)
             .ThenByDescending(history => history.Age)
             .ToList();
         var byKind = recent.ToLookup(history => history.Latest.Kind);

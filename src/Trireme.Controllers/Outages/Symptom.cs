@@ -51,6 +51,7 @@ internal sealed record Cause(string Reason, string Message, string? Node = null)
     public const string CrashLoop = "CrashLoop";
     public const string Initializing = "Initializing";
     public const string NotReady = "NotReady";
+    public const string RolledBack = "RolledBack";
     public const string Starting = "Starting";
     public const string Terminating = "Terminating";
 

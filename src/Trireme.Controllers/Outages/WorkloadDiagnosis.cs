@@ -101,6 +101,7 @@ internal sealed class WorkloadDiagnosis
     private static Cause CauseOf(WorkloadState workload) =>
         workload switch
         {
+            { Failure: { } failure, IsRolledBack: true } => new(Cause.RolledBack, failure),
             { Failure: { } failure } => new("RolloutFailed", failure),
             { IsUnprocessed: true } => new("Unprocessed", "its controller has not applied the latest change"),
             _ => new("PodsMissing", $"{workload.Existing} of {workload.Desired} pods exist"),

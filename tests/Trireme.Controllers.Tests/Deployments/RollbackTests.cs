@@ -106,6 +106,27 @@ public sealed class RollbackTests : IAsyncDisposable
     }
 
     [Fact]
+    public void The_notification_names_the_rollback_and_not_the_pods_that_it_removes()
+    {
+        var (tracker, web) = (new OutageTracker(_harness.Time, []), new Subject("Deployment", Objects.Ns, "web"));
+        var pod = new Symptom(web, new(Cause.Terminating, "a pod terminates"), OutageKind.RolloutStuck)
+        {
+            Instance = "pod",
+        };
+        var rollback = new Symptom(web, new(Cause.RolledBack, "it was rolled back"), OutageKind.RolloutStuck)
+        {
+            Delay = TimeSpan.Zero,
+        };
+        tracker.Update([pod], new HashSet<string>());
+        _harness.Time.Advance(TimeSpan.FromSeconds(5));
+        tracker.Update([pod, rollback], new HashSet<string>());
+
+        var outage = Assert.Single(tracker.Update([pod, rollback], new HashSet<string>()));
+
+        Assert.Contains("stuck: it was rolled back", outage.Description, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_fallback_is_scaled_and_an_opt_out_resumes_the_rollout()
     {
         await StartAsync();
