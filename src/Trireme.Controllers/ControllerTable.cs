@@ -87,6 +87,7 @@ public static class ControllerTable
         (DnsSpread, c => IsEnabled(c.Options.Controllers, Rebalancing) ? null : new RebalancingController(c) { MovesOtherWorkloads = false }),
         (Rebalancing, c => new RebalancingController(c) { MovesClusterDns = IsEnabled(c.Options.Controllers, DnsSpread) }),
         ("surge-drain-controller", c => new SurgeDrainController(c)),
+        ("image-prefetch-controller", c => new ImagePrefetchController(c)),
         ("outage-controller", c => c.Options is { RecordsOutages: true, LeaderElect: true } ? new OutageController(c) : null),
         ("timeline-controller", c => c.Options.RecordsOutages ? new TimelineController(c) : null),
         ("unattended-objects-controller", c => new UnattendedController(c)),

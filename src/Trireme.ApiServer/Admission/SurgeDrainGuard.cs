@@ -21,7 +21,7 @@ internal enum SurgeVerdict
     EvictOrRequest,
 }
 
-/// <summary>Makes the drain of a node wait until the replacement of a stateless pod is available.</summary>
+/// <summary>Makes the drain of a node wait until the replacement of a stateless pod is available, or a single writer's images are pulled.</summary>
 internal static class SurgeDrainGuard
 {
     // Without a controller that answers, a drain works as it does in Kubernetes.
@@ -36,7 +36,8 @@ internal static class SurgeDrainGuard
     )
     {
         var settings = Find<Namespace>(reader, FailoverSwitches.NamespaceName)?.Metadata;
-        if (!FailoverSwitch.SurgeDrains.IsOn(settings) || !DrainMark.AppliesTo(pod))
+        var isSingleWriter = ImagePrefetch.AppliesTo(pod);
+        if (!FailoverSwitch.SurgeDrains.IsOn(settings) || !(isSingleWriter || DrainMark.AppliesTo(pod)))
         {
             return SurgeVerdict.Evict;
         }
@@ -48,6 +49,9 @@ internal static class SurgeDrainGuard
         return DrainMark.Of(pod) switch
         {
             _ when !isDraining => SurgeVerdict.Evict,
+            null when isSingleWriter && !ImagePrefetch.NodesLacking(pod, Nodes(reader)).Any() => SurgeVerdict.Evict,
+            { State: DrainState.Accepted } mark when isSingleWriter && now - mark.Since > ImagePrefetch.Timeout =>
+                SurgeVerdict.Evict,
             null => SurgeVerdict.Request,
             { State: DrainState.Accepted } => SurgeVerdict.Wait,
             { State: DrainState.Requested } mark when now - mark.Since < s_answerTimeout => SurgeVerdict.Wait,
@@ -60,10 +64,13 @@ internal static class SurgeDrainGuard
     public static ApiStatusException Refusal() =>
         new(
             ApiStatus.TooManyRequests(
-                "Waiting until its replacement is ready. To skip that, drain with --disable-eviction.",
+                "Waiting until its replacement is ready or its images are pulled. To skip that, drain with --disable-eviction.",
                 retryAfterSeconds: 0
             )
         );
+
+    private static IEnumerable<Node> Nodes(IResourceReader reader) =>
+        reader.List("", "nodes", null).Select(found => ModelJson.Read<Node>(found.Json.Span));
 
     private static T? Find<T>(IResourceReader reader, string name)
         where T : class, IKubernetesObject<T> =>

@@ -65,7 +65,9 @@ internal sealed class SurgeDrainController : Controller
         }
 
         var pods = _cluster.PodsOf(owner);
-        var marked = pods.FindAll(pod => pod.IsActive() && DrainMark.Of(pod) is not null);
+        var marked = pods.FindAll(pod =>
+            pod.IsActive() && DrainMark.Of(pod) is not null && !ImagePrefetch.AppliesTo(pod)
+        );
         var waiting = new List<Pod>();
         foreach (
             var pod in marked

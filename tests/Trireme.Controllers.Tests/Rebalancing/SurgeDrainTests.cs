@@ -127,6 +127,49 @@ public sealed class SurgeDrainTests : IAsyncDisposable
         Assert.True(await TryEvictAsync(pod));
     }
 
+    [Theory]
+    [InlineData("pulled")]
+    [InlineData("silent")]
+    [InlineData("present")]
+    public async Task A_single_writer_is_evicted_once_other_nodes_have_its_image(string image)
+    {
+        var deployment = Objects.Deployment(1);
+        deployment.Spec!.Template!.Spec!.Volumes =
+        [
+            new()
+            {
+                Name = "data",
+                PersistentVolumeClaim = new() { ClaimName = "data" },
+            },
+        ];
+        var pod = Assert.Single(await StartAsync(deployment));
+        pod.Status!.ContainerStatuses = [new() { Name = "web", Image = "web:1" }];
+        _harness.Api.Seed(pod);
+        if (image == "present")
+        {
+            var node = Objects.Node("n2");
+            node.Status!.Images = [new() { Names = ["web:1"] }];
+            _harness.Api.Seed(node);
+            Assert.True(await TryEvictAsync(pod));
+            return;
+        }
+
+        Assert.False(await TryEvictAsync(pod));
+        await _harness.UntilAsync(() => Pods.Exists(found => DrainMark.Of(found)?.State == DrainState.Accepted));
+        var pull = Pods.Single(found => found.Spec!.NodeName == "n2");
+        Assert.Equal(("web:1", null), (pull.Spec!.Containers![0].Image, pull.Spec.Volumes));
+        Assert.False(await TryEvictAsync(pod));
+
+        if (image == "pulled")
+        {
+            await _harness.ChangeAsync<Pod>(pull.Metadata.Name!, found => found.Status!.Phase = "Failed", status: true);
+        }
+
+        _harness.Time.Advance(image == "pulled" ? TimeSpan.FromSeconds(1) : ImagePrefetch.Timeout);
+        await _harness.UntilAsync(() => Pods is [var only] && DrainMark.Of(only)?.State == DrainState.Replaced);
+        Assert.True(await TryEvictAsync(pod));
+    }
+
     [Fact]
     public async Task An_upgraded_cluster_drains_as_before() =>
         Assert.True(await TryEvictAsync(Assert.Single(await StartAsync(Objects.Deployment(1), isOn: false))));
@@ -137,6 +180,7 @@ public sealed class SurgeDrainTests : IAsyncDisposable
         _harness.Add(context => new DeploymentController(context));
         _harness.Add(context => new ReplicaSetController(context));
         _harness.Add(context => new SurgeDrainController(context));
+        _harness.Add(context => new ImagePrefetchController(context));
         _harness.Add(context => new RebalancingController(context));
         _harness.Api.Seed(
             new Namespace
