@@ -70,6 +70,7 @@ public static class DnsHost
             }
 
             await using var health = await StartHealthAsync(options, controller, settings, metrics, loggerFactory, time, cancellationToken);
+            await using var scraped = await StartHealthAsync(options with { HealthPort = options.MetricsPort }, controller, settings, metrics, loggerFactory, time, cancellationToken);
             var work = new List<Func<CancellationToken, Task>>
             {
                 controller.RunAsync, settings.RunAsync, informers.RunAsync, events.RunAsync, plugins.Forward.ProbeAsync,

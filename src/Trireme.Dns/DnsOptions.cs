@@ -29,6 +29,9 @@ public sealed record DnsOptions
     /// <summary>Plain HTTP port of <c>/healthz</c>, <c>/readyz</c> and <c>/metrics</c>; null starts none.</summary>
     public int? HealthPort { get; init; } = 8181;
 
+    /// <summary>A second port with the same pages; null for none.</summary>
+    public int? MetricsPort { get; init; }
+
     /// <summary>Servers for everything outside of the cluster; null takes those of <c>/etc/resolv.conf</c>, none refuses such names.</summary>
     public IReadOnlyList<IPEndPoint>? Upstreams { get; init; }
 

@@ -142,6 +142,9 @@ internal sealed partial class CgroupManager : ICgroupManager
         return counts;
     }
 
+    public string? DirectoryOf(string podUid, string containerId, string controller) =>
+        Candidates(podUid).Select(pod => $"{_mount}/{(_unified ? "" : controller)}{pod}/{containerId}").FirstOrDefault(Directory.Exists);
+
     public TimeSpan? CpuTime(string podUid) => Candidates(podUid).Select(c => CpuTimeOf(_mount, c)).FirstOrDefault(t => t is not null);
 
     /// <summary>Processor time that everything in a cgroup has used; null when there is no such cgroup.</summary>

@@ -30,4 +30,7 @@ internal interface ICgroupManager
 
     /// <summary>What the kernel counts of a container's processor time and memory, by the names of <c>cpu.stat</c> and <c>memory.stat</c>; empty when it has no cgroup.</summary>
     IReadOnlyDictionary<string, long> ContainerCounts(string podUid, string containerId);
+
+    /// <summary>Where the cgroup of a container or sandbox is; on version 1, below this controller. Null when it has none.</summary>
+    string? DirectoryOf(string podUid, string containerId, string controller);
 }

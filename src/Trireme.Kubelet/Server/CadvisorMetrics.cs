@@ -15,7 +15,17 @@ internal static class CadvisorMetrics
     {
         var stats = await cri.ListContainerStatsAsync(cancellationToken);
         var containers = (await cri.ListContainersAsync(null, cancellationToken)).ToDictionary(c => c.Id, StringComparer.Ordinal);
-        var text = Format(stats, containers, await cri.ListPodSandboxStatsAsync(cancellationToken), usage.CountsOf);
+        var sandboxes = await cri.ListPodSandboxStatsAsync(cancellationToken);
+        var text = Format(stats, containers, sandboxes, usage.CountsOf);
+        var disks = stats.Where(s => UsageReader.Runs(s) && s.Attributes is not null && containers.ContainsKey(s.Attributes.Id))
+            .SelectMany(usage.DiskCountsOf, (s, count) => (Labels: $"device=\"{count.Device}\",{LabelsOf(containers[s.Attributes.Id])}", Count: count));
+        var packets = sandboxes.SelectMany(
+            s => usage.PacketCountsOf(s).Where(count => InterfacesOf(s).Any(i => i.Name == count.Device)), (s, count) => (Labels: LabelsOf(s, count.Device), Count: count));
+        foreach (var family in disks.Concat(packets).GroupBy(sample => sample.Count.Metric))
+        {
+            ResourceMetrics.Family(text, family.Key, "counter", "Cumulative count from the kernel.", family.Select(s => (s.Labels, (string?)Number(s.Count.Value), (DateTimeOffset?)null)));
+        }
+
         ResourceMetrics.Family(text, "machine_cpu_cores", "gauge", "Number of logical CPU cores.", [("", Number(machine.MilliCpu / 1000), null)]);
         ResourceMetrics.Family(text, "machine_memory_bytes", "gauge", "Amount of memory installed on the machine.", [("", Number(machine.MemoryBytes), null)]);
         response.ContentType = MetricsRegistry.ContentType;
@@ -42,9 +52,7 @@ internal static class CadvisorMetrics
             text, "container_start_time_seconds", "gauge", "Start time of the container since unix epoch in seconds.",
             known.Select(k => (k.Labels, (string?)Number(containers[k.Stats.Attributes.Id].CreatedAt / 1e9), (DateTimeOffset?)null)));
 
-        var interfaces = sandboxes.SelectMany(s => (s.Linux?.Network?.DefaultInterface is { } main ? s.Linux.Network.Interfaces.Prepend(main) : []).Select(i => (
-            Labels: $"id=\"{s.Attributes.Id}\",image=\"\",interface=\"{i.Name}\",name=\"{s.Attributes.Id}\",namespace=\"{s.Attributes.Metadata?.Namespace}\",pod=\"{s.Attributes.Metadata?.Name}\"",
-            Usage: i))).ToList();
+        var interfaces = sandboxes.SelectMany(InterfacesOf, (s, i) => (Labels: LabelsOf(s, i.Name), Usage: i)).ToList();
         Network("container_network_receive_bytes_total", "Cumulative count of bytes received", i => i.RxBytes);
         Network("container_network_receive_errors_total", "Cumulative count of errors encountered while receiving", i => i.RxErrors);
         Network("container_network_transmit_bytes_total", "Cumulative count of bytes transmitted", i => i.TxBytes);
@@ -59,6 +67,11 @@ internal static class CadvisorMetrics
         void Network(string name, string help, Func<NetworkInterfaceUsage, UInt64Value?> value) =>
             ResourceMetrics.Family(text, name, "counter", help, interfaces.Select(i => (i.Labels, Number(value(i.Usage)), (DateTimeOffset?)null)));
     }
+
+    private static IEnumerable<NetworkInterfaceUsage> InterfacesOf(PodSandboxStats s) => s.Linux?.Network?.DefaultInterface is { } main ? s.Linux.Network.Interfaces.Prepend(main) : [];
+
+    private static string LabelsOf(PodSandboxStats s, string network) =>
+        $"id=\"{s.Attributes.Id}\",image=\"\",interface=\"{network}\",name=\"{s.Attributes.Id}\",namespace=\"{s.Attributes.Metadata?.Namespace}\",pod=\"{s.Attributes.Metadata?.Name}\"";
 
     private static string LabelsOf(Container container) =>
         $"container=\"{container.Metadata?.Name}\",id=\"{container.Id}\",image=\"{(container.Image?.UserSpecifiedImage is { Length: > 0 } asked ? asked : container.ImageRef)}\",name=\"{container.Id}\","

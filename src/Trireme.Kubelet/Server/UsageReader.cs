@@ -40,6 +40,12 @@ internal sealed class UsageReader(string nodeName, ICri cri, ICgroupManager cgro
 
     internal IReadOnlyDictionary<string, long> CountsOf(ContainerStats container) => cgroups.ContainerCounts(Label(container, RuntimeLabels.PodUid), container.Attributes.Id);
 
+    internal IEnumerable<KernelCounter> DiskCountsOf(ContainerStats container) =>
+        cgroups.DirectoryOf(Label(container, RuntimeLabels.PodUid), container.Attributes.Id, "blkio") is { } cgroup ? KernelCounters.OfDisks(cgroup) : [];
+
+    internal IEnumerable<KernelCounter> PacketCountsOf(PodSandboxStats sandbox) =>
+        cgroups.DirectoryOf(sandbox.Attributes.Metadata?.Uid ?? "", sandbox.Attributes.Id, "memory") is { } cgroup ? KernelCounters.OfInterfaces(cgroup) : [];
+
     /// <summary>Reads everything once. A runtime that does not answer leaves what is known of the machine.</summary>
     internal async Task<UsageReport> ReadAsync(CancellationToken cancellationToken)
     {

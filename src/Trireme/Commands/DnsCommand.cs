@@ -101,6 +101,9 @@ internal static class DnsCommand
         Listen = Servers(result.GetValue(s_listen)) ?? [new(Everywhere(result), DnsOptions.Port)],
         HealthAddress = Everywhere(result),
         HealthPort = result.GetValue(s_healthPort) is > 0 and var port ? port : null,
+
+        // Monitoring charts scrape CoreDNS's port. It is no flag, because the pod's image may be of an older version.
+        MetricsPort = result.GetResult(s_healthPort)?.Implicit != false && Environment.GetEnvironmentVariable("KUBERNETES_SERVICE_HOST") is not null ? 9153 : null,
         Upstreams = Servers(result.GetValue(s_upstream)),
         CacheDirectory = result.GetValue(s_cacheDir),
         Ttl = result.GetValue(s_ttl),

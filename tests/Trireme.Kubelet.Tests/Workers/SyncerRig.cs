@@ -145,6 +145,8 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
 
     public IReadOnlyDictionary<string, long> ContainerCounts(string podUid, string containerId) => new Dictionary<string, long>();
 
+    public string? DirectoryOf(string podUid, string containerId, string controller) => null;
+
     public void Event(IKubernetesObject regarding, string type, string reason, string message, string? fieldPath = null)
     {
         lock (Events)
