@@ -30,6 +30,9 @@ public enum ApplyAction
 
     /// <summary>Fills the volumes of a restored cluster.</summary>
     Refill,
+
+    /// <summary>Installs an entry of <c>applications</c> from the workstation.</summary>
+    Deploy,
 }
 
 /// <param name="Action">Its kind.</param>

@@ -1,3 +1,4 @@
+using Trireme.Cluster.Applications;
 using Trireme.Cluster.Packaging;
 
 namespace Trireme.Cluster.Apply;
@@ -7,6 +8,8 @@ public sealed class ClusterApply : IAsyncDisposable
 {
     private readonly HostSet _hosts;
     private readonly CredentialFiles _credentials;
+    private readonly ApplicationInstaller _installer;
+    private readonly Action<string> _say;
     private ApplyFacts _facts;
     private RemoteHost? _admin;
     private ReleaseKey? _signer;
@@ -23,6 +26,7 @@ public sealed class ClusterApply : IAsyncDisposable
             .. reachable.Select(host => new RemoteHost(host, file.MachineDocument(host), options.Verbose, say, time)),
         ]);
         _credentials = new(options.Kubeconfig, file.Name);
+        (_installer, _say) = (new(options.Kubeconfig, file.Name, time), say);
         _facts = new(file, options, []);
     }
 
@@ -47,7 +51,7 @@ public sealed class ClusterApply : IAsyncDisposable
         }
 
         _gatherer = new FactGatherer(_hosts, release);
-        return await GatherAsync(_gatherer, stop);
+        return await AddApplicationsAsync(await GatherAsync(_gatherer, stop), stop);
     }
 
     /// <summary>Carries out a plan without problems, and saves the credentials.</summary>
@@ -55,6 +59,10 @@ public sealed class ClusterApply : IAsyncDisposable
     public async Task ExecuteAsync(ApplyPlan plan, CancellationToken stop)
     {
         ArgumentOutOfRangeException.ThrowIfNotEqual(plan.Problems.Count, 0);
+        var deployments = plan
+            .Steps.Where(step => step.Action == ApplyAction.Deploy)
+            .Select(step => step.Description)
+            .ToHashSet();
         if (_facts.KnownClusterId is null)
         {
             _credentials.EnsureWritable();
@@ -72,7 +80,7 @@ public sealed class ClusterApply : IAsyncDisposable
         }
 
         var diff = _facts.Diff();
-        foreach (var steps in plan.Steps.GroupBy(step => step.Action))
+        foreach (var steps in plan.Steps.Where(step => step.Action != ApplyAction.Deploy).GroupBy(step => step.Action))
         {
             if (steps.Key is ApplyAction.Configure or ApplyAction.Join or ApplyAction.Update)
             {
@@ -85,6 +93,16 @@ public sealed class ClusterApply : IAsyncDisposable
         await RecordAsync(diff.Result(), stop);
         await EachAsync(_hosts.All, host => host.Installer.WriteReceiptAsync(stop), stop);
         await SaveCredentialsAsync(stop);
+
+        // A restored or adopted cluster may have them already, which the plan could not see.
+        foreach (var application in _facts.File.Applications.Where(found => deployments.Contains(found.Description)))
+        {
+            if (!await _installer.IsCurrentAsync(application, stop))
+            {
+                _say(application.Description);
+                await _installer.InstallAsync(application, stop);
+            }
+        }
     }
 
     public ValueTask DisposeAsync() => _hosts.DisposeAsync();
@@ -106,6 +124,33 @@ public sealed class ClusterApply : IAsyncDisposable
             await removeLines(own);
             await configure(own.ToDictionary(setting => $"{setting.Key}@{host}", _ => ""));
         }
+    }
+
+    private async Task<ApplyPlan> AddApplicationsAsync(ApplyPlan plan, CancellationToken stop)
+    {
+        var (steps, problems) = (plan.Steps.ToList(), plan.Problems.ToList());
+        foreach (var tool in _facts.File.Applications.Select(application => application.Tool).Distinct())
+        {
+            if (!await ApplicationInstaller.HasToolAsync(tool, stop))
+            {
+                problems.Add(new(null, $"applications needs {tool} on this workstation"));
+            }
+        }
+
+        var canAsk = _facts is { Cluster: not null, KnownClusterId: not null };
+        foreach (var application in problems.Count == 0 ? _facts.File.Applications : [])
+        {
+            if (!canAsk || !await _installer.IsCurrentAsync(application, stop))
+            {
+                steps.Add(new(ApplyAction.Deploy, null, application.Description));
+            }
+        }
+
+        return plan with
+        {
+            Steps = problems.Count == 0 ? steps : [],
+            Problems = problems,
+        };
     }
 
     private async Task<ApplyPlan> GatherAsync(FactGatherer gatherer, CancellationToken stop)

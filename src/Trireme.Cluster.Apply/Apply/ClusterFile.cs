@@ -1,4 +1,5 @@
 using Trireme.Api.Documents;
+using Trireme.Cluster.Applications;
 using Trireme.Cluster.Packaging;
 using Trireme.Cluster.Sections;
 using Trireme.Cluster.Ssh;
@@ -58,6 +59,9 @@ public sealed record ClusterFile(string Name, string Release, IReadOnlyList<Host
 
     /// <summary>What only the workstation uses, such as <c>release</c> and <c>ssh@HOST</c>, as it is written.</summary>
     internal Dictionary<string, string> Access { get; init; } = [];
+
+    /// <summary>What the workstation installs once the cluster runs, in this order.</summary>
+    internal IReadOnlyList<Application> Applications { get; init; } = [];
 
     public bool HasStorage => Sections.GetValueOrDefault(StorageSection.Enabled.Path) == "true";
 

@@ -61,7 +61,7 @@ public sealed partial class ClusterFileReader
         CheckFields(
             root,
             ["name", "release", "hosts"],
-            ["apiVersion", "kind", "publicKey", "sshConfig", "settings", .. sections]
+            ["apiVersion", "kind", "publicKey", "sshConfig", "settings", ApplicationsKey, .. sections]
         );
         NoteAccess(root, ["release", "sshConfig"], host: null);
         foreach (var section in SectionTable.All)
@@ -86,6 +86,7 @@ public sealed partial class ClusterFileReader
             FromCluster = _fromCluster,
             Sections = _sections,
             Access = _access,
+            Applications = ReadApplications(root),
         };
         var named = hosts.Where(host => host.Spec.Name.Length > 0);
         foreach (var (entry, host) in named.GroupBy(host => host.Spec.Name).SelectMany(group => group.Skip(1)))

@@ -24,6 +24,7 @@ public static class ClusterFileSchema
             { "sshConfig", Text("Path of an ssh configuration file") },
             { "settings", Settings() },
             { "hosts", hosts },
+            { "applications", Optional("Manifests and Helm charts to install, in this order", Applications()) },
         };
         foreach (var section in SectionTable.All)
         {
@@ -34,6 +35,44 @@ public static class ClusterFileSchema
 
         var mapping = SettingsSchema.Mapping(fields, "name", "release", "hosts");
         return SettingsSchema.Document("Cluster", mapping, ClusterFile.CurrentApiVersion, ClusterFile.ApiVersion);
+    }
+
+    private static ApiObject Applications()
+    {
+        var manifests = new ApiObject
+        {
+            { "manifests", Text("A file, a directory, or a directory with a kustomization.yaml") },
+            { "namespace", Text("Namespace of all its objects; by default each has its own") },
+        };
+        var chart = new ApiObject
+        {
+            { "name", Text("Name of the release") },
+            { "chart", Text("A path that starts with ./, a URL, or a name in repo") },
+            { "namespace", Text("Namespace of the release") },
+            { "repo", Text("URL of the chart repository") },
+            { "version", Text("Version of the chart; required unless it is a path") },
+            {
+                "values",
+                new ApiObject
+                {
+                    { "description", "Values files" },
+                    { "type", "array" },
+                    { "items", Text("A path") },
+                }
+            },
+        };
+        var entry = new ApiArray([
+            SettingsSchema.Mapping(manifests, "manifests"),
+            SettingsSchema.Mapping(chart, "name", "chart"),
+        ]);
+        return new()
+        {
+            { "type", "array" },
+            {
+                "items",
+                new ApiObject { { "anyOf", entry } }
+            },
+        };
     }
 
     private static ApiObject Host()

@@ -18,6 +18,7 @@ public sealed class Rehearsal
             file.Hosts.Where(host => !machines.ContainsKey(host.Name)).Select(host => $"the host {host.Name}")
         );
         _leftOut.AddRange(file.FromCluster);
+        _leftOut.AddRange(file.Applications.Count == 0 ? [] : ["applications"]);
         _leftOut.AddRange(file.PublicKey is null ? [] : ["publicKey"]);
         var values = new Dictionary<string, string>();
         foreach (var (field, host, entries) in SectionTable.Group(file.Values()))
