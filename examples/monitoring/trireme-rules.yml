@@ -113,6 +113,11 @@ groups:
         labels: {severity: warning}
         annotations:
           description: "A scheduled volume backup failed or is overdue. Run 'trireme notifications status'."
+      - alert: TriremeCertificateFailing
+        expr: max(trireme_alert_firing{alert="TriremeCertificateFailing"}) == 1
+        labels: {severity: warning}
+        annotations:
+          description: "A certificate cannot be ordered or renewed. Run 'trireme notifications status'."
       - alert: TriremeManyOutages
         expr: max(trireme_alert_firing{alert="TriremeManyOutages"}) == 1
         labels: {severity: critical}

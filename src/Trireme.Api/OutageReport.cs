@@ -21,6 +21,7 @@ public enum OutageKind
     VolumeFilling,
     NodeDegraded,
     VolumeBackupFailed,
+    CertificateFailing,
     ManyOutages,
 }
 

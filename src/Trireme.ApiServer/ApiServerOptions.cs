@@ -89,6 +89,9 @@ public sealed record ApiServerOptions
     /// <inheritdoc cref="Registry.ResourceRegistryOptions.TrashRetention"/>
     public TimeSpan TrashRetention { get; init; } = Api.ClusterDefaults.TrashRetention;
 
+    /// <summary>Such as <c>enforce=baseline</c>: see <see cref="Api.Pods.PodSecurityDefaults"/>.</summary>
+    public string PodSecurityDefaults { get; init; } = "";
+
     /// <summary>How long Events are kept after their last change.</summary>
     public TimeSpan EventTtl { get; init; } = TimeSpan.FromHours(1);
 

@@ -22,6 +22,7 @@ public enum SettingKind
 /// <summary>A setting as <c>trireme config set</c> knows it. The key <c>KEY@NAME</c> is for one machine.</summary>
 public sealed partial record ClusterSetting(string Key, SettingKind Kind, string Meaning)
 {
+    public const string AcmeEnvironmentKey = "acmeEnvironment";
     public const string AuthorizationKey = "authorizationConfig";
     public const string ContainerdKey = "containerdConfig";
     public const string RegistriesKey = "registries";
@@ -64,6 +65,12 @@ public sealed partial record ClusterSetting(string Key, SettingKind Kind, string
         new(S3CredentialsKey, SettingKind.File, "Access key for a snapshot target in S3")
         {
             FileName = "s3-credentials",
+            IsSecret = true,
+            ServersOnly = true,
+        },
+        new(AcmeEnvironmentKey, SettingKind.File, "NAME=VALUE lines for lego, such as a DNS provider's credentials")
+        {
+            FileName = MachineConfig.AcmeEnvironmentFile,
             IsSecret = true,
             ServersOnly = true,
         },

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using Trireme.Api;
+using Trireme.Api.Pods;
 using Trireme.Api.Schema;
 using Trireme.Cluster.VirtualIp;
 
@@ -120,6 +121,10 @@ public sealed partial record MachineConfig
             c => c.SnapshotTarget, (c, v) => c with { SnapshotTarget = v }) { Syntax = new("an absolute path or s3://BUCKET", IsTarget) { Pattern = $"(/|{S3Scheme}).*" } },
         new("trashRetention", Scope.Cluster, "How long 'trireme undelete' can bring back deleted objects and volumes; 24h by default, 0 turns the trash off",
             c => c.TrashRetention, (c, v) => c with { TrashRetention = v }) { Syntax = SettingSyntax.Duration, Restarts = ["apiserver"] },
+        new("podSecurity", Scope.Cluster, "Pod Security levels of namespaces without the labels, except kube-system, such as enforce=baseline,warn=restricted",
+            c => c.PodSecurity, (c, v) => c with { PodSecurity = PodSecurityDefaults.Parse(v).ToString() })
+            { Syntax = SettingSyntax.List with { Pattern = PodSecurityDefaults.EntryPattern }, Restarts = ["apiserver"] },
+        .. AcmeSettings(),
         .. ProxySettings(),
         .. NotificationSettings(),
         .. RebootSettings(),

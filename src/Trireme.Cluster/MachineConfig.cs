@@ -159,6 +159,9 @@ public sealed partial record MachineConfig
     /// <summary>How long deleted objects and volumes are kept, such as <c>48h</c>; null for the default.</summary>
     public string? TrashRetention { get; init; }
 
+    /// <summary>The default Pod Security levels; null for none.</summary>
+    public string? PodSecurity { get; init; }
+
     /// <summary>The settings of snapshots as one.</summary>
     public SnapshotRetention SnapshotRetention => new(DurationOf(SnapshotInterval), int.Parse(SnapshotKeep, CultureInfo.InvariantCulture), DurationOf(SnapshotKeepFor));
 

@@ -125,6 +125,7 @@ public sealed class ImportPlanner(ApiReader source, IApiClient target, ImportOpt
             options.IngressClasses
         );
         ClassMapper.KeepHttpsRedirects(items);
+        ClassMapper.KeepClassSettings(items, existing);
         DerivedObjects.Skip(items);
         SystemObjects.Skip(items, options.Namespaces);
         DerivedObjects.SkipDependents(items);

@@ -1,11 +1,13 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Balancers;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Component.Reachability;
 using Trireme.Ingress.Access;
+using Trireme.Ingress.Acme;
 using Trireme.Ingress.Backends;
 using Trireme.Ingress.Planning;
 using Trireme.Ingress.Publishing;
@@ -30,6 +32,9 @@ public sealed class IngressHost
 
     private static readonly TimeSpan s_tick = TimeSpan.FromMilliseconds(125);
     private static readonly TimeSpan s_again = TimeSpan.FromSeconds(2);
+
+    // For the node's proxy to notice that this replica is not ready, and another node to announce the address.
+    private static readonly TimeSpan s_addressMove = TimeSpan.FromSeconds(1);
 
     // For a watch that never comes to its first list, as of a kind whose conversion webhook is dead: the rest is served without it.
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
@@ -75,7 +80,10 @@ public sealed class IngressHost
         _doors = new OpenDoors(options.Locate(new IPEndPoint(options.NodeAddress, 0)).Address, new LocalPorts(options.StateFolder, _logger), _handler, options.ShutdownGrace, loggers, time);
         _slices = new ReplicaSlices(options.NodeName, options.NodeAddress, _doors.Find);
         _ownChores = new ChoreList(_events, _logger, time);
-        _leader = new Leader(client, options.Election, new ReplicaWatch(options.NodeName, options.Locate, verdicts, _logger, time), _events, _logger, time);
+        _leader = new Leader(client, options.Election, new ReplicaWatch(options.NodeName, options.Locate, verdicts, _logger, time), _events, _logger, time)
+        {
+            Issuer = options.Acme is { } acme ? new CertificateIssuer(acme, new Lego(acme, AcmeFolder(options)), _events, _logger, time) : null,
+        };
         _health = new HealthPort(options.HealthPort, () => _whyNotReady, metrics, loggers, time);
 
         ProcessMetrics.AddTo(metrics);
@@ -107,6 +115,9 @@ public sealed class IngressHost
             host._upstreams.Dispose();
         }
     }
+
+    private static string AcmeFolder(IngressOptions options) =>
+        options.StateFolder is { } state ? Path.Combine(state, "acme") : Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
 
     private async Task ServeAsync(CancellationToken cancellationToken)
     {
@@ -206,13 +217,19 @@ public sealed class IngressHost
             IsComplete = _view.FollowDefinitions() && _view.IngressClasses.IsKnown && _view.Ingresses.IsKnown && _view.OwnServices.IsKnown && _view.HostRecords.IsKnown,
             SeenIngresses = _view.Ingresses.All,
         };
-        var (ingresses, gateways) = (IngressPlanner.Ours(_view), GatewayPlanner.Ours(_view));
+        var references = new References(_view, _stock, plan);
+        var (ingresses, gateways) = (IngressPlanner.Ours(_view, references), GatewayPlanner.Ours(_view));
         var isNeeded = ingresses.Count + gateways.Count > 0;
         plan.IsComplete &= _view.Services.Set(isNeeded).IsKnown & _view.Slices.Set(isNeeded).IsKnown & _view.Namespaces.Set(gateways.Count > 0).IsKnown;
         _view.BeginPlan();
-        var references = new References(_view, _stock, plan);
-        new IngressPlanner(ingresses, _view, references, _stock, plan).Add();
+        var claims = new HostClaims(ingresses, _view, plan);
+        IngressPlanner.AddAll(ingresses, claims, _view, references, _stock, plan);
         new GatewayPlanner(_view, references, _stock, plan, _time.GetUtcNow()).Add(gateways);
+        if (_options.Acme is { } acme && plan.CertificateUses.Count > 0)
+        {
+            new CertificatePlanner(acme, _view, claims, references, plan).Add(gateways);
+        }
+
         plan.IsComplete &= _view.Nodes.Set(plan.NeedsNodes).IsKnown;
         _frontServices.Observe(plan);
         plan.Chores.AddRange(FrontServices.Chores(plan, _view, _frontServices));
@@ -222,13 +239,24 @@ public sealed class IngressHost
 
     private async Task DrainAsync()
     {
+        _handler.Drain();
+        var movesAddress = _plan.Fronts.Exists(front => front.Service?.Assignment()?.Reason == LoadBalancers.FromPool
+            && front.Slices.Any(slice => Front.IsReady(slice) && slice.Endpoints![0].NodeName != _options.NodeName));
+        await (movesAddress ? _doors.Handover.EmptyAsync() : Task.CompletedTask);
         _whyNotReady = "the process is stopping";
         if (_doors.Count > 0)
         {
-            _handler.Drain();
-            using var delay = new CancellationTokenSource(_options.ShutdownDelay, _time);
+            // Clients that were held back repeat their SYN within the delay.
+            using var delay = new CancellationTokenSource(_options.ShutdownDelay + (movesAddress ? s_addressMove : TimeSpan.Zero), _time);
             _ownChores.Set(_slices.Chores(_plan, isLeaving: true));
-            await _ownChores.RunAsync(_client, delay.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            var leaving = _ownChores.RunAsync(_client, delay.Token);
+            if (movesAddress)
+            {
+                await Task.Delay(s_addressMove, _time);
+                _doors.Handover.Resume();
+            }
+
+            await leaving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await _doors.CloseAsync();

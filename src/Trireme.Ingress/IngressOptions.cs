@@ -35,6 +35,9 @@ public sealed record IngressOptions
     /// <summary>Where the node's proxy shares its failure detector's verdicts.</summary>
     public string VerdictPath { get; init; } = VerdictFile.DefaultPath;
 
+    /// <summary>Null if no certificates are ordered.</summary>
+    public AcmeOptions? Acme { get; init; }
+
     /// <summary>Gets a line for each request; null for no log.</summary>
     public Stream? AccessLog { get; init; }
 

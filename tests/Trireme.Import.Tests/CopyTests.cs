@@ -133,6 +133,37 @@ public sealed class CopyTests : TwoClusters
     }
 
     [Fact]
+    public async Task An_internal_ingress_class_keeps_an_address_of_its_own()
+    {
+        const string Nginx = "spec: {controller: k8s.io/ingress-nginx}";
+        await Target.ApplyAsync("IngressClass", "trireme", "spec: {controller: trireme.dev/ingress-controller}");
+        await Source.ApplyAsync("IngressClass", "public", Nginx);
+        await Source.EditAsync(
+            "IngressClass",
+            "public",
+            "metadata: {annotations: {ingressclass.kubernetes.io/is-default-class: 'true'}}"
+        );
+        await Source.ApplyAsync("IngressClass", "internal", Nginx);
+        await Source.ApplyAsync(
+            "Ingress",
+            "wiki",
+            "spec: {ingressClassName: internal, tls: [{hosts: [wiki.test]}], rules: [{host: wiki.test}]}"
+        );
+
+        var report = await ImportAsync();
+
+        Assert.Equal(
+            "shared",
+            await Target.FieldAsync("IngressClass", "public", "metadata", "annotations", "trireme.dev/address")
+        );
+        Assert.Equal(
+            "auto",
+            await Target.FieldAsync("IngressClass", "internal", "metadata", "annotations", "trireme.dev/address")
+        );
+        AssertWarns(report, "wiki", "no secretName");
+    }
+
+    [Fact]
     public async Task Services_keep_chosen_addresses_and_ports_that_are_free()
     {
         const string Taken = "spec: {type: NodePort, clusterIP: 10.96.0.20, ports: [{port: 80, nodePort: 30020}]}";

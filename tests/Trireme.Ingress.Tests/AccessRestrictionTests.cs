@@ -65,8 +65,13 @@ public sealed class AccessRestrictionTests(ServingRig rig) : IClassFixture<Servi
     }
 
     [Fact]
-    public async Task An_ingress_of_another_controller_gets_no_warning() =>
+    public async Task An_ingress_of_another_controller_gets_no_warning()
+    {
+        await rig.ApplyAsync("IngressClass", null, "nginx", "spec: {controller: k8s.io/ingress-nginx}");
+        await rig.GetAsync("IngressClass", null, "");
+
         Assert.Empty(await IngressAsync(await rig.NewNamespaceAsync(), "admin", "/", Password, className: "nginx"));
+    }
 
     [Theory]
     [InlineData("/", "/", Password)]

@@ -26,6 +26,7 @@ public class Rig : IAsyncLifetime
         ["Namespace"] = ("v1", "namespaces"),
         ["Service"] = ("v1", "services"),
         ["Secret"] = ("v1", "secrets"),
+        ["ResourceQuota"] = ("v1", "resourcequotas"),
         ["ConfigMap"] = ("v1", "configmaps"),
         ["EndpointSlice"] = ("discovery.k8s.io/v1", "endpointslices"),
         ["Ingress"] = ("networking.k8s.io/v1", "ingresses"),
@@ -213,7 +214,7 @@ public sealed class ServingRig : Rig
     {
         Start();
         await InstallGatewayApiAsync();
-        await ApplyAsync("IngressClass", null, "trireme", "spec: {controller: trireme.dev/ingress-controller}");
+        await ApplyAsync("IngressClass", null, "trireme", "spec: {controller: trireme.dev/ingress-controller}", "annotations: {trireme.dev/ssl-redirect: 'false'}");
     }
 
     /// <summary>The Gateway <c>g</c> with one plain listener, and a route to it.</summary>

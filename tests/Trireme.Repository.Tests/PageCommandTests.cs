@@ -40,7 +40,8 @@ public partial class PageCommandTests
     /// <summary>A page without what a test follows as a whole: the README's tour, and the fenced blocks of a tutorial.</summary>
     private static string NotFollowed(string page) =>
         page == "README.md" ? Tour().Replace(Read(page), "")
-        : page.StartsWith("docs/tutorials/", StringComparison.Ordinal) && s_tests.Contains($"Tutorial.Read(\"{Path.GetFileName(page)}\")", StringComparison.Ordinal) ? Fence().Replace(Read(page), "")
+        : page.StartsWith("docs/tutorials/", StringComparison.Ordinal)
+            && (s_tests.Contains($"Tutorial.Read(\"{Path.GetFileName(page)}\")", StringComparison.Ordinal) || Read("tests/system/gitops-test").Contains(page, StringComparison.Ordinal)) ? Fence().Replace(Read(page), "")
         : Read(page);
 
     private static string Read(string page) => File.ReadAllText(Path.Combine(Checkout.Root, page));

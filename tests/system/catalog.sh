@@ -8,7 +8,7 @@ catalog() {
 apply              60 lab mmdebstrap ssh sudo openssl rpmbuild | 'cluster apply' grows, upgrades and shrinks a cluster
 arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | The arm64 server runs under qemu-user
 cluster-file       45 lab ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export
-disaster           60 lab curl python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
+disaster           60 lab curl helm python3 minio ceph-osd mmdebstrap ssh openssl rpmbuild | Databases survive a deletion, a bad change and a lost site
 dns-compare        10 binary coredns dig kubectl | Cluster DNS and CoreDNS give the same answers
 failover           90 lab dotnet | Applications recover from each fault of each kind of machine
 failover-stability 90 lab dotnet | CPU load, packet loss, restarts and an upgrade cause no failover
@@ -16,6 +16,7 @@ false-alarms       75 lab curl python3 ceph-osd | Rollouts and reboots send no n
 fault-matrix      240 lab ceph-osd | Each hung, slow, failing or flapping part of a node is recovered or reported
 fencing-seeds     180 lab | A fenced pod runs twice with a planted bug, and never in 50 seeds
 firewall           30 binary root mmdebstrap | Preflight's commands fix ufw, firewalld, iptables and NetworkManager
+gitops             60 lab curl git python3 openssl lego pebble argocd oauth2-proxy redis-server | From Git to HTTPS with no failed request
 import             20 binary root etcd jq kubectl helm kubeadm kube-apiserver kube-controller-manager | 'import' from Kubernetes
 incidents          30 lab python3 ceph-osd | The causes of public reports are repaired or reported within three minutes
 kernel-volumes     60 lab amd64 debian-12 busybox ceph-osd qemu-system-x86_64 | A guest's kernel mounts nfs, rbd and ceph
@@ -27,7 +28,7 @@ replace-coredns    20 lab busybox coredns | CoreDNS replaces the built-in DNS
 replace-crun       20 lab busybox crun | crun serves a RuntimeClass, and a bad containerd drop-in is refused
 replace-kube-proxy 20 lab busybox kube-proxy | kube-proxy replaces the Service proxy
 replace-traefik    20 lab busybox traefik | Traefik replaces the built-in ingress
-rollouts           30 lab curl python3 | Rollouts and drains fail no request, and bad releases roll back
+rollouts           30 lab amd64 curl python3 docker-registry | Rollouts and drains fail no request, and bad releases roll back
 settings           30 lab | Settings survive bad flags, a lockout, a power cut, a restore and a join
 settings-upgrade   75 lab dotnet git | Settings work after an upgrade from a release that has none, and after a rollback
 settings-address   30 lab curl | The virtual IP changes under a client, rolls back, and reaches a server that was off
@@ -56,6 +57,7 @@ run_failover() { bench/failover --runs 1 --binary "$binary"; }
 run_failover-stability() { bench/failover stability --binary "$binary"; }
 run_fencing-seeds() { "$system/fencing-seeds" "$binary" "$lab"; }
 run_firewall() { "$system/firewall-test" "$binary"; }
+run_gitops() { "$system/gitops-test" "$binary" "$lab"; }
 run_import() { "$system/import-test" "$binary" "$(dirname "$(type -P kube-apiserver)")"; }
 run_large-store() { TRIREME=$binary "$system/large-store"; }
 run_overload() { bench/overload "$binary"; }

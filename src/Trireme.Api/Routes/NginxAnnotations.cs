@@ -137,7 +137,7 @@ public sealed partial class NginxAnnotations
     private static partial Regex AuthTuning();
 
     [GeneratedRegex(
-        @"proxy_set_header(?>\s+[""']?)(?!(Upgrade|Connection|Host|X-Real-IP|X-Original-(URL|URI|Method)"
+        @"(proxy|grpc)_set_header(?>\s+[""']?)(?!(Upgrade|Connection|Host|X-Real-IP|X-Original-(URL|URI|Method)"
             + @"|X-Forwarded-(For|Host|Proto|Port|Method|Uri))[\s""'])",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
     )]

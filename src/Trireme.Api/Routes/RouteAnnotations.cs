@@ -99,10 +99,11 @@ public static partial class RouteAnnotations
     [GeneratedRegex("snippet|^config-(backend|frontend)")]
     private static partial Regex Snippet();
 
-    // Only comments, and nginx directives that set headers, sizes and timeouts.
+    // Only comments, and nginx directives that set headers, sizes, timeouts, caching and rate limits.
     [GeneratedRegex(
         @"\A(?>\s+|#[^\n]*|(more_set_headers|more_clear_headers|add_header|expires|charset|gzip\w*|client_max_body_size"
-            + @"|proxy_(set_header|hide_header|http_version|buffer\w+|\w+_timeout))"
+            + @"|proxy_(set_header|hide_header|ignore_headers|http_version|cache\w*|buffer\w+|\w+_timeout)"
+            + @"|grpc_set_header|limit_(req|conn|rate)\w*)"
             + @"(?>\s+(""[^""\\]*""|'[^'\\]*'|[^\s;{}""'#\\]+))+\s*;)*\z"
     )]
     private static partial Regex HarmlessSnippet();

@@ -40,6 +40,17 @@ public sealed partial class RouteClassifier
             yield return new(problem, false);
         }
 
+        var ofClass = candidate switch
+        {
+            IngressClass own when IsOurs(own) => new IngressClassSettings(own.Metadata).Problems(),
+            Ingress member => ClassProblems(member),
+            _ => [],
+        };
+        foreach (var classProblem in ofClass)
+        {
+            yield return classProblem;
+        }
+
         if (!isServed)
         {
             yield break;

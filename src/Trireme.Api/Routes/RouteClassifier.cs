@@ -26,7 +26,7 @@ public sealed partial class RouteClassifier
     /// <param name="find">Finds Services, Gateways and GatewayClasses.</param>
     public RouteClassifier(IReadOnlyCollection<IngressClass> classes, IEnumerable<Ingress> ingresses, FindObject find)
     {
-        _find = find;
+        (_classes, _classNameOf, _find) = (classes, ClassNamesOf(classes), find);
         _isServed = ServedBy(classes);
         var served = ingresses.Where(_isServed).ToList();
         _regexHosts = [.. served.SelectMany(RegexHostsOf)];
@@ -56,22 +56,9 @@ public sealed partial class RouteClassifier
     /// <summary>A test for whether an Ingress is of a class that Trireme serves.</summary>
     public static Func<Ingress, bool> ServedBy(IReadOnlyCollection<IngressClass> classes)
     {
-        var ours = classes
-            .Where(c => c.Spec?.Controller == ClusterDefaults.IngressController)
-            .Select(c => c.Metadata.Name)
-            .ToHashSet();
-        var byDefault = classes
-            .Where(c => c.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.IsDefaultIngressClass) == "true")
-            .OrderByDescending(c => c.Metadata.CreationTimestamp)
-            .ThenBy(c => c.Metadata.Name, StringComparer.Ordinal)
-            .FirstOrDefault()
-            ?.Metadata.Name;
-        return ingress =>
-            ours.Contains(
-                ingress.Metadata.Annotations?.GetValueOrDefault(WellKnownAnnotations.IngressClass)
-                    ?? ingress.Spec?.IngressClassName
-                    ?? byDefault
-            );
+        var ours = classes.Where(IsOurs).Select(c => c.Metadata.Name).ToHashSet();
+        var classNameOf = ClassNamesOf(classes);
+        return ingress => ours.Contains(classNameOf(ingress));
     }
 
     /// <summary>The hosts of an Ingress's rules; the empty name stands for a rule without one.</summary>

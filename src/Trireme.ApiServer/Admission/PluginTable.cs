@@ -1,3 +1,4 @@
+using Trireme.Api.Pods;
 using Trireme.ApiServer.Admission.Configured;
 using Trireme.ApiServer.Admission.PodSecurity;
 using Trireme.ApiServer.Requests;
@@ -15,10 +16,12 @@ internal static class PluginTable
     /// <param name="names">Names for what plugins add.</param>
     /// <param name="configured">Webhooks and policies.</param>
     /// <param name="enabled">Names given to <c>--enable-admission-plugins</c>.</param>
+    /// <param name="podSecurity">The levels of namespaces without labels.</param>
     /// <param name="time">Clock.</param>
     /// <exception cref="ConfigurationException">A name is not known.</exception>
     public static AdmissionChain Create(
-        ResourceLookup lookup, IResourceReader reader, QuotaBook quotas, NameGenerator names, ConfiguredAdmission configured, IReadOnlyList<string> enabled, TimeProvider time)
+        ResourceLookup lookup, IResourceReader reader, QuotaBook quotas, NameGenerator names, ConfiguredAdmission configured, IReadOnlyList<string> enabled,
+        PodSecurityDefaults podSecurity, TimeProvider time)
     {
         List<IAdmissionPlugin> plugins =
         [
@@ -43,7 +46,7 @@ internal static class PluginTable
             new DnsSettingsValidator(reader),
             new CordonWarning(reader, time),
             new SurgeClaimWarning(reader),
-            new PodSecurityAdmission(lookup, reader),
+            new PodSecurityAdmission(lookup, reader, podSecurity),
             new CertificateAdmission(),
             new RbacEscalation(lookup, reader),
             new DenyServiceExternalIPs(),

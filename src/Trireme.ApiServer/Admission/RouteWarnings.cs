@@ -1,4 +1,5 @@
 using System.Text;
+using Trireme.Api.Balancers;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
@@ -35,8 +36,13 @@ internal sealed class RouteWarnings(IResourceReader reader) : IAdmissionPlugin
                 var route = new GatewayDocument(document.Root);
                 Warn(request, route, Classifier(request, []));
                 break;
-            case { Group: "", Plural: "services" } when document.Root.Find("metadata", "annotations") is not null:
-                WarnOfRoutesTo(ModelJson.Read<Service>(document.ToUtf8()), request);
+            case { Group: "", Plural: "services" }
+                when document.Root.Find("metadata", "annotations") is not null
+                    || document.Spec?.GetString("type") == "ExternalName":
+                var service = ModelJson.Read<Service>(document.ToUtf8());
+                WarnOfRoutesTo(service, request);
+                WarnOfExternalName(service, request);
+                WarnOfBalancerAnnotations(service, request);
                 break;
         }
 
@@ -82,6 +88,48 @@ internal sealed class RouteWarnings(IResourceReader reader) : IAdmissionPlugin
             {
                 Warn(request, route, [.. classifier.Unenforced(route).Intersect(restrictions)]);
             }
+        }
+    }
+
+    private void WarnOfExternalName(Service service, AdmissionRequest request)
+    {
+        if (service.Spec?.Type != "ExternalName")
+        {
+            return;
+        }
+
+        var classifier = Classifier(request, [], service);
+        foreach (var cached in List(Ingress.Resource, request.Namespace))
+        {
+            foreach (var problem in classifier.ExternalNameProblems(ModelJson.Read<Ingress>(cached.Json.Span)))
+            {
+                request.Warn($"Ingress {cached.Name}: {problem.Message}");
+            }
+        }
+    }
+
+    private void WarnOfBalancerAnnotations(Service service, AdmissionRequest request)
+    {
+        if (
+            service.Spec?.Type != "LoadBalancer"
+            || !IsCached(ConfigMap.Resource)
+            || reader.Get("", "configmaps", "kube-system", LoadBalancers.Settings) is not { } cached
+        )
+        {
+            return;
+        }
+
+        var settings = ModelJson.Read<ConfigMap>(cached.Json.Span);
+        var hasOtherBalancer =
+            settings.Data?.GetValueOrDefault(LoadBalancers.AddressesKey)?.Trim() == $"{AddressPool.None}"
+            || (service.BalancerAddresses().Any() && service.Assignment() is null);
+        foreach (
+            var problem in hasOtherBalancer
+                ? []
+                : BalancerAnnotations.Problems(service, BalancerAnnotations.AreOn(settings))
+        )
+        {
+            request.Warn($"Service {service.Metadata.Name}: {problem}");
         }
     }
 

@@ -18,6 +18,7 @@ internal static class IngressRights
         Rules =
         [
             Rule("", ["configmaps", "namespaces", "nodes", "secrets"], "list", "watch"),
+            Rule("", ["secrets"], "create", "get", "update"), // by IngressRestriction only those of automatic HTTPS
             Rule("", ["services"], "create", "delete", "get", "list", "update", "watch"),
             Rule("", ["events"], "create", "patch", "update"),
             Rule("apiextensions.k8s.io", ["customresourcedefinitions"], "list", "watch"),

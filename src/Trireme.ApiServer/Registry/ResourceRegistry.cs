@@ -77,7 +77,7 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         }
 
         var configured = new ConfiguredAdmission(this, lookup, this, new Loopback(this, new NoAuthorizer()), time);
-        var admission = PluginTable.Create(lookup, this, _quotas, names, configured, options.AdmissionPlugins, time);
+        var admission = PluginTable.Create(lookup, this, _quotas, names, configured, options.AdmissionPlugins, options.PodSecurity, time);
         var trash = new TrashStore(store, options.StoreRoot, options.TrashRetention, time);
         _trash = new TrashHandler(trash);
         _trashKeeper = new TrashKeeper(trash, this, options.TrashBytesMax, _reserve.TryTakeSpare, time, loggers.CreateLogger<TrashKeeper>());

@@ -42,6 +42,9 @@ public sealed record ResourceRegistryOptions
     /// <summary>How long deleted objects are kept for <c>trireme undelete</c>; zero for not at all.</summary>
     public TimeSpan TrashRetention { get; init; }
 
+    /// <summary>The Pod Security levels of namespaces without labels.</summary>
+    public Api.Pods.PodSecurityDefaults PodSecurity { get; init; } = Api.Pods.PodSecurityDefaults.None;
+
     /// <summary>What they may take together.</summary>
     public long TrashBytesMax => Math.Min(128 << 20, (StoreSpace?.MaxBytes ?? long.MaxValue) / 16);
 

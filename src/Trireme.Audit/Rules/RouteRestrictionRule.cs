@@ -15,7 +15,7 @@ internal sealed class RouteRestrictionRule()
             + "does not enforce, such as a Traefik middleware, an nginx snippet or an invalid allow-list."
     )
 {
-    private const string BuiltInClass = "trireme";
+    private const string BuiltInClass = IngressClassSettings.BuiltInClass;
 
     internal override IEnumerable<Finding> Check(ClusterModel cluster)
     {
@@ -52,7 +52,11 @@ internal sealed class RouteRestrictionRule()
 
         yield return new IngressClass
         {
-            Metadata = new() { Name = BuiltInClass },
+            Metadata = new()
+            {
+                Name = BuiltInClass,
+                Annotations = new() { [IngressClassSettings.SslRedirectKey] = "true" },
+            },
             Spec = new() { Controller = ClusterDefaults.IngressController },
         };
         yield return new GatewayDocument(

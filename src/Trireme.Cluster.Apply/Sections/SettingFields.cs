@@ -20,6 +20,7 @@ internal static class SettingFields
         "overlay",
         "podMaxPIDs",
         "podSecrets",
+        "podSecurity",
         "proxyHealthz",
         "rebootWindow",
         "replaceAfter",

@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Models.Networking.V1;
+using Trireme.Api.Routes;
 using Trireme.Client;
 
 namespace Trireme.Cluster.Manifests;
@@ -8,7 +9,7 @@ namespace Trireme.Cluster.Manifests;
 /// <summary>The IngressClass <c>trireme</c>, whose Ingresses the servers serve.</summary>
 internal static class DefaultIngress
 {
-    public const string Name = "trireme";
+    public const string Name = IngressClassSettings.BuiltInClass;
     public const string Note = "trireme.dev/ingress-class";
 
     /// <summary>Makes the class if this cluster has never had it. It is no default where there is another, or where Ingresses without a class are.</summary>
@@ -17,7 +18,18 @@ internal static class DefaultIngress
     /// <param name="cancellationToken">Ends the work.</param>
     /// <exception cref="ApiException">Not found: the cluster is still being set up.</exception>
     public static Task EnsureAsync(IApiClient client, NamespacedName settings, CancellationToken cancellationToken) =>
-        MadeOnce.EnsureAsync(client, settings, Note, () => MakeAsync(client, cancellationToken), cancellationToken);
+        MadeOnce.EnsureAsync(
+            client,
+            settings,
+            Note,
+            async () =>
+            {
+                // Not in MakeAsync: a class that returns after a deletion must not start to redirect.
+                var first = await MakeAsync(client, cancellationToken);
+                first.Metadata.Annotations![IngressClassSettings.SslRedirectKey] = "true";
+                return first;
+            },
+            cancellationToken);
 
     public static async Task<IngressClass> MakeAsync(IApiClient client, CancellationToken cancellationToken)
     {

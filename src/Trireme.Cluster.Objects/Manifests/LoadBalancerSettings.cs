@@ -14,7 +14,11 @@ internal static class LoadBalancerSettings
     {
         if (await client.FindAsync<ConfigMap>("kube-system", LoadBalancers.Settings, cancellationToken) is null)
         {
-            var settings = new ConfigMap { Metadata = new ObjectMeta { Namespace = "kube-system", Name = LoadBalancers.Settings }, Data = new() { [LoadBalancers.AddressesKey] = $"{pool}" } };
+            var settings = new ConfigMap
+            {
+                Metadata = new ObjectMeta { Namespace = "kube-system", Name = LoadBalancers.Settings },
+                Data = new() { [LoadBalancers.AddressesKey] = $"{pool}", [BalancerAnnotations.SwitchKey] = "true" },
+            };
             await Manifest.Of(settings).ApplyAsync(client, cancellationToken);
         }
     }

@@ -81,6 +81,10 @@ public sealed class SettingsPreflight(MachineDirectory directory, TimeProvider t
             RegistrySettings.Parse(registries, ClusterSetting.RegistriesKey);
         }
 
+        _ = EnvironmentFile.Parse(
+            plan.Writes.GetValueOrDefault(ClusterSetting.AcmeEnvironmentKey) ?? "",
+            ClusterSetting.AcmeEnvironmentKey
+        );
         if (plan.Writes.GetValueOrDefault(ClusterSetting.S3CredentialsKey) is { Length: > 0 })
         {
             S3Credentials.Read(staging.Within(S3Target.CredentialsFile));

@@ -22,7 +22,7 @@ internal static class MachineSecrets
         podCIDR serviceCIDR clusterDomain nodeLocalDNS overlay proxyHealthz podSecrets ingress ingressAccessLog
         runtimeConfig featureGates etcdQuota replaceAfter etcdServers snapshotInterval snapshotKeep snapshotKeepFor
         snapshotTarget noProxy notifyAfter notifyClusterName formerAddress etcdMember etcdInitialCluster
-        etcdJoinsExisting standsBy createdCluster components disable trashRetention
+        etcdJoinsExisting standsBy createdCluster components disable trashRetention podSecurity acmeDNS
         """
     );
 
@@ -135,6 +135,7 @@ internal static class MachineSecrets
             .. FilesIn(directory.ContainerdDropIns),
             directory.EncryptionConfig,
             Path.Combine(directory.Root, S3Target.CredentialsFile),
+            Path.Combine(directory.Root, MachineConfig.AcmeEnvironmentFile),
             Registries.RegistryFiles.SettingsPath(directory),
             ceph.AdminKeyring,
             ceph.ClientKeyring,

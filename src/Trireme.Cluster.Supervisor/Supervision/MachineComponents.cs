@@ -35,6 +35,9 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     /// <summary>The virtual IP, which <c>auth-url</c> may not reach.</summary>
     public const string IngressVirtualIPVariable = "TRIREME_INGRESS_VIRTUAL_IP";
 
+    /// <summary>The ACME account of the ingress, a line each: email, server, DNS provider, flags and environment file.</summary>
+    public const string IngressAcmeVariable = "TRIREME_INGRESS_ACME";
+
     /// <summary>Stands for the proxy's <c>--overlay</c>, for the same reason.</summary>
     public const string OverlayVariable = "TRIREME_OVERLAY";
 
@@ -185,6 +188,9 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 [StandardPathsVariable] = directory.Root,
                 [IngressDomainVariable] = name == Ingress ? config.ClusterDomain : "",
                 [IngressVirtualIPVariable] = name == Ingress ? $"{config.VirtualIP}" : "",
+                [IngressAcmeVariable] = name == Ingress && config.AcmeEmail is { } email
+                    ? string.Join('\n', email, config.AcmeServer ?? MachineConfig.LetsEncrypt, config.AcmeDns, config.AcmeArgs, Path.Combine(directory.Root, MachineConfig.AcmeEnvironmentFile))
+                    : "",
                 [OverlayVariable] = config.Overlay,
                 [ReconcileNetworkVariable] = config.ReconcileNetwork ? "true" : "false",
                 [ConntrackMaxVariable] = $"{config.ConntrackMax}",
@@ -291,6 +297,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
         "--service-cluster-ip-range", config.ServiceCidr,
         "--namespace-max-bytes", (config.EtcdQuotaBytes / 8).ToString(System.Globalization.CultureInfo.InvariantCulture),
         .. config.TrashRetention is { } retention ? ["--trash-retention", retention] : Array.Empty<string>(),
+        .. config.PodSecurity is { Length: > 0 } levels ? ["--pod-security-defaults", levels] : Array.Empty<string>(),
         .. config.RuntimeConfig is { } beta ? ["--runtime-config", beta] : Array.Empty<string>(),
         .. config.FeatureGates is { } gates ? ["--feature-gates", gates] : Array.Empty<string>(),
         "--proxy-client-cert-file", Pki(ServerCertificates.FrontProxyClient + ".crt"),

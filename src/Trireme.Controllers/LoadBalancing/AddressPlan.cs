@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Api.Balancers;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Routes;
 using Trireme.Api.Validation;
 
 namespace Trireme.Controllers.LoadBalancing;
@@ -12,7 +13,7 @@ namespace Trireme.Controllers.LoadBalancing;
 /// <param name="Addresses">Its addresses from now on.</param>
 /// <param name="Reason">Where they are from, or why there are none; null when the Service is no business of ours any more.</param>
 /// <param name="Trouble">What it does not get, for people; empty for nothing.</param>
-/// <param name="MachinePorts">The ports of the machines that are its own; empty with a pool.</param>
+/// <param name="MachinePorts">The ports of the machines that are its own. With a pool, the terms on which it shares its address, or nothing.</param>
 internal sealed record Grant(Service Service, IReadOnlyList<IPAddress> Addresses, string? Reason, string Trouble = "", string MachinePorts = "")
 {
     /// <summary>Message of the condition. It is the record of what was given too: addresses first, ports last.</summary>
@@ -38,6 +39,9 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
     /// <summary>Machines that a Service names at most: every node has a rule for each, and no client tries more.</summary>
     private const int MaxMachines = 8;
 
+    /// <summary>Whether the annotations of MetalLB and kube-vip apply.</summary>
+    public bool ReadsAnnotations { get; init; }
+
     /// <summary>Decides for all Services that are ours or have been. Where two want the same, he who has it keeps it; else the older one gets it.</summary>
     public IReadOnlyList<Grant> For(IReadOnlyCollection<Service> services)
     {
@@ -58,7 +62,10 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
 
         // First what is kept, then what is asked for by name, then the rest: so nobody is given what another has or wants.
         var given = ours.ToDictionary(s => s, _ => new List<IPAddress>());
-        ours.ForEach(service => Give(service, family => service.BalancerAddresses().Where(a => WishOf(service, family)?.Equals(a) != false)));
+        var holders = new Dictionary<IPAddress, List<Service>>();
+        // Of two that can no longer share, the one that has changed leaves.
+        ours.OrderBy(s => s.Assignment()?.Message?.EndsWith(SharingOf(s), StringComparison.Ordinal) != true || SharingOf(s).Length == 0).ToList()
+            .ForEach(service => Give(service, family => service.BalancerAddresses().Where(a => WishOf(service, family)?.Equals(a) != false)));
 
         // Only now: a node writes its addresses itself, and could take any Service's away.
         foreach (var address in nodes.SelectMany(AddressesOf).Concat(virtualIP is null ? [] : [virtualIP]))
@@ -67,31 +74,50 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
         }
 
         ours.ForEach(service => Give(service, family => WishOf(service, family) is { } wish ? [wish] : []));
-        ours.ForEach(service => Give(service, family => WishOf(service, family) is null ? pool.Of(family) : []));
+        ours.ForEach(service => Give(
+            service, family => WishOf(service, family) is null && InvalidWishOf(service) is null ? holders.Keys.Where(a => MayShare(service, a)).Concat(pool.Of(family)) : []));
         return ours.Select(service => Objection(service) is { } objection ? new Grant(service, [], "AddressUnavailable", objection)
             : new Grant(
                 service,
                 [.. given[service].OrderBy(a => FamiliesOf(service).IndexOf(a.AddressFamily))],
                 given[service].Count > 0 ? LoadBalancers.FromPool : "PoolExhausted",
-                string.Join("; ", FamiliesOf(service).Except(given[service].Select(a => a.AddressFamily)).Select(f => $"The pool has no free {NameOf(f)} address"))));
+                string.Join("; ", FamiliesOf(service).Except(given[service].Select(a => a.AddressFamily)).Select(f => $"The pool has no free {NameOf(f)} address")),
+                SharingOf(service)));
 
         void Give(Service service, Func<AddressFamily, IEnumerable<IPAddress>> candidates)
         {
             foreach (var family in FamiliesOf(service).Where(f => !given[service].Exists(a => a.AddressFamily == f)))
             {
-                if (candidates(family).FirstOrDefault(a => a.AddressFamily == family && !taken.ContainsKey(a) && pool.Contains(a)) is { } address)
+                if (candidates(family).FirstOrDefault(a => a.AddressFamily == family && (!taken.ContainsKey(a) || MayShare(service, a)) && pool.Contains(a)) is { } address)
                 {
-                    taken[address] = "service " + NameOf(service);
+                    taken.TryAdd(address, "service " + NameOf(service));
+                    holders[address] = [.. holders.GetValueOrDefault(address, []), service];
                     given[service].Add(address);
                 }
             }
         }
 
-        string? Objection(Service service) => service.Spec!.LoadBalancerIP is not { Length: > 0 } text ? null
-            : !AddressRules.TryParse(text, out var wish) || !FamiliesOf(service).Contains(wish.AddressFamily) ? "loadBalancerIP is not an address in the Service's IP families"
-            : given[service].Contains(wish) ? null
-            : pool.Contains(wish) ? $"loadBalancerIP {wish} is in use by {taken[wish]}"
-            : $"loadBalancerIP {wish} is not in the pool";
+        bool MayShare(Service service, IPAddress address) => ReadsAnnotations && holders.TryGetValue(address, out var present)
+            && present.TrueForAll(other => AddressSharing.HaveSameKey(service, other) && AddressSharing.Obstacle(service, other) is null);
+
+        string? Objection(Service service)
+        {
+            if (InvalidWishOf(service) is not null)
+            {
+                return "loadBalancerIP is not an address in the Service's IP families";
+            }
+
+            if (WishesOf(service).Select(IPAddress.Parse).Except(given[service]).FirstOrDefault() is not { } wish)
+            {
+                return null;
+            }
+
+            var obstacle = holders.GetValueOrDefault(wish, []).Where(other => ReadsAnnotations && AddressSharing.HaveSameKey(service, other))
+                .Select(other => AddressSharing.Obstacle(service, other)).FirstOrDefault(found => found is not null);
+            var sharing = obstacle is null ? "" : $", and cannot be shared: {obstacle}";
+            return pool.Contains(wish) ? $"loadBalancerIP {wish} is in use by {taken.GetValueOrDefault(wish, "no Service, but one address per IP family is the limit")}{sharing}"
+                : $"loadBalancerIP {wish} is not in the pool";
+        }
     }
 
     private IEnumerable<Grant> OfMachines(List<Service> ours)
@@ -102,6 +128,12 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
         // Who has his ports keeps them, also while he has no endpoints; who changes them asks anew.
         foreach (var service in ours.OrderBy(s => s.Assignment()?.Message?.EndsWith(PortsOf(s), StringComparison.Ordinal) != true))
         {
+            if (service.Metadata.Labels?.ContainsKey(IngressClassSettings.ServiceLabel) == true)
+            {
+                yield return new Grant(service, [], "AddressUnavailable", "An IngressClass with its own address needs an address pool");
+                continue;
+            }
+
             var ports = (service.Spec!.Ports ?? []).ConvertAll(p => (p.Port, p.Protocol));
             if (ports.Find(owners.ContainsKey) is { Port: > 0 } port)
             {
@@ -125,16 +157,31 @@ internal sealed class AddressPlan(AddressPool pool, IReadOnlyList<Node> nodes, I
                 .. entrances.Where(n => serving?.Contains(n.Metadata.Name!) != false).Take(MaxMachines).SelectMany(AddressesOf),
             ];
             List<IPAddress> addresses = [.. all.Distinct().Where(a => FamiliesOf(service).Contains(a.AddressFamily) && WishOf(service, a.AddressFamily)?.Equals(a) != false)];
-            yield return service.Spec.LoadBalancerIP is { Length: > 0 } text && !(AddressRules.TryParse(text, out var wish) && addresses.Contains(wish))
+            yield return !WishesOf(service).All(text => AddressRules.TryParse(text, out var wish) && addresses.Contains(wish))
                     ? new Grant(service, [], "AddressUnavailable", "loadBalancerIP is not the address of an eligible node, and no address pool is configured", PortsOf(service))
                 : addresses.Count == 0 ? new Grant(service, [], "NoMachines", "No eligible node: externalTrafficPolicy Local requires a ready endpoint", PortsOf(service))
                 : new Grant(service, addresses, "OfMachines", MachinePorts: PortsOf(service));
         }
     }
 
-    private static string PortsOf(Service service) => $"Ports on the nodes: {string.Join(", ", (service.Spec!.Ports ?? []).Select(p => $"{p.Port}/{p.Protocol}"))}.";
+    private static string PortsOf(Service service) => $"Ports on the nodes: {ListPorts(service)}.";
 
-    private static IPAddress? WishOf(Service service, AddressFamily family) => AddressRules.TryParse(service.Spec!.LoadBalancerIP, out var wish) && wish.AddressFamily == family ? wish : null;
+    private static string ListPorts(Service service) => string.Join(", ", (service.Spec!.Ports ?? []).Select(p => $"{p.Port}/{p.Protocol}"));
+
+    private string SharingOf(Service service) => ReadsAnnotations && BalancerAnnotations.SharingKeyOf(service) is { } key
+        ? $"Shared as \"{key[..Math.Min(key.Length, 100)]}\" with policy {service.Spec!.ExternalTrafficPolicy}, for {ListPorts(service)}."
+        : "";
+
+    private string[] WishesOf(Service service)
+    {
+        var annotated = ReadsAnnotations ? BalancerAnnotations.AddressesOf(service) : [];
+        return annotated.Length == 0 && service.Spec!.LoadBalancerIP is { Length: > 0 } text ? [text] : annotated;
+    }
+
+    private string? InvalidWishOf(Service service) => WishesOf(service).FirstOrDefault(text => !AddressRules.TryParse(text, out var wish) || !FamiliesOf(service).Contains(wish.AddressFamily));
+
+    private IPAddress? WishOf(Service service, AddressFamily family) =>
+        WishesOf(service).Select(text => AddressRules.TryParse(text, out var wish) ? wish : null).FirstOrDefault(wish => wish?.AddressFamily == family);
 
     private static List<AddressFamily> FamiliesOf(Service service) =>
         service.Spec!.IpFamilies is { Count: > 0 } names ? names.ConvertAll(n => n == "IPv6" ? AddressFamily.InterNetworkV6 : AddressFamily.InterNetwork) : [AddressFamily.InterNetwork];

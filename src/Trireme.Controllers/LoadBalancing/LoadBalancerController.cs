@@ -58,7 +58,10 @@ internal sealed class LoadBalancerController : Controller
         var known = _services.Indexer.List().Where(Matters).ToList();
         _followsNodes = pool == AddressPool.Machines && known.Count > 0;
         var slices = new Lazy<ILookup<(string?, string?), EndpointSlice>>(() => _slices.Indexer.List().ToLookup(s => (s.Metadata.Namespace, ServiceOf(s))));
-        var plan = new AddressPlan(pool, [.. _nodes.Indexer.List()], Context.Options.VirtualIP, s => LoadBalancers.NodesServing(slices.Value[(s.Metadata.Namespace, s.Metadata.Name)]));
+        var plan = new AddressPlan(pool, [.. _nodes.Indexer.List()], Context.Options.VirtualIP, s => LoadBalancers.NodesServing(slices.Value[(s.Metadata.Namespace, s.Metadata.Name)]))
+        {
+            ReadsAnnotations = _settings.Indexer.Get(s_all.Namespace, s_all.Name) is { } settings && BalancerAnnotations.AreOn(settings),
+        };
         if (!plan.For(known).Any(grant => grant.IsNews))
         {
             return ReconcileResult.Done;
@@ -67,11 +70,13 @@ internal sealed class LoadBalancerController : Controller
         // What was given a moment ago may not be in the cache, and would be given again.
         var newest = await Client.ListAsync<Service>(null, new ListOptions { FieldSelector = "spec.type=LoadBalancer" }, cancellationToken);
         List<Service> services = [.. newest.Items.Concat(known.Where(s => s.Spec?.Type != "LoadBalancer")).DistinctBy(s => s.Metadata.Uid)];
-        var listed = services.SelectMany(s => s.BalancerAddresses()).ToHashSet();
+        var grants = plan.For(services);
+        var kept = grants.ToDictionary(grant => grant.Service, grant => grant.Addresses);
+        var listed = services.SelectMany(s => s.BalancerAddresses().Except(kept.GetValueOrDefault(s, []))).ToHashSet();
         ApiException? refused = null;
 
         // An address that passes from one Service to another is given up first, and each write brings another round. One Service that cannot be written stops no other.
-        foreach (var planned in plan.For(services).Where(grant => grant.IsNews))
+        foreach (var planned in grants.Where(grant => grant.IsNews))
         {
             var had = planned.Service.BalancerAddresses().ToList();
             var grant = planned.Reason == LoadBalancers.FromPool ? planned with { Addresses = [.. planned.Addresses.Where(a => had.Contains(a) || !listed.Contains(a))] } : planned;

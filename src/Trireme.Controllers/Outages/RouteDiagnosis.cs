@@ -11,6 +11,7 @@ internal sealed class RouteDiagnosis
 {
     private const string RouteFailing = "RouteFailing";
     private const string ReplicaFailing = "ReplicaFailing";
+    private const string CertificateFailing = "CertificateFailing";
 
     // The ingress repeats a failure sooner than this, unless it has died.
     private static readonly TimeSpan s_lifetime = TimeSpan.FromMinutes(15);
@@ -39,19 +40,28 @@ internal sealed class RouteDiagnosis
             .Indexer.List()
             .Where(verdict => IsVerdict(verdict) && _time.GetUtcNow() - verdict.LastTimestamp < s_lifetime)
             .OrderByDescending(verdict => verdict.LastTimestamp)
-            .DistinctBy(verdict => (SubjectOf(verdict), verdict.Source?.Host))
+            .DistinctBy(verdict => (SubjectOf(verdict), IsOfCertificate(verdict) ? null : $"{verdict.Source?.Host}"))
             .Select(verdict =>
                 verdict.Reason switch
                 {
                     RouteFailing => OfRoute(verdict),
                     ReplicaFailing => OfReplica(verdict),
+                    CertificateFailing => new(
+                        SubjectOf(verdict),
+                        new(CertificateFailing, verdict.Message ?? ""),
+                        OutageKind.CertificateFailing
+                    ),
                     _ => null,
                 }
             )
             .OfType<Symptom>();
 
     private static bool IsVerdict(Event verdict) =>
-        verdict.Reason is RouteFailing or ReplicaFailing or "RouteRecovered" or "ReplicaRecovered";
+        verdict.Reason is RouteFailing or ReplicaFailing or "RouteRecovered" or "ReplicaRecovered"
+        || IsOfCertificate(verdict);
+
+    // One server speaks for all about these.
+    private static bool IsOfCertificate(Event verdict) => verdict.Reason is CertificateFailing or "CertificateIssued";
 
     private static Subject SubjectOf(Event verdict) =>
         Subject.OfReference(verdict.InvolvedObject?.Kind, verdict.Metadata.Namespace, verdict.InvolvedObject?.Name);

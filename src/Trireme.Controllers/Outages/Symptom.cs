@@ -105,6 +105,7 @@ internal sealed record Symptom(Subject Subject, Cause Cause, OutageKind Kind)
                 OutageKind.RouteFailing => 100,
                 OutageKind.WorkloadUnavailable => 120,
                 OutageKind.VolumeStuck or OutageKind.RolloutStuck or OutageKind.PodStuck => 130,
+                OutageKind.CertificateFailing => 420, // the third order has failed by then
                 _ => 60,
             }
         );

@@ -1,7 +1,9 @@
 using Trireme.Api;
+using Trireme.Api.Balancers;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Networking.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Routes;
 using Trireme.Api.Volumes;
@@ -42,6 +44,20 @@ internal sealed class Compatibility(List<ImportItem> items, List<ApiDocument> ta
         item.MappedTo is not null && item.Source.Spec.Text("controller") == "traefik.io/ingress-controller"
     );
 
+    // The target's own warnings cannot know the classes and Services that the import has yet to create.
+    private RouteClassifier Routes =>
+        field ??= RouteClassifier.Over([
+            .. target
+                .Concat(
+                    items
+                        .Where(item => item.IsWritten && item.Kind is "IngressClass" or "Service")
+                        .Select(PortableForm.Desired)
+                )
+                .Select(AsRouteObject)
+                .OfType<IKubernetesObject>()
+                .DistinctBy(found => (found.Kind, found.Metadata.Namespace, found.Metadata.Name)),
+        ]);
+
     public IEnumerable<string> Check(ImportItem item)
     {
         IEnumerable<string?> warnings =
@@ -50,9 +66,27 @@ internal sealed class Compatibility(List<ImportItem> items, List<ApiDocument> ta
             .. item.Classes.Where(named => !_classes.Contains(named)).Select(MissingClass),
             .. item.PodSpec.Objects("volumes").SelectMany(volume => volume).Select(pair => OfVolume(pair.Key)),
             .. OfPlacement(item),
+            .. OfTraffic(item),
         ];
         return warnings.OfType<string>();
     }
+
+    private static IKubernetesObject? AsRouteObject(ApiDocument document) =>
+        document.Kind switch
+        {
+            "IngressClass" => ModelJson.Read<IngressClass>(document.ToUtf8()),
+            "Service" => ModelJson.Read<Service>(document.ToUtf8()),
+            _ => null,
+        };
+
+    private IEnumerable<string> OfTraffic(ImportItem item) =>
+        item.Kind switch
+        {
+            "Ingress" when ModelJson.Read<Ingress>(item.Source.ToUtf8()) is var ingress && Routes.IsServed(ingress) =>
+                Routes.Problems(ingress).Select(problem => problem.Message),
+            "Service" => BalancerAnnotations.Problems(ModelJson.Read<Service>(item.Source.ToUtf8()), areOn: true),
+            _ => [],
+        };
 
     private static string MissingClass((string Kind, string Name) named) =>
         $"The target has no {named.Kind} {named.Name}. "
@@ -79,6 +113,8 @@ internal sealed class Compatibility(List<ImportItem> items, List<ApiDocument> ta
                 "Its claims stay Pending until you create their PersistentVolumes, or map it with --storage-class",
             "StorageClass" when item.MappedTo is null =>
                 $"Its claims stay Pending unless {root.Text("provisioner")} runs in the target. You can map it with --storage-class",
+            "IngressClass" when item.MappedAnnotations.ContainsValue(IngressClassSettings.AutomaticAddress) =>
+                "It gets an address of its own, which needs a load balancer pool",
             "IngressClass" when item.MappedTo is null =>
                 $"Its Ingresses are served only if {spec.Text("controller")} runs in the target. You can map it with --ingress-class",
             $"GatewayClass.{GatewayDocument.Group}"
@@ -87,7 +123,10 @@ internal sealed class Compatibility(List<ImportItem> items, List<ApiDocument> ta
             "RuntimeClass" => $"The target's nodes need the runtime handler {root.Text("handler")}",
             "Secret" when root.Text("type") == WellKnownSecretTypes.ServiceAccountToken =>
                 "The target issues a new token. Give it to the clients that use the old one",
-            "Service" when spec.Text("loadBalancerIP").Length > 0 || spec.Strings("externalIPs").Any() =>
+            "Service"
+                when spec.Text("loadBalancerIP").Length > 0
+                    || spec.Strings("externalIPs").Any()
+                    || BalancerAnnotations.AddressesOf(ModelJson.Read<Service>(item.Source.ToUtf8())).Length > 0 =>
                 "It asks for a fixed external address, which the source may still be using",
             "Service" when spec.Text("type") == "LoadBalancer" =>
                 "Its external address comes from the target's load balancer pool",

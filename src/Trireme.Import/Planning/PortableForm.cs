@@ -38,6 +38,10 @@ internal static class PortableForm
         if (item.MappedTo is not null)
         {
             desired["metadata"] = new ApiObject { ["name"] = item.Name };
+            foreach (var (key, value) in item.MappedAnnotations)
+            {
+                desired.Metadata.SetAnnotation(key, value);
+            }
 
             // A mapping must not start deleting volumes that the source's class retained.
             if (item.Source.Root.Text("reclaimPolicy") == "Retain")

@@ -37,6 +37,9 @@ internal sealed class ImportItem(ResourceInfo resource, ApiDocument source)
     /// <summary>The target's class whose settings this class gets.</summary>
     public ApiDocument? MappedTo { get; set; }
 
+    /// <summary>The annotations that a mapped class gets.</summary>
+    public Dictionary<string, string> MappedAnnotations { get; } = [];
+
     /// <summary>The UID in the target; null while the object is not there.</summary>
     public string? TargetUid { get; set; }
 

@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
+using Trireme.Api.Routes;
 using Trireme.Api.Volumes;
 using Trireme.Import.Reading;
 using Trireme.Primitives;
@@ -88,6 +89,40 @@ internal static class ClassMapper
         )
         {
             ingress.Source.Metadata.SetAnnotation(SslRedirect, ingress.Annotation(SslRedirect) ?? "true");
+        }
+    }
+
+    /// <summary>Keeps the classes apart that had different controllers, and so different addresses.</summary>
+    public static void KeepClassSettings(List<ImportItem> items, List<ApiDocument> target)
+    {
+        var mapped = items.FindAll(item =>
+            item.Kind == "IngressClass" && item.MappedTo?.Spec.Text("controller") == ClusterDefaults.IngressController
+        );
+        foreach (var item in mapped)
+        {
+            var staysShared =
+                (mapped.Count == 1 || item.Annotation(WellKnownAnnotations.IsDefaultIngressClass) == "true")
+                && item.MappedTo!.Metadata.GetAnnotation(IngressClassSettings.AddressKey)
+                    is null
+                        or IngressClassSettings.SharedAddress;
+            (string Key, string? Value)[] settings =
+            [
+                (
+                    IngressClassSettings.AddressKey,
+                    staysShared ? IngressClassSettings.SharedAddress : IngressClassSettings.AutomaticAddress
+                ),
+                (IngressClassSettings.ExternalNamesKey, ReplacesNginx(item) ? "true" : null),
+            ];
+
+            // A class that an earlier run created keeps what it has.
+            var existing = target.Find(found => found.Kind == item.Kind && found.Metadata.Name == item.Name);
+            foreach (var (key, value) in settings)
+            {
+                if ((existing is null ? value : existing.Metadata.GetAnnotation(key)) is { } kept)
+                {
+                    item.MappedAnnotations[key] = kept;
+                }
+            }
         }
     }
 

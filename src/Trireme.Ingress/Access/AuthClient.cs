@@ -158,8 +158,11 @@ internal sealed class AuthClient(
         CancellationToken cancellationToken
     )
     {
-        var own = OwnPorts.FirstOrDefault(port => port.ServesIngresses && port.Door.Port == context.DnsEndPoint.Port);
-        return own is null || (own.Door.IsTls && own.Door.CertificateFor(context.DnsEndPoint.Host) is null)
+        var host = context.DnsEndPoint.Host;
+        var own = OwnPorts
+            .Where(port => port.ServesIngresses && port.Door.Port == context.DnsEndPoint.Port)
+            .MaxBy(port => port.Door.Listeners.Find(host)?.Find(host)?.Length > 0);
+        return own is null || (own.Door.IsTls && own.Door.CertificateFor(host) is null)
             ? ConnectByNameAsync(context, cancellationToken)
             : ConnectToSelfAsync(own, context, cancellationToken);
     }

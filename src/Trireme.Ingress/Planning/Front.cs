@@ -3,6 +3,7 @@ using System.Text;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Discovery.V1;
+using Trireme.Api.Routes;
 using Trireme.Client;
 using Trireme.Ingress.Objects;
 using Trireme.Ingress.Routing;
@@ -10,16 +11,18 @@ using Trireme.Ingress.Watching;
 
 namespace Trireme.Ingress.Planning;
 
-/// <summary>What has one address: a Gateway, or all Ingresses together. Its traffic arrives by a Service whose endpoints are the replicas.</summary>
+/// <summary>What has one address: a Gateway, an IngressClass, or all other Ingresses together. Its traffic arrives by a Service whose endpoints are the replicas.</summary>
 internal sealed class Front
 {
     /// <param name="gateway">Null for the Ingresses.</param>
     /// <param name="view">Where its Service is looked for.</param>
     /// <param name="plan">That it is part of.</param>
-    public Front(Gateway? gateway, ClusterView view, Plan plan)
+    /// <param name="ownClass">The IngressClass, if it has its own address.</param>
+    public Front(Gateway? gateway, ClusterView view, Plan plan, IngressClassSettings? ownClass = null)
     {
-        Gateway = gateway;
-        Name = gateway is null ? OfIngresses : new NamespacedName(gateway.Metadata.Namespace!, Shortened("trireme-gateway-" + gateway.Metadata.Name, NameRules.LabelMaxLength));
+        (Gateway, IsOfClass, WantedAddress) = (gateway, ownClass is not null, ownClass?.WantedAddress);
+        var ofIngresses = ownClass is null ? OfIngresses : NameOf(ownClass);
+        Name = gateway is null ? ofIngresses : new NamespacedName(gateway.Metadata.Namespace!, Shortened("trireme-gateway-" + gateway.Metadata.Name, NameRules.LabelMaxLength));
         var found = view.Services.Get(Name.Namespace, Name.Name);
         Service = found is not null && (gateway is null ? IsLabelled(found) : GatewayOf(found) == gateway.Metadata.Name) ? found : null;
         IsTaken = found is not null && Service is null;
@@ -31,6 +34,8 @@ internal sealed class Front
     public static NamespacedName OfIngresses { get; } = new(ClusterView.OwnNamespace, "trireme-ingress");
 
     public Gateway? Gateway { get; }
+
+    public bool IsOfClass { get; }
 
     /// <summary>Of its Service.</summary>
     public NamespacedName Name { get; }
@@ -58,6 +63,11 @@ internal sealed class Front
     public static bool IsReady(EndpointSlice slice) => slice.Endpoints is [{ Conditions.Ready: true }];
 
     public static bool IsLabelled(Service service) => service.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.Ingress) == "true";
+
+    public static NamespacedName NameOf(IngressClassSettings ownClass) => new(OfIngresses.Namespace, Shortened($"{OfIngresses.Name}-{ownClass.Name}", NameRules.LabelMaxLength));
+
+    public static bool IsForIngresses(Service service) => NamespacedName.Of(service) == OfIngresses
+        || (service.Metadata.Namespace == OfIngresses.Namespace && service.Metadata.Labels?.ContainsKey(IngressClassSettings.ServiceLabel) == true);
 
     /// <summary>The name of the Gateway for which a Service was made; null if for none.</summary>
     public static string? GatewayOf(Service service) =>

@@ -184,6 +184,10 @@ internal sealed class GatewayPlanner(ClusterView view, References references, St
             var door = new Door(front.Name, port.Key.Port, port.Key.IsTls) { Trust = new ProxyTrust(gateway.Metadata) };
             port.ToList().ForEach(l => l.AddTo(door));
             front.Doors.Add(door);
+            foreach (var listener in port.Where(l => l.OwnSecret is not null))
+            {
+                references.NoteCertificateUse(gateway, front, listener.OwnSecret!, [listener.Spec.Hostname]);
+            }
         }
 
         var waiting = refusal is not null ? new("Invalid", refusal.Message) : front.IsServed ? null : new Problem("Pending", "No replica serves the Gateway yet");

@@ -45,6 +45,8 @@ internal sealed class HostClaims
         }
     }
 
+    public IEnumerable<string> Hosts => _owners.Keys;
+
     /// <summary>The wildcard that stands for a name.</summary>
     public static string WildcardOf(string host) => host.IndexOf('.', StringComparison.Ordinal) is >= 0 and var dot ? "*" + host[dot..] : host;
 
@@ -88,7 +90,7 @@ internal sealed class HostClaims
     private static IEnumerable<string> HostsOf(IngressObject ingress) =>
         (ingress.Spec?.Rules ?? []).Select(r => r.Host ?? "").Concat((ingress.Spec?.Tls ?? []).SelectMany(t => t.Hosts ?? [])).Where(host => host.Length > 0).Distinct();
 
-    private string? NamespaceOf(string host) => (OwnerOf(host) ?? OwnerOf(WildcardOf(host)))?.Metadata.Namespace;
+    public string? NamespaceOf(string host) => (OwnerOf(host) ?? OwnerOf(WildcardOf(host)))?.Metadata.Namespace;
 
     private async Task RecordAsync(IApiClient client, string @namespace, ConfigMap? present, string text, CancellationToken cancellationToken)
     {

@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Models;
+using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Models.Networking.V1;
 using Trireme.Api.Routes;
 using Trireme.Client;
@@ -9,48 +10,63 @@ using IngressObject = Trireme.Api.Models.Networking.V1.Ingress;
 
 namespace Trireme.Ingress.Planning;
 
-/// <summary>Makes one front of all Ingresses of our classes.</summary>
-/// <remarks>They share an address, so a host belongs to one namespace (<see cref="HostClaims"/>): no other can take a path of it, or show another certificate for it.</remarks>
-/// <param name="ingresses">Those of <see cref="Ours"/>.</param>
-/// <param name="view">All objects.</param>
+/// <summary>Makes one front of the Ingresses that share an address.</summary>
+/// <remarks>A host belongs to one namespace (<see cref="HostClaims"/>): no other can take a path of it, or show another certificate for it.</remarks>
+/// <param name="ingresses">Those of the front, the oldest first.</param>
+/// <param name="claims">Of all Ingresses.</param>
 /// <param name="references">Follows what they refer to.</param>
 /// <param name="stock">What the plan before has left.</param>
 /// <param name="plan">That is made.</param>
-internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView view, References references, Stock stock, Plan plan)
+internal sealed class IngressPlanner(List<IngressObject> ingresses, HostClaims claims, References references, Stock stock, Plan plan)
 {
     private const int MaxNamedAnnotations = 8;
 
-    private readonly HostClaims _claims = new(ingresses, view, plan);
     private readonly List<(string Namespace, RouteMatch Match)> _hostless = [];
     private readonly Dictionary<string, IngressObject> _owners = [];
     private readonly Dictionary<string, List<RouteMatch>> _hosts = [];
     private readonly HashSet<IngressObject> _defaults = [];
     private readonly Dictionary<(string Namespace, string Host, PathKind Kind, string Path), int> _places = [];
 
-    private IngressRules Rules => field ??= new(ingresses, _claims, references, stock, plan);
+    private IngressRules Rules => field ??= new(ingresses, claims, references, stock, plan);
 
     private IngressMatches Matches => field ??= new(ingresses, Rules, references, plan);
 
     /// <summary>The Ingresses that are ours to serve, the oldest first.</summary>
-    public static List<IngressObject> Ours(ClusterView view) => [.. References.OldestFirst(view.Ingresses.All.Where(RouteClassifier.ServedBy(view.IngressClasses.All)))];
+    public static List<IngressObject> Ours(ClusterView view, References references) => [.. References.OldestFirst(view.Ingresses.All.Where(RouteClassifier.ServedBy(references.Classes)))];
 
-    public void Add()
+    /// <summary>Adds a front for each class with its own address, and one for all other Ingresses.</summary>
+    public static void AddAll(List<IngressObject> ingresses, HostClaims claims, ClusterView view, References references, Stock stock, Plan plan)
     {
-        plan.Chores.AddRange(_claims.Chores());
+        plan.Chores.AddRange(claims.Chores());
 
         // One that has changed its class loses our address, unless its new controller has been quicker.
         var left = view.Ingresses.All.ExceptBy(ingresses.Select(i => i.Metadata.Uid), i => i.Metadata.Uid)
             .Where(i => stock.Ingresses.GetValueOrDefault(i.Metadata.Uid!) is { Length: > 0 } given && given == AddressesOf(i)).ToList();
-        left.ForEach(former => Report(former, []));
+        left.ForEach(former => Report(former, [], plan));
         stock.Ingresses = left.ToDictionary(i => i.Metadata.Uid!, AddressesOf);
-        if (ingresses.Count == 0)
+        var classes = references.Classes.Where(c => c.Spec?.Controller == ClusterDefaults.IngressController).Select(c => c.Metadata).OrderBy(c => c.Name, StringComparer.Ordinal)
+            .ToLookup(c => OwnClass(new(c))?.Name);
+        foreach (var group in ingresses.GroupBy(i => OwnClass(references.Classifier.ClassOf(i))?.Name))
         {
-            return;
+            var own = OwnClass(references.Classifier.ClassOf(group.First()));
+            var front = new Front(null, view, plan, own);
+            if (own?.IsAddressValid != false)
+            {
+                new IngressPlanner([.. group], claims, references, stock, plan).Add(front, [.. classes[group.Key]]);
+                continue;
+            }
+
+            group.ToList().ForEach(ingress => plan.Warn(ingress, "NoAddress", $"IngressClass {own.Name}: {own.Problems().First().Message}"));
         }
 
-        var front = new Front(null, view, plan);
-        var trust = new ProxyTrust([.. view.IngressClasses.All.Where(c => c.Spec?.Controller == ClusterDefaults.IngressController).Select(c => c.Metadata)]);
+        static IngressClassSettings? OwnClass(IngressClassSettings settings) => settings.HasOwnAddress ? settings : null;
+    }
+
+    private void Add(Front front, List<ObjectMeta> classes)
+    {
+        var trust = new ProxyTrust(classes);
         Door plain = new(front.Name, 80, isTls: false, ofIngress: true) { Trust = trust }, secure = new(front.Name, 443, isTls: true, ofIngress: true) { Trust = trust };
+        AddDefaultCertificate(classes, secure);
 
         // Restricted ones take from the allowance first: if one were left out, its requests would fall to another rule.
         var restricted = ingresses.Where(i => references.ReportIfClosed(i) || references.Classifier.AnnotationsOf(i).Restrictions.Any()).ToHashSet();
@@ -59,8 +75,8 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
         foreach (var ingress in ingresses)
         {
             AddRules(ingress, allowed.Contains(ingress));
-            AddCertificates(ingress, secure);
-            Report(ingress, front.Addresses.ConvertAll(a => new IngressLoadBalancerIngress { Ip = a.Ip, Hostname = a.Hostname }));
+            AddCertificates(ingress, secure, front);
+            Report(ingress, front.Addresses.ConvertAll(a => new IngressLoadBalancerIngress { Ip = a.Ip, Hostname = a.Hostname }), plan);
             stock.Ingresses[ingress.Metadata.Uid!] = string.Join(',', front.Addresses.Select(a => a.Ip ?? a.Hostname));
             if (front.IsTaken)
             {
@@ -73,7 +89,7 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
         foreach (var (host, owner) in _owners.Where(o => !_hosts.ContainsKey(o.Key)))
         {
             var (@namespace, wildcard) = (owner.Metadata.Namespace!, HostClaims.WildcardOf(host));
-            _hosts[host] = _hosts.TryGetValue(wildcard, out var matches) && _claims.Refusal(_owners[wildcard].Metadata.Namespace!, host) is null ? matches : [.. hostless[@namespace]];
+            _hosts[host] = _hosts.TryGetValue(wildcard, out var matches) && claims.Refusal(_owners[wildcard].Metadata.Namespace!, host) is null ? matches : [.. hostless[@namespace]];
         }
 
         // What no rule takes goes to the default backend of the host's owner, or to one of its namespace; and for the hosts of nobody first to one that has no rules.
@@ -88,6 +104,13 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
             listener.Add(host, ordered);
             secureListener.Add(host, PassthroughOf(host, ordered) is { } tunnel ? [RouteMatch.OfPrefix(tunnel, new RequestPath("/", "/"))] : ordered);
             secure.HasTlsRules |= Array.Exists(ordered, match => match.Rule.AffectsHandshake);
+        }
+
+        // A host of another address must not fall to somebody's wildcard or default backend here.
+        foreach (var host in claims.Hosts.Where(host => !_hosts.ContainsKey(host)))
+        {
+            listener.Add(host, []);
+            secureListener.Add(host, []);
         }
 
         Rules.Canaries.ReportUnused();
@@ -187,13 +210,31 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
         return Rule.Closed(tunnel.Meter, TunnelMode.Passthrough);
     }
 
-    private void AddCertificates(IngressObject ingress, Door door)
+    private void AddDefaultCertificate(List<ObjectMeta> classes, Door door)
+    {
+        if (classes.Select(c => new IngressClassSettings(c).DefaultCertificate).FirstOrDefault(name => name is not null) is not var (space, name))
+        {
+            return;
+        }
+
+        var secret = references.SecretOfCluster(new NamespacedName(space, name));
+        if (secret.Tls is { } certificate)
+        {
+            door.Certificates.Add("", [certificate]);
+            return;
+        }
+
+        foreach (var ingress in ingresses.Where(i => i.Spec?.Tls?.Exists(tls => string.IsNullOrEmpty(tls.SecretName)) == true))
+        {
+            plan.Warn(ingress, "InvalidCertificateRef", $"The default certificate cannot be used: {secret.Problem}");
+        }
+    }
+
+    private void AddCertificates(IngressObject ingress, Door door, Front front)
     {
         foreach (var tls in ingress.Spec?.Tls ?? [])
         {
-            // Without hosts it is for those of the rules, and for all if they name none.
-            var named = tls.Hosts is { Count: > 0 } ? tls.Hosts : [.. (ingress.Spec!.Rules ?? []).Select(r => r.Host ?? "").DefaultIfEmpty("")];
-            var hosts = named.FindAll(host => MayUse(ingress, host));
+            var hosts = RouteClassifier.TlsHostsOf(ingress, tls).FindAll(host => MayUse(ingress, host));
             if (ingress.Spec!.Rules is null or [])
             {
                 // They are its default backend's.
@@ -202,9 +243,10 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
 
             if (string.IsNullOrEmpty(tls.SecretName))
             {
-                continue; // a wildcard's of another Ingress may serve it
+                continue; // the default certificate, or a wildcard of another Ingress, may serve it
             }
 
+            references.NoteCertificateUse(ingress, front, tls.SecretName, hosts);
             var (certificate, problem) = references.Certificate(ingress, new NamespacedName(ingress.Metadata.Namespace!, tls.SecretName));
             if (certificate is null)
             {
@@ -223,17 +265,17 @@ internal sealed class IngressPlanner(List<IngressObject> ingresses, ClusterView 
             return true;
         }
 
-        if (_claims.Refusal(ingress.Metadata.Namespace!, host) is { } refusal)
+        if (claims.Refusal(ingress.Metadata.Namespace!, host) is { } refusal)
         {
             plan.Warn(ingress, refusal.Reason, refusal.Message);
             return false;
         }
 
-        _owners.TryAdd(host, _claims.OwnerOf(host) ?? ingress);
+        _owners.TryAdd(host, claims.OwnerOf(host) ?? ingress);
         return true;
     }
 
-    private void Report(IngressObject ingress, List<IngressLoadBalancerIngress> addresses)
+    private static void Report(IngressObject ingress, List<IngressLoadBalancerIngress> addresses, Plan plan)
     {
         if (addresses.Select(a => (a.Ip, a.Hostname)).SequenceEqual((ingress.Status?.LoadBalancer?.Ingress ?? []).Select(a => (a.Ip, a.Hostname))))
         {

@@ -33,6 +33,11 @@ internal sealed class IngressRules(
         select (Key: (ingress.Metadata.Namespace, host), ingress)
     ).ToLookup(entry => entry.Key, entry => entry.ingress);
 
+    private readonly HashSet<(string? Namespace, string Host)> _tlsHosts =
+    [
+        .. ingresses.SelectMany(TlsHostsOf, (ingress, host) => (ingress.Metadata.Namespace, host)),
+    ];
+
     public IngressCanaries Canaries { get; } = new(ingresses, references, plan);
 
     /// <summary>
@@ -73,7 +78,7 @@ internal sealed class IngressRules(
 
             // An HTTP-01 challenge has to pass before there is a certificate to redirect to.
             var prefersHttps =
-                RouteClassifier.RequiresHttps(ingress, nginx)
+                (RouteClassifier.RequiresHttps(ingress, nginx) || RedirectsByClass(ingress, nginx, host))
                 && filters.Redirect is null
                 && path?.StartsWith(AcmeChallenges, StringComparison.Ordinal) != true;
             return new Rule(
@@ -108,6 +113,18 @@ internal sealed class IngressRules(
     private static bool IsGrpc(NginxAnnotations nginx) =>
         nginx["backend-protocol"]?.ToUpperInvariant() is "GRPC" or "GRPCS";
 
+    private static IEnumerable<string> TlsHostsOf(IngressObject ingress) =>
+        (ingress.Spec?.Tls ?? []).SelectMany(tls => RouteClassifier.TlsHostsOf(ingress, tls));
+
+    // In ingress-nginx, one Ingress with a TLS entry makes all Ingresses of that host redirect.
+    private bool RedirectsByClass(IngressObject ingress, NginxAnnotations nginx, string host) =>
+        references.Classifier.ClassOf(ingress).RedirectsToHttps == true
+        && nginx.Flag("ssl-redirect") != false
+        && (
+            _tlsHosts.Contains((ingress.Metadata.Namespace, host))
+            || TlsHostsOf(ingress).Contains(HostClaims.WildcardOf(host))
+        );
+
     private Guard? GuardOf(IngressObject ingress, IEnumerable<string> hosts)
     {
         var nginx = references.Classifier.AnnotationsOf(ingress);
@@ -135,9 +152,9 @@ internal sealed class IngressRules(
         var (backend, problem) = to?.Service is { } service
             ? references.Backend(
                 new NamespacedName(ingress.Metadata.Namespace!, service.Name ?? ""),
-                service.Port?.Number ?? 0,
-                service.Port?.Name,
-                isGrpc
+                service.Port,
+                isGrpc,
+                references.Classifier.ClassOf(ingress)
             )
             : (new Backend(null, false), new Problem("InvalidKind", "Only Services can be backends"));
         if (problem is not null)

@@ -89,6 +89,10 @@ internal sealed class Listener
 
     private bool NeedsCertificate => IsTls && Tunnel != TunnelMode.Passthrough;
 
+    /// <summary>The name of its first certificate, if that is a Secret beside the Gateway.</summary>
+    public string? OwnSecret => NeedsCertificate && Spec.Tls?.CertificateRefs is [{ Group: null or "", Kind: null or "Secret" } first, ..]
+        && (first.Namespace ?? _gateway.Metadata.Namespace) == _gateway.Metadata.Namespace ? first.Name : null;
+
     /// <summary>Whether requests can reach it.</summary>
     public bool IsUsable => Refusal is null && (!NeedsCertificate || _certificates.Count > 0);
 

@@ -1,4 +1,5 @@
 using Trireme.Api.Models;
+using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 
 namespace Trireme.Ingress.Planning;
@@ -29,6 +30,14 @@ internal sealed class Plan
 
     /// <summary>For the elected replica.</summary>
     public List<Notice> Notices { get; } = [];
+
+    public List<CertificateUse> CertificateUses { get; } = [];
+
+    /// <summary>For the elected replica; empty without automatic HTTPS.</summary>
+    public List<WantedCertificate> Certificates { get; } = [];
+
+    /// <summary>Null until the first order needs it.</summary>
+    public Secret? AcmeAccount { get; set; }
 
     /// <summary>The Services that were looked for, found or not.</summary>
     public HashSet<NamespacedName> Services { get; } = [];

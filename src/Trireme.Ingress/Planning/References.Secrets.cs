@@ -18,6 +18,24 @@ internal sealed partial class References
     public TlsSecret.Reading Secret(IKubernetesObject from, string name) =>
         Secret(from, new NamespacedName(from.Metadata.Namespace!, name));
 
+    /// <summary>A Secret that an administrator has named. It counts against no namespace.</summary>
+    public TlsSecret.Reading SecretOfCluster(NamespacedName name)
+    {
+        var secret = stock.Secrets[name];
+        plan.IsComplete &= secret.IsKnown;
+        return secret.Current;
+    }
+
+    /// <summary>Records that an object serves hosts with a Secret of its namespace, which ACME may then fill.</summary>
+    public void NoteCertificateUse(IKubernetesObject from, Front front, string secret, List<string> hosts)
+    {
+        var name = new NamespacedName(from.Metadata.Namespace!, secret);
+        if (WatchRefusal(from, "Secret", name) is null)
+        {
+            plan.CertificateUses.Add(new(from, front, name, hosts));
+        }
+    }
+
     /// <summary>The CA certificates in a Secret.</summary>
     /// <exception cref="UnsupportedValueException">There are none that can be used.</exception>
     public X509Certificate2Collection Authorities(IKubernetesObject from, string secret)
@@ -66,17 +84,8 @@ internal sealed partial class References
             ? stock.NginxPatterns[pattern] ?? throw new UnsupportedValueException($"It must be {LinearPattern.Form}")
             : throw new UnsupportedValueException(Patterns.Exceeded);
 
-    private TlsSecret.Reading Secret(IKubernetesObject from, NamespacedName name)
-    {
-        if (WatchRefusal(from, "Secret", name) is { } refusal)
-        {
-            return new(null, refusal);
-        }
-
-        var secret = stock.Secrets[name];
-        plan.IsComplete &= secret.IsKnown;
-        return secret.Current;
-    }
+    private TlsSecret.Reading Secret(IKubernetesObject from, NamespacedName name) =>
+        WatchRefusal(from, "Secret", name) is { } refusal ? new(null, refusal) : SecretOfCluster(name);
 
     private string? WatchRefusal(IKubernetesObject from, string kind, NamespacedName name)
     {

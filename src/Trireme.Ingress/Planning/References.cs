@@ -1,6 +1,7 @@
 using System.Net.Security;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Networking.V1;
 using Trireme.Api.Routes;
 using Trireme.Client;
 using Trireme.Ingress.Objects;
@@ -21,8 +22,11 @@ internal sealed partial class References(ClusterView view, Stock stock, Plan pla
 
     public Allowance Ports { get; } = new(128, "Gateway ports");
 
+    /// <summary>Read once, so that a plan sees one version of each.</summary>
+    public IReadOnlyCollection<IngressClass> Classes { get; } = view.IngressClasses.All;
+
     /// <summary>Says which routes are closed.</summary>
-    public RouteClassifier Classifier => field ??= new(view.IngressClasses.All, view.Ingresses.All, Find);
+    public RouteClassifier Classifier => field ??= new(Classes, view.Ingresses.All, Find);
 
     public BackendTlsPolicies Policies => field ??= new(view, this, stock);
 
@@ -71,13 +75,37 @@ internal sealed partial class References(ClusterView view, Stock stock, Plan pla
         };
     }
 
+    /// <summary>The backend of an Ingress. An ExternalName is followed once, if the class allows it and it names a Service.</summary>
+    public (Backend Backend, Problem? Problem) Backend(NamespacedName name, ServiceBackendPort? port, bool isGrpc, IngressClassSettings settings)
+    {
+        if (FindService(name)?.Spec is not { Type: "ExternalName" } alias || stock.Auth.ServiceOf(alias.ExternalName) is not { } target)
+        {
+            return Backend(name, port?.Number ?? 0, port?.Name, isGrpc);
+        }
+
+        if (!settings.FollowsExternalNames)
+        {
+            return Nowhere("RefNotPermitted", $"Service \"{name}\" is an ExternalName, which needs {IngressClassSettings.ExternalNamesKey}=true on IngressClass {settings.Name}");
+        }
+
+        if (AccessRestrictions.OfService(FindService(target)?.Metadata).FirstOrDefault() is { } restriction)
+        {
+            return Nowhere(AccessRestrictions.EventReason, $"Trireme does not enforce {restriction}");
+        }
+
+        // As in ingress-nginx, the alias may map the port.
+        var mapped = alias.Ports?.Find(p => port?.Name is null or "" ? p.Port == port?.Number : p.Name == port.Name);
+        var number = mapped?.TargetPort is { IsString: false, IntValue: > 0 } targetPort ? targetPort.IntValue : mapped?.Port;
+        return Backend(target, number ?? port?.Number ?? 0, mapped is null ? port?.Name : null, isGrpc);
+    }
+
     /// <summary>A port of a Service, by its name or else by its number.</summary>
     public (Backend Backend, Problem? Problem) Backend(NamespacedName name, int number, string? portName, bool isGrpc)
     {
         return FindService(name)?.Spec switch
         {
             null => Nowhere("BackendNotFound", $"Service \"{name}\" not found"),
-            { Type: "ExternalName" } => Nowhere("BackendNotFound", $"Service \"{name}\" is of type ExternalName, which is not supported"),
+            { Type: "ExternalName" } => Nowhere("BackendNotFound", $"Service \"{name}\" is of type ExternalName, which only an Ingress can use, and only for SERVICE.NAMESPACE.svc"),
             var spec => spec.Ports?.Find(p => p.Protocol is null or "TCP" && (portName is null or "" ? p.Port == number : p.Name == portName)) switch
             {
                 null => Nowhere("BackendNotFound", $"Service \"{name}\" has no TCP port {(portName is null or "" ? $"{number}" : portName)}"),

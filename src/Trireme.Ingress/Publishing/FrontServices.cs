@@ -2,6 +2,7 @@ using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Api.Routes;
 using Trireme.Client;
 using Trireme.Ingress.Objects;
 using Trireme.Ingress.Planning;
@@ -33,10 +34,12 @@ internal static class FrontServices
             }
         }
 
-        var needed = plan.Fronts.Select(f => f.Name).ToHashSet();
+        // A class keeps its Service without Ingresses too: that has its address and its source ranges.
+        var ofClasses = view.IngressClasses.All.Select(c => new IngressClassSettings(c.Metadata)).Where(c => c.HasOwnAddress).Select(Front.NameOf);
+        var needed = plan.Fronts.Select(f => f.Name).Concat(ofClasses).ToHashSet();
         foreach (var service in view.OwnServices.All.Where(s => s.Metadata.DeletionTimestamp is null && !needed.Contains(NamespacedName.Of(s))))
         {
-            if (Front.GatewayOf(service) is not null || NamespacedName.Of(service) == Front.OfIngresses)
+            if (Front.GatewayOf(service) is not null || Front.IsForIngresses(service))
             {
                 var seen = Front.GatewayOf(service) is { } name ? VersionsOf([view.Gateways.Get(service.Metadata.Namespace, name)]) : VersionsOf(plan.SeenIngresses);
                 yield return new Chore($"Service/{NamespacedName.Of(service)}", null, (client, token) => RemoveAsync(client.Confirmed(), service, seen, token));
@@ -75,6 +78,12 @@ internal static class FrontServices
 
             service.Metadata.OwnerReferences =
                 [new OwnerReference { ApiVersion = gateway.ApiVersion, Kind = gateway.Kind, Name = gateway.Metadata.Name, Uid = gateway.Metadata.Uid, Controller = true }];
+            spec.LoadBalancerIP = front.WantedAddress;
+        }
+
+        if (front.IsOfClass)
+        {
+            labels[IngressClassSettings.ServiceLabel] = "true";
             spec.LoadBalancerIP = front.WantedAddress;
         }
 

@@ -3,6 +3,7 @@ using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.LeaderElection;
 using Trireme.Component.Lifetime;
+using Trireme.Ingress.Acme;
 using Trireme.Ingress.Planning;
 
 namespace Trireme.Ingress.Publishing;
@@ -17,11 +18,15 @@ internal sealed class Leader(IApiClient client, LeaderElectionOptions election, 
     private volatile Plan _plan = new();
     private Dictionary<(string?, string), long> _said = [];
 
+    /// <summary>Null without automatic HTTPS.</summary>
+    public CertificateIssuer? Issuer { get; init; }
+
     /// <summary>Is told every plan that is complete, elected or not.</summary>
     public void Follow(Plan plan)
     {
         _plan = plan;
         _chores.Set(plan.Chores);
+        Issuer?.Follow(plan);
     }
 
     /// <summary>Campaigns until cancelled.</summary>
@@ -33,6 +38,7 @@ internal sealed class Leader(IApiClient client, LeaderElectionOptions election, 
             term => Loops.RunTogetherAsync(
                 term,
                 token => _chores.RunAsync(inTerm, token),
+                token => Issuer?.RunAsync(inTerm, token) ?? Task.Delay(Timeout.InfiniteTimeSpan, time, token),
                 token => Loops.EveryAsync(TimeSpan.FromSeconds(1), time, round => LookAsync(inTerm, round), token)),
             cancellationToken);
     }

@@ -34,6 +34,8 @@ internal sealed class Door(NamespacedName service, int port, bool isTls, bool of
 
     public HostTable<SslServerAuthenticationOptions[]> Certificates { get; } = new(ofIngress);
 
+    public AcmeChallenges? Challenges { get; set; }
+
     public ProxyTrust Trust { get; init; } = new();
 
     /// <summary>Whether <see cref="TlsRuleFor"/> finds a rule for any name.</summary>

@@ -21,6 +21,8 @@ internal sealed class OpenDoors(IPAddress address, LocalPorts ports, RequestHand
 
     public int Count => _open.Count;
 
+    public ConnectionHandover Handover { get; } = new(time);
+
     /// <summary>Where a door is open on this machine; null when it is not.</summary>
     public (int Port, bool HasHttp3)? Find(Door door) => _open.TryGetValue(door.Key, out var open) ? (open.Port, open.HasHttp3) : null;
 
@@ -73,7 +75,7 @@ internal sealed class OpenDoors(IPAddress address, LocalPorts ports, RequestHand
             try
             {
                 opening.Server = await WebServer.StartAsync(
-                    kestrel => Configure(kestrel, opening), opening.HasHttp3, http => handler.HandleAsync(http, opening.Door, altSvc), loggers, time, cancellationToken);
+                    kestrel => Configure(kestrel, opening), opening.HasHttp3, http => handler.HandleAsync(http, opening.Door, altSvc), loggers, time, cancellationToken, Handover);
                 _logger.LogInformation("{Door} is served on port {Port}", door.Key, port);
                 return opening;
             }
@@ -98,6 +100,7 @@ internal sealed class OpenDoors(IPAddress address, LocalPorts ports, RequestHand
         {
             listen.Protocols = opening.HasHttp3 ? HttpProtocols.Http1AndHttp2AndHttp3 : HttpProtocols.Http1AndHttp2;
             listen.DisableAltSvcHeader = true; // it would name the machine's port
+            listen.Use(next => connection => Handover.TrackAsync(connection, next));
             listen.Use(next => connection => _setup.AcceptAsync(connection, opening.Door, next));
             if (!opening.Door.IsTls)
             {

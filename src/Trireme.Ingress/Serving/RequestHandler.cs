@@ -67,7 +67,10 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         int status;
         try
         {
-            status = Route(http, exchange) ?? await AdmitAsync(http, exchange) ?? Filter(http, exchange) ?? await ForwardAsync(http, exchange, began);
+            var refusal = Route(http, exchange);
+            status = door.Challenges is { } challenges && challenges.Covers(exchange)
+                ? await challenges.AnswerAsync(http.Response, exchange)
+                : refusal ?? await AdmitAsync(http, exchange) ?? Filter(http, exchange) ?? await ForwardAsync(http, exchange, began);
         }
         catch (RegexMatchTimeoutException)
         {

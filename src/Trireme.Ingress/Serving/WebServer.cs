@@ -27,14 +27,16 @@ internal sealed class WebServer : IHttpApplication<HttpContext>
     /// <exception cref="IOException">The port is taken.</exception>
     /// <exception cref="System.Net.Sockets.SocketException">The address is not the machine's.</exception>
     public static async Task<WebServer> StartAsync(
-        Action<KestrelServerOptions> configure, bool withHttp3, RequestDelegate answer, ILoggerFactory loggers, TimeProvider time, CancellationToken cancellationToken)
+        Action<KestrelServerOptions> configure, bool withHttp3, RequestDelegate answer, ILoggerFactory loggers, TimeProvider time, CancellationToken cancellationToken,
+        ConnectionHandover? handover = null)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Services.AddSingleton(loggers);
         builder.WebHost.UseKestrelCore().UseKestrelHttpsConfiguration().ConfigureKestrel(kestrel => kestrel.AddServerHeader = false).ConfigureKestrel(configure);
 
         // Strangers choose how many connections there are: each may have a sixteenth of Kestrel's megabyte unread.
-        builder.WebHost.UseSockets(sockets => sockets.MaxReadBufferSize = 64 << 10).UseInlineScheduling().UsePausingSockets(loggers, time);
+        builder.WebHost.UseSockets(sockets => (sockets.MaxReadBufferSize, sockets.CreateBoundListenSocket) = (64 << 10, handover is null ? sockets.CreateBoundListenSocket : handover.Listen))
+            .UseInlineScheduling().UsePausingSockets(loggers, time);
         if (withHttp3)
         {
             builder.WebHost.UseQuic();

@@ -62,6 +62,7 @@ internal sealed class ClusterView
                 return IsOwn(former) || IsOwn(present);
             },
         };
+        CertManager = Definition("certificates.cert-manager.io");
         GatewayClasses = Optional<GatewayClass>(served => HasGatewayApi = served);
         Gateways = Optional<Gateway>();
         HttpRoutes = Optional<HttpRoute>();
@@ -104,6 +105,9 @@ internal sealed class ClusterView
 
     public Followed<ReferenceGrant> Grants { get; }
 
+    /// <summary>Its definition, if it is installed. Watched only with automatic HTTPS.</summary>
+    public Followed<CustomResourceDefinition> CertManager { get; }
+
     /// <summary>Whether there can be GatewayClasses.</summary>
     public bool HasGatewayApi { get; private set; }
 
@@ -124,11 +128,13 @@ internal sealed class ClusterView
     private static NamespacedName? ServiceOf(EndpointSlice? slice) =>
         slice?.Metadata.Labels?.GetValueOrDefault(WellKnownLabels.ServiceName) is { } name ? new NamespacedName(slice.Metadata.Namespace!, name) : null;
 
+    private Followed<CustomResourceDefinition> Definition(string name) => new(_context) { Selection = new() { FieldSelector = "metadata.name=" + name }, Part = Parts.OfDefinition };
+
     private Followed<T> Optional<T>(Action<bool>? told = null)
         where T : class, IKubernetesObject<T>
     {
         var name = $"{T.Resource.Plural}.{T.Resource.Group}";
-        var definitions = new Followed<CustomResourceDefinition>(_context) { Selection = new() { FieldSelector = "metadata.name=" + name }, Part = Parts.OfDefinition }.Set(true);
+        var definitions = Definition(name).Set(true);
         var objects = new Followed<T>(_context);
         _optional.Add(() =>
         {

@@ -15,6 +15,8 @@ internal sealed class TlsSecret
     private const int MaxKeyBytes = 8 << 10;
     private const int MaxChainBytes = 64 << 10;
 
+    private static readonly Dictionary<string, byte[]> s_empty = [];
+
     private readonly NamespacedName _name;
     private readonly Followed<Secret> _watch;
     private volatile Reading _reading;
@@ -30,7 +32,7 @@ internal sealed class TlsSecret
             Selection = new() { FieldSelector = "metadata.name=" + name.Name },
             Matters = (_, present) =>
             {
-                _reading = Read(present) with { Data = present is null ? null : present.Data ?? [] };
+                _reading = Read(present) with { Object = present };
                 _wasRead = true;
                 return true;
             },
@@ -82,6 +84,9 @@ internal sealed class TlsSecret
     internal sealed record Reading(SslServerAuthenticationOptions? Tls, string? Problem)
     {
         /// <summary>Null if the Secret does not exist.</summary>
-        public Dictionary<string, byte[]>? Data { get; init; }
+        public Secret? Object { get; init; }
+
+        /// <inheritdoc cref="Object"/>
+        public Dictionary<string, byte[]>? Data => Object is null ? null : Object.Data ?? s_empty;
     }
 }

@@ -133,7 +133,8 @@ public static class ServiceMap
             ExternalAddresses = common.ExternalAddresses,
             LoadBalancerAddresses = common.LoadBalancerAddresses,
             SourceRanges = common.SourceRanges,
-            GuardsEveryWay = common.SourceRanges is not null && service.LeadsToIngress() && service.Assignment()?.Status == "True",
+            GuardsEveryWay = common.SourceRanges is not null && service.LeadsToIngress()
+                && (service.Assignment()?.Status == "True" || service.Metadata.Labels!.ContainsKey(Api.Routes.IngressClassSettings.ServiceLabel)),
             NodePort = spec.Type is "NodePort" or "LoadBalancer" && IsPort(port.NodePort) ? port.NodePort : 0,
             Backends = spec.InternalTrafficPolicy == "Local" ? local : all,
             ExternalBackends = spec.ExternalTrafficPolicy == "Local" ? local : all,

@@ -128,6 +128,11 @@ internal static class ApiServerCommand
     private static readonly Option<TimeSpan> s_trashRetention = ComponentFlags.Duration(
         "--trash-retention", ClusterDefaults.TrashRetention, "How long to keep deleted objects and volumes; 0 turns the trash off");
 
+    private static readonly Option<string?> s_podSecurity = new("--pod-security-defaults")
+    {
+        Description = "Pod Security levels of namespaces without the labels, such as enforce=baseline,warn=restricted",
+    };
+
     private static readonly Option<double> s_goawayChance = new("--goaway-chance")
     {
         Description = "Chance per request that an HTTP/2 client is asked to reconnect, 0 to 0.02",
@@ -153,7 +158,7 @@ internal static class ApiServerCommand
             s_encryptionConfig, s_advertiseAddress, s_bindAddresses, s_securePort, s_tlsCertFile, s_tlsKeyFile,
             s_clientCaFile, s_tokenAuthFile, s_anonymousAuth, s_serviceAccountKeyFiles, s_signingKeyFile, s_issuers, s_audiences, s_maxTokenExpiration, s_serviceRange,
             s_nodePortRange, s_admissionPlugins, s_namespaceBytes, s_kubeletCert, s_kubeletKey, s_kubeletCa, s_kubeletAddressTypes, s_requestHeaderCa, s_requestHeaderNames, s_requestHeaderUsers,
-            s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_eventTtl, s_trashRetention, s_goawayChance, s_runtimeConfig, s_featureGates,
+            s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_eventTtl, s_trashRetention, s_podSecurity, s_goawayChance, s_runtimeConfig, s_featureGates,
             s_maxReads, s_maxWrites, s_authenticationConfig, s_auditPolicy, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_tracingConfig, s_verbosity,
         };
         WebhookFlags.AddTo(command);
@@ -258,6 +263,7 @@ internal static class ApiServerCommand
             RequestHeader = RequestHeader(result),
             ShutdownDelay = result.GetValue(s_shutdownDelay),
             EventTtl = result.GetValue(s_eventTtl) is { Ticks: > 0 } ttl ? ttl : throw new UsageException("--event-ttl must be positive"),
+            PodSecurityDefaults = result.GetValue(s_podSecurity) ?? "",
             TrashRetention = result.GetValue(s_trashRetention) is { Ticks: >= 0 } kept ? kept : throw new UsageException("--trash-retention must not be negative"),
             GoawayChance = result.GetValue(s_goawayChance) is >= 0 and <= 0.02 and var chance ? chance : throw new UsageException("--goaway-chance must be between 0 and 0.02"),
             MaxRequestsInflight = result.GetValue(s_maxReads) + result.GetValue(s_maxWrites),

@@ -35,6 +35,7 @@ internal static class ApiServerProcess
             NamespaceBytesMax = options.NamespaceBytesMax,
             EventTtl = options.EventTtl,
             TrashRetention = options.TrashRetention,
+            PodSecurity = OfFlag(() => Api.Pods.PodSecurityDefaults.Parse(options.PodSecurityDefaults)),
             StoreSpace = space,
         };
         var metrics = new MetricsRegistry();

@@ -39,6 +39,7 @@ internal static class IngressCommand
                 NodeAddress = parsed.GetRequiredValue(address),
                 ClusterDomain = Environment.GetEnvironmentVariable(MachineComponents.IngressDomainVariable) ?? ClusterDefaults.Domain,
                 VirtualIP = IPAddress.TryParse(Environment.GetEnvironmentVariable(MachineComponents.IngressVirtualIPVariable), out var virtualIP) ? virtualIP : null,
+                Acme = AcmeFromEnvironment(),
                 StateFolder = parsed.GetValue(state),
                 SecretsKeyFile = parsed.GetValue(secretsKey) is { Length: > 0 } key ? key : null,
                 AccessLog = parsed.GetValue(accessLog) ? Console.OpenStandardOutput() : null,
@@ -47,4 +48,9 @@ internal static class IngressCommand
             return IngressHost.RunAsync(options, process.Client, process.Loggers, process.Time, stop);
         });
     }
+
+    private static AcmeOptions? AcmeFromEnvironment() =>
+        Environment.GetEnvironmentVariable(MachineComponents.IngressAcmeVariable)?.Split('\n') is [var email, var server, var dns, var flags, var file]
+            ? new(email, new Uri(server)) { DnsProvider = dns.Length > 0 ? dns : null, Arguments = flags.Split(' ', StringSplitOptions.RemoveEmptyEntries), EnvironmentFile = file }
+            : null;
 }

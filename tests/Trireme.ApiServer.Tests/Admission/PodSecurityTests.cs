@@ -1,5 +1,7 @@
 using Trireme.Api.Documents;
+using Trireme.Api.Pods;
 using Trireme.ApiServer.Admission.PodSecurity;
+using Trireme.ApiServer.Registry;
 using Trireme.ApiServer.Tests.Registry;
 
 namespace Trireme.ApiServer.Tests.Admission;
@@ -64,6 +66,23 @@ public sealed class PodSecurityTests
             "/apis/apps/v1/namespaces/default/deployments",
             WriteTests.Deployment("d", 1).Replace("\"containers\"", "\"hostNetwork\":true,\"containers\"", StringComparison.Ordinal))).Demand(201);
         Assert.Contains(api.Warnings, w => w.Contains("would violate PodSecurity \\\"baseline:latest\\\": host namespaces (hostNetwork=true)", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task The_clusters_default_applies_without_a_label_except_in_kube_system()
+    {
+        const string Privileged = """{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c","image":"i","securityContext":{"privileged":true}}]}}""";
+        var defaults = PodSecurityDefaults.Parse("enforce=baseline, warn=restricted");
+        await using var api = await new RegistryHarness(options: new ResourceRegistryOptions { PodSecurity = defaults }).WithNamespaceAsync();
+        (await api.PostAsync("/api/v1/namespaces/default/pods", Privileged)).Demand(403);
+
+        (await api.MergeAsync("/api/v1/namespaces/default", """{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":"privileged"}}}""")).Demand(200);
+        (await api.GetAsync("/api/v1/namespaces")).Demand(200);
+
+        (await api.PostAsync("/api/v1/namespaces/default/pods", Privileged)).Demand(201);
+        Assert.Contains(api.Warnings, w => w.Contains("restricted:latest", StringComparison.Ordinal));
+        Assert.Null(defaults.LevelOf("enforce", "kube-system"));
+        Assert.Throws<FormatException>(() => PodSecurityDefaults.Parse("enforce=basline"));
     }
 
     [Fact]

@@ -49,6 +49,45 @@ public sealed class LoadBalancerControllerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_annotations_of_MetalLB_and_kube_vip_apply_once_the_cluster_opts_in()
+    {
+        Set("192.0.2.10-192.0.2.19");
+        Annotated("tcp", "TCP", ("metallb.io/loadBalancerIPs", "192.0.2.15"), ("metallb.io/allow-shared-ip", "dns"));
+        await _harness.StartAsync();
+        await AreAsync("tcp FromPool 192.0.2.10");
+
+        var settings = _harness.Api.Peek<ConfigMap>("kube-system", LoadBalancers.Settings)!;
+        settings.Data![BalancerAnnotations.SwitchKey] = "true";
+        _harness.Api.Seed(settings);
+        await AreAsync("tcp FromPool 192.0.2.15");
+        Annotated("udp", "UDP", ("metallb.universe.tf/allow-shared-ip", "dns"));
+        Annotated("same-port", "TCP", ("metallb.universe.tf/loadBalancerIPs", "192.0.2.15"), ("metallb.io/allow-shared-ip", "dns"));
+        Annotated("no-key", "SCTP", ("metallb.io/loadBalancerIPs", "192.0.2.15"));
+        Annotated("vip", "TCP", ("kube-vip.io/loadbalancerIPs", "192.0.2.17"));
+        Annotated("vip-udp", "UDP", ("kube-vip.io/loadbalancerIPs", "192.0.2.17"));
+        Annotated("typo", "TCP", ("metallb.io/loadBalancerIPs", "192.0.2"));
+
+        await AreAsync(
+            "udp FromPool 192.0.2.15", "same-port AddressUnavailable", "no-key AddressUnavailable", "vip FromPool 192.0.2.17", "vip-udp FromPool 192.0.2.17", "typo AddressUnavailable");
+        await _harness.UntilAsync(() => _harness.Events.All.Any(e => e.Message.EndsWith("cannot be shared: both have port 53/TCP", StringComparison.Ordinal)));
+        await _harness.ChangeAsync<Service>("vip", s => s.Spec!.Ports![0].Protocol = "UDP");
+        await AreAsync("vip AddressUnavailable", "vip-udp FromPool 192.0.2.17");
+
+        void Annotated(string name, string protocol, params (string Key, string Value)[] annotations) => Add(name, s =>
+            (s.Metadata.Annotations, s.Spec!.Ports) = (annotations.ToDictionary(), [new ServicePort { Port = 53, Protocol = protocol }]));
+    }
+
+    [Fact]
+    public async Task A_class_with_its_own_address_never_gets_those_of_the_machines()
+    {
+        Set("machines");
+        Add("internal", s => s.Metadata.Labels = new() { [Api.Routes.IngressClassSettings.ServiceLabel] = "true" });
+        await _harness.StartAsync();
+
+        await AreAsync("internal AddressUnavailable");
+    }
+
+    [Fact]
     public async Task Wrong_settings_take_nothing_away_and_say_what_is_wrong()
     {
         Set("192.0.2.16/30");

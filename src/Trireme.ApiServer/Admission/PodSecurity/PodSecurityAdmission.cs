@@ -1,5 +1,6 @@
 using Trireme.Api;
 using Trireme.Api.Documents;
+using Trireme.Api.Pods;
 using Trireme.Api.Validation;
 using Trireme.ApiServer.Requests;
 
@@ -7,10 +8,10 @@ namespace Trireme.ApiServer.Admission.PodSecurity;
 
 /// <summary>
 /// Pods keep to the level that their namespace's label <c>pod-security.kubernetes.io/enforce</c> names; <c>/warn</c> tells their authors, <c>/audit</c> the audit log.
-/// Without a label nothing is demanded. Workloads are never refused, since only their pods do harm, but their authors are warned of what will be.
+/// Without a label the cluster's default applies. Workloads are never refused, since only their pods do harm, but their authors are warned of what will be.
 /// </summary>
 /// <remarks>https://kubernetes.io/docs/concepts/security/pod-security-admission/</remarks>
-internal sealed class PodSecurityAdmission(ResourceLookup lookup, IResourceReader reader) : IAdmissionPlugin
+internal sealed class PodSecurityAdmission(ResourceLookup lookup, IResourceReader reader, PodSecurityDefaults defaults) : IAdmissionPlugin
 {
     private const string Prefix = PodSecurityLevel.Prefix;
     private const int PodsChecked = 3000;
@@ -40,13 +41,13 @@ internal sealed class PodSecurityAdmission(ResourceLookup lookup, IResourceReade
             return;
         }
 
-        var enforce = PodSecurityLevel.Of(found, "enforce");
+        var enforce = PodSecurityLevel.Of(found, "enforce", defaults);
         if (isPod)
         {
             request.Annotate(Prefix + "enforce-policy", enforce.ToString());
         }
 
-        if (PodSecurityLevel.Of(found, "audit").Violation(template) is { } audited)
+        if (PodSecurityLevel.Of(found, "audit", defaults).Violation(template) is { } audited)
         {
             request.Annotate(Prefix + "audit-violations", "would violate " + audited);
         }
@@ -57,7 +58,7 @@ internal sealed class PodSecurityAdmission(ResourceLookup lookup, IResourceReade
             throw request.Forbidden("violates " + enforced);
         }
 
-        if ((PodSecurityLevel.Of(found, "warn").Violation(template) ?? enforced) is { } warning)
+        if ((PodSecurityLevel.Of(found, "warn", defaults).Violation(template) ?? enforced) is { } warning)
         {
             request.Warn("would violate " + warning);
         }
@@ -81,7 +82,7 @@ internal sealed class PodSecurityAdmission(ResourceLookup lookup, IResourceReade
     /// <summary>A new level ends no pod, but none of these would be made again. With a dry run people learn that beforehand.</summary>
     private void WarnOfExistingPods(AdmissionRequest request, ApiDocument obj)
     {
-        var (level, former) = (PodSecurityLevel.Of(obj, "enforce"), PodSecurityLevel.Of(request.OldObject, "enforce"));
+        var (level, former) = (PodSecurityLevel.Of(obj, "enforce", defaults), PodSecurityLevel.Of(request.OldObject, "enforce", defaults));
         if (request.OldObject is null || level == former || level.Name == "privileged" || (former.Name == "restricted" && former.Version == level.Version))
         {
             return;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Trireme.Api.Documents;
+using Trireme.Api.Pods;
 
 namespace Trireme.ApiServer.Admission.PodSecurity;
 
@@ -14,9 +15,10 @@ internal readonly record struct PodSecurityLevel(string Name, string Version)
     public static bool IsVersion(string text) => MinorOf(text) is not null;
 
     /// <summary>That of <c>enforce</c>, <c>audit</c> or <c>warn</c>.</summary>
-    public static PodSecurityLevel Of(ApiDocument? @namespace, string mode)
+    public static PodSecurityLevel Of(ApiDocument? @namespace, string mode, PodSecurityDefaults defaults)
     {
         var (name, version) = (@namespace?.Metadata.GetLabel(Prefix + mode), @namespace?.Metadata.GetLabel($"{Prefix}{mode}-version"));
+        name = string.IsNullOrEmpty(name) ? defaults.LevelOf(mode, @namespace?.Metadata.Name) : name;
 
         // Nobody can write an unknown level any more; one that is there must not open what it was to close.
         return new(string.IsNullOrEmpty(name) ? "privileged" : IsName(name) ? name : mode == "enforce" ? "restricted" : "privileged", version is not null && IsVersion(version) ? version : Latest);

@@ -1,0 +1,165 @@
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace Trireme.Ingress.Acme;
+
+internal enum OrderState
+{
+    /// <summary>It is running, or its server died. The CA may count it as a failure or as a certificate.</summary>
+    Started,
+    Failed,
+    Issued,
+}
+
+/// <param name="Time">When it started.</param>
+/// <param name="Server">A short digest of the CA's URL. Trials with a staging CA do not count in production.</param>
+/// <param name="Namespace">For whose Secret.</param>
+/// <param name="Hosts">A short digest of each name, in the order of the names.</param>
+/// <param name="State">How it ended.</param>
+/// <param name="Attempt">1 after a success, and one more after each failure.</param>
+/// <param name="Error">Why it failed.</param>
+internal sealed record Order(
+    DateTimeOffset Time,
+    string Server,
+    string Namespace,
+    string[] Hosts,
+    OrderState State,
+    int Attempt,
+    string? Error = null
+);
+
+/// <summary>The recent orders of all servers, oldest first, which keep them within Let's Encrypt's rate limits. Pure.</summary>
+internal sealed class OrderLog(Uri server, IReadOnlyList<Order> orders)
+{
+    // A Secret holds 1 MiB.
+    private const int MaxBytes = 600_000;
+
+    // Each is below the CA's limit: 5 failures per name, 5 identical certificates and 300 orders.
+    private static readonly (int Count, TimeSpan Window) s_failures = (4, TimeSpan.FromHours(1));
+    private static readonly (int Count, TimeSpan Window) s_duplicates = (4, TimeSpan.FromDays(7));
+    private static readonly (int Count, TimeSpan Window) s_total = (250, TimeSpan.FromHours(3));
+
+    private readonly string _server = Digests([$"{server}"])[0];
+
+    private IReadOnlyList<Order> Orders => orders;
+
+    private IEnumerable<Order> AtServer => Orders.Where(order => order.Server == _server);
+
+    /// <summary>A damaged log counts as empty, because it must not stop renewals.</summary>
+    public static OrderLog Read(Uri server, byte[]? json)
+    {
+        try
+        {
+            var read = json is null ? null : JsonSerializer.Deserialize(json, OrderJson.Default.OrderArray);
+            return new(server, [.. (read ?? []).Where(order => order is { Hosts: not null, Time.Year: < 9000 })]);
+        }
+        catch (JsonException)
+        {
+            return new(server, []);
+        }
+    }
+
+    public byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes([.. Orders], OrderJson.Default.OrderArray);
+
+    /// <summary>The latest order for exactly these names.</summary>
+    public Order? Latest(IReadOnlyList<string> hosts)
+    {
+        var digests = Digests(hosts);
+        return AtServer.LastOrDefault(order => order.Hosts.SequenceEqual(digests));
+    }
+
+    /// <summary>The namespace that last got a certificate for a name.</summary>
+    public string? HolderOf(string host)
+    {
+        var digest = Digests([host])[0];
+        return Orders
+            .LastOrDefault(order => order.State == OrderState.Issued && order.Hosts.Contains(digest))
+            ?.Namespace;
+    }
+
+    /// <summary>When these names may be ordered next.</summary>
+    public DateTimeOffset NotBefore(IReadOnlyList<string> hosts)
+    {
+        var digests = Digests(hosts);
+        IEnumerable<DateTimeOffset> limits =
+        [
+            Latest(hosts) is { } latest ? latest.Time + PauseAfter(latest) : default,
+            Limit(s_total, _ => true),
+            Limit(s_duplicates, order => order.State != OrderState.Failed && order.Hosts.SequenceEqual(digests)),
+            .. digests.Select(host =>
+                Limit(s_failures, order => order.State != OrderState.Issued && order.Hosts.Contains(host))
+            ),
+        ];
+        return limits.Max();
+    }
+
+    public OrderLog Start(string space, IReadOnlyList<string> hosts, DateTimeOffset now)
+    {
+        var attempt = Latest(hosts) is { State: not OrderState.Issued } failed ? failed.Attempt + 1 : 1;
+        var newest = Orders
+            .GroupBy(order => (string.Concat(order.Hosts), order.State))
+            .Select(same => same.Last())
+            .ToHashSet();
+        var kept = Orders.Where(order => now - order.Time < Retention(order.State, newest.Contains(order))).ToList();
+
+        // Failures go first, because successes also say who holds a name.
+        var excess = kept.Sum(SizeOf) - MaxBytes;
+        foreach (var order in kept.OrderBy(order => order.State == OrderState.Issued).TakeWhile(_ => excess > 0))
+        {
+            kept.Remove(order);
+            excess -= SizeOf(order);
+        }
+
+        return new(server, [.. kept, new(now, _server, space, Digests(hosts), OrderState.Started, attempt)]);
+    }
+
+    /// <summary>Ends the order that was started last.</summary>
+    public OrderLog Finish(string? error) =>
+        new(
+            server,
+            [
+                .. Orders.SkipLast(1),
+                Orders[^1] with
+                {
+                    State = error is null ? OrderState.Issued : OrderState.Failed,
+                    Error = error,
+                },
+            ]
+        );
+
+    private static TimeSpan PauseAfter(Order order) =>
+        TimeSpan.FromMinutes(
+            (order.State, order.Attempt) switch
+            {
+                (OrderState.Issued, _) or (_, <= 1) => 1,
+                (_, 2) => 4,
+                (_, 3) => 15,
+                (_, <= 24) => 60,
+                _ => 360,
+            }
+        );
+
+    private static TimeSpan Retention(OrderState state, bool isNewest) =>
+        (state, isNewest) switch
+        {
+            (OrderState.Issued, true) => TimeSpan.FromDays(400),
+            (OrderState.Failed, true) => TimeSpan.FromDays(1),
+            (OrderState.Failed, false) => s_total.Window,
+            _ => s_duplicates.Window,
+        };
+
+    private DateTimeOffset Limit((int Count, TimeSpan Window) limit, Func<Order, bool> counts) =>
+        AtServer.Where(counts).Reverse().ElementAtOrDefault(limit.Count - 1)?.Time + limit.Window ?? default;
+
+    private static int SizeOf(Order order) =>
+        JsonSerializer.SerializeToUtf8Bytes([order], OrderJson.Default.OrderArray).Length;
+
+    private static string[] Digests(IReadOnlyList<string> hosts) =>
+        [.. hosts.Select(host => Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(host)), 0, 9))];
+}
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, UseStringEnumConverter = true)]
+[JsonSerializable(typeof(Order[]))]
+internal sealed partial class OrderJson : JsonSerializerContext;

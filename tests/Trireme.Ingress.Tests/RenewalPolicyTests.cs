@@ -1,0 +1,115 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using Trireme.Api.Models.Core.V1;
+using Trireme.Client;
+using Trireme.Ingress.Acme;
+using Trireme.Ingress.Planning;
+using Trireme.Ingress.Watching;
+
+namespace Trireme.Ingress.Tests;
+
+public sealed class RenewalPolicyTests
+{
+    private static readonly Uri s_server = new("https://ca.test/dir");
+    private static readonly NamespacedName s_name = new("shop", "tls");
+    private static readonly DateTimeOffset s_start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    [Theory]
+    [InlineData("failed", 1, 4, 7 * 24 + 3)]
+    [InlineData("lost", 7 * 24, 4, 4)]
+    [InlineData("deleted", 7 * 24, 4, 4)]
+    public void A_week_of_trouble_stays_within_the_limits_of_the_CA(string trouble, int hours, int perWindow, int inAll)
+    {
+        var (log, orders) = (new OrderLog(s_server, []), new List<DateTimeOffset>());
+        for (var now = s_start; now < s_start.AddDays(7); now += TimeSpan.FromMinutes(1))
+        {
+            if (RenewalPolicy.Decide(Want(null, "a.test"), log, s_server, now).Hosts is { } hosts)
+            {
+                log = log.Start("shop", hosts, now);
+                log = trouble == "lost" ? log : log.Finish(trouble == "failed" ? "no" : null);
+
+                // As the next leader reads it.
+                log = OrderLog.Read(s_server, log.ToJson());
+                orders.Add(now);
+            }
+        }
+
+        Assert.Equal(
+            perWindow,
+            orders.Max(first => orders.Count(other => other >= first && other < first.AddHours(hours)))
+        );
+        Assert.InRange(orders.Count, 4, inAll);
+    }
+
+    [Theory]
+    [InlineData(59, "https://ca.test/dir", false)]
+    [InlineData(61, "https://ca.test/dir", true)]
+    [InlineData(1, "https://staging.test/dir", true)]
+    public void A_certificate_is_renewed_in_its_last_third_or_for_another_CA(int age, string issuer, bool isDue)
+    {
+        var wanted = Want(AcmeFixtures.Certificate(s_name, ["a.test"], s_start, new(issuer)), "a.test");
+
+        Assert.Equal(
+            isDue,
+            RenewalPolicy.Decide(wanted, new(s_server, []), s_server, s_start.AddDays(age)).Hosts is not null
+        );
+    }
+
+    [Fact]
+    public void A_new_name_that_fails_does_not_stop_the_renewal_of_the_others()
+    {
+        var (wanted, now) = (
+            Want(AcmeFixtures.Certificate(s_name, ["a.test"], s_start, s_server), "a.test", "typo.test"),
+            s_start.AddDays(70)
+        );
+        var log = new OrderLog(s_server, []).Start("shop", wanted.Hosts, now).Finish("no such host");
+
+        var renewal = RenewalPolicy.Decide(wanted, log, s_server, now);
+
+        Assert.Equal(["a.test"], renewal.Hosts);
+        Assert.Equal("no such host", renewal.Problem);
+    }
+
+    [Theory]
+    [InlineData("shop", true)]
+    [InlineData("other", false)]
+    public void A_contested_name_stays_with_the_namespace_that_has_its_certificate(string holder, bool isOrdered)
+    {
+        var log = new OrderLog(s_server, [])
+            .Start(holder, ["a.test"], s_start)
+            .Finish(null)
+            .Start("x", ["b.test"], s_start.AddDays(59));
+        var wanted = Want(null, "a.test") with { Contested = ["a.test"] };
+
+        Assert.Equal(isOrdered, RenewalPolicy.Decide(wanted, log, s_server, s_start.AddDays(60)).Hosts is not null);
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("[null, {}]")]
+    [InlineData("{\"a\": 1}")]
+    public void A_damaged_log_stops_no_order(string json) =>
+        Assert.True(OrderLog.Read(s_server, Encoding.UTF8.GetBytes(json)).NotBefore(["a.test"]) < s_start);
+
+    private static WantedCertificate Want(Secret? secret, params string[] hosts)
+    {
+        var tls = secret is null
+            ? null
+            : new SslServerAuthenticationOptions
+            {
+                ServerCertificateContext = SslStreamCertificateContext.Create(
+                    X509Certificate2.CreateFromPem(
+                        Encoding.ASCII.GetString(secret.Data!["tls.crt"]),
+                        Encoding.ASCII.GetString(secret.Data["tls.key"])
+                    ),
+                    null,
+                    offline: true
+                ),
+            };
+        return new(s_name, new Secret(), hosts, new TlsSecret.Reading(tls, null) { Object = secret })
+        {
+            IsReachable = true,
+        };
+    }
+}
