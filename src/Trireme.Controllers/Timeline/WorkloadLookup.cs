@@ -39,7 +39,9 @@ internal sealed class WorkloadLookup
         _services = informers.For<Service>().Indexer;
         _volumes = informers.For<PersistentVolume>().Indexer;
         _pods.AddIndex(ByNode, static pod => string.IsNullOrEmpty(pod.Spec?.NodeName) ? [] : [pod.Spec.NodeName]);
-        informers.For<Pod>().AddEventHandler(new(OnDelete: Remember));
+
+        // Also when it is added, because a pod leaves the cache a moment before its handlers hear of that.
+        informers.For<Pod>().AddEventHandler(new(OnAdd: Remember, OnDelete: Remember));
     }
 
     public static TimelineSubject SubjectOf<T>(T obj)
