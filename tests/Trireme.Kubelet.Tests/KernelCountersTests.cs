@@ -14,11 +14,8 @@ public sealed class KernelCountersTests
         File.WriteAllText(cgroup[file], text);
 
         Assert.Equal(
-            [
-                new("999:0", "container_fs_reads_bytes_total", 1),
-                new KernelCounter("999:0", "container_fs_writes_bytes_total", 2),
-            ],
-            KernelCounters.OfDisks(cgroup.Path)
+            [("999:0", "container_fs_reads_bytes_total", 1L), ("999:0", "container_fs_writes_bytes_total", 2L)],
+            KernelCounters.OfDisks(cgroup.Path).Select(counter => (counter.Device, counter.Metric.Name, counter.Value))
         );
     }
 

@@ -1,6 +1,4 @@
 using System.Net;
-using System.Security.Cryptography;
-using System.Text;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
@@ -10,15 +8,8 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.Rebalancing;
 
 /// <summary>Has other nodes pull the images of a single writer whose eviction a drain has asked for.</summary>
-/// <remarks>
-/// Each node gets a pod with those images, so that pull secrets and credential providers work as usual. It has no
-/// volumes, and a command that does not exist: nothing of the application may run a second time.
-/// </remarks>
 internal sealed class ImagePrefetchController : Controller
 {
-    private const string Label = "trireme.dev/prefetch-for";
-    private const string NoCommand = "/trireme-only-pulls-this-image";
-
     // The scheduler prefers nodes that have an image.
     private const int MaxNodes = 5;
 
@@ -64,7 +55,7 @@ internal sealed class ImagePrefetchController : Controller
             return ReconcileResult.After(s_uncordonInterval);
         }
 
-        var selector = new ListOptions { LabelSelector = $"{Label}={pod.Metadata.Uid}" };
+        var selector = new ListOptions { LabelSelector = $"{PrefetchPod.Label}={pod.Metadata.Uid}" };
         var pulls = (await Client.ListAsync<Pod>(key.Namespace, selector, cancellationToken)).Items;
         if (isDraining && mark.State == DrainState.Requested && await StartAsync(pod, cancellationToken))
         {
@@ -96,59 +87,6 @@ internal sealed class ImagePrefetchController : Controller
             )
         );
 
-    private static Pod PullFor(Pod pod, string node)
-    {
-        var spec = pod.Spec!;
-        var suffix = Convert.ToHexStringLower(
-            SHA256.HashData(Encoding.UTF8.GetBytes($"{pod.Metadata.Uid} {node}")),
-            0,
-            6
-        );
-        var containers = spec.Containers!.Concat(spec.InitContainers ?? []).DistinctBy(container => container.Image);
-        return new Pod
-        {
-            Metadata = new()
-            {
-                Namespace = pod.Metadata.Namespace,
-                Name = $"prefetch-{suffix}",
-                Labels = new() { [Label] = pod.Metadata.Uid! },
-                OwnerReferences =
-                [
-                    new()
-                    {
-                        ApiVersion = "v1",
-                        Kind = "Pod",
-                        Name = pod.Metadata.Name,
-                        Uid = pod.Metadata.Uid,
-                        Controller = true,
-                    },
-                ],
-            },
-            Spec = new()
-            {
-                NodeName = node,
-                RestartPolicy = "Never",
-                TerminationGracePeriodSeconds = 0,
-                AutomountServiceAccountToken = false,
-                ServiceAccountName = spec.ServiceAccountName,
-                ImagePullSecrets = spec.ImagePullSecrets,
-                SecurityContext = spec.SecurityContext,
-                Tolerations = spec.Tolerations,
-                Containers =
-                [
-                    .. containers.Select(container => new Container
-                    {
-                        Name = container.Name,
-                        Image = container.Image,
-                        ImagePullPolicy = container.ImagePullPolicy,
-                        SecurityContext = container.SecurityContext,
-                        Command = [NoCommand],
-                    }),
-                ],
-            },
-        };
-    }
-
     /// <returns>Whether any node pulls.</returns>
     private async Task<bool> StartAsync(Pod cached, CancellationToken cancellationToken)
     {
@@ -177,7 +115,7 @@ internal sealed class ImagePrefetchController : Controller
         {
             try
             {
-                await Client.CreateAsync(PullFor(pod, node), cancellationToken);
+                await Client.CreateAsync(PrefetchPod.For(pod, node), cancellationToken);
                 pulling.Add(node);
             }
             catch (ApiException error) when (error.IsAlreadyExists)

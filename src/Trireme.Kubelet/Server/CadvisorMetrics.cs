@@ -23,7 +23,7 @@ internal static class CadvisorMetrics
             s => usage.PacketCountsOf(s).Where(count => InterfacesOf(s).Any(i => i.Name == count.Device)), (s, count) => (Labels: LabelsOf(s, count.Device), Count: count));
         foreach (var family in disks.Concat(packets).GroupBy(sample => sample.Count.Metric))
         {
-            ResourceMetrics.Family(text, family.Key, "counter", "Cumulative count from the kernel.", family.Select(s => (s.Labels, (string?)Number(s.Count.Value), (DateTimeOffset?)null)));
+            ResourceMetrics.Family(text, family.Key.Name, "counter", family.Key.Help, family.Select(s => (s.Labels, (string?)Number(s.Count.Value), (DateTimeOffset?)null)));
         }
 
         ResourceMetrics.Family(text, "machine_cpu_cores", "gauge", "Number of logical CPU cores.", [("", Number(machine.MilliCpu / 1000), null)]);
