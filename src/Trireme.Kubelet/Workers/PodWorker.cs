@@ -305,7 +305,9 @@ internal sealed class PodWorker
         }
 
         var usual = Polling.Align(Spread(_syncFrequency));
-        return outcome.Failed ? null : outcome.RetryAfter < usual ? outcome.RetryAfter : usual;
+
+        // What became due during the sync has a negative time, which a timer refuses or takes for no limit.
+        return outcome.Failed ? null : TimeSpan.FromTicks(Math.Clamp((outcome.RetryAfter ?? usual).Ticks, 0, usual.Ticks));
     }
 
     /// <summary>Whether nothing is left to do; false when the pod was deleted while it was taken down as one that is only ended.</summary>

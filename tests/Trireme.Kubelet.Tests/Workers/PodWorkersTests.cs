@@ -39,6 +39,19 @@ public sealed class PodWorkersTests : IPodSyncer, IAsyncDisposable
         Assert.Null(_workers.StateOf("uid-1"));
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(50)]
+    public async Task A_deadline_that_passed_during_a_sync_starts_the_next_at_once(int millisecondsAgo)
+    {
+        var syncs = 0;
+        OnSync = _ => Task.FromResult(new SyncOutcome(false, ++syncs == 1 ? TimeSpan.FromMilliseconds(-millisecondsAgo) : null));
+
+        _workers.Update(Pods.Make("a"));
+
+        await UntilAsync("sync", "sync");
+    }
+
     [Fact]
     public async Task Only_a_sync_that_nothing_woke_is_a_resync()
     {
