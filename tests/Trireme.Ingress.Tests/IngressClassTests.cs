@@ -153,6 +153,26 @@ public sealed class IngressClassTests : IAsyncLifetime
         Assert.Contains("no IngressClass nginx", await ApplyAsync("shop", "nginx"), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("metallb.io/loadBalancerIPs: 192.0.2.9", "", "is ignored until")]
+    [InlineData("metallb.io/address-pool: public", "", "is not supported")]
+    [InlineData("", "loadBalancerClass: metallb.io/metallb", "gets no address from Trireme")]
+    public async Task A_service_for_another_load_balancer_warns(string annotations, string field, string warning)
+    {
+        await _rig.ApplyAsync("ConfigMap", Own, "trireme-load-balancer", "data: {addresses: 192.0.2.0/28}");
+        await _rig.GetAsync("ConfigMap", Own, "");
+
+        var warnings = await _rig.ApplyAsync(
+            "Service",
+            _space,
+            "b",
+            $"spec: {{type: LoadBalancer, ports: [{{port: 80}}], {field}}}",
+            $"annotations: {{{annotations}}}"
+        );
+
+        Assert.Contains(warning, warnings, StringComparison.Ordinal);
+    }
+
     // The API server warns from its caches, which a list waits for.
     private async Task<string> ClassAsync(string name, params string[] settings)
     {

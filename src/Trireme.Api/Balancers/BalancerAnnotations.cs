@@ -44,6 +44,14 @@ public static class BalancerAnnotations
     /// <param name="areOn">Whether the cluster has opted in.</param>
     public static IEnumerable<string> Problems(Service service, bool areOn)
     {
+        var namesFormerBalancer =
+            service.Spec?.LoadBalancerClass is { } name
+            && s_prefixes.Any(prefix => name.StartsWith(prefix, StringComparison.Ordinal));
+        if (namesFormerBalancer && !service.BalancerAddresses().Any())
+        {
+            yield return $"it gets no address from Trireme, because its loadBalancerClass is {service.Spec!.LoadBalancerClass}";
+        }
+
         if (service.Spec is not { Type: "LoadBalancer", LoadBalancerClass: null or LoadBalancers.Class })
         {
             yield break;

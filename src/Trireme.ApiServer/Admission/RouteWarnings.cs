@@ -38,7 +38,7 @@ internal sealed class RouteWarnings(IResourceReader reader) : IAdmissionPlugin
                 break;
             case { Group: "", Plural: "services" }
                 when document.Root.Find("metadata", "annotations") is not null
-                    || document.Spec?.GetString("type") == "ExternalName":
+                    || document.Spec?.GetString("type") is "ExternalName" or "LoadBalancer":
                 var service = ModelJson.Read<Service>(document.ToUtf8());
                 WarnOfRoutesTo(service, request);
                 WarnOfExternalName(service, request);
