@@ -81,6 +81,8 @@ internal sealed class Alone : IPodWriter, IClusterLister, IDisposable
         return Task.CompletedTask;
     }
 
+    public Task ClearNominationAsync(Pod pod, CancellationToken cancellationToken) => Task.CompletedTask;
+
     public Task PatchStatusAsync(Pod pod, PodCondition condition, string? nominatedNodeName, CancellationToken cancellationToken)
     {
         _refused++;

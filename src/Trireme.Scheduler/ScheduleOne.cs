@@ -347,6 +347,7 @@ internal sealed class ScheduleOne(
         {
             message = "no nodes available to schedule pods";
             queued.UnschedulablePlugins = new HashSet<string> { "NodeName" };
+            result = result with { NominatedNodeName = "" };
         }
         else
         {
@@ -356,16 +357,15 @@ internal sealed class ScheduleOne(
 
         metrics.Unschedulable(time.GetElapsedTime(start));
         var victims = result.Victims ?? [];
-        if (result.NominatedNodeName is { Length: > 0 } nominated)
-        {
-            // The room is the pod's from now on, even before the victims are gone. Less important pods that waited for the node look elsewhere.
-            foreach (var other in framework.Nominator.PodsFor(nominated).Where(p => p.Priority < pod.Priority))
-            {
-                queue.EndNomination(other.Uid);
-            }
-        }
 
-        if (!queue.BeginRefusal(pod, result.NominatedNodeName))
+        // The room is the pod's from now on, even before the victims are gone. Less important pods that waited for the node look elsewhere.
+        var displaced = result.NominatedNodeName is { Length: > 0 } nominated ? framework.Nominator.PodsFor(nominated).Where(p => p.Priority < pod.Priority).ToList() : [];
+        displaced.ForEach(other => queue.EndNomination(other.Uid));
+        var isWaiting = queue.BeginRefusal(pod, result.NominatedNodeName);
+
+        // Otherwise autoscalers and the next leader would still count them on that node.
+        await Task.WhenAll(displaced.Select(other => ClearNominationAsync(other, cancellationToken)));
+        if (!isWaiting)
         {
             return;
         }
@@ -389,6 +389,19 @@ internal sealed class ScheduleOne(
             {
                 queue.AllowEarly(queued, attempt, victims.Select(victim => victim.Uid).Where(cache.Contains));
             }
+        }
+    }
+
+    private async Task ClearNominationAsync(PodInfo pod, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await pods.ClearNominationAsync(pod.Pod, cancellationToken);
+        }
+        catch (Exception exception)
+        {
+            // Its next attempt writes its status again.
+            logger.LogInformation(exception, "Failed to update the status of pod {Pod}", pod.ToString());
         }
     }
 

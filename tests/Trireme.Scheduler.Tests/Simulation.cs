@@ -169,6 +169,14 @@ internal sealed class Simulation : IPodWriter, IDisposable
         return StatusWritten;
     }
 
+    public Task ClearNominationAsync(Pod pod, CancellationToken cancellationToken)
+    {
+        var patched = _pods[pod.Metadata.Name!].Clone();
+        patched.Status!.NominatedNodeName = null;
+        Add(patched);
+        return StatusWritten;
+    }
+
     public Task PreemptAsync(Pod victim, Pod preemptor, CancellationToken cancellationToken)
     {
         Preempted.Add(victim.Metadata.Name!);

@@ -88,6 +88,9 @@ internal sealed class ApiPodWriter(IApiClient client, IEventRecorder events, str
         await client.PatchStatusAsync(new PodStatusPatch(pod, condition) { NominatedNodeName = nominatedNodeName }, cancellationToken);
     }
 
+    public Task ClearNominationAsync(Pod pod, CancellationToken cancellationToken) =>
+        client.PatchStatusAsync(new PodStatusPatch(pod, null) { NominatedNodeName = "" }, cancellationToken);
+
     public async Task PreemptAsync(Pod victim, Pod preemptor, CancellationToken cancellationToken)
     {
         try

@@ -19,6 +19,9 @@ internal interface IPodWriter
     /// <param name="cancellationToken">Ends the request.</param>
     Task PatchStatusAsync(Pod pod, PodCondition condition, string? nominatedNodeName, CancellationToken cancellationToken);
 
+    /// <summary>Removes the nominated node from the pod's status, whatever the cache shows.</summary>
+    Task ClearNominationAsync(Pod pod, CancellationToken cancellationToken);
+
     /// <summary>Evicts a pod to make room: marks it as disrupted, then deletes it. A pod that is gone already is no error.</summary>
     Task PreemptAsync(Pod victim, Pod preemptor, CancellationToken cancellationToken);
 

@@ -103,6 +103,16 @@ public sealed class PodSubresourceTests
     }
 
     [Fact]
+    public async Task A_binding_ends_the_nomination()
+    {
+        await using var api = await new RegistryHarness().WithNamespaceAsync();
+        (await api.PostAsync(Pods, """{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c","image":"i"}]}}""")).Demand(201);
+        (await api.MergeAsync(Pods + "/p/status", """{"status":{"nominatedNodeName":"other"}}""")).Demand(200);
+        (await api.PostAsync(Pods + "/p/binding", """{"apiVersion":"v1","kind":"Binding","metadata":{"name":"p"},"target":{"kind":"Node","name":"n"}}""")).Demand(201);
+        Assert.False((await api.GetAsync(Pods + "/p")).Body.GetProperty("status").TryGetProperty("nominatedNodeName", out _));
+    }
+
+    [Fact]
     public async Task An_ephemeral_container_comes_to_stay()
     {
         await using var api = await new RegistryHarness().WithNamespaceAsync();

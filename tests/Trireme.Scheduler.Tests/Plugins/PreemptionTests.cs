@@ -43,6 +43,20 @@ public sealed class PreemptionTests
     }
 
     [Fact]
+    public void A_pod_that_loses_its_room_to_a_more_important_one_loses_its_nomination()
+    {
+        using var simulation = new Simulation().Add(Node("a", cpu: "4"));
+        simulation.Eviction = _ => Task.CompletedTask;
+        simulation.Add(Pod("slow", "4", node: "a"), Pod("urgent", "4", priority: 100)).Run(early: false);
+        Assert.Equal("a", simulation.Pod("urgent").Status!.NominatedNodeName);
+
+        simulation.Add(Pod("critical", "4", priority: 200)).Run(early: false);
+
+        Assert.Equal("a", simulation.Pod("critical").Status!.NominatedNodeName);
+        Assert.Empty(simulation.Pod("urgent").Status!.NominatedNodeName ?? "");
+    }
+
+    [Fact]
     public void The_room_is_kept_from_less_important_pods()
     {
         using var simulation = new Simulation().Add(Node("a", cpu: "4"));

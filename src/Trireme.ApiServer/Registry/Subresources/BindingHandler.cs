@@ -83,6 +83,7 @@ internal sealed class BindingHandler(ResourceStore store, TimeProvider time) : I
         pod.Root.GetOrAddObject("spec").Set("nodeName", node);
         Annotate(binding, pod);
         SetScheduled(pod);
+        pod.Status?.Remove("nominatedNodeName");
         pod.Metadata.ResourceVersion = binding.Metadata.ResourceVersion;
         return pod;
     }
