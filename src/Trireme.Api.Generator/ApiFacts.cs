@@ -13,7 +13,8 @@ internal sealed record FieldFacts(string Json, string Type, bool Pointer, bool O
 internal sealed record TypeFacts(string Key, IReadOnlyList<FieldFacts> Fields, ResourceFacts? Resource)
 {
     /// <summary>Last part of the key: <c>Pod</c> of <c>core.v1.Pod</c>.</summary>
-    public string Name => Key[(Key.LastIndexOf('.') + 1)..];
+    /// <remarks>A model named IPAddress would not compile in programs that also use <c>System.Net</c>.</remarks>
+    public string Name => Key == "networking.v1.IPAddress" ? "IPAddressObject" : Key[(Key.LastIndexOf('.') + 1)..];
 
     /// <summary>Group and version part of the key: <c>core.v1</c>.</summary>
     public string GroupVersion => Key[..Key.LastIndexOf('.')];

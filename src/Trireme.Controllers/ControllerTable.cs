@@ -61,6 +61,7 @@ public static class ControllerTable
         ("endpointslice-mirroring-controller", c => new EndpointSliceMirroringController(c)),
         ("endpoints-controller", c => new EndpointsController(c)),
         ("service-cidr-controller", c => new ServiceCidrController(c)),
+        ("ipaddress-controller", c => new IPAddressController(c)),
         ("service-lb-controller", c => new LoadBalancerController(c)),
         ("garbage-collector-controller", c => new GarbageCollector(c)),
         ("node-ipam-controller", c => c.Options.AllocateNodeCidrs ? new NodeIpamController(c) : null),

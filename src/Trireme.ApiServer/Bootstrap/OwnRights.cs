@@ -17,6 +17,7 @@ internal static class OwnRights
 {
     private const string Group = "rbac.authorization.k8s.io";
     private const string Balancer = "trireme:api-balancer";
+    private const string ClusterIPs = "trireme:ipaddress-controller";
     private const string PageFiles = "trireme:ui-files";
     private const string ApiServers = "trireme:api-servers";
     private const string VirtualAddress = "trireme:virtual-ip";
@@ -29,6 +30,7 @@ internal static class OwnRights
     [
         IngressRights.ClusterRole(),
         RebalancerRights.ClusterRole(),
+        new() { Metadata = new ObjectMeta { Name = ClusterIPs }, Rules = [new PolicyRule { ApiGroups = ["networking.k8s.io"], Resources = ["ipaddresses"], Verbs = ["create", "delete"] }] },
         new() { Metadata = new ObjectMeta { Name = Balancer }, Rules = [new PolicyRule { NonResourceURLs = ["/readyz"], Verbs = ["get"] }] },
         new() { Metadata = new ObjectMeta { Name = PageFiles }, Rules = [new PolicyRule { NonResourceURLs = ["/ui", "/ui/", "/ui/page.css", "/ui/page.js"], Verbs = ["get"] }] },
         new() { Metadata = new ObjectMeta { Name = "trireme:ui-viewer" }, Rules = [new PolicyRule { NonResourceURLs = ["/ui/picture"], Verbs = ["get"] }] },
@@ -52,6 +54,7 @@ internal static class OwnRights
     [
         IngressRights.ClusterRoleBinding(),
         RebalancerRights.ClusterRoleBinding(),
+        Bind(ClusterIPs, ClusterIPs, new RbacSubject { ApiGroup = Group, Kind = "User", Name = ClusterIdentities.ControllerManager }),
         Bind("trireme:cluster-admins", "cluster-admin", GroupOf(ClusterIdentities.Administrators)),
         Bind("trireme:kubelet-client", "system:kubelet-api-admin", new RbacSubject { ApiGroup = Group, Kind = "User", Name = ClusterIdentities.KubeletClient }),
         Bind(PageFiles, PageFiles, GroupOf(WellKnownUsers.Authenticated), GroupOf(WellKnownUsers.Unauthenticated)),

@@ -24,6 +24,11 @@ internal static class ServiceRange
             .Where(cached => cached.Name != ServiceCidrRanges.DefaultName)
             .Select(cached => ModelJson.Read<ServiceCIDR>(cached.Json.Span));
 
+    /// <summary>Whether an IPAddress in this server's cache keeps an address from Services.</summary>
+    public static bool IsReserved(IResourceReader reader, string address) =>
+        reader.Has("networking.k8s.io", "ipaddresses") && reader.Get("networking.k8s.io", "ipaddresses", null, address) is { } cached
+        && ModelJson.Read<IPAddressObject>(cached.Json.Span).IsReservation();
+
     /// <summary>Service <c>default/kubernetes</c>: no selector, its endpoints are the servers that live.</summary>
     public static Service KubernetesService(IPNetwork range, int securePort) => new()
     {

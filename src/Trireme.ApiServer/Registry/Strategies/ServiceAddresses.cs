@@ -9,7 +9,8 @@ namespace Trireme.ApiServer.Registry.Strategies;
 /// <remarks>The first address and its family are for life. The second come and go with the policy.</remarks>
 /// <param name="ranges">The cluster's.</param>
 /// <param name="additional">Those of further ServiceCIDRs that may be allocated from.</param>
-internal sealed class ServiceAddresses(AddressRanges ranges, Func<IEnumerable<IPNetwork>> additional)
+/// <param name="isReserved">Whether an IPAddress object holds an address.</param>
+internal sealed class ServiceAddresses(AddressRanges ranges, Func<IEnumerable<IPNetwork>> additional, Func<string, bool> isReserved)
 {
     private const string Headless = "None";
     private const string SingleStack = "SingleStack";
@@ -188,6 +189,10 @@ internal sealed class ServiceAddresses(AddressRanges ranges, Func<IEnumerable<IP
                     Path("clusterIPs"),
                     ApiArray.OfStrings(now.IPs),
                     $"failed to allocate IP {ip}: the provided IP ({ip}) is not in the valid range. The range of valid IPs is {valid}");
+            }
+            else if (isReserved(IPAddress.Parse(ip).ToString()))
+            {
+                yield return FieldError.Invalid(Path("clusterIPs"), ApiArray.OfStrings(now.IPs), $"failed to allocate IP {ip}: provided IP is already allocated");
             }
         }
     }

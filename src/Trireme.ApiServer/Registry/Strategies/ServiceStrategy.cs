@@ -20,7 +20,8 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options, IResource
 {
     private readonly ServiceAddresses _addresses = new(
         ServiceRange.Parse(options.ServiceClusterIpRange),
-        () => ServiceRange.Additional(reader).Where(cidr => cidr.IsAllocatable()).SelectMany(cidr => cidr.Ranges()));
+        () => ServiceRange.Additional(reader).Where(cidr => cidr.IsAllocatable()).SelectMany(cidr => cidr.Ranges()),
+        address => ServiceRange.IsReserved(reader, address));
 
     /// <inheritdoc/>
     public override bool Allocates => true;
@@ -195,11 +196,11 @@ internal sealed class ServiceStrategy(ResourceRegistryOptions options, IResource
     }
 
     /// <summary>A free address, other than the two that have a meaning in the first range.</summary>
-    private static string PickAddress(List<IPNetwork> ranges, uint seed, TakenClaims taken)
+    private string PickAddress(List<IPNetwork> ranges, uint seed, TakenClaims taken)
     {
         IPAddress[] reserved = [ClusterDefaults.ApiAddressIn(ranges[0]), ClusterDefaults.DnsAddressIn(ranges[0])];
         return ranges.SelectMany(range => Candidates(range, seed)).Where(address => !reserved.Contains(address)).Select(address => address.ToString())
-            .FirstOrDefault(address => !taken.Contains(ServiceAddresses.KeyOf(address))) ?? throw Full("serviceIP");
+            .FirstOrDefault(address => !taken.Contains(ServiceAddresses.KeyOf(address)) && !ServiceRange.IsReserved(reader, address)) ?? throw Full("serviceIP");
     }
 
     /// <summary>The addresses of the range that are neither network nor broadcast.</summary>
