@@ -21,16 +21,19 @@ public sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationTok
             (arguments, cancellationToken) => RunAsync(ctr, ["--address", socket, "--namespace", "k8s.io", .. arguments], cancellationToken),
             () => PrivateFile.FlushFileSystem(Path.GetDirectoryName(socket)!))
     {
+        Socket = socket;
     }
+
+    /// <summary>Containerd's socket, beside which its unfinished imports are found; null leaves those alone.</summary>
+    public string? Socket { get; init; }
 
     /// <summary>Imports the archive and pins what is in it. Null when that succeeded, else what ctr said.</summary>
     public async Task<string?> ImportAsync(string archive, CancellationToken cancellationToken)
     {
-        // The transfer service takes three times the CPU. ctr 1.6 has neither it nor the flag.
-        var (code, output) = await run(["images", "import", "--local", archive], cancellationToken);
-        if (code != 0 && output.Contains("not defined: -local", StringComparison.Ordinal))
+        var (code, output) = await RunImportAsync(archive, cancellationToken);
+        if (code != 0 && DiscardUnfinishedImports())
         {
-            (code, output) = await run(["images", "import", archive], cancellationToken);
+            (code, output) = await RunImportAsync(archive, cancellationToken);
         }
 
         if (code != 0)
@@ -80,6 +83,33 @@ public sealed class ContainerdImages(Func<IReadOnlyList<string>, CancellationTok
             var failed = File.Exists(archive) && await EnsureAsync(archive, cancellationToken) is not null;
             await Task.Delay(failed ? s_retryPeriod : s_period, time, cancellationToken);
         }
+    }
+
+    private async Task<(int Code, string Output)> RunImportAsync(string archive, CancellationToken cancellationToken)
+    {
+        // The transfer service takes three times the CPU. ctr 1.6 has neither it nor the flag.
+        var (code, output) = await run(["images", "import", "--local", archive], cancellationToken);
+        return code != 0 && output.Contains("not defined: -local", StringComparison.Ordinal) ? await run(["images", "import", archive], cancellationToken) : (code, output);
+    }
+
+    // containerd resumes an interrupted file by its name in the archive, even from another archive, and ctr cannot abort one.
+    private bool DiscardUnfinishedImports()
+    {
+        var folder = Path.Combine(Path.GetDirectoryName(Socket) ?? "", "root/io.containerd.content.v1.content/ingest");
+        try
+        {
+            var unfinished = Socket is null ? [] : Array.FindAll(Directory.GetDirectories(folder), IsImport);
+            Array.ForEach(unfinished, ingest => Directory.Delete(ingest, recursive: true));
+            return unfinished.Length > 0;
+        }
+        catch (IOException)
+        {
+            return false;
+        }
+
+        // NAMESPACE/NUMBER/tar-NAME; pulls have other names.
+        static bool IsImport(string ingest) => File.Exists(Path.Combine(ingest, "ref"))
+            && File.ReadAllText(Path.Combine(ingest, "ref")).Split('/', 3)[^1].StartsWith("tar-", StringComparison.Ordinal);
     }
 
     private static async Task<(int Code, string Output)> RunAsync(string ctr, string[] arguments, CancellationToken cancellationToken)

@@ -332,7 +332,7 @@ public sealed class MachineControl(LabStore store, LabSpec lab, LabMachine machi
         var config = MachineConfig.TryLoad(directory) ?? throw new LabException($"machine {machine.Name} is not set up: run 'trireme up'");
         var ctr = new EngineChoice(config.Engines, EngineFolder.Of(config)).Find("ctr") ?? "ctr";
         string[] command = [ctr, "--address", directory.ContainerdSocket, "--namespace", "k8s.io"];
-        var images = new ContainerdImages((arguments, stop) => TryRunAsync([.. command, .. arguments], stop));
+        var images = new ContainerdImages((arguments, stop) => TryRunAsync([.. command, .. arguments], stop)) { Socket = directory.ContainerdSocket };
         if (await images.ImportAsync(archive.FullName, cancellationToken) is { } error)
         {
             throw new LabException($"{machine.Name}: {error}");
