@@ -72,6 +72,7 @@ public static class ProxyHost
         conntrack.Changed += network.Wake;
         proxier.Synced += network.Wake;
         network.LargePacketsLost += overlay.RequestMeasurement;
+        network.Judged += overlay.Report;
         if (!options.NodeLocalDns)
         {
             problems.Clear(NodeProblems.Dns);

@@ -90,7 +90,7 @@ internal static class NetworkDiagnosis
             PathHealth.NotForwardedByPeer => "the peer does not forward pod traffic. Check its FORWARD chain",
             PathHealth.Broken => "only the peer's first address answers. Check routes, tunnels and firewalls",
             PathHealth.NeverAnswered =>
-                "probes between pods have never passed. If the network drops pod addresses, set 'overlay: always'",
+                "probes between pods have never passed. Let firewalls pass the pod CIDR and the tunnels' ports",
             _ => null,
         };
 }

@@ -5,6 +5,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Primitives;
 using Trireme.Proxy.Detection;
+using Trireme.Proxy.Overlay;
 using Trireme.Proxy.PodNetwork;
 
 namespace Trireme.Proxy.Health;
@@ -29,6 +30,9 @@ internal sealed class NetworkHealth(
 
     /// <summary>Raised when large packets begin to be lost.</summary>
     public event Action? LargePacketsLost;
+
+    /// <summary>Raised with each finding that has lasted.</summary>
+    public event Action<SilentRoutes>? Judged;
 
     public required Func<string, Node?> FindNode { get; init; }
 
@@ -63,6 +67,11 @@ internal sealed class NetworkHealth(
             if (hasLasted)
             {
                 Publish(problem);
+                Judged?.Invoke(
+                    new([
+                        .. view.Peers.SelectMany(peer => peer.CurrentPaths).Select(path => (path.Network, path.Health)),
+                    ])
+                );
             }
 
             var repairError = await RepairAsync(view, ownFault, cancellationToken);

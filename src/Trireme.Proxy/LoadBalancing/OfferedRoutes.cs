@@ -1,5 +1,6 @@
 using System.Net;
 using Trireme.Api.Balancers;
+using Trireme.Primitives;
 
 namespace Trireme.Proxy.LoadBalancing;
 

@@ -29,7 +29,10 @@ public sealed class OverlayKeeper
     private readonly WireGuardDevice _wireGuard;
     private readonly TunnelProbe _probe;
     private readonly string? _file;
+    private readonly Dictionary<IPNetwork, long> _carriedUntil = [];
     private volatile HashSet<IPNetwork> _carried = [];
+    private volatile SilentRoutes _silent = new([]);
+    private volatile Action? _wake;
     private volatile int _podMtu;
     private OverlayPlan? _plan;
     private OverlayOffer? _offer;
@@ -81,12 +84,23 @@ public sealed class OverlayKeeper
     /// <summary>Has the next round measure the path MTU of the tunnels again.</summary>
     internal void RequestMeasurement() => _probe.RequestMeasurement();
 
+    /// <summary>Takes the failure detector's evidence for the next round. For any thread.</summary>
+    internal void Report(SilentRoutes silent)
+    {
+        if (!silent.IsSame(_silent))
+        {
+            _silent = silent;
+            _wake?.Invoke();
+        }
+    }
+
     /// <summary>Does rounds until cancelled. The tunnels stay then.</summary>
     public async Task RunAsync(ISharedInformer<Node> nodes, CancellationToken cancellationToken)
     {
         var wakeup = new Wakeup(_time);
         var haveNodesChanged = false;
         nodes.AddEventHandler(new ResourceEventHandler<Node>(_ => Wake(), OnUpdate, _ => Wake()));
+        _wake = Wake;
         _ = WakeWhenSyncedAsync();
         var checkedAt = _time.GetTimestamp();
         var routing = Kernel.WatchRouting();
@@ -232,19 +246,44 @@ public sealed class OverlayKeeper
         }
 
         _linkMtu = mtu;
-        if (_options.Overlay == OverlayMode.Never || (_options.Overlay == OverlayMode.Auto && !OverlayPlan.IsNeeded(address, link, ranges.Others)))
+        var dropsPods = _options.Overlay != OverlayMode.Never && LinkDropsPods(own, link, ranges.Others);
+        if (_options.Overlay == OverlayMode.Never || (_options.Overlay == OverlayMode.Auto && !dropsPods && !OverlayPlan.IsNeeded(address, link, ranges.Others)))
         {
             (_offer, _plan) = (null, null);
             return true;
         }
 
         // Whether there is WireGuard is asked once in a process: an offer that wavers would move all peers to and fro.
-        _offer = new OverlayOffer(link, _options.Overlay == OverlayMode.Always, _offer is null && MayEncrypt ? await _wireGuard.PrepareAsync(cancellationToken) : _offer?.Key);
+        _offer = new OverlayOffer(link, _options.Overlay == OverlayMode.Always, _offer is null && MayEncrypt ? await _wireGuard.PrepareAsync(cancellationToken) : _offer?.Key)
+        {
+            LinkDropsPods = dropsPods,
+        };
         var known = (address.Equals(_plan?.Address) ? _plan.Peers : []).ToLookup(p => p.Identity, p => p.PathMtu);
         var peers = OverlayPlan.Choose(address, _offer, ranges.Others).ConvertAll(p => p with { PathMtu = known[p.Identity].FirstOrDefault() });
         _eagerRounds = peers.Exists(p => p.Way != Way.Plain && !known.Contains(p.Identity)) ? 10 : _eagerRounds;
         _plan = new OverlayPlan(address, ownRanges, mtu, peers);
         return true;
+    }
+
+    // Working tunnels end the evidence, so the finding stays: in the Node for the next process, and in memory for a Node that is recreated.
+    private bool LinkDropsPods(Node own, IPNetwork link, IEnumerable<(Node Node, IPNetwork Range)> others)
+    {
+        if (_offer?.LinkDropsPods == true || OverlayOffer.Of(own)?.LinkDropsPods == true)
+        {
+            return true;
+        }
+
+        // One working neighbour shows that the link is not at fault. The silent one will then find that out about itself.
+        var neighbours = others.Where(o => !Carries(o.Range) && OverlayPlan.AddressOf(o.Node) is { } address && link.Contains(address)).ToList();
+        var silent = neighbours.Exists(o => _silent.Works(o.Range)) ? null : neighbours.Find(o => _silent.HasNeverWorked(o.Range, WasJustTunnelled(o.Range))).Node;
+        if (silent is not null)
+        {
+            _logger.LogWarning("{Node} answers, but the network drops its pods' addresses: trying tunnels on this subnet too", silent.Metadata.Name);
+        }
+
+        return silent is not null;
+
+        bool WasJustTunnelled(IPNetwork range) => _carriedUntil.TryGetValue(range, out var left) && _time.GetElapsedTime(left) < TimeSpan.FromMinutes(2);
     }
 
     private async Task<string?> ApplyAsync(bool isCheck, CancellationToken cancellationToken)
@@ -272,6 +311,11 @@ public sealed class OverlayKeeper
         var carried = (_plan?.Peers ?? []).Where(p => p.IsTunnelled).SelectMany(p => p.Ranges).ToHashSet();
         var mtu = (_plan?.PodMtu() ?? _linkMtu) is var found and < OverlayPlan.UsualMtu ? found : 0;
         var (isResized, isMoved) = (mtu != _podMtu, !carried.SetEquals(_carried));
+        foreach (var range in _carried.Except(carried))
+        {
+            _carriedUntil[range] = _time.GetTimestamp();
+        }
+
         (_carried, _podMtu) = (carried, mtu);
         if (isResized || isMoved)
         {

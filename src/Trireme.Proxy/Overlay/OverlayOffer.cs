@@ -7,7 +7,7 @@ namespace Trireme.Proxy.Overlay;
 /// <summary>When the pods of two nodes reach each other through a tunnel.</summary>
 public enum OverlayMode
 {
-    /// <summary>When the nodes share no link, and the tunnel has been seen to work.</summary>
+    /// <summary>When the nodes share no link that carries pod addresses, and the tunnel has been seen to work.</summary>
     Auto,
 
     /// <summary>Also on one link, and whether it works or not.</summary>
@@ -25,6 +25,9 @@ internal sealed record OverlayOffer(IPNetwork Link, bool Insists, WireGuardKey? 
 {
     public const string Annotation = "network.trireme.io/overlay";
 
+    /// <summary>Whether it has found that its link drops pod addresses, so that neighbours need tunnels too.</summary>
+    public bool LinkDropsPods { get; init; }
+
     /// <summary>A node's offer; null when it makes none that can be read. Words that a later version adds are passed over.</summary>
     public static OverlayOffer? Of(Node node)
     {
@@ -34,10 +37,12 @@ internal sealed record OverlayOffer(IPNetwork Link, bool Insists, WireGuardKey? 
         }
 
         var words = text.Split(' ').Select(w => w.Split('=', 2)).ToLookup(w => w[0], w => w[^1], StringComparer.Ordinal);
-        return AddressRules.TryParseRange(words["link"].FirstOrDefault(), out var link) ? new(link, words["mode"].Contains("always"), WireGuardKey.Read(words["key"].FirstOrDefault())) : null;
+        return AddressRules.TryParseRange(words["link"].FirstOrDefault(), out var link)
+            ? new(link, words["mode"].Contains("always"), WireGuardKey.Read(words["key"].FirstOrDefault())) { LinkDropsPods = words["direct"].Contains("no") }
+            : null;
     }
 
-    public override string ToString() => $"link={Link} mode={(Insists ? "always" : "auto")}{(Key is null ? "" : $" key={Key}")}";
+    public override string ToString() => $"link={Link} mode={(Insists ? "always" : "auto")}{(Key is null ? "" : $" key={Key}")}{(LinkDropsPods ? " direct=no" : "")}";
 }
 
 /// <summary>A key of WireGuard: 32 bytes, written in Base64 by us, whoever gave them.</summary>

@@ -52,7 +52,7 @@ internal sealed record OverlayPlan(IPAddress Address, IReadOnlyList<IPNetwork> R
     /// <summary>Whether a node has a reason to make an offer. In a cluster on one link none has, and nothing is written or made.</summary>
     public static bool IsNeeded(IPAddress address, IPNetwork link, IEnumerable<(Node Node, IPNetwork Range)> others) => others.Any(o =>
         AddressOf(o.Node) is { } theirs && theirs.AddressFamily == address.AddressFamily
-        && (!link.Contains(theirs) || (OverlayOffer.Of(o.Node) is { } offer && (offer.Insists || !offer.Link.Contains(address)))));
+        && (!link.Contains(theirs) || (OverlayOffer.Of(o.Node) is { } offer && (offer.Insists || offer.LinkDropsPods || !offer.Link.Contains(address)))));
 
     /// <summary>Chooses the way to every other node, from nothing but the two addresses and offers, and alike from both sides.</summary>
     public static List<Peer> Choose(IPAddress address, OverlayOffer own, IEnumerable<(Node Node, IPNetwork Range)> others)
@@ -67,7 +67,8 @@ internal sealed record OverlayPlan(IPAddress Address, IReadOnlyList<IPNetwork> R
 
             var offer = OverlayOffer.Of(ranges.Key);
             var isForced = own.Insists || offer?.Insists == true;
-            peers.Add(offer is null || (!isForced && own.Link.Contains(theirs) && offer.Link.Contains(address)) ? new Peer(theirs, [.. ranges], Way.Plain)
+            var isDirectUsable = !isForced && !own.LinkDropsPods && offer?.LinkDropsPods != true;
+            peers.Add(offer is null || (isDirectUsable && own.Link.Contains(theirs) && offer.Link.Contains(address)) ? new Peer(theirs, [.. ranges], Way.Plain)
                 : own.Key is not null && offer.Key is not null ? new Peer(theirs, [.. ranges], Way.WireGuard, offer.Key, isForced)
                 : new Peer(theirs, [.. ranges], Way.Vxlan, null, isForced));
         }

@@ -1,5 +1,6 @@
 using System.Net;
 using Trireme.Api;
+using Trireme.Primitives;
 using Trireme.Proxy.PodNetwork;
 
 namespace Trireme.Proxy.Overlay;

@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Networking.V1;
 using Trireme.Api.Selectors;
+using Trireme.Primitives;
 using Trireme.Proxy.PodNetwork;
 
 namespace Trireme.Proxy.Policies;

@@ -4,6 +4,7 @@ using System.Net;
 using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Proxy.Detection;
 using Trireme.Proxy.Overlay;
 using Trireme.TestKit;
 using Trireme.TestKit.Network;
@@ -48,6 +49,37 @@ public sealed class OverlayTests
         Assert.True(net.Two.Start().Carries(net.One.Range));
         await net.Two.RoundAsync(hasApi: false);
         net.Two.Reach(1353);
+    }
+
+    [Fact]
+    public async Task A_subnet_that_never_carried_pods_gets_tunnels_until_they_are_switched_off()
+    {
+        await using var net = new TwoNetworks();
+        net.JoinSubnets();
+
+        // A route that once worked has a fault, which a tunnel would hide.
+        net.One.Keeper.Report(new([(net.Two.Range, PathHealth.Broken)]));
+        await net.UntilAsync(() => true, "both have looked");
+        Assert.All(net.Api.PeekAll<Node>(), node => Assert.Null(OverlayOffer.Of(node)));
+
+        // So would a tunnel to one neighbour while another works.
+        net.Api.Seed(new Node { Metadata = new() { Name = "n3" }, Spec = new() { PodCIDR = "10.201.3.0/24" }, Status = new() { Addresses = [new() { Type = "InternalIP", Address = "10.99.3.2" }] } });
+        net.One.Keeper.Report(new([(net.Two.Range, PathHealth.NeverAnswered), (IPNetwork.Parse("10.201.3.0/24"), PathHealth.Healthy)]));
+        await net.One.RoundAsync();
+        Assert.All(net.Api.PeekAll<Node>(), node => Assert.Null(OverlayOffer.Of(node)));
+
+        net.One.Keeper.Report(new([(net.Two.Range, PathHealth.NeverAnswered)]));
+        await net.ConnectAsync();
+        net.Two.Reach();
+
+        net.One.Start();
+        await net.One.RoundAsync();
+        Assert.True(net.One.Keeper.Carries(net.Two.Range), "a new process has no evidence, and keeps the tunnel");
+
+        net.One.Start(OverlayMode.Never);
+        await net.One.RoundAsync();
+        net.One.Start();
+        await net.UntilAsync(() => net.Api.PeekAll<Node>().All(node => OverlayOffer.Of(node) is null), "both route directly");
     }
 
     [Fact]

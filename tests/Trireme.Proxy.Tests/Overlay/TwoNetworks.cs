@@ -29,6 +29,16 @@ internal sealed class TwoNetworks : IAsyncDisposable
 
     public Machine Two { get; }
 
+    /// <summary>Makes both believe that they share a subnet. The router still knows no pods, as in a cloud.</summary>
+    public void JoinSubnets()
+    {
+        Router.Inside("sysctl", "-w net.ipv4.conf.all.proxy_arp=1 net.ipv4.neigh.to1.proxy_delay=0 net.ipv4.neigh.to2.proxy_delay=0").Succeeded();
+        foreach (var (node, n) in new[] { (One.Node, 1), (Two.Node, 2) })
+        {
+            node.Inside("ip", "-batch -", $"addr flush dev eth0\naddr add 10.99.{n}.2/16 dev eth0\nroute replace default via 10.99.{n}.1").Succeeded();
+        }
+    }
+
     /// <summary>Both do rounds until something holds.</summary>
     public Task UntilAsync(Func<bool> holds, string what) => Eventually.HoldsAsync(
         async () =>
