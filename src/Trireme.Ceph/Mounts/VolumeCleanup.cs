@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using Trireme.Primitives.Processes;
 
 namespace Trireme.Ceph.Mounts;
 
@@ -14,19 +13,25 @@ public static partial class VolumeCleanup
 
     /// <summary>Closes all clients of a node whose containers and storage agent have stopped.</summary>
     /// <param name="kubeletRoot">The kubelet's directory, without symbolic links.</param>
+    /// <param name="sync">Writes out what is cached.</param>
     /// <param name="time">The clock.</param>
     /// <param name="cancellationToken">Stops waiting.</param>
     /// <exception cref="IOException">A mount, device or process remains.</exception>
-    public static Task RunAsync(string kubeletRoot, TimeProvider time, CancellationToken cancellationToken) =>
+    public static Task RunAsync(
+        string kubeletRoot,
+        VolumeSync sync,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    ) =>
         Task.WhenAll(
             ClientDirectory
                 .List(kubeletRoot)
                 .Select(async client =>
                 {
-                    var isFlushed = await FlushAsync(client, s_timeout, time, cancellationToken);
+                    var isFlushed = await FlushAsync(client, sync, s_timeout, time, cancellationToken);
                     if (!isFlushed && client is { Volume.Kind: VolumeKind.CephFs, UsesKernel: true })
                     {
-                        await ForceUnmountIfStalledAsync(client, cancellationToken);
+                        await ForceUnmountIfStalledAsync(client, sync, cancellationToken);
                     }
 
                     await CloseAsync(client, isFlushed, time, cancellationToken);
@@ -37,6 +42,7 @@ public static partial class VolumeCleanup
     /// <summary>Writes out cached data before closing. False if the client has failed or time runs out.</summary>
     public static async Task<bool> FlushAsync(
         ClientDirectory client,
+        VolumeSync sync,
         TimeSpan timeout,
         TimeProvider time,
         CancellationToken cancellationToken
@@ -48,11 +54,7 @@ public static partial class VolumeCleanup
             return false;
         }
 
-        // With uutils, 'sync FILE' flushes the whole machine and reports no error.
-        string[] command = client.IsRawBlock
-            ? ["dd", "if=/dev/null", $"of={path}", "conv=nocreat,notrunc,fsync"]
-            : ["sync", "--file-system", path];
-        if (!(await HostTool.Create(command, timeout).RunAsync(cancellationToken)).Succeeded)
+        if (await sync.RunAsync(path, timeout, cancellationToken) != SyncOutcome.Written)
         {
             return false;
         }
@@ -141,11 +143,14 @@ public static partial class VolumeCleanup
     }
 
     // Ceph may be gone for good. A fenced client, which must not be forced, fails at once instead.
-    private static async Task ForceUnmountIfStalledAsync(ClientDirectory client, CancellationToken cancellationToken)
+    private static async Task ForceUnmountIfStalledAsync(
+        ClientDirectory client,
+        VolumeSync sync,
+        CancellationToken cancellationToken
+    )
     {
-        var flush = HostTool.Create(["sync", "--file-system", client.Mount], s_exitTimeout);
         var isMounted = MountEntry.At(client.Mount) is not null;
-        if (isMounted && await flush.RunAsync(cancellationToken) is { Outcome: ProcessOutcome.TimedOut })
+        if (isMounted && await sync.RunAsync(client.Mount, s_exitTimeout, cancellationToken) == SyncOutcome.TimedOut)
         {
             await RemoveBindMountsAsync(client, cancellationToken);
             await MountEntry.DetachAsync(client.Mount, force: true, cancellationToken);

@@ -18,16 +18,6 @@ internal sealed record CephDaemon(string Type, string Id)
     /// <summary>The name of its component, log and pid file.</summary>
     public string Component => Type == Osd ? $"{Program}-{Id}" : Program;
 
-    /// <summary>The memory kept from pods for it. A monitor's includes a possible manager and MDS.</summary>
-    /// <remarks>A change restarts the kubelet, which a tenant's first ReadWriteMany claim must not cause.</remarks>
-    public long ReservedBytes =>
-        Type switch
-        {
-            Monitor => 768L << 20,
-            Osd => 1L << 30,
-            _ => 0,
-        };
-
     /// <summary>A node's monitor, manager or MDS. The name of an MDS must not begin with a digit.</summary>
     public static CephDaemon OfNode(string type, string node) => new(type, type == Mds ? $"node-{node}" : node);
 

@@ -34,6 +34,10 @@ public sealed record CephDirectory(MachineDirectory Machine)
     /// <summary>The cephx entity with which a node mounts volumes.</summary>
     public static string ClientEntity(string node) => $"client.node.{node}";
 
+    /// <summary>The admin socket of a daemon, by its component's name. An OSD's has Ceph's default name.</summary>
+    public string SocketOf(string component) =>
+        Path.Combine(Machine.Run, component.Replace("-osd-", "-osd.", StringComparison.Ordinal) + ".asok");
+
     /// <summary>The data directory of a daemon.</summary>
     public string DataOf(string type, string id) => Path.Combine(Root, type, id);
 

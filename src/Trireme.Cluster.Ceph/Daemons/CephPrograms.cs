@@ -21,10 +21,9 @@ internal sealed class CephPrograms
         return [.. HasClient ? missing : missing.Prepend(ClientPackage)];
     }
 
-    public static string[] MissingMountPackages(string? cephVersion)
+    public static string[] MissingMountPackages(bool hasNewKeys)
     {
-        // Kernel clients speak msgr2 since Linux 5.11. Updates of Ceph 19 create keys that need Linux 7.0.
-        var hasNewKeys = Version.TryParse(cephVersion, out var version) && version >= new Version(19, 2, 6);
+        // Kernel clients speak msgr2 since Linux 5.11, and know the new type of key since 7.0.
         var oldestKernel = hasNewKeys ? new Version(7, 0) : new Version(5, 11);
         var isKernelOld = Environment.OSVersion.Version < oldestKernel;
         (bool IsNeeded, string Program, string[] Packages)[] tools =

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using Trireme.Ceph;
-using Trireme.Cluster.Daemons;
 
 namespace Trireme.Cluster.Members;
 
@@ -130,14 +129,6 @@ internal sealed class DataPlacement(CephClient ceph)
 
         if (!maps.Pools.Any(p => p is { Name: CephNames.VolumePool, HasApplication: true }))
         {
-            commands.Add(
-                new("config set")
-                {
-                    ["who"] = "osd",
-                    ["name"] = "osd_memory_target",
-                    ["value"] = $"{CephConfig.OsdMemoryTarget}",
-                }
-            );
             commands.Add(new("osd set-require-min-compat-client") { ["version"] = "mimic" });
             commands.Add(
                 new("osd pool create")

@@ -40,11 +40,12 @@ internal sealed partial class MembershipLeader
             throw new PhaseException($"{member.Name} belongs to Ceph cluster {member.Report!.Fsid}. {remedy}");
         }
 
-        var chosen = MonitorPlanner.Choose(round.Nodes.Where(n => n.CanRunDaemons), maps: null);
+        var candidates = round.Nodes.Where(n => n.CanRunDaemons && VersionCheck.FindMismatch(n, round.Nodes) is null);
+        var chosen = MonitorPlanner.Choose(candidates, maps: null);
         if (chosen.Count < MonitorPlanner.Count)
         {
             throw new PhaseException(
-                $"Storage needs three ready machines with Ceph's packages, and has {chosen.Count}"
+                $"Storage needs three ready machines with Ceph's packages in one version, and has {chosen.Count}"
             );
         }
 

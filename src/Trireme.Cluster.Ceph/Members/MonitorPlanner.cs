@@ -42,7 +42,9 @@ internal static class MonitorPlanner
     )
     {
         var members = maps.Monitors.Select(m => StorageNode.Named(nodes, m.Name)).ToList();
-        var spares = nodes.Where(n => n.CanRunDaemons && !members.Contains(n) && !removals.Any(n.IsTargetOf));
+        var spares = nodes
+            .Where(n => n.CanRunDaemons && !members.Contains(n) && !removals.Any(n.IsTargetOf))
+            .Where(n => VersionCheck.FindMismatch(n, nodes) is null);
         var staying = members.Where(n => !IsLeaving(n) && !failed.Contains(n.Name));
         var wanted = Choose(staying.Concat(spares), maps);
         var isSettled = wanted.TrueForAll(IsUp);

@@ -85,7 +85,14 @@ internal sealed class NodeAgent(
         }
 
         string? error = null;
-        Func<CancellationToken, Task>[] steps = [ResumeAsync, ShareClusterAsync, ApplyAsync, FetchAdminKeyAsync];
+        Func<CancellationToken, Task>[] steps =
+        [
+            ResumeAsync,
+            ShareClusterAsync,
+            ApplyAsync,
+            FetchAdminKeyAsync,
+            stop => DaemonMemory.RecordAsync(_directory, stop),
+        ];
         foreach (var step in steps)
         {
             try
@@ -307,6 +314,14 @@ internal sealed class NodeAgent(
         var state = NodeState.Load(_directory);
         var disks = await Disks.SurveyAsync(cancellationToken);
         var version = await _programs.VersionAsync(cancellationToken);
+        var knowsNewKeys = CephVersion.Parse(version)?.HasNewKeys;
+        var hasNewKey = CephVersion.HasNewKey(_directory.ClientKeyring);
+        if ((hasNewKey, knowsNewKeys) is (true, false))
+        {
+            error ??=
+                $"Ceph {version} cannot read this cluster's keys: install at least {CephVersion.FirstWithNewKeys}";
+        }
+
         return new NodeReport(
             MachineIdentity.ReadId(_directory.Machine),
             TokenOf(state),
@@ -317,7 +332,7 @@ internal sealed class NodeAgent(
         )
         {
             CephVersion = version,
-            MissingMountPackages = CephPrograms.MissingMountPackages(version),
+            MissingMountPackages = CephPrograms.MissingMountPackages(hasNewKey ?? knowsNewKeys ?? false),
             MemoryBytes = _memory,
             Fsid = NodeState.LoadCluster(_directory)?.Fsid,
             IsClient = File.Exists(_directory.ClientKeyring),

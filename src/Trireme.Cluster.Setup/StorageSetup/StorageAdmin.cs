@@ -46,7 +46,8 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     {
         await Readiness.ReadAsync(ReportAsync, cancellationToken);
         var found = await Readiness.ReadAsync(stop => NodeAsync(node, stop), FindUnready, cancellationToken);
-        if (StoragePreflight.ObstacleOf(found, force) is { } obstacle)
+        var nodes = await Readiness.ReadAsync(MachinesAsync, cancellationToken);
+        if (StoragePreflight.ObstacleOf(found, nodes, force) is { } obstacle)
         {
             throw new PhaseException($"Cannot add a disk: {obstacle}");
         }
@@ -148,7 +149,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
             .. settings
                 .Removals.Where(removal => !removal.IsDone)
                 .Select(removal => $"removing storage from {removal.Node}: {removal.Message ?? "not started"}"),
-            .. nodes.SelectMany(ProblemsOf),
+            .. nodes.SelectMany(node => ProblemsOf(node, nodes)),
             .. StoragePreflight.SupportWarnings(nodes, time.GetUtcNow()),
         ];
         return report with { Warnings = [.. warnings.OfType<string>()] };
@@ -175,11 +176,11 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
     private static bool IsRunningCeph(Node? node) =>
         node is not null && node.IsReady() && StorageRecords.ReportOf(node) is not { Daemons: [] };
 
-    private static IEnumerable<string?> ProblemsOf(Node node)
+    private static IEnumerable<string?> ProblemsOf(Node node, IReadOnlyList<Node> nodes)
     {
         var report = StorageRecords.ReportOf(node);
         var onlyMounts = report is { Daemons: [] } && !report.MissingPackages.Contains(CephPrograms.ClientPackage);
-        yield return onlyMounts ? null : StoragePreflight.ObstacleOf(node, force: true);
+        yield return onlyMounts ? null : StoragePreflight.ObstacleOf(node, nodes, force: true);
         yield return StoragePreflight.MountWarningOf(node);
         yield return report?.Error is { } error ? $"{node.Metadata.Name}: {error}" : null;
         foreach (var disk in report?.Disks.Where(disk => disk.State == DiskState.Missing) ?? [])
@@ -246,6 +247,11 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         var nodes = await MachinesAsync(cancellationToken);
         var asked = nodes.Count < StoragePreflight.MinimumNodes ? [] : nodes.ConvertAll(node => node.Metadata.Name!);
         await Task.WhenAll(asked.Select(node => StorageRecords.SetAgentAsync(client, node, true, cancellationToken)));
+
+        // Once monitors run, they report a skew themselves.
+        var isNew = await StorageHealth.ReadAsync(client, time, cancellationToken) is null;
+        var running = nodes.Where(node => isNew && node.IsReady()).Select(node => node.Metadata.Name!);
+        var skew = await new NodeClocks(client, time).FindSkewAsync([.. running], AgentTimeout, cancellationToken);
         await AgentWait.TryUntilAsync(
             async () =>
             {
@@ -258,13 +264,18 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         );
 
         var preflight = StoragePreflight.Of(nodes, force, time.GetUtcNow());
+        if (skew is not null)
+        {
+            (force ? preflight.Warnings : preflight.Errors).Add(skew);
+        }
+
         preflight.Warnings.ForEach(warning => say($"Warning: {warning}"));
         if (preflight.Errors.Count == 0)
         {
             return
             [
                 .. nodes
-                    .Where(node => StoragePreflight.ObstacleOf(node, force) is null)
+                    .Where(node => StoragePreflight.ObstacleOf(node, nodes, force) is null)
                     .Select(node => node.Metadata.Name!),
             ];
         }

@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
+using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
 
 namespace Trireme.Cluster.StorageSetup;
@@ -37,19 +38,20 @@ internal sealed record StoragePreflight(List<string> Errors, List<string> Warnin
 
         var result = new StoragePreflight([], [.. SupportWarnings(nodes, now)]);
         result.Warnings.AddRange(nodes.Select(MountWarningOf).OfType<string>());
-        var isPossible = ready.Count(node => ObstacleOf(node, force) is null) >= MinimumNodes;
+        var isPossible = ready.Count(node => ObstacleOf(node, nodes, force) is null) >= MinimumNodes;
         foreach (var node in nodes)
         {
-            if (ObstacleOf(node, force) is { } obstacle)
+            if (ObstacleOf(node, nodes, force) is { } obstacle)
             {
                 // Any server may have to lead the volume controllers, and an old kubelet cannot fence its volumes.
                 var isServer = node.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true;
                 var isNeeded =
-                    StorageRecords.ReportOf(node) is not { } report || (isServer && report.MissingPackages.Length > 0);
+                    StorageRecords.ReportOf(node) is not { } report
+                    || (isServer && (report.MissingPackages.Length > 0 || MismatchOf(node, nodes) is not null));
                 var isError = !isPossible || (isNeeded && node.IsReady());
                 (isError ? result.Errors : result.Warnings).Add(obstacle);
             }
-            else if (ObstacleOf(node, force: false) is { } overridden)
+            else if (ObstacleOf(node, nodes, force: false) is { } overridden)
             {
                 result.Warnings.Add(overridden);
             }
@@ -59,7 +61,7 @@ internal sealed record StoragePreflight(List<string> Errors, List<string> Warnin
     }
 
     /// <summary>Why a node cannot take a disk, or null if it can.</summary>
-    public static string? ObstacleOf(Node node, bool force)
+    public static string? ObstacleOf(Node node, IReadOnlyList<Node> nodes, bool force)
     {
         var name = node.Metadata.Name;
         return StorageRecords.ReportOf(node) switch
@@ -70,6 +72,7 @@ internal sealed record StoragePreflight(List<string> Errors, List<string> Warnin
                 + $"run 'apt-get install --no-install-recommends {string.Join(' ', missing)}' there",
             var report when ReleaseOf(report) < OldestRelease =>
                 $"{name} has Ceph {report.CephVersion}, and needs {OldestRelease} or newer",
+            _ when MismatchOf(node, nodes) is { } mismatch => mismatch,
             { MemoryBytes: < MinimumMemory and var memory } when !force =>
                 $"{name} has {memory >> 20} MiB of memory, and needs {MinimumMemory >> 20} MiB or --force",
             _ => null,
@@ -89,6 +92,8 @@ internal sealed record StoragePreflight(List<string> Errors, List<string> Warnin
         select $"upstream support for Ceph {release.Key} ended in {end:yyyy-MM} ({string.Join(", ", release)}): "
             + "it works, but gets only your distribution's fixes";
 
-    private static int? ReleaseOf(NodeReport? report) =>
-        Version.TryParse(report?.CephVersion, out var version) ? version.Major : null;
+    private static string? MismatchOf(Node node, IReadOnlyList<Node> nodes) =>
+        VersionCheck.FindMismatch(StorageNode.Of(node), [.. nodes.Select(StorageNode.Of)]);
+
+    private static int? ReleaseOf(NodeReport? report) => CephVersion.Parse(report?.CephVersion)?.Release;
 }

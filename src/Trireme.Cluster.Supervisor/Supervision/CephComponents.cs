@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.Ceph.Mounts;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Engines;
 using Trireme.Component.Resources;
@@ -16,7 +17,14 @@ public static class CephComponents
     /// <summary>The control socket's verb that makes the supervisor read <c>DATA-DIR/ceph</c> now.</summary>
     internal const string SyncVerb = "sync-storage";
 
+    /// <summary>The agent's flag that makes it write out one volume and exit.</summary>
+    public const string SyncFlag = "--sync-volume";
+
     private const string RevisionVariable = "TRIREME_MACHINE";
+
+    private static readonly long s_memoryBytes = MachineResources.Capacity().MemoryBytes;
+
+    public static VolumeSync VolumeSync => new([.. Programs.This(), Agent, SyncFlag]);
 
     /// <summary>The storage components that may be running on a machine, in the order of their start.</summary>
     public static IReadOnlyList<string> Names(MachineDirectory directory)
@@ -33,13 +41,11 @@ public static class CephComponents
 
     internal static bool IsDaemon(string component) => component.StartsWith("ceph-", StringComparison.Ordinal);
 
-    /// <summary>A daemon's admin socket. An OSD's has Ceph's default name.</summary>
-    internal static string SocketOf(string component, MachineDirectory directory) =>
-        Path.Combine(directory.Run, component.Replace("-osd-", "-osd.", StringComparison.Ordinal) + ".asok");
-
     /// <summary>The memory that this machine's daemons keep from pods, in addition to <c>reservedMemory</c>.</summary>
     internal static long ReservedBytes(MachineDirectory directory) =>
-        CephDaemon.Enabled(new CephDirectory(directory)).Sum(daemon => daemon.ReservedBytes);
+        CephDaemon
+            .Enabled(new CephDirectory(directory))
+            .Sum(daemon => DaemonMemory.ReservedBytes(daemon, new(directory), s_memoryBytes));
 
     /// <summary>Adds <see cref="ReservedBytes"/>, as far as that leaves an eighth of the memory to pods.</summary>
     internal static MachineResources AddReservation(
@@ -90,6 +96,14 @@ public static class CephComponents
         {
             OomScoreAdjust = isOnDataPath ? -998 : -500,
             Nice = isOnDataPath ? -5 : 0,
+
+            // The kernel's client on this machine may need this OSD to write out the pages that it would reclaim.
+            IsIoFlusher = daemon.Type == CephDaemon.Osd,
+            AdaptArguments = (arguments, _) =>
+                Task.FromResult<IReadOnlyList<string>>([
+                    .. arguments,
+                    .. CephTuning.Arguments(daemon, directory, s_memoryBytes),
+                ]),
             RemovedVariables = CephPrograms.Overrides,
             RevisionVariable = RevisionVariable,
             Environment = new Dictionary<string, string>

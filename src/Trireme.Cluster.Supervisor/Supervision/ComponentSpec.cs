@@ -30,6 +30,9 @@ public sealed record ComponentSpec(string Name, string Command, IReadOnlyList<st
     /// <summary>How far it stands back when processors are short (-20 first, 19 last; nice(2)); applied where the kernel allows.</summary>
     public int Nice { get; init; }
 
+    /// <summary>Whether it starts as an <see cref="Primitives.Processes.IoFlusher"/>; applied where the kernel allows.</summary>
+    public bool IsIoFlusher { get; init; }
+
     /// <summary>
     /// Files that are removed before each start: pid files of the program's own, which after a power cut name a process that is somebody else by now.
     /// </summary>

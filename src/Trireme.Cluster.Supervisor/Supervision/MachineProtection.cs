@@ -1,10 +1,11 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Cluster.Daemons;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Resources;
 
 namespace Trireme.Cluster.Supervision;
 
-/// <summary>Reconciles what protects the control plane outside the kubelet: disk space, systemd and sysctls.</summary>
+/// <summary>Reconciles what protects the control plane outside the kubelet: disk space, systemd, udev and sysctls.</summary>
 internal sealed class MachineProtection(
     MachineDirectory directory,
     Func<MachineConfig> config,
@@ -65,6 +66,11 @@ internal sealed class MachineProtection(
         if (current is { IsNode: true, SetsKernelTunables: true } && KernelTunables.OwnsKernel)
         {
             KernelTunables.Ensure("/proc/sys");
+        }
+
+        if (File.Exists(new CephDirectory(directory).Cluster) && Directory.Exists("/run/udev"))
+        {
+            SystemService.EnsureFile(VolumeUdevRules.Path, VolumeUdevRules.Text);
         }
 
         // Protecting nearly all memory would turn the service's page cache into OOM kills elsewhere.

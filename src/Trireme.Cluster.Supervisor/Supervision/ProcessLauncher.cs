@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text;
 using Trireme.Primitives;
+using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -68,7 +69,7 @@ internal static class ProcessLauncher
             start.Environment[name] = value;
         }
 
-        var process = Process.Start(start)!;
+        var process = spec.IsIoFlusher ? IoFlusher.Start(_ => Process.Start(start)!) : Process.Start(start)!;
         s_started[process.Id] = 0;
         if (LinuxProcess.Find(process.Id) is { } started)
         {

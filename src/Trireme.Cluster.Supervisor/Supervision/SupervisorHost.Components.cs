@@ -3,6 +3,7 @@ using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
+using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Lifetime;
 
@@ -79,6 +80,6 @@ public sealed partial class SupervisorHost
         Func<CancellationToken, Task<bool>> At(int port) => stop => ComponentProbe.PortAsync(port, _time, stop);
 
         Func<CancellationToken, Task<bool>> Ceph(string command) =>
-            stop => ComponentProbe.CephAsync(CephComponents.SocketOf(component, _directory), command, stop);
+            stop => ComponentProbe.CephAsync(new CephDirectory(_directory).SocketOf(component), command, stop);
     }
 }

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
+using Trireme.Ceph.Mounts;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
+using Trireme.Component.Mounts;
 using Trireme.Component.Reconciling;
 using Trireme.Primitives;
 
@@ -14,6 +16,8 @@ public sealed partial class SupervisorHost
 
     // Daemons are added in quick succession, and one restart of the kubelet should cover them.
     private static readonly TimeSpan s_reservationDelay = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan s_unmountTimeout = TimeSpan.FromSeconds(30);
 
     private readonly SemaphoreSlim _storageSync = new(1);
     private readonly TaskCompletionSource _storageRequested = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -143,6 +147,45 @@ public sealed partial class SupervisorHost
         await _storageSync.WaitAsync(CancellationToken.None);
         _isStorageFrozen = true;
         _storageSync.Release();
+    }
+
+    /// <summary>Stops the daemons while the network is up, so that Ceph need not wait for their silence.</summary>
+    private async Task StopCephAtShutdownAsync()
+    {
+        var daemons = _storageUnits.Where(unit => unit.Status().Pid is not null).Reverse().ToList();
+        if (daemons.Count == 0 || !await new SystemService(_directory).IsShuttingDownAsync())
+        {
+            return;
+        }
+
+        // systemd is unmounting volumes now. If all machines shut down, those last writes need these daemons.
+        var started = _time.GetTimestamp();
+        var clients = ClientDirectory.List(MountPoints.RealPath(_directory.Kubelet));
+        Task flushing = Task.WhenAll(
+            clients.Select(client =>
+                VolumeCleanup.FlushAsync(
+                    client,
+                    CephComponents.VolumeSync,
+                    s_unmountTimeout,
+                    _time,
+                    CancellationToken.None
+                )
+            )
+        );
+        await flushing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        while (
+            clients.Exists(client => client.UsesKernel && MountEntry.At(client.Mount) is not null)
+            && _time.GetElapsedTime(started) < s_unmountTimeout
+        )
+        {
+            await Task.Delay(Polling.Tick / 5, _time, CancellationToken.None);
+        }
+
+        foreach (var daemon in daemons)
+        {
+            await daemon.StopAsync(CancellationToken.None);
+            _logger.LogInformation("Stopped {Name}", daemon.Name);
+        }
     }
 
     // The kubelet reads its reservation at startup. Its restart leaves pods running.

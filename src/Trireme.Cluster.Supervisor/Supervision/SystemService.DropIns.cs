@@ -1,4 +1,5 @@
 using Trireme.Component.Resources;
+using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -27,6 +28,13 @@ public sealed partial class SystemService
             RequiresMountsFor={Quote(directory.Root).Replace("$$", "$", StringComparison.Ordinal)}
             StartLimitIntervalSec=0
             """;
+
+    /// <summary>Whether systemd is stopping this service because the machine shuts down.</summary>
+    internal async Task<bool> IsShuttingDownAsync()
+    {
+        var query = new ChildProcess("systemctl", ["is-system-running"], TimeSpan.FromSeconds(10));
+        return RunsThisProcess && (await query.RunAsync(CancellationToken.None)).Output.Trim() == "stopping";
+    }
 
     /// <summary>Writes the drop-ins; true when systemd must reload.</summary>
     /// <param name="protectedBytes">Memory that the kernel must not reclaim from the components.</param>
@@ -67,7 +75,7 @@ public sealed partial class SystemService
         }
     }
 
-    private static bool EnsureFile(string path, string text)
+    internal static bool EnsureFile(string path, string text)
     {
         if (File.Exists(path) && File.ReadAllText(path) == text)
         {

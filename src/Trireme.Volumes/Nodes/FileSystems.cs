@@ -19,7 +19,7 @@ internal enum FileSystemType
 }
 
 /// <summary>Creates, checks, mounts and grows the file system on an RBD device.</summary>
-internal sealed class FileSystems(CephClient ceph, ILogger logger)
+internal sealed class FileSystems(CephClient ceph, VolumeSync sync, ILogger logger)
 {
     /// <summary>Image metadata: the image was proven blank, and formatting has not finished.</summary>
     internal const string FormattingKey = "trireme.formatting";
@@ -196,11 +196,7 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
             throw NotBlank(spec.Handle);
         }
 
-        string[] command =
-            type == Xfs
-                ? ["mkfs.xfs", "-q", "-f", "-K", device]
-                : ["mkfs.ext4", "-q", "-F", "-m0", "-b4096", "-E", "nodiscard,lazy_journal_init=1", device];
-        await HostTool.RunAsync(command, cancellationToken);
+        await HostTool.RunAsync(await PortableFormat.CommandAsync(type, device, cancellationToken), cancellationToken);
         logger.LogInformation("Formatted volume {Volume} as {Type}", spec.Handle, NameOf(type));
         return type;
     }
@@ -218,7 +214,10 @@ internal sealed class FileSystems(CephClient ceph, ILogger logger)
         {
             await HostTool.RunAsync(["rm", "-df", Path.Combine(client.Mount, "lost+found")], cancellationToken);
             await HostTool.RunAsync(["chmod", "0777", client.Mount], cancellationToken);
-            await HostTool.RunAsync(["sync", client.Mount], cancellationToken);
+            if (await sync.RunAsync(client.Mount, HostTool.IoTimeout, cancellationToken) != SyncOutcome.Written)
+            {
+                throw new IOException($"cannot write the new file system of volume {client.Volume}");
+            }
         }
 
         await ceph.RbdAsync(["image-meta", "remove", client.Volume.ImageSpec, FormattingKey], cancellationToken);

@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Trireme.Api.Volumes;
 using Trireme.Ceph;
+using Trireme.Ceph.Mounts;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Mounts;
 
@@ -26,6 +27,8 @@ public sealed record NodePluginOptions
 
     /// <summary>A program, with its arguments, that runs <see cref="ProbeWorker"/> on its standard streams.</summary>
     public required IReadOnlyList<string> ProbeCommand { get; init; }
+
+    public required VolumeSync Sync { get; init; }
 
     /// <summary>Is told how the node's clients fare.</summary>
     public required ClientHealth Health { get; init; }

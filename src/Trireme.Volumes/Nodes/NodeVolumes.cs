@@ -19,7 +19,7 @@ internal sealed class NodeVolumes(
     private readonly VolumeAccess _access = new(ceph);
     private readonly KernelClients _kernel = new(options, ceph);
     private readonly UserspaceClients _userspace = new(options, ceph, logger);
-    private readonly FileSystems _fileSystems = new(ceph, logger);
+    private readonly FileSystems _fileSystems = new(ceph, options.Sync, logger);
 
     /// <summary>The clients whose probe is overdue.</summary>
     public ConcurrentDictionary<ClientDirectory, bool> Stalled { get; } = new();
@@ -233,7 +233,13 @@ internal sealed class NodeVolumes(
     private async Task CloseAsync(ClientDirectory client, CancellationToken cancellationToken)
     {
         // This waits out a Ceph outage, to keep what the pod wrote last. The I/O of a fenced client fails instead.
-        var isFlushed = await VolumeCleanup.FlushAsync(client, HostTool.IoTimeout, time, cancellationToken);
+        var isFlushed = await VolumeCleanup.FlushAsync(
+            client,
+            options.Sync,
+            HostTool.IoTimeout,
+            time,
+            cancellationToken
+        );
         var isClean = await VolumeCleanup.CloseAsync(client, isFlushed, time, cancellationToken);
         try
         {

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.NetworkInformation;
-using System.Runtime.InteropServices;
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging;
 using Trireme.Ceph;
@@ -10,10 +9,9 @@ using Trireme.Primitives.Processes;
 namespace Trireme.Volumes.Nodes;
 
 /// <summary>Opens volumes through FUSE, with one daemon each that is independent of this process.</summary>
-internal sealed partial class UserspaceClients(NodePluginOptions options, CephClient ceph, ILogger logger)
+internal sealed class UserspaceClients(NodePluginOptions options, CephClient ceph, ILogger logger)
 {
     private const string SocketName = "admin.sock";
-    private const int SetIoFlusher = 57;
     private const int CommandNotFound = 127;
 
     // I/O must wait through an outage. A loop device zeroes blocks by discarding them, so discards must be exact.
@@ -46,9 +44,6 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
         return ClientDirectory.FindAddress((string?)JsonNode.Parse(status)?["addr_str"] ?? "")
             ?? throw new IOException("ceph-fuse did not report its address");
     }
-
-    [LibraryImport("libc", EntryPoint = "prctl")]
-    private static partial int Prctl(int option, nuint second, nuint third, nuint fourth, nuint fifth);
 
     private async Task<string> ExportAsync(ClientDirectory client, VolumeSpec spec, CancellationToken cancellationToken)
     {
@@ -139,15 +134,8 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
             WorkingDirectory = client.Root,
         };
         daemon.Environment["CEPH_ARGS"] = CephSettings;
-        var isFlusher = false;
-        var result = await Task
-            .Factory.StartNew(
-                StartAsFlusherAsync,
-                cancellationToken,
-                TaskCreationOptions.LongRunning,
-                TaskScheduler.Default
-            )
-            .Unwrap();
+        var (isFlusher, running) = IoFlusher.Start(isSet => (isSet, daemon.RunAsync(cancellationToken)));
+        var result = await running;
         if (!result.Succeeded)
         {
             throw result.ExitCode == CommandNotFound
@@ -158,14 +146,6 @@ internal sealed partial class UserspaceClients(NodePluginOptions options, CephCl
         if (!client.FindProcesses().TrueForAll(TryExemptFromOomKiller) || !isFlusher)
         {
             logger.LogWarning("Cannot protect {Program} from memory pressure without CAP_SYS_RESOURCE", program);
-        }
-
-        // The daemon inherits the flag from this thread. Its allocations then never wait for the writeback that
-        // only it can complete.
-        Task<ProcessResult> StartAsFlusherAsync()
-        {
-            isFlusher = Prctl(SetIoFlusher, 1, 0, 0, 0) == 0;
-            return daemon.RunAsync(cancellationToken);
         }
     }
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Microsoft.Extensions.Logging;
+using Trireme.Ceph.Mounts;
 using Trireme.Cluster;
 using Trireme.Cluster.Backups;
 using Trireme.Cluster.Disruptions;
@@ -24,11 +25,17 @@ internal static class StorageAgentCommand
         var dataDirectory = MachineOptions.DataDirectory();
         var verbosity = ComponentFlags.Verbosity();
         var probe = new Option<bool>(ProbeFlag) { Description = "Serve an agent's volume probes (internal)" };
+        var sync = new Option<string>(CephComponents.SyncFlag)
+        {
+            Description = "Write out a volume (internal)",
+            HelpName = "PATH",
+        };
         var command = new Command(CephComponents.Agent, "Run this node's agent for replicated storage")
         {
             dataDirectory,
             verbosity,
             probe,
+            sync,
         };
         return command.Runs(
             async (parsed, cancellationToken) =>
@@ -37,6 +44,12 @@ internal static class StorageAgentCommand
                 {
                     var serving = Task.Run(() => ProbeWorker.Serve(Console.In, Console.Out), cancellationToken);
                     await serving.WaitAsync(cancellationToken);
+                    return ExitCode.Done;
+                }
+
+                if (parsed.GetValue(sync) is { } volume)
+                {
+                    VolumeSync.Serve(volume, Console.Out);
                     return ExitCode.Done;
                 }
 
@@ -70,6 +83,7 @@ internal static class StorageAgentCommand
                     Health = clients,
                     IsAutomationPaused = () => PauseMarker.IsSet(directory),
                     ProbeCommand = [.. Programs.This(), CephComponents.Agent, ProbeFlag],
+                    Sync = CephComponents.VolumeSync,
                 };
                 return NodePlugin.RunAsync(options, time, loggers, stop);
             }),

@@ -69,7 +69,7 @@ internal sealed class TestMachine : IDaemonSupervisor, IDisposable
 
     public void UpdatePackages() => _outdated.UnionWith(_running.Values.Select(process => process.Id));
 
-    public Task SyncAsync(CancellationToken cancellationToken)
+    public async Task SyncAsync(CancellationToken cancellationToken)
     {
         var enabled = CephDaemon.Enabled(Ceph).FindAll(daemon => Types.Contains(daemon.Type));
         _running.Keys.Where(d => !enabled.Contains(d) || _running[d].HasExited).ToList().ForEach(Kill);
@@ -77,13 +77,14 @@ internal sealed class TestMachine : IDaemonSupervisor, IDisposable
         {
             var spec = CephComponents.Spec(daemon, Ceph, Address) with { Nice = 0, OomScoreAdjust = 0 };
             _running[daemon] = ProcessLauncher.Start(
-                spec,
+                spec with
+                {
+                    Arguments = await spec.AdaptArguments!(spec.Arguments, cancellationToken),
+                },
                 Ceph.Machine.PidFileOf(spec.Name),
                 Ceph.Machine.LogOf(spec.Name)
             );
         }
-
-        return Task.CompletedTask;
     }
 
     public Task RestartAsync(CephDaemon daemon, CancellationToken cancellationToken)

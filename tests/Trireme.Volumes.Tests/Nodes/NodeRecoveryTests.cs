@@ -132,7 +132,7 @@ public sealed class NodeRecoveryTests
         Assert.Equal(16 << 20, await node.CapacityAsync(volume));
 
         await RunAsync("blockdev", "--flushbufs", device);
-        var fileSystems = new FileSystems(volume.Client, NullLogger.Instance);
+        var fileSystems = new FileSystems(volume.Client, TestProbeWorker.Sync, NullLogger.Instance);
         var spec = new VolumeSpec(volume.Handle, IsBlock: false, IsReadOnly: false, "", [], "");
         var error = await Assert.ThrowsAsync<IOException>(() =>
             fileSystems.MountAsync(client, device, spec, TestContext.Current.CancellationToken)

@@ -51,6 +51,7 @@ internal sealed class TestNode(string name, string folder) : IAsyncDisposable
             CephKeyring = ceph.AdminKeyring,
             UseKernelClients = false,
             ProbeCommand = TestProbeWorker.Command,
+            Sync = TestProbeWorker.Sync,
             Health = Health,
             IsAutomationPaused = IsPaused,
             FrozenAfter = FrozenAfter,
@@ -178,7 +179,7 @@ internal sealed class TestNode(string name, string folder) : IAsyncDisposable
         finally
         {
             var clients = Clients;
-            await VolumeCleanup.RunAsync(Root, TimeProvider.System, CancellationToken.None);
+            await VolumeCleanup.RunAsync(Root, TestProbeWorker.Sync, TimeProvider.System, CancellationToken.None);
             Assert.DoesNotContain(MountEntry.All(), mount => mount.Path.StartsWith(Root, StringComparison.Ordinal));
             Assert.Empty(clients.SelectMany(client => client.FindProcesses()));
             _directory.Dispose();

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Trireme.Ceph.Mounts;
 using Trireme.Cluster.Engines;
 using Trireme.Volumes.Nodes;
 
@@ -8,6 +9,9 @@ namespace Trireme.Volumes.Tests.Nodes;
 internal static class TestProbeWorker
 {
     private const string Flag = "--probe-volumes";
+    private const string SyncFlag = "--sync-volume";
+
+    public static VolumeSync Sync => new([.. Programs.This(), SyncFlag]);
 
     public static string[] Command => [.. Programs.This(), Flag];
 
@@ -17,6 +21,12 @@ internal static class TestProbeWorker
         if (Environment.GetCommandLineArgs() is [_, Flag])
         {
             ProbeWorker.Serve(Console.In, Console.Out);
+            Environment.Exit(0);
+        }
+
+        if (Environment.GetCommandLineArgs() is [_, SyncFlag, var path])
+        {
+            VolumeSync.Serve(path, Console.Out);
             Environment.Exit(0);
         }
     }

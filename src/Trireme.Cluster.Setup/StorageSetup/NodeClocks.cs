@@ -1,0 +1,64 @@
+using Trireme.Api.Models.Coordination.V1;
+using Trireme.Client;
+
+namespace Trireme.Cluster.StorageSetup;
+
+/// <summary>Compares the nodes' clocks through the times that their kubelets write into their Leases.</summary>
+internal sealed class NodeClocks(IApiClient client, TimeProvider time)
+{
+    // A monitor that is over 1.4 s ahead finds the leader's lease expired before it is renewed.
+    private static readonly TimeSpan s_maxSkew = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(200);
+
+    // Five renewals, of which at least one should be prompt even on a busy machine.
+    private static readonly TimeSpan s_longestWait = TimeSpan.FromSeconds(20);
+
+    /// <summary>Describes the largest difference if it is too large for Ceph; else null.</summary>
+    public async Task<string?> FindSkewAsync(
+        IReadOnlyList<string> nodes,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
+    {
+        var started = time.GetTimestamp();
+        var first = await ReadAsync(nodes, cancellationToken);
+
+        // A renewal is always seen late, so the largest offset is the closest to the truth.
+        Dictionary<string, TimeSpan> offsets = [];
+        while (time.GetElapsedTime(started) < (timeout < s_longestWait ? timeout : s_longestWait))
+        {
+            if (offsets.Count == first.Count && Describe(offsets) is null)
+            {
+                return null;
+            }
+
+            await Task.Delay(s_interval, time, cancellationToken);
+            foreach (var (node, renewedAt) in await ReadAsync([.. first.Keys], cancellationToken))
+            {
+                var offset = renewedAt - time.GetUtcNow();
+                if (renewedAt != first[node] && offset > offsets.GetValueOrDefault(node, TimeSpan.MinValue))
+                {
+                    offsets[node] = offset;
+                }
+            }
+        }
+
+        return Describe(offsets);
+    }
+
+    private static string? Describe(Dictionary<string, TimeSpan> offsets) =>
+        offsets.OrderBy(node => node.Value).ToList() is [var behind, .., var ahead]
+        && ahead.Value - behind.Value is var skew
+        && skew > s_maxSkew
+            ? $"the clock of {ahead.Key} is {skew.TotalSeconds:0} s ahead of {behind.Key}'s, and Ceph tolerates one: "
+                + "synchronize them, for example with 'timedatectl set-ntp true'"
+            : null;
+
+    private async Task<Dictionary<string, DateTimeOffset>> ReadAsync(
+        IReadOnlyList<string> nodes,
+        CancellationToken cancellationToken
+    ) =>
+        (await client.ListAsync<Lease>("kube-node-lease", null, cancellationToken))
+            .Items.Where(lease => nodes.Contains(lease.Metadata.Name) && lease.Spec?.RenewTime is not null)
+            .ToDictionary(lease => lease.Metadata.Name!, lease => lease.Spec!.RenewTime!.Value);
+}
