@@ -133,6 +133,11 @@ groups:
         labels: {severity: warning}
         annotations:
           description: "A rollout makes no progress. Run 'trireme rollout status'."
+      - alert: TriremeVirtualIPStuck
+        expr: max(trireme_alert_firing{alert="TriremeVirtualIPStuck"}) == 1
+        labels: {severity: critical}
+        annotations:
+          description: "virtualIPProgram fails, so the virtual IP cannot fail over. Run 'trireme logs supervisor'."
       - alert: TriremeControllersStalled
         expr: max(trireme_alert_firing{alert="TriremeControllersStalled"}) == 1
         labels: {severity: critical}

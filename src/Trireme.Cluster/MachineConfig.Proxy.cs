@@ -14,6 +14,9 @@ public sealed partial record MachineConfig
     /// <summary>Hosts, domains and CIDRs that are reached directly, comma-separated.</summary>
     public string? NoProxy { get; init; }
 
+    /// <summary>The ranges of further ServiceCIDRs, comma-separated. Only recorded while a proxy is set.</summary>
+    public string? AddedServiceCidrs { get; init; }
+
     /// <summary>The only components that are given the proxy variables.</summary>
     internal static string[] ProxyUsers => ["containerd", "apiserver", "kubelet"];
 
@@ -25,6 +28,7 @@ public sealed partial record MachineConfig
                 $".{ClusterDomain}",
                 PodCidr,
                 ServiceCidr,
+                AddedServiceCidrs,
                 AdvertiseAddress.ToString(),
                 SecondAddress?.ToString(),
                 VirtualIP?.ToString(),

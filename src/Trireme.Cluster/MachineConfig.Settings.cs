@@ -49,13 +49,14 @@ public sealed partial record MachineConfig
         new("bgpPeers", Scope.Machine, "BGP routers to which load balancer addresses and a routed virtual IP are advertised: ADDRESS=AS, comma-separated",
             c => string.Join(',', c.BgpPeers), (c, v) => c with { BgpPeers = BgpPeer.ParseAll(v) }) { Syntax = SettingSyntax.List },
         new("bgpAS", Scope.Machine, "This machine's AS number; 64512 by default", c => c.SpeaksBgp ? $"{c.BgpSystem}" : null, (c, v) => c with { BgpSystem = BgpPeer.ParseSystem(v) }),
+        .. PublicNetworkSettings(),
         .. ResourceSettings(),
         .. ArgumentSettings(),
 
         new(VirtualIPKey, Scope.Cluster, "Virtual IP for the API, which fails over between healthy servers",
             c => c.VirtualIP?.ToString(), (c, v) => c with { VirtualIP = IPAddress.Parse(v) })
             { Syntax = SettingSyntax.Address, Flag = "--virtual-ip IP", Restarts = ["keepalived", "controller-manager", "proxy", "ingress"] },
-        new("virtualIPMode", Scope.Cluster, "vrrp: one server on a shared link holds the virtual IP. routed: every healthy server holds it on lo and advertises it to bgpPeers",
+        new("virtualIPMode", Scope.Cluster, "vrrp: one server on a shared link holds the virtual IP. routed: every healthy server holds it on lo, for bgpPeers or virtualIPProgram",
             c => c.VirtualIPIsRouted ? "routed" : "vrrp", (c, v) => c with { VirtualIPIsRouted = v == "routed" })
             { Syntax = SettingSyntax.OneOf("routed", "vrrp"), FixedBecause = "servers in different modes would hold the virtual IP at the same time" },
         new("controlPlaneEndpoint", Scope.Cluster, "HOST:PORT of a load balancer or DNS name in front of the servers",
@@ -73,7 +74,7 @@ public sealed partial record MachineConfig
         new("nodeLocalDNS", Scope.Cluster, "Whether pods query DNS on their own node first; set to false if you run your own DNS server behind kube-dns",
             c => TextOf(c.NodeLocalDns), (c, v) => c with { NodeLocalDns = IsTrue(v) })
             { Syntax = SettingSyntax.Boolean, Restarts = ["kubelet", "proxy"] },
-        new("overlay", Scope.Cluster, "auto (default): tunnel pod traffic between machines that share no link. always: between all machines. never: your routers carry the pod routes",
+        new("overlay", Scope.Cluster, "auto (default): tunnel pod traffic where no shared link carries it. always: between all machines. never: your routers carry the pod routes",
             c => c.Overlay == "auto" ? null : c.Overlay, (c, v) => c with { Overlay = v })
             { Syntax = SettingSyntax.OneOf("auto", "always", "never"), Restarts = ["proxy"] },
         new("proxyHealthz", Scope.Cluster, $"Whether every node serves the proxy's /healthz and /livez on port {Ports.ProxyHealthz}, for external load balancers",
@@ -134,6 +135,7 @@ public sealed partial record MachineConfig
         new("etcdInitialCluster", Scope.State, "", c => c.EtcdInitialCluster, (c, v) => c with { EtcdInitialCluster = v }),
         new("etcdJoinsExisting", Scope.State, "", c => TextOf(c.EtcdJoinsExisting), (c, v) => c with { EtcdJoinsExisting = IsTrue(v) }),
         new("standsBy", Scope.State, "", c => c.StandsBy ? "true" : null, (c, v) => c with { StandsBy = IsTrue(v) }),
+        new("addedServiceCIDRs", Scope.State, "", c => c.AddedServiceCidrs, (c, v) => c with { AddedServiceCidrs = v }),
         new("createdCluster", Scope.State, "", c => TextOf(c.CreatedCluster), (c, v) => c with { CreatedCluster = IsTrue(v) }),
     ];
 

@@ -117,6 +117,12 @@ public static class DnsHost
                 try
                 {
                     using var server = controller.IsReady && settings.IsReady ? new UdpServer(address, plugins.Handler, logger, sharesPort: true) : null;
+                    if (server is not null && said is not null)
+                    {
+                        logger.LogInformation("Node-local DNS is listening now");
+                        said = null;
+                    }
+
                     await (server?.RunAsync(stop) ?? Task.CompletedTask);
                 }
                 catch (SocketException e)

@@ -16,6 +16,9 @@ public sealed record KubeletOptions
     /// <summary>Its InternalIP of the other family; <c>::</c> or <c>0.0.0.0</c> for the one that the interface of the first has, null for none.</summary>
     public System.Net.IPAddress? SecondNodeIP { get; init; }
 
+    /// <summary>The address at which outside clients reach the node; null for none.</summary>
+    public string? ExternalIP { get; init; }
+
     /// <summary>Labels put on the node when it registers, and again at each start.</summary>
     public IReadOnlyDictionary<string, string> NodeLabels { get; init; } = new Dictionary<string, string>();
 

@@ -18,6 +18,14 @@ public sealed record InterfaceAddress(string Device, IPAddress Address, int Pref
     private const int Deprecated = 0x20;
     private const int Permanent = 0x80;
 
+    /// <summary>Whether it is outside the private and shared ranges (RFC 1918, 6598 and 4193).</summary>
+    public bool IsPublic => Address.GetAddressBytes() switch
+    {
+        [10, _, _, _] or [172, >= 16 and < 32, _, _] or [192, 168, _, _] or [100, >= 64 and < 128, _, _] => false,
+        [var first, _, _, _] => first is not (0 or 127 or >= 224),
+        var bytes => bytes[0] >> 5 == 1, // 2000::/3
+    };
+
     /// <summary>All that there are now; none when they cannot be told.</summary>
     public static IReadOnlyList<InterfaceAddress> All()
     {

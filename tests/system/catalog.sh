@@ -23,6 +23,7 @@ kernel-volumes     60 lab amd64 debian-12 busybox ceph-osd qemu-system-x86_64 | 
 large-store        30 binary etcd curl jq openssl | etcd and an API server restart with 2 GB of objects, in 8 GB of memory
 monitoring         45 lab curl python3 prometheus promtool prometheus-alertmanager | Scrapes work; alerts fire and resolve
 overload           20 lab h2load | A flood of writes gets 429s, and no leader or node is lost
+rented             45 lab curl python3 ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster works without layer 2, behind a floating IP
 replacements       30 lab busybox | Standard paths, DNS settings, and switching built-in networking off and on
 replace-coredns    20 lab busybox coredns | CoreDNS replaces the built-in DNS
 replace-crun       20 lab busybox crun | crun serves a RuntimeClass, and a bad containerd drop-in is refused
@@ -61,6 +62,7 @@ run_gitops() { "$system/gitops-test" "$binary" "$lab"; }
 run_import() { "$system/import-test" "$binary" "$(dirname "$(type -P kube-apiserver)")"; }
 run_large-store() { TRIREME=$binary "$system/large-store"; }
 run_overload() { bench/overload "$binary"; }
+run_rented() { "$system/rented-test" "$binary" "$lab"; }
 run_replacements() { "$system/replacements-test" "$binary" "$lab" paths balancer network dns; }
 run_replace-coredns() { "$system/replacements-test" "$binary" "$lab" coredns; }
 run_replace-crun() { "$system/replacements-test" "$binary" "$lab" crun; }

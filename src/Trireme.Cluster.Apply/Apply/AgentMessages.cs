@@ -51,6 +51,9 @@ internal enum AgentAction
     FindBackup,
     Restore,
     Refill,
+
+    // Only a release that reports MachineFacts.UsesVrrp serves the following.
+    ProbeVrrp,
 }
 
 internal sealed record AgentReply
@@ -67,6 +70,9 @@ internal sealed record AgentReply
     public ClusterCredentials? Credentials { get; init; }
 
     public BackupFacts? Backup { get; init; }
+
+    /// <summary>The addresses of the servers whose VRRP packets did not arrive.</summary>
+    public IReadOnlyList<string>? SilentPeers { get; init; }
 }
 
 /// <param name="Address">The address that the host advertises, or would.</param>
@@ -78,6 +84,9 @@ internal sealed record MachineFacts(string Address, ProgramId Binary, MemberFact
     public bool KnowsSections { get; init; }
 
     public bool RestoresSites { get; init; }
+
+    /// <summary>Whether its <c>virtualIPMode</c> is VRRP. False for releases that cannot probe VRRP.</summary>
+    public bool UsesVrrp { get; init; }
 
     /// <summary>What it lacks for running Ceph.</summary>
     public IReadOnlyList<string>? MissingCephPackages { get; init; }

@@ -115,6 +115,9 @@ internal sealed record ApplyFacts(ClusterFile File, ApplyOptions Options, IReadO
     /// <summary>What went wrong while these facts were gathered.</summary>
     public IReadOnlyList<ApplyFinding> Failures { get; init; } = [];
 
+    /// <summary>What probes between the hosts have shown.</summary>
+    public IReadOnlyList<ApplyFinding> LinkProblems { get; init; } = [];
+
     public bool NeedsUpgrade => Upgrade?.Machines.Any(machine => machine.Turns.Count > 0) == true;
 
     public ClusterMachine? Listed(string name) => Cluster?.Machines.FirstOrDefault(machine => machine.Name == name);

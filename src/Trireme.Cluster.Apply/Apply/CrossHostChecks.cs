@@ -9,7 +9,7 @@ internal static class CrossHostChecks
     private static readonly TimeSpan s_noticeableWorkstationSkew = TimeSpan.FromMinutes(1);
 
     public static IEnumerable<ApplyFinding> Problems(ApplyFacts facts) =>
-        [.. OtherClusters(facts), .. SharedAddresses(facts), .. SkewedClocks(facts, s_maxSkew)];
+        [.. OtherClusters(facts), .. SharedAddresses(facts), .. SkewedClocks(facts, s_maxSkew), .. facts.LinkProblems];
 
     public static IEnumerable<ApplyFinding> Warnings(ApplyFacts facts)
     {

@@ -38,7 +38,13 @@ internal sealed class FactGatherer(HostSet hosts, ReleaseFolder release)
             KeyToTrust = facts.File.TrustedKeys.Any(key => key.Fingerprint == signer) ? null : signer,
             Failures = failures,
         };
-        return failures.Count > 0 ? facts : await SurveyAsync(facts, stop);
+        if (failures.Count > 0)
+        {
+            return facts;
+        }
+
+        facts = facts with { LinkProblems = await VrrpCheck.RunAsync(facts, hosts, stop) };
+        return await SurveyAsync(facts, stop);
     }
 
     /// <summary>Has the first server read the backup, which proves that it can.</summary>

@@ -12,6 +12,7 @@ using Trireme.Cluster.Recovery;
 using Trireme.Cluster.Sections;
 using Trireme.Cluster.Supervision;
 using Trireme.Cluster.Upgrades;
+using Trireme.Cluster.VirtualIp;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Apply;
@@ -46,9 +47,10 @@ public sealed class HostAgent(
                     KnowsSections = true,
                     RestoresSites = true,
                     MissingCephPackages = CephPrograms.MissingPackages(),
-                    MissingMountPackages = CephPrograms.MissingMountPackages(cephVersion: null),
+                    MissingMountPackages = CephPrograms.MissingMountPackages(hasNewKeys: false),
                 },
             },
+            AgentAction.ProbeVrrp => await ProbeVrrpAsync(directory, request, stop),
             AgentAction.Unset => Unset(directory, request.Values!.Keys),
             AgentAction.Init or AgentAction.Join => await SetUpAsync(directory, request, stop),
             AgentAction.FindBackup => new()
@@ -88,7 +90,7 @@ public sealed class HostAgent(
         {
             // This refuses etcd data without a configuration, which must not pass for a blank host.
             _ = MachineSetup.ForInit(directory, wanted);
-            return new(wanted.AdvertiseAddress.ToString(), binary, null);
+            return new(wanted.AdvertiseAddress.ToString(), binary, null) { UsesVrrp = !wanted.VirtualIPIsRouted };
         }
 
         var authorities = new[] { "ca.crt", "etcd/ca.crt" }
@@ -122,7 +124,21 @@ public sealed class HostAgent(
             OwnSettings = OwnSettings.Read(directory).Values,
             Files = FileDigests(directory),
         };
-        return new(present.AdvertiseAddress.ToString(), binary, member);
+        return new(present.AdvertiseAddress.ToString(), binary, member) { UsesVrrp = !present.VirtualIPIsRouted };
+    }
+
+    private async Task<AgentReply> ProbeVrrpAsync(
+        MachineDirectory directory,
+        AgentRequest request,
+        CancellationToken stop
+    )
+    {
+        var own = (MachineConfig.TryLoad(directory) ?? Wanted(request.Document, null)).AdvertiseAddress;
+        var peers = request.Machines.Select(IPAddress.Parse);
+
+        // Long enough for the slowest host to start this program.
+        var silent = await VrrpProbe.FindSilentAsync(own, peers, TimeSpan.FromSeconds(20), time, stop);
+        return new() { SilentPeers = silent.ConvertAll(address => address.ToString()) };
     }
 
     internal static Dictionary<string, string> FileDigests(MachineDirectory directory) =>

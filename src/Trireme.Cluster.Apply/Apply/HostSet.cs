@@ -8,7 +8,7 @@ namespace Trireme.Cluster.Apply;
 internal sealed class HostSet(IReadOnlyList<RemoteHost> hosts) : IAsyncDisposable
 {
     // sshd on a jump host starts to drop connections at ten unfinished logins.
-    private const int Parallelism = 8;
+    public const int Parallelism = 8;
 
     public IReadOnlyList<RemoteHost> All => hosts;
 

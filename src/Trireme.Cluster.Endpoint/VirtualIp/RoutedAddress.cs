@@ -11,15 +11,19 @@ namespace Trireme.Cluster.VirtualIp;
 internal sealed class RoutedAddress(IPAddress address, BackendPool pool, TimeProvider time, ILogger logger)
 {
     private const uint LifetimeSeconds = 4;
+    private const uint FloatingLifetimeSeconds = 60;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
+
+    /// <summary>For an address that no other server could take without the API.</summary>
+    public bool StaysWithoutApi { get; init; }
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         string? said = null;
         while (true)
         {
-            var complaint = pool.HasReady ? LoopbackAddress.Renew(address, LifetimeSeconds) : "no API server is ready";
+            var complaint = StaysWithoutApi || pool.HasReady ? LoopbackAddress.Renew(address, StaysWithoutApi ? FloatingLifetimeSeconds : LifetimeSeconds) : "no API server is ready";
             if (complaint is not null && complaint != said)
             {
                 logger.LogWarning("This machine is not advertising {Address}: {Reason}", address, complaint);

@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Trireme.Component.Kernel;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.VirtualIp;
 
@@ -8,12 +9,14 @@ namespace Trireme.Cluster.VirtualIp;
 /// The virtual address on the loopback interface: this machine answers to it without announcing it, and only those whom no holder answers
 /// (<see cref="NeighbourRules"/>). It stands apart from the same address on the network's interface, which is keepalived's.
 /// </summary>
-internal sealed class SilentAddress(IPAddress address, IPAddress own, KernelMonitor kernel, ILogger logger)
+internal sealed class SilentAddress(IPAddress address, IPAddress own, KernelMonitor kernel, TimeProvider time, ILogger logger)
 {
     private readonly DriftWatch _table = kernel.WatchTable(NeighbourRules.Table);
     private readonly DriftWatch _routing = kernel.WatchRouting();
     private bool? _held; // null until the first call: an earlier supervisor may have left it
-    private string? _complaint; // told already: refused rules are tried again twice a second
+    private readonly Backoff _retries = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
+    private (long At, TimeSpan Pause, bool Silent)? _refusal;
+    private string? _complaint; // told already
 
     public async Task AddAsync(CancellationToken cancellationToken)
     {
@@ -52,13 +55,20 @@ internal sealed class SilentAddress(IPAddress address, IPAddress own, KernelMoni
 
     private async Task<bool> RestrictAsync(bool silent, CancellationToken cancellationToken)
     {
+        if (_refusal is var (at, pause, wasSilent) && wasSilent == silent && time.GetElapsedTime(at) < pause)
+        {
+            return false;
+        }
+
         if (NeighbourRules.Script(address, own, silent) is not { } script
             || await _table.EnsureAsync(script, rules => NetworkTool.RunAsync("nft", ["-f", "-"], rules, cancellationToken)) is not { } complaint)
         {
-            _complaint = null;
+            (_complaint, _refusal) = (null, null);
+            _retries.Reset();
             return true;
         }
 
+        _refusal = (time.GetTimestamp(), _retries.Next(), silent);
         if (complaint != _complaint)
         {
             logger.LogWarning("Failed to apply the ARP rules for {Address}: {Reason}", address, complaint);

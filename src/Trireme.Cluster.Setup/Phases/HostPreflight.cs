@@ -28,6 +28,7 @@ public static class HostPreflight
         [
             HostClock.Skew(time.GetUtcNow(), referenceTime, "the reference clock"),
             .. PreflightPhase.Errors(context),
+            .. await KernelFeatures.FindMissingAsync(config, context.FindProgram, cancellationToken),
             .. await HostWarningsAsync(context, cancellationToken),
             .. await NetworkWarningsAsync(context, config, cancellationToken),
         ];

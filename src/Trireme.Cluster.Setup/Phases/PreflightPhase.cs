@@ -43,7 +43,8 @@ internal static partial class PreflightPhase
 
     private static async Task RunAsync(PhaseContext context, CancellationToken cancellationToken)
     {
-        var problems = Problems(context).ToList();
+        var lacking = await KernelFeatures.FindMissingAsync(context.Config, context.FindProgram, cancellationToken);
+        var problems = Problems(context).Concat(lacking.Where(finding => finding.IsError).Select(finding => finding.ToString())).ToList();
         if (problems.Count > 0)
         {
             throw new PhaseException(string.Join("\n", problems));
@@ -54,7 +55,7 @@ internal static partial class PreflightPhase
             await ComponentPhases.BeforeRoleChangeAsync(context, cancellationToken);
         }
 
-        foreach (var warning in await HostPreflight.HostWarningsAsync(context, cancellationToken))
+        foreach (var warning in lacking.Concat(await HostPreflight.HostWarningsAsync(context, cancellationToken)))
         {
             context.Say($"[preflight] {warning}");
         }
@@ -172,6 +173,11 @@ internal static partial class PreflightPhase
             yield return $"--virtual-ip {config.VirtualIP} is this machine's own address: use an unused address in the same subnet";
         }
 
+        if (config is { IsServer: true, VirtualIPProgram: { } program } && !(File.Exists(program) && File.GetUnixFileMode(program).HasFlag(UnixFileMode.UserExecute)))
+        {
+            yield return $"virtualIPProgram {program} is missing or not executable: install it on this server first";
+        }
+
         if (!HasAddress(config.AdvertiseAddress))
         {
             yield return $"No network interface of this machine has the address {config.AdvertiseAddress}: set --advertise-address to a local address";
@@ -205,6 +211,19 @@ internal static partial class PreflightPhase
                 + "unreachable unless routed to that link. To change it, run 'trireme reset' and start again with another --virtual-ip";
         }
 
+        if (config is { IsServer: true, VirtualIPProgram: not null, VirtualIP: not null, VirtualIPIsRouted: false })
+        {
+            yield return "virtualIPProgram is not used, because virtualIPMode is not routed";
+        }
+
+        var own = present.FirstOrDefault(a => a.Address.Equals(config.AdvertiseAddress));
+        var inside = present.FirstOrDefault(a => !a.IsPublic && a.Address.AddressFamily == own?.Address.AddressFamily && a.Device != own.Device && IsNetworkCard(a.Device));
+        if (own is { IsPublic: true } && inside is not null)
+        {
+            yield return $"the cluster uses the public address {own.Address}, although {inside.Device} has a private one. "
+                + $"If the other machines share that network, set advertiseAddress to {inside.Address} before setup";
+        }
+
         // The first line is a heading; zram is memory.
         if (config.IsNode && kernel < s_keepsFromSwap && swaps.Skip(1).Any(line => !line.StartsWith("/dev/zram", StringComparison.Ordinal)))
         {
@@ -230,6 +249,9 @@ internal static partial class PreflightPhase
             ? $"{directory.Root} is not empty and is not a Trireme data directory (it contains {Path.GetFileName(entry)}): empty it or use another --data-dir"
             : null;
     }
+
+    // Not the bridges of pods, Docker or libvirt, and no tunnel.
+    private static bool IsNetworkCard(string device) => device is ['e', 'n' or 't', ..] or ['b', 'o', 'n', 'd', ..] or ['v', 'l', 'a', 'n', ..];
 
     private static bool HasAddress(IPAddress address) => NetworkInterface.GetAllNetworkInterfaces()
         .SelectMany(i => i.GetIPProperties().UnicastAddresses)

@@ -56,6 +56,11 @@ internal static class HostClock
         }
 
         string[] fix = state.Contains("CanNTP=no") ? [$"{installCommand} chrony", EnableNtp] : [EnableNtp];
-        return new(Check, false, "No time service keeps the clock right, and certificates depend on it", fix);
+        return new(
+            Check,
+            false,
+            "No time service keeps the clock right, and certificates and replicated storage depend on it",
+            fix
+        );
     }
 }

@@ -43,6 +43,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
         ["nft", "delete", "table", "ip6", "trireme-proxy"], ["nft", "delete", "table", "ip6", StorePortRules.Table], ["nft", "delete", "table", "ip6", "trireme-dns"],
         ["ip", "route", "del", "local", $"{ClusterDefaults.NodeLocalDnsIPv6}", "dev", "lo"], ["ip", "-6", "route", "flush", "proto", "84"],
         ["ip", "link", "delete", "trireme-vxlan"], ["ip", "link", "delete", "trireme-wg"], ["nft", "delete", "table", "inet", "trireme-overlay"],
+        ["nft", "delete", "table", "inet", PublicPortRules.Table],
     ];
 
     private readonly ILogger _logger = loggerFactory.CreateLogger("Reset");
@@ -103,7 +104,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
             KillTree(shim);
         }
 
-        await VolumeCleanup.RunAsync(MountPoints.RealPath(directory.Kubelet), time, cancellationToken);
+        await VolumeCleanup.RunAsync(MountPoints.RealPath(directory.Kubelet), CephComponents.VolumeSync, time, cancellationToken);
         foreach (var file in namespaces)
         {
             await RunAsync(["ip", "netns", "delete", Path.GetFileName(file)], cancellationToken);
@@ -270,7 +271,7 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
     private void RemoveLeftovers()
     {
         var paths = RuntimeLeftovers.Find(directory.ContainerdState, directory.ContainerdSocket);
-        paths.AddRange(Directory.Exists(directory.Kubelet) ? ["/run/trireme-dns/resolv.conf", "/run/trireme-dns", "/run/systemd/logind.conf.d/99-kubelet.conf"] : []);
+        paths.AddRange(Directory.Exists(directory.Kubelet) ? ["/run/trireme-dns/resolv.conf", "/run/trireme-dns", "/run/systemd/logind.conf.d/99-kubelet.conf", VolumeUdevRules.Path] : []);
         paths.AddRange(new[] { directory.PodLogs, directory.ContainerLogs }.Where(logs => Directory.Exists(logs) && !Directory.EnumerateFileSystemEntries(logs).Any()));
         foreach (var path in paths.Where(p => Path.Exists(p) && !MountPoints.IsMountPoint(p)))
         {

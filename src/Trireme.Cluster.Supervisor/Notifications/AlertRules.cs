@@ -19,6 +19,7 @@ internal sealed class AlertRules(TimeProvider time)
     public const string UpgradeFailed = "TriremeUpgradeFailed";
     public const string MaintenanceStalled = "TriremeMaintenanceStalled";
     public const string ControllersStalled = "TriremeControllersStalled";
+    public const string VirtualIPStuck = "TriremeVirtualIPStuck";
 
     public const string Critical = "critical";
     public const string Warning = "warning";
@@ -54,6 +55,7 @@ internal sealed class AlertRules(TimeProvider time)
         UpgradeFailed,
         MaintenanceStalled,
         ControllersStalled,
+        VirtualIPStuck,
         .. OutageRules.Names,
     ];
 
@@ -73,6 +75,10 @@ internal sealed class AlertRules(TimeProvider time)
                 Subject = WholeCluster,
             },
             new(MaintenanceStalled, Warning, FindStall(cluster.Running)) { Subject = WholeCluster },
+            new(VirtualIPStuck, Critical, Explain("The virtual IP cannot move", cluster.FloatingProblem), s_quorumDelay)
+            {
+                Subject = WholeCluster,
+            },
             .. _outages.Observe(config, cluster, PlannedOutage(cluster)),
         ];
 

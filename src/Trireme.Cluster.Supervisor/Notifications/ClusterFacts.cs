@@ -42,6 +42,9 @@ internal sealed record ClusterFacts
     /// <summary>Why an upgrade has stopped, if it has.</summary>
     public string? UpgradeProblem { get; init; }
 
+    /// <summary>Why the last run of <c>virtualIPProgram</c> failed, if it did.</summary>
+    public string? FloatingProblem { get; init; }
+
     /// <summary>The rollout that is in progress, if any.</summary>
     public Rollout? Running { get; init; }
 

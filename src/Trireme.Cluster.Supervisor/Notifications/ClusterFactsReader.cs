@@ -8,6 +8,7 @@ using Trireme.Cluster.Diagnostics;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Snapshots;
 using Trireme.Cluster.Turns;
+using Trireme.Cluster.VirtualIp;
 using Trireme.Primitives;
 
 namespace Trireme.Cluster.Notifications;
@@ -40,7 +41,7 @@ internal sealed class ClusterFactsReader(
         CancellationToken cancellationToken
     )
     {
-        var isCurrent = await TryAsync(ReadRecordsAsync, cancellationToken);
+        var isCurrent = await TryAsync(stop => ReadRecordsAsync(config, stop), cancellationToken);
         if (_nodesRead is not { } last || time.GetElapsedTime(last) >= s_nodesInterval)
         {
             isCurrent = isCurrent && await TryAsync(stop => ReadNodesAsync(witnesses, stop), cancellationToken);
@@ -87,8 +88,11 @@ internal sealed class ClusterFactsReader(
         }
     }
 
-    private async Task<ClusterFacts> ReadRecordsAsync(CancellationToken cancellationToken)
+    private async Task<ClusterFacts> ReadRecordsAsync(MachineConfig config, CancellationToken cancellationToken)
     {
+        var floating = config is { MovesVirtualIP: true, VirtualIP: not null }
+            ? await client.FindCachedAsync<ConfigMap>(FloatingRecord.Namespace, FloatingRecord.Name, cancellationToken)
+            : null;
         var rollouts = new RolloutSet(
             new(await new RolloutStore(client).PeekAsync(cancellationToken), null, 0),
             await OrderWatch.FindAsync(client, cancellationToken),
@@ -100,6 +104,7 @@ internal sealed class ClusterFactsReader(
             Snapshot = await SnapshotRecord.ReadAsync(client, cancellationToken),
             InMaintenance = latest?.Current is { IsInProgress: true } turn ? turn.Machine : null,
             Running = rollouts.Running,
+            FloatingProblem = FloatingRecord.Of(floating).Error,
             RebootProblem = rollouts.Record.RebootFailure,
             UpgradeProblem = rollouts.Upgrade is { State: RolloutState.Failed } failed
                 ? $"{failed.Message}. Run 'trireme upgrade plan'."

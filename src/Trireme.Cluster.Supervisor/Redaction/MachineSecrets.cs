@@ -23,6 +23,7 @@ internal static class MachineSecrets
         runtimeConfig featureGates etcdQuota replaceAfter etcdServers snapshotInterval snapshotKeep snapshotKeepFor
         snapshotTarget noProxy notifyAfter notifyClusterName formerAddress etcdMember etcdInitialCluster
         etcdJoinsExisting standsBy createdCluster components disable trashRetention podSecurity acmeDNS
+        externalAddress closePublicPorts virtualIPProgram addedServiceCIDRs
         """
     );
 

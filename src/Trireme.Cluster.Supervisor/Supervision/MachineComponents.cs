@@ -74,6 +74,9 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
     /// <summary>Stands for the kubelet's <c>--image-mirror-data-dir</c>, for the same reason.</summary>
     public const string ImageMirrorVariable = "TRIREME_IMAGE_MIRROR_DATA_DIR";
 
+    /// <summary>Passes the setting <c>externalAddress</c> to the kubelet.</summary>
+    public const string ExternalAddressVariable = "TRIREME_EXTERNAL_ADDRESS";
+
     /// <summary>Passes the setting <c>disable</c> to the proxy and the controller manager.</summary>
     public const string DisableVariable = "TRIREME_DISABLE";
 
@@ -191,6 +194,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 [IngressAcmeVariable] = name == Ingress && config.AcmeEmail is { } email
                     ? string.Join('\n', email, config.AcmeServer ?? MachineConfig.LetsEncrypt, config.AcmeDns, config.AcmeArgs, Path.Combine(directory.Root, MachineConfig.AcmeEnvironmentFile))
                     : "",
+                [ExternalAddressVariable] = name == Kubelet ? $"{config.ExternalAddress}" : "",
                 [OverlayVariable] = config.Overlay,
                 [ReconcileNetworkVariable] = config.ReconcileNetwork ? "true" : "false",
                 [ConntrackMaxVariable] = $"{config.ConntrackMax}",

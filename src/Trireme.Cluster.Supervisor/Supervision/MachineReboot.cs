@@ -13,6 +13,9 @@ internal sealed record MachineReboot(string RequiredFile, Func<CancellationToken
     public const string Unavailable =
         "its supervisor does not run as the systemd service (in a lab, power the machine off and on once)";
 
+    /// <summary>Returns the release of an installed kernel that is newer than the running one.</summary>
+    public Func<string?> FindNewerKernel { get; init; } = static () => null;
+
     /// <summary>Null unless the machine is provably this supervisor's own, and not a host that it shares.</summary>
     public static MachineReboot? Find(MachineDirectory directory) =>
         Choose(
@@ -36,6 +39,13 @@ internal sealed record MachineReboot(string RequiredFile, Func<CancellationToken
         var isChildOfSystemd = initName.Trim() == "systemd" && ownStatus.Split('\n').Contains("PPid:\t1");
         return isInService && isChildOfSystemd
             ? new("/run/reboot-required", stop => SystemTool.RunAsync("systemctl", ["reboot"], stop))
+            {
+                // A container has its host's kernel, whatever it installs.
+                FindNewerKernel = () =>
+                    KernelTunables.OwnsKernel
+                        ? InstalledKernels.FindNewer("/boot", KernelFile.Text("/proc/sys/kernel/osrelease").Trim())
+                        : null,
+            }
             : null;
     }
 }

@@ -28,7 +28,7 @@ internal sealed class RebootAction(MachineDirectory directory, MachineReboot? re
             ? new TurnRequest("system updates need a reboot", date.ToString("O", CultureInfo.InvariantCulture))
             : null;
 
-    // A file that has survived a reboot will not be removed by another.
+    // A file or an unused kernel that has survived a reboot will survive another too.
     private bool IsRequired =>
         RequiredSince is { } since
         && !(
@@ -41,7 +41,7 @@ internal sealed class RebootAction(MachineDirectory directory, MachineReboot? re
     private string? RequiredSince =>
         reboot is not null && File.Exists(reboot.RequiredFile)
             ? $"{File.GetLastWriteTimeUtc(reboot.RequiredFile):O}"
-            : null;
+            : reboot?.FindNewerKernel();
 
     public TurnReport Describe() =>
         new(boot) { NeedsReboot = IsRequired, RebootObstacle = reboot is null ? MachineReboot.Unavailable : null };

@@ -38,7 +38,7 @@ public sealed partial class SupervisorHost
         new(_directory, MachineReboot.Find(_directory), BootClock.ReadBootId(), _time)
         {
             Window = () => _config.RebootWindow,
-            WithoutRolesAsync = WithoutRolesAsync,
+            WithoutRolesAsync = (action, stop) => WithoutFloatingIpAsync(() => WithoutRolesAsync(action, stop), stop),
             ProveHealthAsync = ProveHealthAsync,
         };
 

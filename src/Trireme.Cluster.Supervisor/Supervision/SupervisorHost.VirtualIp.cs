@@ -199,9 +199,17 @@ public sealed partial class SupervisorHost
 
         var routed = _config.VirtualIPIsRouted;
         var arp = !routed && address.AddressFamily == AddressFamily.InterNetwork;
+        var floats = _config.MovesVirtualIP;
+        var loopback = new RoutedAddress(address, _pool, _time, _logger)
+        {
+            StaysWithoutApi = floats && !_config.SpeaksBgp,
+        };
         return
         [
-            new("routed virtual IP", routed, stop => new RoutedAddress(address, _pool, _time, _logger).RunAsync(stop)),
+            new("routed virtual IP", routed, loopback.RunAsync),
+            new("floating IP", floats, stop =>
+                WithEventsAsync((events, end) => FloatAsync(address, events, end), stop)
+            ),
             new("virtual IP heartbeat", !routed, stop => BeatAsync(address, stop)),
             new("virtual IP announcer", arp, stop => AnnounceAsync(address, stop)),
         ];
@@ -210,7 +218,7 @@ public sealed partial class SupervisorHost
     private async Task BeatAsync(IPAddress address, CancellationToken cancellationToken)
     {
         using var kernel = KernelMonitor.Open(_config.ReconcileNetwork, _logger);
-        var silent = new SilentAddress(address, _config.AdvertiseAddress, kernel, _logger);
+        var silent = new SilentAddress(address, _config.AdvertiseAddress, kernel, _time, _logger);
         var keepalived = new KeepalivedConfig(_directory, _config);
         using var watchdog = new KeepalivedWatchdog(keepalived.PulsePath, ReloadKeepalived, _time, _logger);
         var beat = new VirtualIpBeat(keepalived.BeatPath, _pool, silent, watchdog, () => _successor is not null, _time);

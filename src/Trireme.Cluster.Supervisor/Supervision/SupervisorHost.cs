@@ -153,7 +153,9 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
         await SuspendFencingForSuccessorAsync();
         if (!leave.IsCancellationRequested)
         {
+            await LeaveFloatingIpAtShutdownAsync();
             await StopUnitsAsync(sparesCeph: cancellationToken.IsCancellationRequested);
+            await StopCephAtShutdownAsync();
             await _leave.CancelAsync();
         }
 

@@ -76,6 +76,7 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
             Addresses =
             [
                 .. _addresses.Look().Select(ip => new NodeAddress { Type = NodeAddressType.InternalIP, Address = ip }),
+                .. options.ExternalIP is { } external ? [new NodeAddress { Type = NodeAddressType.ExternalIP, Address = external }] : Array.Empty<NodeAddress>(),
                 new NodeAddress { Type = NodeAddressType.Hostname, Address = options.NodeName },
             ],
             DaemonEndpoints = new NodeDaemonEndpoints { KubeletEndpoint = new DaemonEndpoint { Port = options.Port } },

@@ -188,6 +188,7 @@ internal static class KubeletCommand
             NodeName = parsed.GetRequiredValue(s_name),
             NodeIP = parsed.GetValue(s_nodeIP)?.FirstOrDefault()?.ToString(),
             SecondNodeIP = parsed.GetValue(s_nodeIP)?.ElementAtOrDefault(1),
+            ExternalIP = Environment.GetEnvironmentVariable(MachineComponents.ExternalAddressVariable) is { Length: > 0 } external ? external : null,
             NodeLabels = parsed.GetRequiredValue(s_nodeLabels).Select(l => l.Split('=', 2)).ToDictionary(p => p[0], p => p.Length > 1 ? p[1] : ""),
             RegisterWithTaints = [.. parsed.GetRequiredValue(s_taints).Select(TaintOf)],
             ContainerRuntimeEndpoint = parsed.GetRequiredValue(s_runtime),

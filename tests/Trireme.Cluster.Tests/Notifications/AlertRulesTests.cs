@@ -71,6 +71,16 @@ public sealed class AlertRulesTests
     }
 
     [Fact]
+    public void A_floating_ip_that_no_server_can_move_is_an_alert()
+    {
+        _facts = _facts with { FloatingProblem = "virtualIPProgram failed on m0: 401" };
+        Assert.Empty(Pass(0));
+        Assert.Equal([AlertRules.VirtualIPStuck], Pass(5));
+        _facts = _facts with { FloatingProblem = null };
+        Assert.Empty(Pass(1));
+    }
+
+    [Fact]
     public void Snapshot_alerts_last_until_the_next_good_snapshot()
     {
         Assert.Empty(Pass(370));

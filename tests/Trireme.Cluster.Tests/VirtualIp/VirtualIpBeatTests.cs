@@ -16,7 +16,7 @@ public sealed class VirtualIpBeatTests
     {
         using var machine = new NetworkNamespace();
         using var kernel = machine.Within(() => KernelMonitor.Open(true, NullLogger.Instance));
-        var silent = new SilentAddress(IPAddress.Parse("10.9.9.9"), IPAddress.Parse("10.9.0.1"), kernel, NullLogger.Instance);
+        var silent = new SilentAddress(IPAddress.Parse("10.9.9.9"), IPAddress.Parse("10.9.0.1"), kernel, TimeProvider.System, NullLogger.Instance);
         var token = TestContext.Current.CancellationToken;
         foreach (var beat in new Func<Task>[] { () => silent.RemoveAsync(token), () => silent.AddAsync(token) })
         {
@@ -44,7 +44,7 @@ public sealed class VirtualIpBeatTests
         pool.Update([IPEndPoint.Parse("10.9.0.1:6443"), IPEndPoint.Parse("10.9.0.2:6443")]);
         pool.Backends[0].Report(false);
         pool.Backends[1].Report(false);
-        var silent = new SilentAddress(IPAddress.Parse("10.9.9.9"), IPAddress.Parse("10.9.0.1"), KernelMonitor.Disabled, NullLogger.Instance);
+        var silent = new SilentAddress(IPAddress.Parse("10.9.9.9"), IPAddress.Parse("10.9.0.1"), KernelMonitor.Disabled, TimeProvider.System, NullLogger.Instance);
         var time = new FakeTimeProvider();
         using var watchdog = new KeepalivedWatchdog(folder["pulse"], () => { }, time, NullLogger.Instance);
         var running = machine.RunWithinAsync(() => new VirtualIpBeat(folder["beat"], pool, silent, watchdog, () => false, time).RunAsync(stop.Token));
@@ -78,7 +78,7 @@ public sealed class VirtualIpBeatTests
         File.SetLastWriteTimeUtc(folder["beat"], DateTime.UnixEpoch);
         var time = new FakeTimeProvider();
         var reloads = 0;
-        var silent = new SilentAddress(IPAddress.Parse("10.9.9.9"), IPAddress.Parse("10.9.0.1"), KernelMonitor.Disabled, NullLogger.Instance);
+        var silent = new SilentAddress(IPAddress.Parse("10.9.9.9"), IPAddress.Parse("10.9.0.1"), KernelMonitor.Disabled, TimeProvider.System, NullLogger.Instance);
         using var watchdog = new KeepalivedWatchdog(folder["pulse"], () => reloads++, time, NullLogger.Instance);
         var running = machine.RunWithinAsync(() => new VirtualIpBeat(folder["beat"], pool, silent, watchdog, () => false, time).RunAsync(stop.Token));
 

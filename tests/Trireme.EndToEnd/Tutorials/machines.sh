@@ -4,7 +4,7 @@ debian=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/debian
 
 # The ssh in PATH stands in for the user's ~/.ssh, with strict host key checking.
 mkdir -p "$workstation/bin"
-ssh-keygen -q -t ed25519 -N '' -f "$workstation/key"
+[ -e "$workstation/key" ] || ssh-keygen -q -t ed25519 -N '' -f "$workstation/key"
 echo "* $("$debian" host_key)" > "$workstation/known_hosts"
 cat > "$workstation/ssh_config" << END
 IdentityFile $workstation/key
