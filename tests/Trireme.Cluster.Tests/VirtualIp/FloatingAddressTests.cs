@@ -102,7 +102,7 @@ public sealed class FloatingAddressTests : IAsyncDisposable
         Eventually.HoldsAsync(
             () =>
             {
-                _time.Advance(TimeSpan.FromMilliseconds(100));
+                _time.Advance(TimeSpan.FromMilliseconds(50));
                 return condition();
             },
             "the servers act"

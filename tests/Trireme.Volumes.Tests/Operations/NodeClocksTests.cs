@@ -27,7 +27,10 @@ public sealed class NodeClocksTests
             () =>
             {
                 Renew();
-                time.Advance(TimeSpan.FromMilliseconds(100));
+
+                // Time crawls until two answers have been compared, so that a slow API cannot use up the wait.
+                var hasCompared = api.Requests.Count(call => call.Verb == "list") > 2;
+                time.Advance(TimeSpan.FromMilliseconds(hasCompared ? 200 : 5));
                 return finding.IsCompleted;
             },
             "it has compared"
