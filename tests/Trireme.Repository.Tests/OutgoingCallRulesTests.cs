@@ -33,7 +33,7 @@ public partial class OutgoingCallRulesTests
     [Theory]
     [InlineData(@"\bUseProxy = (?!false)", "ConnectionPool.cs", "OutboundProxy.cs")]
     [InlineData(@"[pP]roxy\b[^;]*\.Configure\(", "IssuerKeys.cs", "Receiver.cs", "S3Target.cs")]
-    [InlineData(@"[pP]roxy\b[^;]*\.Variables\(", "MachineComponents.cs")]
+    [InlineData(@"[pP]roxy\b[^;]*\.Variables\(", "MachineComponents.cs", "SupervisorHost.FloatingIp.cs")]
     [InlineData(@"ClientWebSocket|DefaultProxy|WebRequest\b|AddHttpClient|AmazonS3Client", "S3Client.cs")]
     public void Only_clients_of_outside_services_can_use_a_proxy(string pattern, params string[] allowed) =>
         Assert.Equal(allowed, FilesWhere(text => Regex.IsMatch(text, pattern)));

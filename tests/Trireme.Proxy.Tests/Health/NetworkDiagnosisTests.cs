@@ -67,7 +67,7 @@ public sealed class NetworkDiagnosisTests
         Assert.Null(Problem(cluster[0]));
 
         cluster.Run(30_000);
-        AssertNames(cluster[0], cluster[1], "overlay: always");
+        AssertNames(cluster[0], cluster[1], "firewalls pass the pod CIDR");
 
         cluster[0].RestartProxy();
         cluster.Run(5000);
