@@ -73,6 +73,9 @@ internal sealed class Backend(IPEndPoint address, Action healthChanged)
     /// <summary>Whether clients are connected to it that reached this machine at an address.</summary>
     internal bool HasConnections(IPAddress reachedAt) => _connections.Keys.Any(c => reachedAt.Equals(c.ReachedAt));
 
+    /// <summary>Whether it has sent something to any client that recently.</summary>
+    internal bool HasAnsweredWithin(TimeSpan period) => _connections.Keys.Any(c => c.HasAnsweredWithin(period));
+
     /// <summary>Cuts its connections.</summary>
     /// <param name="reachedAt">Only those of clients that reached this machine at this address; null for all.</param>
     internal void CloseConnections(IPAddress? reachedAt = null)

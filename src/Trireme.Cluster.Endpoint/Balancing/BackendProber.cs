@@ -19,6 +19,10 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
     private static readonly TimeSpan s_maxLateness = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan s_maxSilence = TimeSpan.FromSeconds(3);
+
+    // Shorter than a hung server has been quiet by the time that its stream counts as silent.
+    private static readonly TimeSpan s_recentAnswer = TimeSpan.FromSeconds(1.5);
+
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
 
@@ -203,7 +207,8 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
 
         for (var waited = TimeSpan.Zero; waited < PeerConnection.ProcessTimeout && !next.IsCompleted && !stop.IsCancellationRequested; waited += s_interval)
         {
-            GiveUp(backend, "its readiness stream is silent");
+            // A starved server's timers run late while it still serves requests, and a reset would fail those.
+            GiveUp(backend, "its readiness stream is silent", keepsClients: backend.HasAnsweredWithin(s_recentAnswer));
             await ((Task)next.WaitAsync(s_interval, time, stop.Token)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -215,7 +220,7 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
         return await next;
     }
 
-    private void GiveUp(Backend backend, string reason)
+    private void GiveUp(Backend backend, string reason, bool keepsClients = false)
     {
         if (backend.Health != BackendHealth.Unreachable)
         {
@@ -223,7 +228,7 @@ internal sealed class BackendProber(BackendPool pool, ReadinessProbe probe, Read
         }
 
         backend.ReportRefused();
-        if (pool.HasReady)
+        if (pool.HasReady && !keepsClients)
         {
             backend.CloseConnections();
         }

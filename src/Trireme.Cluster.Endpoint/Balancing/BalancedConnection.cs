@@ -19,6 +19,7 @@ internal sealed class BalancedConnection(Socket client, Socket server, HaltWatch
 
     private readonly int _halts = watch.Halts;
     private int _inHand; // directions that have bytes which they have read and not passed on yet
+    private long _answeredAt; // 0 until the server has sent something
 
     /// <summary>The address at which the client reached this machine.</summary>
     public IPAddress? ReachedAt { get; } = (client.LocalEndPoint as IPEndPoint)?.Address;
@@ -31,6 +32,9 @@ internal sealed class BalancedConnection(Socket client, Socket server, HaltWatch
         var down = CopyAsync(server, client, pause);
         await Task.WhenAll(up, down);
     }
+
+    /// <summary>Whether the server has sent something that recently.</summary>
+    public bool HasAnsweredWithin(TimeSpan period) => Volatile.Read(ref _answeredAt) is not 0 and var at && time.GetElapsedTime(at) < period;
 
     /// <summary>Cuts both connections.</summary>
     public void Abort()
@@ -114,6 +118,11 @@ internal sealed class BalancedConnection(Socket client, Socket server, HaltWatch
                 {
                     to.Shutdown(SocketShutdown.Send);
                     return false;
+                }
+
+                if (from == server)
+                {
+                    Volatile.Write(ref _answeredAt, time.GetTimestamp());
                 }
 
                 await SendAllAsync(to, buffer.AsMemory(0, received));

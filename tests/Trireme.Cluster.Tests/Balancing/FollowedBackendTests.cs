@@ -12,6 +12,8 @@ namespace Trireme.Cluster.Tests.Balancing;
 
 public sealed class FollowedBackendTests : IAsyncLifetime
 {
+    private static readonly IPEndPoint s_healthy = new(IPAddress.Loopback, 2);
+
     private readonly Clock _time = new();
     private readonly BackendPool _pool = new(new Random(1));
     private readonly Channel<bool> _lines = Channel.CreateUnbounded<bool>();
@@ -54,6 +56,51 @@ public sealed class FollowedBackendTests : IAsyncLifetime
         await SayReadyAsync();
         Assert.Equal(BackendHealth.Ready, Health);
         Assert.Equal(2, _requests);
+    }
+
+    [Fact]
+    public async Task A_silent_server_keeps_its_clients_while_it_still_answers_them()
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        var (client, front) = await ConnectAsync();
+        var (back, server) = await ConnectAsync();
+        using var halts = HaltWatch.ByClockAlone(new FakeTimeProvider());
+        using var connection = new BalancedConnection(front, back, halts, _time);
+        var copying = connection.CopyAsync(_stop.Token);
+        _pool.Backends[0].Add(connection);
+        _pool.Update([_pool.Backends[0].Address, s_healthy]);
+        await Eventually.HoldsAsync(() => _pool.Backends.All(b => b.Health == BackendHealth.Ready), "both are ready");
+
+        _time.Advance(TimeSpan.FromSeconds(2.9));
+        await AnswerAsync();
+        _time.Advance(TimeSpan.FromSeconds(0.1));
+        await Eventually.HoldsAsync(() => Health == BackendHealth.Unreachable, "it gets no new clients");
+        await AnswerAsync();
+
+        await Eventually.HoldsAsync(
+            () =>
+            {
+                _time.Advance(TimeSpan.FromSeconds(0.1));
+                return copying.IsCompleted;
+            },
+            "it loses its clients once it has stopped answering"
+        );
+        client.Dispose();
+        server.Dispose();
+
+        async Task<(Socket, Socket)> ConnectAsync()
+        {
+            var near = new Socket(SocketType.Stream, ProtocolType.Tcp);
+            await near.ConnectAsync(listener.LocalEndpoint, _stop.Token);
+            return (near, await listener.AcceptSocketAsync(_stop.Token));
+        }
+
+        async Task AnswerAsync()
+        {
+            await server.SendAsync(new byte[1], _stop.Token);
+            Assert.Equal(1, await client.ReceiveAsync(new byte[1], _stop.Token));
+        }
     }
 
     [Fact]
@@ -122,7 +169,9 @@ public sealed class FollowedBackendTests : IAsyncLifetime
     private IAsyncEnumerable<bool> Follow(IPEndPoint address, CancellationToken cancellationToken)
     {
         Interlocked.Increment(ref _requests);
-        return _lines.Reader.ReadAllAsync(cancellationToken);
+        return address.Equals(s_healthy)
+            ? AsyncEnumerable.Repeat(true, 1)
+            : _lines.Reader.ReadAllAsync(cancellationToken);
     }
 
     private Task SayReadyAsync() => UntilNextWaitAsync(() => _lines.Writer.TryWrite(true));
