@@ -15,17 +15,16 @@ internal static class OutageText
     )
     {
         var symptom = head.Latest;
-        var others = group
-            .Where(other => other.IsPresent && other.Latest.Subject != symptom.Subject)
-            .OrderBy(other => other.Age)
-            .Select(other => other.Latest)
-            .ToList();
+        var others = group.Where(other => other.IsPresent && other.Latest.Subject != symptom.Subject).ToList();
         var unavailable = others
-            .Where(other => other.Kind == OutageKind.WorkloadUnavailable)
-            .Select(other => other.Subject)
+            .Where(other => other.Latest.Kind == OutageKind.WorkloadUnavailable)
+            .OrderBy(other => other.Age)
+            .Select(other => other.Latest.Subject)
             .ToList();
+
+        // In the group's fixed order, because the ages of one cause's effects differ only by chance.
         var affected = others
-            .Select(other => other.Subject)
+            .Select(other => other.Latest.Subject)
             .Concat(head.Dependents.OrderBy(subject => (subject.Namespace == "kube-system", subject.ToString())))
             .Except(unavailable);
         var nextStep = symptom.Kind switch
