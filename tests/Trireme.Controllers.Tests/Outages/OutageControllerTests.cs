@@ -36,7 +36,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
 
         Assert.Equal(
             [
-                "Node n2 has stopped reporting. Unavailable: Deployment default/db. Affected: Replicated storage, Ingress default/db. Run 'trireme why default/db'.",
+                "Node n2 has stopped reporting. Unavailable: Deployment default/db. Affected: Ingress default/db, Replicated storage. Run 'trireme why default/db'.",
                 "Deployment default/api has no ready replica: container web of pod api on n1 exits with code 137 (out of memory). Run 'trireme why default/api'.",
             ],
             Outages!.Select(outage => outage.Description)
