@@ -4,6 +4,7 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.LeaderElection;
 using Trireme.Primitives;
+using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.VirtualIp;
 
@@ -12,6 +13,7 @@ namespace Trireme.Cluster.VirtualIp;
 internal sealed class FloatingAddress(MachineConfig config, IApiClient client, TimeProvider time, ILogger logger)
 {
     private const int MaxFailures = 2;
+    private const int MaxErrorLength = 300;
 
     private static readonly TimeSpan s_retry = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(10);
@@ -25,8 +27,8 @@ internal sealed class FloatingAddress(MachineConfig config, IApiClient client, T
 
     public static TimeSpan ProgramTimeout { get; } = TimeSpan.FromMinutes(2);
 
-    /// <summary>Runs the program. Returns null once the provider routes the address here, else the error.</summary>
-    public required Func<CancellationToken, Task<string?>> MoveAsync { get; init; }
+    /// <summary>Runs the program, which succeeds once the provider routes the address here.</summary>
+    public required Func<CancellationToken, Task<ProcessResult>> MoveAsync { get; init; }
 
     /// <summary>Whether the API server at another server's address is ready.</summary>
     public required Func<IPAddress, bool> IsReady { get; init; }
@@ -204,7 +206,10 @@ internal sealed class FloatingAddress(MachineConfig config, IApiClient client, T
         }
 
         await UpdateAsync(api, record => record.Begin(config.Name, time.GetUtcNow()), cancellationToken);
-        var error = await MoveAsync(cancellationToken);
+        var result = await MoveAsync(cancellationToken);
+        var error = result.LastErrorLine is { } line
+            ? string.Concat(SecretPatterns.Redact(line).Take(MaxErrorLength))
+            : null;
         if (error is not null || before.Server != config.Name || before.Holder is null)
         {
             Attempted(error);
@@ -220,6 +225,6 @@ internal sealed class FloatingAddress(MachineConfig config, IApiClient client, T
                 },
             cancellationToken
         );
-        return error is null;
+        return result.Succeeded;
     }
 }

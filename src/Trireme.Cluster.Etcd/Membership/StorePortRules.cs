@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using Trireme.Api;
 using Trireme.Primitives;
 
@@ -25,13 +24,10 @@ internal static class StorePortRules
     public static string? Script(IEnumerable<IPAddress> servers, AddressRanges pods) =>
         string.Concat(servers.GroupBy(s => s.AddressFamily).OrderBy(family => family.Key).Select(family => TableOf([.. family], pods.Of(family.Key)))) is { Length: > 0 } script ? script : null;
 
-    /// <summary>What nft calls the family of an address.</summary>
-    public static string FamilyOf(IPAddress address) => address.AddressFamily == AddressFamily.InterNetwork ? "ip" : "ip6";
-
     private static string TableOf(List<IPAddress> servers, IPNetwork? pods)
     {
         var members = servers.Select(s => s.ToString()).Distinct().Order(StringComparer.Ordinal);
-        var (ip, type) = (FamilyOf(servers[0]), servers[0].AddressFamily.Name().ToLowerInvariant() + "_addr");
+        var (ip, type) = (servers[0].AddressFamily.ForNft(), servers[0].AddressFamily.Name().ToLowerInvariant() + "_addr");
 
         // A pod's reply has these ports too, if masquerading chose one as the source port of a Service connection.
         var refusePods = pods is null ? "" : $"ct direction reply return; {ip} saddr {pods} goto refuse";

@@ -84,7 +84,7 @@ public static class KernelFeatures
             return [];
         }
 
-        if (await TryAsync(["--net", "true"], "") is { } obstacle)
+        if (await TryAsync(["--net", "true"], "") is { FirstErrorLine: { } obstacle })
         {
             return [new(Check, false, $"Cannot try the kernel's features: {obstacle}", [])];
         }
@@ -95,10 +95,10 @@ public static class KernelFeatures
             string[] command = group.Key ? ["--net", ip, "-batch", "-"] : ["--net", nft, "-f", "-"];
 
             // One process is enough where nothing is missing.
-            var hasAll = await TryAsync(command, string.Join('\n', group.Select(feature => feature.Script))) is null;
-            foreach (var feature in group.Where(_ => !hasAll))
+            var all = await TryAsync(command, string.Join('\n', group.Select(feature => feature.Script)));
+            foreach (var feature in group.Where(_ => !all.Succeeded))
             {
-                if (await TryAsync(command, feature.Script) is { } error)
+                if (await TryAsync(command, feature.Script) is { FirstErrorLine: { } error })
                 {
                     findings.Add(Finding(feature, error));
                 }
@@ -107,11 +107,8 @@ public static class KernelFeatures
 
         return findings;
 
-        async Task<string?> TryAsync(string[] command, string script)
-        {
-            var child = new ChildProcess(unshare, command, s_timeout) { Input = script + "\n" };
-            return (await child.RunAsync(cancellationToken)).FirstErrorLine;
-        }
+        Task<ProcessResult> TryAsync(string[] command, string script) =>
+            new ChildProcess(unshare, command, s_timeout) { Input = script + "\n" }.RunAsync(cancellationToken);
     }
 
     private static PreflightFinding Finding(KernelFeature feature, string error) =>

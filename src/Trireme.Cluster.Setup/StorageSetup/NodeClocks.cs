@@ -3,6 +3,14 @@ using Trireme.Client;
 
 namespace Trireme.Cluster.StorageSetup;
 
+/// <summary>The two nodes whose clocks differ most.</summary>
+internal sealed record ClockSkew(string Ahead, string Behind, TimeSpan Difference)
+{
+    public string Message =>
+        $"the clock of {Ahead} is {Difference.TotalSeconds:0} s ahead of {Behind}'s, and Ceph tolerates one: "
+        + "synchronize them, for example with 'timedatectl set-ntp true'";
+}
+
 /// <summary>Compares the nodes' clocks through the times that their kubelets write into their Leases.</summary>
 internal sealed class NodeClocks(IApiClient client, TimeProvider time)
 {
@@ -13,8 +21,8 @@ internal sealed class NodeClocks(IApiClient client, TimeProvider time)
     // Five renewals, of which at least one should be prompt even on a busy machine.
     private static readonly TimeSpan s_longestWait = TimeSpan.FromSeconds(20);
 
-    /// <summary>Describes the largest difference if it is too large for Ceph; else null.</summary>
-    public async Task<string?> FindSkewAsync(
+    /// <summary>Finds the largest difference, if it is too large for Ceph.</summary>
+    public async Task<ClockSkew?> FindSkewAsync(
         IReadOnlyList<string> nodes,
         TimeSpan timeout,
         CancellationToken cancellationToken
@@ -27,7 +35,7 @@ internal sealed class NodeClocks(IApiClient client, TimeProvider time)
         Dictionary<string, TimeSpan> offsets = [];
         while (time.GetElapsedTime(started) < (timeout < s_longestWait ? timeout : s_longestWait))
         {
-            if (offsets.Count == first.Count && Describe(offsets) is null)
+            if (offsets.Count == first.Count && SkewOf(offsets) is null)
             {
                 return null;
             }
@@ -43,15 +51,14 @@ internal sealed class NodeClocks(IApiClient client, TimeProvider time)
             }
         }
 
-        return Describe(offsets);
+        return SkewOf(offsets);
     }
 
-    private static string? Describe(Dictionary<string, TimeSpan> offsets) =>
+    private static ClockSkew? SkewOf(Dictionary<string, TimeSpan> offsets) =>
         offsets.OrderBy(node => node.Value).ToList() is [var behind, .., var ahead]
         && ahead.Value - behind.Value is var skew
         && skew > s_maxSkew
-            ? $"the clock of {ahead.Key} is {skew.TotalSeconds:0} s ahead of {behind.Key}'s, and Ceph tolerates one: "
-                + "synchronize them, for example with 'timedatectl set-ntp true'"
+            ? new(ahead.Key, behind.Key, skew)
             : null;
 
     private async Task<Dictionary<string, DateTimeOffset>> ReadAsync(

@@ -266,7 +266,7 @@ public sealed class StorageAdmin(IApiClient client, TimeProvider time, Action<st
         var preflight = StoragePreflight.Of(nodes, force, time.GetUtcNow());
         if (skew is not null)
         {
-            (force ? preflight.Warnings : preflight.Errors).Add(skew);
+            (force ? preflight.Warnings : preflight.Errors).Add(skew.Message);
         }
 
         preflight.Warnings.ForEach(warning => say($"Warning: {warning}"));

@@ -4,7 +4,6 @@ using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.VirtualIp;
-using Trireme.Primitives;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Supervision;
@@ -44,7 +43,7 @@ public sealed partial class SupervisorHost
         }
     }
 
-    private async Task<string?> RunVirtualIpProgramAsync(
+    private Task<ProcessResult> RunVirtualIpProgramAsync(
         string program,
         IPAddress address,
         CancellationToken cancellationToken
@@ -56,9 +55,7 @@ public sealed partial class SupervisorHost
             child.Environment[name] = child.Environment[name.ToLowerInvariant()] = value;
         }
 
-        const int MaxLength = 300;
-        var error = (await child.RunAsync(cancellationToken)).LastErrorLine;
-        return error is null ? null : string.Concat(SecretPatterns.Redact(error).Take(MaxLength));
+        return child.RunAsync(cancellationToken);
     }
 
     private async Task LeaveFloatingIpAtShutdownAsync()

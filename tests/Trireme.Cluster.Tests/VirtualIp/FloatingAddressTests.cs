@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster.VirtualIp;
+using Trireme.Primitives.Processes;
 using Trireme.TestKit;
 using Trireme.TestKit.Client;
 
@@ -91,7 +92,9 @@ public sealed class FloatingAddressTests : IAsyncDisposable
             MoveAsync = _ =>
             {
                 _runs.Enqueue(config.Name);
-                return Task.FromResult(error);
+                return Task.FromResult(
+                    new ProcessResult(ProcessOutcome.Exited, error is null ? 0 : 1, "", error ?? "")
+                );
             },
         };
         _running.Add(server.RunAsync(_stop.Token));

@@ -36,7 +36,7 @@ public sealed class NodeClocksTests
             "it has compared"
         );
 
-        Assert.Equal(expected, (await finding)?.Split(',')[0]);
+        Assert.Equal(expected, (await finding)?.Message.Split(',')[0]);
 
         void Renew()
         {
