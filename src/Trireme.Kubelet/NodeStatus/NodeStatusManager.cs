@@ -86,6 +86,12 @@ internal sealed class NodeStatusManager(
     internal async Task<bool> ReportAsync(CancellationToken cancellationToken)
     {
         var node = await CurrentAsync(cancellationToken) ?? await RegisterAsync(cancellationToken);
+        if (node.IsReady() && !runtime.HasChecked)
+        {
+            // After a restart of the kubelet, a guess would take all pods of a healthy node out of their Services.
+            return false;
+        }
+
         var images = await ImagesAsync(cancellationToken);
         var status = builder.Build(node.Status, problems(), runtime.Version, images, time.GetUtcNow());
         (status.RuntimeHandlers, status.Features) = (runtime.Handlers, runtime.Features);

@@ -21,6 +21,7 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
     private volatile string? _runtimeProblem = "container runtime status check may not have completed yet";
     private volatile string? _networkProblem = "container runtime status check may not have completed yet";
 
+    private volatile bool _hasChecked;
     private bool _hasSandboxImage;
 
     /// <inheritdoc cref="KubeletOptions.SandboxImage"/>
@@ -43,6 +44,9 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
 
     /// <summary>What it can do in each way; null when it does not tell.</summary>
     public NodeFeatures? Features { get; private set; }
+
+    /// <summary>Whether the first check has ended. Until then, the problems below only say that nothing is known.</summary>
+    public bool HasChecked => _hasChecked;
 
     /// <summary>Why no container can run; null when they can.</summary>
     public string? RuntimeProblem => _runtimeProblem;
@@ -82,6 +86,7 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
                 return;
             }
 
+            _hasChecked = true;
             if (before != (_runtimeProblem, _networkProblem))
             {
                 logger.LogInformation("Container runtime: {Runtime}; network: {Network}", _runtimeProblem ?? "ready", _networkProblem ?? "ready");
