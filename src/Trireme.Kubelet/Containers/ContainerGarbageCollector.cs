@@ -62,7 +62,7 @@ internal sealed class ContainerGarbageCollector(ICri cri, TimeProvider time, ILo
     /// <summary>Exited containers that are neither among the newest of their name nor younger than a minute.</summary>
     public static IEnumerable<Container> Superfluous(IEnumerable<Container> containers, long createdBefore) =>
         containers.GroupBy(c => (RuntimeLabels.PodUidOf(c.Labels), c.Metadata?.Name))
-            .SelectMany(g => g.OrderByDescending(c => c.CreatedAt).Skip(Kept))
+            .SelectMany(g => g.OrderByDescending(c => (c.Metadata?.Attempt ?? 0, c.CreatedAt)).Skip(Kept))
             .Where(c => c.State == ContainerState.ContainerExited && c.CreatedAt < createdBefore);
 
     /// <summary>Stopped sandboxes that hold no container and are not their pod's newest.</summary>
@@ -70,7 +70,7 @@ internal sealed class ContainerGarbageCollector(ICri cri, TimeProvider time, ILo
     {
         var used = containers.Select(c => c.PodSandboxId).ToHashSet(StringComparer.Ordinal);
         return sandboxes.GroupBy(s => RuntimeLabels.PodUidOf(s.Labels))
-            .SelectMany(g => g.OrderByDescending(s => s.CreatedAt).Skip(1))
+            .SelectMany(g => g.OrderByDescending(s => (s.Metadata?.Attempt ?? 0, s.CreatedAt)).Skip(1))
             .Where(s => s.State == PodSandboxState.SandboxNotready && !used.Contains(s.Id) && s.CreatedAt < createdBefore);
     }
 

@@ -16,6 +16,9 @@ public sealed record RuntimeContainer(string SandboxId, ContainerStatus Status)
     /// <summary>How often the container of this name had been restarted when this one was made.</summary>
     public int RestartCount => (int)(Status.Metadata?.Attempt ?? 0);
 
+    /// <summary>Orders the containers of one name. The date alone would not: a machine may boot with its clock behind.</summary>
+    public (int Attempt, long CreatedAt) Order => (RestartCount, Status.CreatedAt);
+
     public DateTimeOffset StartedAt => CriTime.FromNanoseconds(Status.StartedAt);
 
     public DateTimeOffset FinishedAt => CriTime.FromNanoseconds(Status.FinishedAt);
@@ -27,7 +30,7 @@ public sealed record RuntimeContainer(string SandboxId, ContainerStatus Status)
 /// <summary>What the runtime says of one pod at one moment.</summary>
 /// <param name="Uid">Uid of the pod.</param>
 /// <param name="Sandboxes">Newest first.</param>
-/// <param name="Containers">Newest first, those of earlier sandboxes included.</param>
+/// <param name="Containers">Newest first for each name, those of earlier sandboxes included.</param>
 internal sealed record PodRuntimeStatus(
     string Uid, IReadOnlyList<PodSandboxStatus> Sandboxes, IReadOnlyList<RuntimeContainer> Containers)
 {
@@ -65,7 +68,7 @@ internal sealed record PodRuntimeStatus(
 
     /// <summary>The newest exited container of that name other than <paramref name="than"/>.</summary>
     public RuntimeContainer? Previous(RuntimeContainer than) =>
-        Containers.FirstOrDefault(c => c.Name == than.Name && c.Id != than.Id && c.HasExited && c.Status.CreatedAt <= than.Status.CreatedAt);
+        Containers.FirstOrDefault(c => c.Name == than.Name && c.Id != than.Id && c.HasExited && c.Order.CompareTo(than.Order) <= 0);
 
     /// <summary>Asks the runtime for everything that carries the pod's uid.</summary>
     public static async Task<PodRuntimeStatus> ReadAsync(ICri cri, string uid, CancellationToken cancellationToken)
@@ -79,7 +82,7 @@ internal sealed record PodRuntimeStatus(
             await cri.ContainerStatusAsync(c.Id, cancellationToken) is { } status ? new RuntimeContainer(c.PodSandboxId, status) : null));
         return new PodRuntimeStatus(
             uid,
-            [.. sandboxes.OfType<PodSandboxStatus>().OrderByDescending(s => s.CreatedAt)],
-            [.. containers.OfType<RuntimeContainer>().OrderByDescending(c => c.Status.CreatedAt)]);
+            [.. sandboxes.OfType<PodSandboxStatus>().OrderByDescending(s => (s.Metadata?.Attempt ?? 0, s.CreatedAt))],
+            [.. containers.OfType<RuntimeContainer>().OrderByDescending(c => c.Order)]);
     }
 }
