@@ -87,6 +87,9 @@ internal static class CephConfig
             keyring = $mds_data/keyring
             admin_socket = {directory.MdsSocket}
 
+            # Some releases never evict a dead client once an OSD has lagged, and each failover then waits for it.
+            defer_client_eviction_on_laggy_osds = false
+
             [osd]
             osd_data = {directory.DataOf(CephDaemon.Osd, "$id")}
             keyring = $osd_data/keyring

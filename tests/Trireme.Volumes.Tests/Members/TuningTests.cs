@@ -1,7 +1,10 @@
+using System.Net;
 using System.Text.Json.Nodes;
 using Trireme.Ceph;
+using Trireme.Cluster;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
+using Trireme.Primitives.Processes;
 using Trireme.TestKit;
 
 namespace Trireme.Volumes.Tests.Members;
@@ -46,6 +49,22 @@ public sealed class TuningTests
             );
             return $"{JsonNode.Parse(answer)!["osd_heartbeat_grace"]}";
         }
+    }
+
+    [Fact]
+    public async Task A_metadata_server_evicts_dead_clients_although_an_osd_has_lagged()
+    {
+        using var temporary = new TempDirectory();
+        var directory = new CephDirectory(new MachineDirectory(temporary.Path));
+        var cluster = new CephCluster(Guid.NewGuid(), 1, [new("a", "127.0.0.1")]);
+        var token = TestContext.Current.CancellationToken;
+        var file = temporary["ceph.conf"];
+        await File.WriteAllTextAsync(file, CephConfig.Render(directory, cluster, IPAddress.Loopback), token);
+
+        string[] query = ["-c", file, "--name", "mds.a", "--show-config-value", "defer_client_eviction_on_laggy_osds"];
+        var result = await new ChildProcess("ceph-conf", query, TimeSpan.FromMinutes(1)).RunAsync(token);
+
+        Assert.Equal("false", result.Output.Trim());
     }
 
     // The first two versions run monitors, if the cluster exists.
