@@ -17,9 +17,11 @@ internal sealed class ComponentHealth(string name, TimeProvider time)
     private static readonly TimeSpan s_stableAfter = TimeSpan.FromSeconds(45);
     private static readonly TimeSpan s_firstBackoff = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_maxBackoff = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan s_maxTimerDelay = TimeSpan.FromSeconds(20);
 
     private Dictionary<string, int> _blockedRounds = [];
     private TimeSpan? _cpuTime;
+    private DateTimeOffset? _latestDate;
     private int _silentRounds;
     private int _idleRounds;
     private int _spinningRounds;
@@ -31,7 +33,10 @@ internal sealed class ComponentHealth(string name, TimeProvider time)
 
     public bool IsSilent => _silentRounds > 0;
 
-    public bool IsRestartDue => IsHung && HasBackedOff;
+    public bool IsRestartDue => (IsHung || HasStalledTimers) && HasBackedOff;
+
+    /// <summary>The clock was set back under this process, whose timers wait until it has caught up.</summary>
+    public bool HasStalledTimers => _latestDate - time.GetUtcNow() > s_maxTimerDelay;
 
     /// <summary>One thread has waited in the kernel for 20 s without running once. On a slow disk, it would run.</summary>
     public bool IsStuckOnDisk => _blockedRounds.Values.Any(rounds => rounds >= BlockedRoundsUntilStuck) && HasBackedOff;
@@ -68,7 +73,19 @@ internal sealed class ComponentHealth(string name, TimeProvider time)
     public void ObserveBlocked(List<string> threads) =>
         _blockedRounds = threads.ToDictionary(thread => thread, thread => _blockedRounds.GetValueOrDefault(thread) + 1);
 
-    /// <summary>The component answered, or its process is another one.</summary>
+    /// <summary>For a process whose timers follow the wall clock.</summary>
+    public void ObserveDate()
+    {
+        var now = time.GetUtcNow();
+        _latestDate = _latestDate > now ? _latestDate : now;
+    }
+
+    public void ObserveNewProcess()
+    {
+        _latestDate = null;
+        EndSilence();
+    }
+
     public void EndSilence() => (_silentRounds, _idleRounds, _spinningRounds, _cpuTime) = (0, 0, 0, null);
 
     public void ObserveSilence(ProcessActivity activity)

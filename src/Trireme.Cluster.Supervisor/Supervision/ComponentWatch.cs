@@ -33,6 +33,9 @@ internal sealed class ComponentWatch(
     /// </summary>
     public Func<string, bool> BlocksOtherNodes { get; init; } = _ => false;
 
+    /// <summary>Whether a component's timers follow the wall clock. It still answers probes while they stall.</summary>
+    public Func<string, bool> FollowsWallClock { get; init; } = _ => false;
+
     /// <summary>Reads this machine's Node from a quorum.</summary>
     public Func<CancellationToken, Task<Node>> ReadNodeAsync { get; init; } = _ => Task.FromResult(new Node());
 
@@ -71,7 +74,7 @@ internal sealed class ComponentWatch(
             _diskVerdict ??= IsTaintedForDiskAsync(cancellationToken);
         }
 
-        if (components.Exists(component => component.Health.IsSilent))
+        if (components.Exists(component => component.Health.IsSilent || component.Health.HasStalledTimers))
         {
             _permission ??= Task.Factory.StartNew(
                 MayRestart,
@@ -125,7 +128,12 @@ internal sealed class ComponentWatch(
         if (current != watched.Process)
         {
             (watched.Process, watched.Probe) = (current, null);
-            watched.Health.EndSilence();
+            watched.Health.ObserveNewProcess();
+        }
+
+        if (current is not null && FollowsWallClock(unit.Name))
+        {
+            watched.Health.ObserveDate();
         }
 
         if (BlocksOtherNodes(unit.Name))
@@ -144,7 +152,7 @@ internal sealed class ComponentWatch(
         var stuckLoops = LoopWatch.Read(directory.StuckLoopFileOf(unit.Name), process.Pid);
         if (isSilent || stuckLoops is not null)
         {
-            watched.Symptom = stuckLoops is null ? "did not respond" : $"was stuck in {stuckLoops}";
+            watched.Silence = stuckLoops is null ? "did not respond" : $"was stuck in {stuckLoops}";
 
             // The other loops of a process that answers run on the same tick as this one.
             var activity = ProcessActivity.Read(process.Pid);
@@ -165,6 +173,8 @@ internal sealed class ComponentWatch(
 
         public Task<bool>? Probe { get; set; }
 
-        public string Symptom { get; set; } = "";
+        public string Silence { get; set; } = "";
+
+        public string Symptom => Health.HasStalledTimers ? "had timers from before the clock was set back" : Silence;
     }
 }

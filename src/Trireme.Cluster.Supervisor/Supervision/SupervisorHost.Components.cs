@@ -19,6 +19,7 @@ public sealed partial class SupervisorHost
         var watch = new ComponentWatch(_directory, ProbeOf, Record, _time)
         {
             BlocksOtherNodes = component => component == CephComponents.Monitor,
+            FollowsWallClock = component => CephComponents.IsDaemon(component) || component == CephComponents.Agent,
             ReadNodeAsync = stop => client.Confirmed().GetAsync<Node>(null, _config.Name, stop),
         };
         await Loops.RunTogetherAsync(cancellationToken, reporter.RunAsync, stop =>

@@ -62,6 +62,61 @@ public sealed class ComponentWatchTests
     }
 
     [Fact]
+    public async Task After_the_clock_is_set_back_only_what_follows_it_is_restarted()
+    {
+        using var temporary = new TempDirectory();
+        var machine = new MachineDirectory(temporary.Path);
+        Directory.CreateDirectory(machine.Run);
+        ComponentUnit[] units = [Sleeper("ceph-osd-0"), Sleeper("kubelet")];
+        List<string> killed = [];
+        var watch = new ComponentWatch(machine, _ => null, (name, why) => killed.Add($"{name} {why}"), _time)
+        {
+            FollowsWallClock = name => name == "ceph-osd-0",
+        };
+        using var stop = new CancellationTokenSource();
+        var running = Task.WhenAll(units.Select(unit => unit.RunAsync(stop.Token)));
+        try
+        {
+            await Eventually.HoldsAsync(() => units.All(unit => unit.Status().Pid is not null), "both run");
+            watch.Check(units, Token);
+
+            _time.AdjustTime(_time.GetUtcNow().AddHours(-1));
+
+            await Eventually.HoldsAsync(() => watch.Check(units, Token) is null && killed.Count > 0, "it is killed");
+            await Eventually.HoldsAsync(() => units[0].Status() is { Restarts: 1, Pid: not null }, "it runs again");
+            watch.Check(units, Token);
+            Assert.Equal(["ceph-osd-0 had timers from before the clock was set back"], killed);
+        }
+        finally
+        {
+            await Task.WhenAll(units.Select(unit => unit.StopAsync(Token)));
+            await stop.CancelAsync();
+            await Task.WhenAny(running);
+        }
+
+        ComponentUnit Sleeper(string name) =>
+            new(new(name, "sleep", ["600"]), machine, TimeProvider.System, NullLogger.Instance);
+    }
+
+    [Theory]
+    [InlineData(3600, false)]
+    [InlineData(-15, false)]
+    [InlineData(-25, true)]
+    public void Only_a_long_step_back_stalls_the_timers_of_a_process(int stepSeconds, bool isDue)
+    {
+        var health = new ComponentHealth("ceph-mon", _time);
+        health.ObserveDate();
+
+        _time.AdjustTime(_time.GetUtcNow().AddSeconds(stepSeconds));
+        health.ObserveDate();
+        Assert.Equal(isDue, health.IsRestartDue);
+
+        health.ObserveNewProcess();
+        health.ObserveDate();
+        Assert.False(health.IsRestartDue);
+    }
+
+    [Fact]
     public async Task On_a_hung_disk_only_what_blocks_other_nodes_is_killed_and_only_on_a_tainted_node()
     {
         using var temporary = new TempDirectory();
