@@ -17,6 +17,9 @@ fault-matrix      240 lab ceph-osd | Each hung, slow, failing or flapping part o
 fencing-seeds     180 lab | A fenced pod runs twice with a planted bug, and never in 50 seeds
 firewall           30 binary root mmdebstrap | Preflight's commands fix ufw, firewalld, iptables and NetworkManager
 gitops             60 lab curl git python3 openssl lego pebble argocd oauth2-proxy redis-server | From Git to HTTPS with no failed request
+guests            180 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | Three servers on separate kernels lose no write in 18 faults
+guests-debian-13  180 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | The same on Debian 13, with its Ceph
+guests-upgrade     90 binary root amd64 dotnet git mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | The last release upgrades there, under mounted volumes
 import             20 binary root etcd jq kubectl helm kubeadm kube-apiserver kube-controller-manager | 'import' from Kubernetes
 incidents          30 lab python3 ceph-osd | The causes of public reports are repaired or reported within three minutes
 kernel-volumes     60 lab amd64 debian-12 busybox ceph-osd qemu-system-x86_64 | A guest's kernel mounts nfs, rbd and ceph
@@ -59,6 +62,9 @@ run_failover-stability() { bench/failover stability --binary "$binary"; }
 run_fencing-seeds() { "$system/fencing-seeds" "$binary" "$lab"; }
 run_firewall() { "$system/firewall-test" "$binary"; }
 run_gitops() { "$system/gitops-test" "$binary" "$lab"; }
+run_guests() { "$system/guests-test" "$binary" "$lab"; }
+run_guests-debian-13() { SUITE=trixie "$system/guests-test" "$binary" "$lab"; }
+run_guests-upgrade() { old=$(binary_of e0803c72); PREVIOUS=$old "$system/guests-test" "$binary" "$lab" boot create shops upgrade power_cut; }
 run_import() { "$system/import-test" "$binary" "$(dirname "$(type -P kube-apiserver)")"; }
 run_large-store() { TRIREME=$binary "$system/large-store"; }
 run_overload() { bench/overload "$binary"; }

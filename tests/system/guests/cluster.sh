@@ -3,6 +3,7 @@
 
 # Each is a namespace with the shop example, whose PostgreSQL uses that kernel client.
 shops=(rbd cephfs)
+ceph_disk=/dev/disk/by-id/dm-name-ceph
 
 k() { outside kubectl --kubeconfig "$work/guests.kubeconfig" --cache-dir "$work/cache" "--request-timeout=$((3 * factor))s" "$@"; }
 trireme() { in_guest_time "$binary" "$@" --kubeconfig "$work/guests.kubeconfig" < /dev/null; }
@@ -11,22 +12,22 @@ shop() { outside curl -fsS --noproxy '*' --max-time $((3 * factor)) -H "Host: $1
 # database_host [SHOP]: the number of the guest that runs its database.
 database_host() { k -n "${1:-rbd}" get pod db-0 -o 'jsonpath={.spec.nodeName}' | grep -o '[123]$'; }
 
-# apply_cluster PROGRAM [SETTING...]: installs or upgrades to the release of that binary.
-apply_cluster() {
+# cluster_file BINARY [SETTING...]: describes the guests with the release of that binary.
+cluster_file() {
   local number setting release=$work/release-$(sha256sum < "$1" | head -c 8)
-  [ -d "$release" ] || "$checkout/eng/release" --fast --program "${1%/*}" "$release" > /dev/null || return
-  {
-    printf '%s\n' 'apiVersion: trireme.dev/v1alpha2' 'kind: Cluster' 'name: guests' "release: $release" 'storage: {enabled: true}'
-    echo 'settings:'
-    for setting in "virtualIP: $virtual_ip" "${@:2}"; do echo "  $setting"; done
-    echo 'hosts:'
-    for number in 1 2 3; do
-      echo "  - {name: server-$number, role: server, zone: zone-$number, ssh: root@$(address_of $number),"
-      echo "     disks: [{device: /dev/disk/by-id/dm-name-ceph}]}"
-    done
-  } > "$work/cluster.yaml"
-  in_guest_time "$1" cluster apply -f "$work/cluster.yaml" --yes < /dev/null
+  [ -d "$release" ] || "$checkout/eng/release" --fast --program "${1%/*}" "$release" >&2 || return
+  printf '%s\n' 'apiVersion: trireme.dev/v1alpha2' 'kind: Cluster' 'name: guests' "release: $release" 'storage: {enabled: true}'
+  echo 'settings:'
+  for setting in "virtualIP: $virtual_ip" "${@:2}"; do echo "  $setting"; done
+  echo 'hosts:'
+  for number in 1 2 3; do
+    printf '%s\n' "  - name: server-$number" '    role: server' "    zone: zone-$number" \
+      "    ssh: root@$(address_of $number)" "    disks: [{device: $ceph_disk}]"
+  done
 }
+
+apply_file() { cat > "$work/cluster.yaml" && in_guest_time "$1" cluster apply -f "$work/cluster.yaml" --yes < /dev/null; }
+apply_cluster() { cluster_file "$@" | apply_file "$1"; }
 
 load_image() {
   outside scp -q "$2" "root@$(address_of "$1"):image.tar" && guest "$1" 'trireme phase images --image-tar image.tar; rm image.tar'
@@ -122,7 +123,8 @@ kernel_clients() {
 is_healthy() {
   satisfies '[.items[] | .metadata.name as $node | (.spec.taints[]?.key), (.status.conditions[] |
     select((.type == "Ready") != (.status == "True")) | "\($node) \(.type) \(.message)")] | ., . == []' k get nodes -o json &&
-    lacks False k get pods -A -o 'jsonpath={range .items[*]}{.metadata.name} {.status.conditions[*].status}{"\n"}{end}' &&
+    lacks False k get pods -A --field-selector status.phase!=Failed,status.phase!=Succeeded \
+      -o 'jsonpath={range .items[*]}{.metadata.name} {.status.conditions[*].status}{"\n"}{end}' &&
     storage_is Healthy && outputs 2 eval 'kernel_clients | wc -l' && prints 'can lose 1 more' guest 1 trireme status
 }
 

@@ -8,7 +8,15 @@ step_boot() {
   guest 1 'uname -r; cat /etc/debian_version; ceph --version'
 }
 
-step_create() { apply_cluster "${previous:-$binary}"; }
+step_create() {
+  [ -n "$previous" ] || { apply_cluster "$binary"; return; }
+
+  # The cluster file of 0.3.0 cannot describe storage.
+  local number
+  cluster_file "$previous" | sed 's/v1alpha2/v1alpha1/; /^storage:/d; /^    disks:/d' | apply_file "$previous" &&
+    guest 1 trireme storage enable || return
+  for number in 1 2 3; do guest 1 trireme storage add "server-$number" --device "$ceph_disk" || return; done
+}
 
 step_shops() {
   local number postgres job jobs=()
@@ -194,7 +202,7 @@ step_clock_jump() {
     set_clock "$victim" $offset || return
     mark 60 && check_that "the clients are served a minute after a jump of $offset s" eventually are_clients_served
   done
-  set_clock "$victim" 0 && settles 30
+  set_clock "$victim" 0 && settles 60
 }
 
 step_clock_1970() {

@@ -5,8 +5,6 @@
 use_private_network() {
   switch=trireme-vm-test-guest address=192.0.2.11 gateway=192.0.2.1 virtual_ip=192.0.2.10
   client=(ip netns exec "$switch") kubeconfig=$out/kubeconfig
-  # The emulated clock counts instructions, so a busy host causes no timeouts in the guest.
-  clock=(-icount shift=1) cpus=1 disk_options=
   [ ! -e "/run/netns/$switch" ] || return 0
   ip netns add "$switch"
   ip -n "$switch" -batch - << BATCH
@@ -29,7 +27,8 @@ power_on() {
     return
   fi
   [ -f "$out/disk.qcow2" ] || fail "there is no guest: run the step 'install' first"
-  local cpu=(-accel tcg -cpu Westmere "${clock[@]}")
+  # The emulated clock counts instructions, so a busy host causes no timeouts in the guest.
+  local cpu=(-accel tcg -cpu Westmere -icount shift=1)
   [ "${ACCEL:-tcg}" = tcg ] || cpu=(-accel "$ACCEL" -cpu host)
   # With fixed addresses, the emulator translates each program only once.
   local faster='norandmaps mitigations=off cryptomgr.notests tsc=reliable init_on_alloc=0'
@@ -51,10 +50,10 @@ ControlPersist 600
 CONFIG
   [ -p "$out/monitor.in" ] || mkfifo "$out/monitor.in"
   : > "$out/monitor.out"
-  ip netns exec "$switch" qemu-system-x86_64 "${cpu[@]}" -smp "$cpus" -m 2048 -nodefaults -display none \
+  ip netns exec "$switch" qemu-system-x86_64 "${cpu[@]}" -m 2048 -nodefaults -display none \
     -kernel "$image/vmlinuz" -initrd "$image/initrd.img" \
     -append "root=/dev/vda ro console=ttyS0 quiet $faster $network" \
-    -drive "file=$out/disk.qcow2,if=virtio,cache=unsafe$disk_options" \
+    -drive "file=$out/disk.qcow2,if=virtio,cache=unsafe" \
     -drive "file=$out/media.raw,format=raw,if=virtio,readonly=on" \
     -netdev tap,id=net,ifname=guest,script=no,downscript=no -device virtio-net-pci,netdev=net,romfile= \
     -device virtio-rng-pci -device i6300esb -monitor "pipe:$out/monitor" \

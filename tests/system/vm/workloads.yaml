@@ -61,20 +61,3 @@ spec:
     - name: hog
       image: localhost/busybox:1
       command: [sh, -c, 'for i in $(seq 50); do dd if=/dev/zero bs=50M count=1 | sleep 1d & sleep 0.2; done; wait']
----
-# Each pod answers with the name of its node.
-apiVersion: apps/v1
-kind: DaemonSet
-metadata: {name: web, labels: {step: cluster}}
-spec:
-  selector: {matchLabels: {app: web}}
-  template:
-    metadata: {labels: {app: web}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      tolerations: [{operator: Exists}]
-      containers:
-        - name: web
-          image: localhost/busybox:1
-          env: [{name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]
-          command: [sh, -c, 'echo $NODE > /index.html; exec httpd -f -p 8080 -h /']
