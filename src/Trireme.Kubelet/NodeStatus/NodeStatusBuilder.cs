@@ -23,6 +23,8 @@ internal sealed class NodeStatusBuilder(KubeletOptions options, Machine machine,
 
     public DevicePluginRegistry? DevicePlugins { get; set; }
 
+    public bool IsOfThisBoot(Api.Models.Core.V1.NodeStatus? status) => status?.NodeInfo?.BootID == machine.BootId;
+
     public IReadOnlyDictionary<string, Quantity> Capacity() =>
         Resources(machine.MilliCpu, machine.MemoryBytes, DiskBytes()).Concat(HugePages?.Capacity ?? []).ToDictionary();
 

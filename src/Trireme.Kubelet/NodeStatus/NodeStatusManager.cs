@@ -86,7 +86,7 @@ internal sealed class NodeStatusManager(
     internal async Task<bool> ReportAsync(CancellationToken cancellationToken)
     {
         var node = await CurrentAsync(cancellationToken) ?? await RegisterAsync(cancellationToken);
-        if (node.IsReady() && !runtime.HasChecked)
+        if (node.IsReady() && !runtime.HasChecked && builder.IsOfThisBoot(node.Status))
         {
             // After a restart of the kubelet, a guess would take all pods of a healthy node out of their Services.
             return false;

@@ -45,7 +45,7 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
     /// <summary>What it can do in each way; null when it does not tell.</summary>
     public NodeFeatures? Features { get; private set; }
 
-    /// <summary>Whether the first check has ended. Until then, the problems below only say that nothing is known.</summary>
+    /// <summary>Whether the runtime has answered, or has been silent for longer than its restart explains.</summary>
     public bool HasChecked => _hasChecked;
 
     /// <summary>Why no container can run; null when they can.</summary>
@@ -86,7 +86,7 @@ internal sealed class RuntimeMonitor(ICri cri, TimeProvider time, ILogger<Runtim
                 return;
             }
 
-            _hasChecked = true;
+            _hasChecked |= !silent || time.GetElapsedTime(started) >= s_patience;
             if (before != (_runtimeProblem, _networkProblem))
             {
                 logger.LogInformation("Container runtime: {Runtime}; network: {Network}", _runtimeProblem ?? "ready", _networkProblem ?? "ready");
