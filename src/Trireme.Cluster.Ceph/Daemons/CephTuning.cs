@@ -20,6 +20,8 @@ internal static class CephTuning
         "mon_election_timeout=1.5",
         "mon_tick_interval=1",
         "mon_clock_drift_allowed=0.3",
+        // A skew counts as degraded, and would otherwise begin and end up to five minutes late.
+        "mon_timecheck_interval=30",
         "paxos_propose_interval=0.2",
         "osd_heartbeat_interval=1",
         "osd_heartbeat_grace=5",
