@@ -5,7 +5,7 @@ kind: ConfigMap
 metadata: {name: shop}
 data:
   shop.py: |
-    import http.server, json, select, socket, psycopg2
+    import http.server, json, select, socket, time, psycopg2
 
     class Shop(http.server.BaseHTTPRequestHandler):
         protocol_version = 'HTTP/1.1'
@@ -32,8 +32,9 @@ data:
                 except psycopg2.Error as error:
                     print(error, flush=True)
                     self.db = None
+                    time.sleep(0.2)
                     # Retries for customers who have left would pile up, and overload the database when it returns.
-                    if select.select([self.connection], [], [], 0.2)[0] and not self.connection.recv(1, socket.MSG_PEEK):
+                    if select.select([self.connection], [], [], 0)[0] and not self.connection.recv(1, socket.MSG_PEEK):
                         raise SystemExit
 
         def answer(self, value):

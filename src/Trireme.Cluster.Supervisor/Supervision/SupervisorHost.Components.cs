@@ -19,6 +19,8 @@ public sealed partial class SupervisorHost
         var watch = new ComponentWatch(_directory, ProbeOf, Record, _time)
         {
             BlocksOtherNodes = component => component == CephComponents.Monitor,
+
+            // Not gated: the gate waits for Ceph's health, which is unknown while these timers stall.
             FollowsWallClock = component => CephComponents.IsDaemon(component) || component == CephComponents.Agent,
             ReadNodeAsync = stop => client.Confirmed().GetAsync<Node>(null, _config.Name, stop),
         };

@@ -133,7 +133,8 @@ recovers() { mark && check_that "$1" eventually are_clients_served; }
 # settles MAX-GAP: ends a step. The gap is the longest time, in the guests' seconds, without a successful request.
 settles() {
   local client
-  check_that "the cluster is healthy" eventually is_healthy || return
+  check_that "the cluster is healthy" eventually is_healthy
+  ((failures == 0)) || return
   recovers "all clients are served"
   for client in api "${shops[@]}"; do
     check_that "$client has every acknowledged write" eventually has_kept_writes "$client"

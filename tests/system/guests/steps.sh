@@ -162,8 +162,9 @@ step_latency() {
 
 step_wireguard() {
   check_that "tunnels are turned on" apply_cluster "$binary" 'overlay: always'
-  check_that "the kernel's WireGuard carries traffic" eventually outputs '*[1-9]*'$'\n''*[1-9]*' \
-    guest "$victim" 'ip link show type wireguard | grep -q . && wg show all transfer | cut -f 3'
+  check_that "the kernel has a WireGuard device" eventually prints trireme-wg guest "$victim" ip link show type wireguard
+  check_that "other nodes reach the database through it" eventually prints trireme-wg \
+    guest $((victim % 3 + 1)) ip route get "$(k -n rbd get pod db-0 -o 'jsonpath={.status.podIP}')"
   recovers "the clients are served"
   cut_power "$victim"
   recovers "the clients are served without server-$victim"
@@ -184,7 +185,7 @@ set_clock() {
 
 step_clock_drift() {
   set_tick "$victim" 10500 || return
-  check_that "the skew is reported" eventually mentions 'clock' trireme storage status
+  check_that "the skew is reported" eventually mentions 'clocks differ' trireme storage status
   check_that "the clock gains five seconds" eventually is_ahead "$victim" 5
   recovers "the clients are served"
   set_tick "$victim" 10000 && set_clock "$victim" 0 && settles 30
