@@ -1,6 +1,4 @@
-using System.Globalization;
 using Microsoft.Extensions.Logging;
-using Trireme.Api.Documents;
 using Trireme.ApiServer.Requests;
 using Trireme.Primitives;
 using Trireme.Storage;
@@ -14,8 +12,10 @@ internal sealed class EventExpiry(
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromMinutes(1);
 
-    // The first says of nearly all that they stay.
-    private static readonly string[][] s_times = [["metadata", "creationTimestamp"], ["lastTimestamp"], ["eventTime"], ["series", "lastObservedTime"]];
+    // Age is measured on the monotonic clock, from when this server first saw a revision. Going by the Events' dates,
+    // one server with a wrong clock would delete them all.
+    private readonly Queue<(long Timestamp, long Revision)> _seen = [];
+    private long _expiredRevision;
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -47,13 +47,18 @@ internal sealed class EventExpiry(
     /// <summary>Deletes what has expired by now.</summary>
     internal async Task ExpireAsync(CancellationToken cancellationToken)
     {
-        var now = time.GetUtcNow();
-        await Batches.ForEachAsync(reader.List("", "events").Where(e => !IsRecent(e, now)), expired =>
+        var events = reader.List("", "events").ToList();
+        if (events.Count > 0)
+        {
+            _seen.Enqueue((time.GetTimestamp(), events.Max(e => e.ResourceVersion)));
+        }
+
+        while (_seen.TryPeek(out var oldest) && time.GetElapsedTime(oldest.Timestamp) >= options.EventTtl)
+        {
+            _expiredRevision = _seen.Dequeue().Revision;
+        }
+
+        await Batches.ForEachAsync(events.Where(e => e.ResourceVersion <= _expiredRevision), expired =>
             store.CommitAsync(Transaction.Delete($"{options.StoreRoot}events/{expired.Namespace}/{expired.Name}", new Revision(expired.ResourceVersion)), cancellationToken).AsTask());
     }
-
-    /// <summary>Whether any of an event's times is near enough. They are its client's word: one far ahead is no clock that goes wrong, and would keep the event for ever.</summary>
-    private bool IsRecent(CachedObject cached, DateTimeOffset now) => Array.Exists(s_times, path =>
-        DateTimeOffset.TryParse(ObjectScanner.GetString(cached.Json.Span, path), CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var at)
-        && (at - now).Duration() <= options.EventTtl);
 }
