@@ -61,10 +61,18 @@ internal sealed class PodGcController : Controller
     {
         var pods = _pods.Indexer.List();
         await Batches.ForEachAsync(TooManyEnded(pods), pod => TryAsync(pod, () => DeleteAsync(pod, "too many terminated pods", cancellationToken)));
+        await Batches.ForEachAsync(pods.Where(IsLeftByShutdown), pod => TryAsync(pod, () => DeleteAsync(pod, "its node shut down", cancellationToken)));
         var gone = await GoneNodesAsync(pods, cancellationToken);
         await Batches.ForEachAsync(
             pods.Where(p => p.Metadata.DeletionTimestamp is not null || gone.Contains(p.Spec?.NodeName ?? "")), pod => TryAsync(pod, () => CollectAsync(pod, gone, cancellationToken)));
     }
+
+    // A ReplicaSet replaces such a pod but never deletes it, so each reboot would leave more of them listed as failed.
+    // Jobs count theirs, and the other controllers delete them.
+    private static bool IsLeftByShutdown(Pod pod) =>
+        pod is { Status.Reason: "Terminated" or "NodeShutdown", Metadata.DeletionTimestamp: null }
+        && pod.IsTerminal()
+        && pod.Metadata.OwnerReferences?.Find(owner => owner.Controller == true)?.Kind is "ReplicaSet" or "ReplicationController";
 
     private static bool AwaitsKubelet(Pod pod) =>
         pod is { Metadata.DeletionTimestamp: not null, Spec.NodeName.Length: > 0 }

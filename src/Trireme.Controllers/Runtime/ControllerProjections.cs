@@ -33,7 +33,7 @@ internal static class ControllerProjections
               volumes[]{name persistentVolumeClaim{claimName} hostPath{path} ephemeral image{}}
             }
             status{
-              phase nominatedNodeName podIP podIPs startTime conditions resourceClaimStatuses extendedResourceClaimStatus
+              phase reason nominatedNodeName podIP podIPs startTime conditions resourceClaimStatuses extendedResourceClaimStatus
               containerStatuses[]{name restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
               initContainerStatuses[]{name restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
             }

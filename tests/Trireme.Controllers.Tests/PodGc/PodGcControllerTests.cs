@@ -23,6 +23,36 @@ public sealed class PodGcControllerTests
     }
 
     [Fact]
+    public async Task Replicas_that_a_shutdown_ended_are_removed_and_other_ended_pods_stay()
+    {
+        await using var harness = new ControllerHarness();
+        var controller = harness.Add(c => new PodGcController(c));
+        harness.Api.Seed(Objects.Node("n1"));
+        (string Name, string? Owner, string Phase, string Reason, bool Stays)[] pods =
+        [
+            ("killed", "ReplicaSet", "Failed", "Terminated", false),
+            ("stopped", "ReplicaSet", "Succeeded", "Terminated", false),
+            ("rejected", "ReplicaSet", "Failed", "NodeShutdown", false),
+            ("stopping", "ReplicaSet", "Running", "Terminated", true),
+            ("evicted", "ReplicaSet", "Failed", "Evicted", true),
+            ("job", "Job", "Failed", "Terminated", true),
+            ("bare", null, "Failed", "Terminated", true),
+        ];
+        foreach (var (name, owner, phase, reason, _) in pods)
+        {
+            var pod = Objects.Pod(name, node: "n1");
+            (pod.Status!.Phase, pod.Status.Reason) = (phase, reason);
+            pod.Metadata.OwnerReferences = owner is null ? null : [new OwnerReference { ApiVersion = "apps/v1", Kind = owner, Name = "owner", Uid = "owner", Controller = true }];
+            harness.Api.Seed(pod);
+        }
+
+        await harness.StartAsync();
+        await controller.CollectAsync(TestContext.Current.CancellationToken);
+
+        Assert.All(pods, pod => Assert.Equal(pod.Stays, harness.Api.Peek<Pod>(Objects.Ns, pod.Name) is not null));
+    }
+
+    [Fact]
     public async Task A_pod_that_cannot_be_removed_does_not_save_those_behind_it()
     {
         await using var harness = new ControllerHarness();
