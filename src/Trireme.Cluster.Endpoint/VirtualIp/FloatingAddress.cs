@@ -22,7 +22,9 @@ internal sealed class FloatingAddress(MachineConfig config, IApiClient client, T
     private static readonly TimeSpan s_takeoverTimeout = TimeSpan.FromSeconds(20);
 
     private volatile TaskCompletionSource _withdrawal = new();
-    private volatile bool _isAway;
+
+    // A reboot, a shutdown and a dead ingress can overlap.
+    private int _reasonsToStayAway;
     private long? _yieldedAt;
 
     public static TimeSpan ProgramTimeout { get; } = TimeSpan.FromMinutes(2);
@@ -36,12 +38,14 @@ internal sealed class FloatingAddress(MachineConfig config, IApiClient client, T
     /// <summary>Is told of each attempt to take the address, with its error.</summary>
     public Action<string?> Attempted { get; init; } = static _ => { };
 
+    private bool IsAway => Volatile.Read(ref _reasonsToStayAway) > 0;
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         while (true)
         {
             var withdrawal = _withdrawal = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            if (!_isAway)
+            if (!IsAway)
             {
                 await CampaignAsync(withdrawal, cancellationToken);
             }
@@ -60,7 +64,26 @@ internal sealed class FloatingAddress(MachineConfig config, IApiClient client, T
         }
         finally
         {
-            _isAway = false;
+            Interlocked.Decrement(ref _reasonsToStayAway);
+        }
+    }
+
+    /// <summary>Leaves the address to other servers whenever a condition holds, until cancelled.</summary>
+    public async Task YieldWhileAsync(Func<bool> shouldYield, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await UntilAsync(true);
+            await WithoutAddressAsync(() => UntilAsync(false), cancellationToken);
+        }
+
+        async Task UntilAsync(bool wanted)
+        {
+            while (shouldYield() != wanted)
+            {
+                await Polling.NextAsync(Polling.Tick, time, cancellationToken);
+                cancellationToken.ThrowIfCancellationRequested();
+            }
         }
     }
 
@@ -69,7 +92,7 @@ internal sealed class FloatingAddress(MachineConfig config, IApiClient client, T
     /// <param name="cancellationToken">Stops waiting.</param>
     public async Task LeaveAsync(TimeSpan moveTimeout, CancellationToken cancellationToken)
     {
-        _isAway = true;
+        Interlocked.Increment(ref _reasonsToStayAway);
         var (started, isHolder, isMoving) = (time.GetTimestamp(), false, false);
         while (time.GetElapsedTime(started) < s_takeoverTimeout + (isMoving ? moveTimeout : default))
         {
@@ -220,7 +243,7 @@ internal sealed class FloatingAddress(MachineConfig config, IApiClient client, T
             record =>
                 record with
                 {
-                    Holder = (error is null || staysOnFailure) && !_isAway ? config.AdvertiseAddress : null,
+                    Holder = (error is null || staysOnFailure) && !IsAway ? config.AdvertiseAddress : null,
                     Error = error is null ? null : $"virtualIPProgram failed on {config.Name}: {error}",
                 },
             cancellationToken

@@ -18,12 +18,15 @@ internal sealed class RoutedAddress(IPAddress address, BackendPool pool, TimePro
     /// <summary>For an address that no other server could take without the API.</summary>
     public bool StaysWithoutApi { get; init; }
 
+    /// <summary>Whether other servers should get the traffic although this one reaches the API.</summary>
+    public Func<bool> ShouldYield { get; init; } = static () => false;
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         string? said = null;
         while (true)
         {
-            var complaint = StaysWithoutApi || pool.HasReady ? LoopbackAddress.Renew(address, StaysWithoutApi ? FloatingLifetimeSeconds : LifetimeSeconds) : "no API server is ready";
+            var complaint = Renew();
             if (complaint is not null && complaint != said)
             {
                 logger.LogWarning("This machine is not advertising {Address}: {Reason}", address, complaint);
@@ -32,5 +35,20 @@ internal sealed class RoutedAddress(IPAddress address, BackendPool pool, TimePro
             said = complaint;
             await Polling.NextAsync(s_interval, time, cancellationToken);
         }
+    }
+
+    private string? Renew()
+    {
+        if (StaysWithoutApi)
+        {
+            return LoopbackAddress.Renew(address, FloatingLifetimeSeconds);
+        }
+
+        if (ShouldYield())
+        {
+            return "its ingress is down";
+        }
+
+        return pool.HasReady ? LoopbackAddress.Renew(address, LifetimeSeconds) : "no API server is ready";
     }
 }

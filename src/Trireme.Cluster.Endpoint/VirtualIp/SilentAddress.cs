@@ -35,7 +35,7 @@ internal sealed class SilentAddress(IPAddress address, IPAddress own, KernelMoni
         if (_held != true)
         {
             _held = true;
-            logger.LogWarning("No API server is ready: serving cached reads and node ports on {Address} without announcing it", address);
+            logger.LogWarning("This server may not hold {Address}: answering on it without announcing it, in case no other server does", address);
         }
     }
 

@@ -24,6 +24,9 @@ internal sealed class VirtualIpBeat(string path, BackendPool pool, SilentAddress
     // Until a new supervisor has heard of the API servers, what the last one said holds. It is believed for so long without a beat.
     private static readonly TimeSpan s_takeover = TimeSpan.FromSeconds(3);
 
+    /// <summary>Whether another server should hold the address although this one reaches the API.</summary>
+    public Func<bool> ShouldYield { get; init; } = static () => false;
+
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var wakeup = new Wakeup(time);
@@ -57,7 +60,7 @@ internal sealed class VirtualIpBeat(string path, BackendPool pool, SilentAddress
         await silent.RemoveAsync(cancellationToken);
         while (!cancellationToken.IsCancellationRequested)
         {
-            var ready = pool.IsAsGoodAsAny;
+            var ready = pool.IsAsGoodAsAny && !ShouldYield();
             if (ready || time.GetElapsedTime(start) >= s_takeover)
             {
                 Tell(ready);

@@ -161,7 +161,8 @@ internal sealed class SettingsHealth(MachineDirectory directory, TimeProvider ti
         return response.IsSuccessStatusCode ? null : $"/{path} returns {(int)response.StatusCode}";
     }
 
-    private static Task<string?> IngressAsync(CancellationToken stop) => GetAsync(Ports.IngressHealthz, "readyz", stop);
+    internal static Task<string?> IngressAsync(CancellationToken stop) =>
+        GetAsync(Ports.IngressHealthz, "readyz", stop);
 
     private static async Task<string?> ConnectAsync(EndPoint endpoint, CancellationToken cancellationToken)
     {

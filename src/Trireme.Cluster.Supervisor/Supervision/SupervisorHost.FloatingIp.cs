@@ -4,6 +4,7 @@ using Trireme.Client.Events;
 using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.VirtualIp;
+using Trireme.Component.Lifetime;
 using Trireme.Primitives.Processes;
 
 namespace Trireme.Cluster.Supervision;
@@ -13,20 +14,27 @@ public sealed partial class SupervisorHost
 {
     private volatile FloatingAddress? _floating;
 
-    private async Task FloatAsync(IPAddress address, IEventRecorder events, CancellationToken cancellationToken)
+    private async Task FloatAsync(
+        IPAddress address,
+        IngressOutage outage,
+        IEventRecorder events,
+        CancellationToken cancellationToken
+    )
     {
         using var client = CreateClient(ServerCertificates.Admin);
         var config = _config;
         try
         {
-            _floating = new FloatingAddress(config, client, _time, _logger)
+            var floating = _floating = new FloatingAddress(config, client, _time, _logger)
             {
                 MoveAsync = stop => RunVirtualIpProgramAsync(config.VirtualIPProgram!, address, stop),
                 IsReady = server =>
                     _pool.Backends.Any(b => b.Health == BackendHealth.Ready && b.Address.Address.Equals(server)),
                 Attempted = Record,
             };
-            await _floating.RunAsync(cancellationToken);
+            await Loops.RunTogetherAsync(cancellationToken, floating.RunAsync, stop =>
+                floating.YieldWhileAsync(() => outage.NeedsSlowMove, stop)
+            );
         }
         finally
         {

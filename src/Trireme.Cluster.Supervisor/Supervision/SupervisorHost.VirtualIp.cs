@@ -6,6 +6,7 @@ using Trireme.Cluster.Pki;
 using Trireme.Cluster.Settings;
 using Trireme.Cluster.VirtualIp;
 using Trireme.Component.Kernel;
+using Trireme.Primitives;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -200,28 +201,60 @@ public sealed partial class SupervisorHost
         var routed = _config.VirtualIPIsRouted;
         var arp = !routed && address.AddressFamily == AddressFamily.InterNetwork;
         var floats = _config.MovesVirtualIP;
+        var outage = new IngressOutage(address, _config.AdvertiseAddress, _pool, _time, _logger)
+        {
+            IsReadyAsync = async stop => !_config.Runs(BuiltIn.Ingress) || await IsIngressReadyAsync(stop),
+
+            // A provider routes the address here until another server has taken it.
+            IsAddressServedAsync = async stop => floats || await AddressCheck.IsServedAsync(address, stop),
+        };
         var loopback = new RoutedAddress(address, _pool, _time, _logger)
         {
             StaysWithoutApi = floats && !_config.SpeaksBgp,
+            ShouldYield = () => !floats && outage.NeedsMove,
         };
         return
         [
             new("routed virtual IP", routed, loopback.RunAsync),
             new("floating IP", floats, stop =>
-                WithEventsAsync((events, end) => FloatAsync(address, events, end), stop)
+                WithEventsAsync((events, end) => FloatAsync(address, outage, events, end), stop)
             ),
-            new("virtual IP heartbeat", !routed, stop => BeatAsync(address, stop)),
+            new("virtual IP heartbeat", !routed, stop => BeatAsync(address, outage, stop)),
+            new("ingress outage", true, stop => WatchIngressAsync(outage, stop)),
             new("virtual IP announcer", arp, stop => AnnounceAsync(address, stop)),
         ];
     }
 
-    private async Task BeatAsync(IPAddress address, CancellationToken cancellationToken)
+    private async Task WatchIngressAsync(IngressOutage outage, CancellationToken cancellationToken)
+    {
+        using var client = CreateClient(ServerCertificates.Admin);
+        await outage.RunAsync(client, cancellationToken);
+    }
+
+    private async Task<bool> IsIngressReadyAsync(CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(Polling.Tick, _time);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        try
+        {
+            return await SettingsHealth.IngressAsync(stop.Token) is null;
+        }
+        catch (Exception error) when (error is HttpRequestException || timeout.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+
+    private async Task BeatAsync(IPAddress address, IngressOutage outage, CancellationToken cancellationToken)
     {
         using var kernel = KernelMonitor.Open(_config.ReconcileNetwork, _logger);
         var silent = new SilentAddress(address, _config.AdvertiseAddress, kernel, _time, _logger);
         var keepalived = new KeepalivedConfig(_directory, _config);
         using var watchdog = new KeepalivedWatchdog(keepalived.PulsePath, ReloadKeepalived, _time, _logger);
-        var beat = new VirtualIpBeat(keepalived.BeatPath, _pool, silent, watchdog, () => _successor is not null, _time);
+        var beat = new VirtualIpBeat(keepalived.BeatPath, _pool, silent, watchdog, () => _successor is not null, _time)
+        {
+            ShouldYield = () => outage.NeedsMove,
+        };
         await beat.RunAsync(cancellationToken);
     }
 

@@ -83,6 +83,21 @@ public sealed class FloatingAddressTests : IAsyncDisposable
         _stop.Dispose();
     }
 
+    [Fact]
+    public async Task A_holder_that_must_yield_leaves_the_address_to_another_and_can_take_it_again()
+    {
+        var yields = new[] { false, false };
+        _running.Add(Start(1).YieldWhileAsync(() => Volatile.Read(ref yields[0]), _stop.Token));
+        await UntilAsync(() => Record is { Server: "s1", Holder: not null });
+        _running.Add(Start(2).YieldWhileAsync(() => Volatile.Read(ref yields[1]), _stop.Token));
+
+        yields[0] = true;
+        await UntilAsync(() => Record is { Server: "s2", Holder: not null });
+
+        (yields[0], yields[1]) = (false, true);
+        await UntilAsync(() => Record is { Server: "s1", Holder: not null });
+    }
+
     private FloatingAddress Start(int number, string? error = null)
     {
         var config = new MachineConfig { Name = $"s{number}", AdvertiseAddress = IPAddress.Parse($"10.9.0.{number}") };

@@ -64,6 +64,15 @@ step_short_pause() {
   check_that "one server has the virtual IP" eventually outputs '[123]' virtual_ip_holders
 }
 
+# Without an address pool, all ingress traffic reaches the holder of the virtual IP.
+step_ingress_crash() {
+  local holder
+  holder=$(virtual_ip_holders) &&
+    guest "$holder" 'systemd-run --unit crash sh -c "while sleep 0.5; do pkill -KILL -f \" [i]ngress --kubeconfig\"; done"' || return
+  mark 5 && check_that "the clients are served while the ingress keeps crashing" within $((45 * factor)) are_clients_served
+  guest "$holder" systemctl stop crash && settles 30
+}
+
 # Ceph evicts a CephFS client that has been silent for too long, and its mount then refuses all access.
 step_eviction() {
   local client ceph='ceph -c /var/lib/trireme/ceph/ceph.conf'
@@ -124,11 +133,12 @@ step_full_pool() {
   trireme storage unblock --for 0s && settles 90
 }
 
+# Ceph's statistics are read every 15 s, and a disk must then stay slow for up to 30 s before it is suspended.
 step_slow_disk() {
   guest "$victim" map-disk ceph reload delay 500 || return
   check_that "the slow disk is reported" eventually reports "$victim" StorageProblem 'Slow|OsdHung'
   recovers "the clients are served"
-  guest "$victim" map-disk ceph reload linear && settles 30
+  guest "$victim" map-disk ceph reload linear && settles 60
 }
 
 # From now on, every write to the disk fails.
