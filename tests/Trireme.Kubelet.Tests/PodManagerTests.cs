@@ -179,6 +179,20 @@ public sealed class PodManagerTests : IPodSyncer, IPodTraces, IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_pod_that_ended_while_the_API_was_down_is_reported_as_ended_after_a_restart()
+    {
+        var pod = Keep("stopped");
+        pod.Status = new PodStatus { Phase = PodPhase.Running };
+        _api.Seed(pod);
+        pod.Status = new PodStatus { Phase = PodPhase.Failed, Reason = "Terminated" };
+        _checkpoints.Save(pod);
+
+        await UntilAsync(() => _api.Peek<Pod>("default", "stopped")?.Status is { Phase: PodPhase.Failed, Reason: "Terminated" }, "the API knows");
+
+        Assert.DoesNotContain("stopped", _synced);
+    }
+
+    [Fact]
     public async Task Without_an_API_pods_start_from_the_checkpoints_but_for_those_that_must_not_run_twice()
     {
         _api.Seed(Keep("once", new() { [PodManager.StartWithoutApiAnnotation] = "false" }));
