@@ -17,7 +17,7 @@ fault-matrix      240 lab ceph-osd | Each hung, slow, failing or flapping part o
 fencing-seeds     180 lab | A fenced pod runs twice with a planted bug, and never in 50 seeds
 firewall           30 binary root mmdebstrap | Preflight's commands fix ufw, firewalld, iptables and NetworkManager
 gitops             60 lab curl git python3 openssl lego pebble argocd oauth2-proxy redis-server | From Git to HTTPS with no failed request
-guests            180 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | Three servers on separate kernels lose no write in 18 faults
+guests            180 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | Three servers on separate kernels lose no write in 20 faults
 guests-debian-13  180 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | The same on Debian 13, with its Ceph
 guests-upgrade     90 binary root amd64 dotnet git mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | The last release upgrades there, under mounted volumes
 import             20 binary root etcd jq kubectl helm kubeadm kube-apiserver kube-controller-manager | 'import' from Kubernetes

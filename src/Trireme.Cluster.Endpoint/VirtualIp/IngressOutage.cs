@@ -24,6 +24,7 @@ internal sealed class IngressOutage(
     ILogger logger
 )
 {
+    private static readonly ListOptions s_fronts = new() { LabelSelector = $"{WellKnownLabels.Ingress}=true" };
     private static readonly ListOptions s_replicas = new()
     {
         LabelSelector = "endpointslice.kubernetes.io/managed-by=ingress.trireme.dev",
@@ -37,9 +38,12 @@ internal sealed class IngressOutage(
 
     private const int ChecksPerVerification = 10;
 
-    private readonly ObjectWatch<EndpointSlice> _watch = new(null, s_replicas, time, logger);
+    private readonly ObjectWatch<Service> _watch = new(null, s_fronts, time, logger);
     private object? _seen;
     private List<IPAddress> _substitutes = [];
+
+    // Assumed at first, because an upgrade restarts the ingress right after the supervisor.
+    private bool _isIngressAtAddress = true;
 
     // It falls as slowly as it rises, so that an ingress which crashes soon after each start still counts.
     private volatile int _failedChecks;
@@ -66,12 +70,21 @@ internal sealed class IngressOutage(
 
     private async Task CheckAsync(IApiClient client, CancellationToken cancellationToken)
     {
-        await RefreshAsync(client, cancellationToken);
+        var isFailing = _isIngressAtAddress && !await IsReadyAsync(cancellationToken);
+        var failedChecks = Math.Clamp(_failedChecks + (isFailing ? 1 : -1), 0, ChecksBeforeSlowMove);
+
+        // A verdict needs a fresh read, because watches break when an API server restarts together with the ingress.
+        var current = _watch.Current;
+        var hasChanged = current is not null && current != _seen;
+        if (hasChanged || (isFailing && failedChecks >= ChecksBeforeMove))
+        {
+            _seen = await TryReadReplicasAsync(client, cancellationToken) ? current : null;
+        }
+
         var hasSubstitute = pool.Backends.Any(server =>
             server.Health == BackendHealth.Ready && _substitutes.Contains(server.Address.Address)
         );
-        var isDown = hasSubstitute && !await IsReadyAsync(cancellationToken);
-
+        var isDown = isFailing && hasSubstitute;
         var hadNeed = NeedsMove;
         _checksSinceMove = hadNeed ? _checksSinceMove + 1 : 0;
         var isVerificationDue = isDown && hadNeed && _checksSinceMove % ChecksPerVerification == 0;
@@ -81,8 +94,8 @@ internal sealed class IngressOutage(
             _wasAddressLost = true;
         }
 
-        _wasAddressLost &= isDown;
-        _failedChecks = Math.Clamp(_failedChecks + (isDown ? 1 : -1), 0, ChecksBeforeSlowMove);
+        _wasAddressLost &= isFailing;
+        _failedChecks = failedChecks;
         _isReplaceable = isDown && !_wasAddressLost;
         if (NeedsMove && !hadNeed)
         {
@@ -90,30 +103,32 @@ internal sealed class IngressOutage(
         }
     }
 
-    // The watch does not show changes of the Services, so a verdict against this server is checked again each time.
-    private async Task RefreshAsync(IApiClient client, CancellationToken cancellationToken)
+    private async Task<bool> TryReadReplicasAsync(IApiClient client, CancellationToken cancellationToken)
     {
-        var current = _watch.Current;
-        var hasChanged = current is not null && current != _seen;
-        if (!hasChanged && _substitutes.Count == 0)
-        {
-            return;
-        }
-
         try
         {
-            (_substitutes, _seen) = (await FindSubstitutesAsync(client, cancellationToken), current);
+            var services = await ReadReadyReplicasAsync(client, cancellationToken);
+            var served = services.FindAll(replicas => replicas.Count > 0);
+            var complete = served.FirstOrDefault()?.FindAll(server => served.TrueForAll(all => all.Contains(server)));
+            _substitutes = complete is null || complete.Contains(own) ? [] : complete;
+            _isIngressAtAddress = services.Count > 0;
+            return true;
         }
         catch (Exception error) when (ExpectedFailure.Is(error))
         {
-            (_substitutes, _seen) = ([], null);
+            _substitutes = [];
             logger.LogDebug("Failed to read the ingress replicas: {Error}", error.Message);
+            return false;
         }
     }
 
-    /// <summary>The servers that are ready for all Services at the virtual IP, unless this one is.</summary>
-    private async Task<List<IPAddress>> FindSubstitutesAsync(IApiClient client, CancellationToken cancellationToken)
+    /// <summary>For each Service of the ingress at the virtual IP, the servers that are ready.</summary>
+    private async Task<List<List<IPAddress>>> ReadReadyReplicasAsync(
+        IApiClient client,
+        CancellationToken cancellationToken
+    )
     {
+        var services = await client.ListAsync<Service>(null, s_fronts, cancellationToken);
         var slices = await client.ListAsync<EndpointSlice>(null, s_replicas, cancellationToken);
         var ready = (
             from slice in slices.Items
@@ -123,23 +138,12 @@ internal sealed class IngressOutage(
             where address is not null
             select (Service: ServiceOf(slice), Address: address)
         ).ToLookup(replica => replica.Service, replica => replica.Address);
-        if (ready.All(replicas => replicas.Contains(own)))
-        {
-            return [];
-        }
-
-        var fronts = new ListOptions { LabelSelector = $"{WellKnownLabels.Ingress}=true" };
-        var services = await client.ListAsync<Service>(null, fronts, cancellationToken);
-        var served = services
-            .Items.Where(service => service.BalancerAddresses().Contains(virtualIP))
-            .Select(service => ready[(service.Metadata.Namespace, service.Metadata.Name)])
-            .Where(replicas => replicas.Any())
-            .ToList();
-        var complete = served
-            .FirstOrDefault()
-            ?.Where(server => served.TrueForAll(all => all.Contains(server)))
-            .ToList();
-        return complete is null || complete.Contains(own) ? [] : complete;
+        return
+        [
+            .. from service in services.Items
+            where service.BalancerAddresses().Contains(virtualIP)
+            select ready[(service.Metadata.Namespace, service.Metadata.Name)].ToList(),
+        ];
     }
 
     private static (string? Namespace, string? Name) ServiceOf(EndpointSlice slice) =>

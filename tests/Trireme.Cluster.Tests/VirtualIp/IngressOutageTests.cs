@@ -70,6 +70,19 @@ public sealed class IngressOutageTests : IAsyncDisposable
         Assert.InRange(_checks - checks, 1, 20);
     }
 
+    [Fact]
+    public async Task A_replica_that_is_marked_late_does_not_restart_the_count()
+    {
+        SeedReplica(Own, isReady: true);
+        await UntilAsync(() => _checks >= 30);
+        Assert.False(_outage.NeedsMove);
+
+        var checks = _checks;
+        SeedReplica(Own, isReady: false);
+        await UntilAsync(() => _outage.NeedsSlowMove);
+        Assert.InRange(_checks - checks, 0, 20);
+    }
+
     [Theory]
     [InlineData("the replica is ready again")]
     [InlineData("the ingress answers, whatever its slice says")]
