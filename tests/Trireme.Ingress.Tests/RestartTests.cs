@@ -65,13 +65,15 @@ public sealed class RestartTests : IAsyncLifetime
     public async Task Access_restrictions_hold_without_the_API()
     {
         await File.WriteAllTextAsync(_folder["ports"], "kube-system/trireme-ingress/http-80 64996\n", Rig.Token);
-        await _rig.DeleteAsync("Ingress", "default", "i");
+
+        // The Ingress "i" stays, because a replica with nothing to serve forgets its ports.
         var replica = Start();
         var site = await Site.CreateAsync(_rig);
         var login = await _rig.ServiceAsync(site.Namespace, "login");
         await site.SecretAsync("users", ("auth", "ann:{PLAIN}pw"));
         await site.ApplyAsync("i", "/", "auth-type=basic", "auth-secret=users", $"auth-url=http://login.{site.Namespace}.svc");
         await site.ApplyAsync("office", "/office", "allowlist-source-range=192.0.2.0/24");
+        Assert.Equal(64996, site.Plain.Port);
         await replica.DisposeAsync();
 
         _rig.Api.Unreachable = true;
