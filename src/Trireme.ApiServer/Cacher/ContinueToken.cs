@@ -1,5 +1,6 @@
 using System.Buffers.Text;
 using System.Globalization;
+using System.Security.Cryptography;
 using System.Text.Json;
 using Trireme.Api.Documents;
 using Trireme.Storage;
@@ -7,20 +8,25 @@ using Trireme.Storage;
 namespace Trireme.ApiServer.Cacher;
 
 /// <summary>
-/// Where a limited list goes on: the form is that of Kubernetes, <c>{"v":"meta.k8s.io/v1","rv":N,"start":"KEY\u0000"}</c> in base64url, with the time in <c>"t"</c>.
+/// Where a limited list goes on: the form is that of Kubernetes, <c>{"v":"meta.k8s.io/v1","rv":N,"start":"KEY\u0000"}</c> in base64url, with its issuer in <c>"by"</c> and <c>"at"</c>.
 /// </summary>
 /// <param name="Revision">Revision of the first page; null goes on with the newest state, consistently no more.</param>
 /// <param name="Start">First key that may follow, relative to the resource's prefix.</param>
-/// <param name="MadeAt">When it was given out, in seconds since 1970; null when it does not say.</param>
-internal readonly record struct ContinueToken(Revision? Revision, string Start, long? MadeAt = null)
+/// <param name="MadeAt">When it was given out, in seconds of its issuer's monotonic clock; null when it does not say.</param>
+/// <param name="Issuer">Identifies the process that gave it out.</param>
+internal readonly record struct ContinueToken(Revision? Revision, string Start, long? MadeAt = null, long Issuer = 0)
 {
     private const string Version = "meta.k8s.io/v1";
 
     // Kubernetes' last five to ten minutes, and its conformance suite waits for that.
     private const long LifeSeconds = 8 * 60;
 
-    /// <summary>Whether it is too old to go on consistently, even if a server still knows that state.</summary>
-    public bool HasExpired(DateTimeOffset now) => MadeAt < now.ToUnixTimeSeconds() - LifeSeconds;
+    private static readonly long s_thisProcess = RandomNumberGenerator.GetInt32(1, int.MaxValue);
+
+    public static ContinueToken Issue(Revision revision, string start, TimeProvider time) => new(revision, start, SecondsOf(time), s_thisProcess);
+
+    /// <summary>Only the issuer knows a token's age, because wall clocks may differ. Other servers accept it while they have its state.</summary>
+    public bool HasExpired(TimeProvider time) => Issuer == s_thisProcess && MadeAt < SecondsOf(time) - LifeSeconds;
 
     public string Encode()
     {
@@ -33,7 +39,8 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start, 
             writer.WriteString("start"u8, Start);
             if (MadeAt is { } madeAt)
             {
-                writer.WriteNumber("t"u8, madeAt);
+                writer.WriteNumber("by"u8, Issuer);
+                writer.WriteNumber("at"u8, madeAt);
             }
 
             writer.WriteEndObject();
@@ -50,6 +57,7 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start, 
         string? start = null;
         var revision = 0L;
         long? madeAt = null;
+        var issuer = 0L;
         try
         {
             var reader = new Utf8JsonReader(Base64Url.DecodeFromChars(text.AsSpan().TrimEnd('=')));
@@ -73,7 +81,10 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start, 
                     case "start":
                         start = reader.GetString();
                         break;
-                    case "t":
+                    case "by":
+                        issuer = reader.GetInt64();
+                        break;
+                    case "at":
                         madeAt = reader.GetInt64();
                         break;
                     default:
@@ -96,9 +107,11 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start, 
             _ when start.Contains("..", StringComparison.Ordinal) || start.StartsWith('/') => "continue key is not valid: " + start,
             _ => "",
         };
-        token = new ContinueToken(revision < 0 ? null : new Revision(revision), start ?? "", madeAt);
+        token = new ContinueToken(revision < 0 ? null : new Revision(revision), start ?? "", madeAt, issuer);
         return error.Length == 0;
     }
+
+    private static long SecondsOf(TimeProvider time) => time.GetTimestamp() / time.TimestampFrequency;
 
     private static string Fault(string text)
     {

@@ -57,7 +57,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         }
 
         cache.Pin(revision, snapshot);
-        return new ContinueToken(revision, page.LastKey![cache.Resource.Prefix.Length..] + '\0', time.GetUtcNow().ToUnixTimeSeconds()).Encode();
+        return ContinueToken.Issue(revision, page.LastKey![cache.Resource.Prefix.Length..] + '\0', time).Encode();
     }
 
     private static IEnumerable<CacheEntry> Matching(ObjectRange range, ObjectFilter filter)
@@ -113,7 +113,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
             return (newest, newestRevision, start);
         }
 
-        if (token.HasExpired(time.GetUtcNow()))
+        if (token.HasExpired(time))
         {
             throw Expired(token);
         }

@@ -139,6 +139,17 @@ public sealed class ListTests
     }
 
     [Fact]
+    public async Task A_token_of_another_server_is_not_judged_by_the_clock_of_this_one()
+    {
+        await using var cache = new CacheHarness();
+        await cache.PutAsync("pod-1");
+        var token = ContinueToken.Issue(await cache.PutAsync("pod-2"), "default/pod-1\0", TimeProvider.System);
+        var foreign = token with { MadeAt = token.MadeAt - 3600, Issuer = token.Issuer + 1 };
+
+        Assert.Equal(["pod-2"], (await cache.ListAsync($"continue={foreign.Encode()}")).Item2.Names());
+    }
+
+    [Fact]
     public async Task Exact_gives_the_past_and_expired_history_is_410()
     {
         await using var cache = new CacheHarness();
