@@ -164,12 +164,18 @@ internal sealed partial class MembershipLeader
         return await SaveAsync(round, current, cancellationToken);
     }
 
-    // The time starts again when a node returns, so that its monitor can catch up.
+    private static string? DescribeHold(Round round) =>
+        round.Nodes.Find(n => n.LiveReport?.MonitorHold is not null) is { } held
+            ? $"The monitor of {held.Name} is stopped because {held.Report!.MonitorHold}. It starts once they agree"
+            : null;
+
+    // The time starts again when a node returns or a hold ends, so that its monitor can catch up.
     private List<string> FailedMonitors(Round round, CephMaps maps)
     {
         _downSince = maps
             .Monitors.Where(m => !maps.Quorum.Contains(m.Name))
-            .Select(m => (m.Name, StorageNode.Named(round.Nodes, m.Name).IsReady))
+            .Select(m => StorageNode.Named(round.Nodes, m.Name))
+            .Select(n => (n.Name, n.IsReady && n.Report?.MonitorHold is null))
             .ToDictionary(key => key, key => _downSince.GetValueOrDefault(key, time.GetTimestamp()));
         return
         [

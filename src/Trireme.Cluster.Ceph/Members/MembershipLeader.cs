@@ -133,7 +133,9 @@ internal sealed partial class MembershipLeader(
             return await SuspendAsync(osd, fault, cancellationToken) ?? waiting;
         }
 
-        return waiting ?? await RestartOutdatedAsync(round, maps, assignments, cancellationToken);
+        return waiting
+            ?? DescribeHold(round)
+            ?? await RestartOutdatedAsync(round, maps, assignments, cancellationToken);
     }
 
     /// <summary>The progress of a removal whose OSDs have left Ceph.</summary>

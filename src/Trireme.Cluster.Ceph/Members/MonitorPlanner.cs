@@ -65,8 +65,9 @@ internal static class MonitorPlanner
         bool IsLeaving(StorageNode node) =>
             removals.Any(node.IsTargetOf) && !(IsUp(node) && maps.Osds.Any(o => o.Host == node.Name));
 
+        // A held monitor would be held again, and until a spare takes its place it is the others' reserve.
         bool MustRejoin(StorageNode node) =>
-            node.CanRunDaemons
+            node is { CanRunDaemons: true, Report.MonitorHold: null }
             && (
                 failed.Contains(node.Name) || !maps.Monitors.Contains(new CephMonitor(node.Name, node.Report!.Address))
             );

@@ -337,6 +337,9 @@ internal sealed class NodeAgent(
             Fsid = NodeState.LoadCluster(_directory)?.Fsid,
             IsClient = File.Exists(_directory.ClientKeyring),
             Sequence = state.Sequence,
+            MonitorHold = File.Exists(_directory.MonitorHold)
+                ? await File.ReadAllTextAsync(_directory.MonitorHold, cancellationToken)
+                : null,
             Error = error,
         };
     }

@@ -37,6 +37,9 @@ public sealed record NodeReport(
     /// <summary>The number of the leader's last assignment that it has accepted.</summary>
     public long Sequence { get; init; }
 
+    /// <summary>Why its monitor is kept stopped, although it could join the quorum.</summary>
+    public string? MonitorHold { get; init; }
+
     /// <summary>Why the agent's last round failed.</summary>
     public string? Error { get; init; }
 

@@ -1,5 +1,6 @@
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Client;
+using Trireme.Cluster.Clocks;
 
 namespace Trireme.Cluster.StorageSetup;
 
@@ -14,8 +15,6 @@ internal sealed record ClockSkew(string Ahead, string Behind, TimeSpan Differenc
 /// <summary>Compares the nodes' clocks through the times that their kubelets write into their Leases.</summary>
 internal sealed class NodeClocks(IApiClient client, TimeProvider time)
 {
-    // A monitor that is over 1.4 s ahead finds the leader's lease expired before it is renewed.
-    private static readonly TimeSpan s_maxSkew = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(200);
 
     // Five renewals, of which at least one should be prompt even on a busy machine.
@@ -57,7 +56,7 @@ internal sealed class NodeClocks(IApiClient client, TimeProvider time)
     private static ClockSkew? SkewOf(Dictionary<string, TimeSpan> offsets) =>
         offsets.OrderBy(node => node.Value).ToList() is [var behind, .., var ahead]
         && ahead.Value - behind.Value is var skew
-        && skew > s_maxSkew
+        && skew > ClockHold.MaxSkew
             ? new(ahead.Key, behind.Key, skew)
             : null;
 

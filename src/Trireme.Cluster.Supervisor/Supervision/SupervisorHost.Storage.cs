@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Ceph.Mounts;
+using Trireme.Cluster.Clocks;
 using Trireme.Cluster.Daemons;
 using Trireme.Cluster.Members;
 using Trireme.Component.Mounts;
@@ -23,6 +24,7 @@ public sealed partial class SupervisorHost
     private readonly TaskCompletionSource _storageRequested = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile ComponentUnit[] _storageUnits = [];
     private volatile bool _nodeWantsStorageAgent;
+    private volatile bool _isMonitorHeld;
     private bool _isStorageFrozen;
 
     /// <summary>Uses the existing watch of the Node, so that a cluster without storage needs no other.</summary>
@@ -53,8 +55,13 @@ public sealed partial class SupervisorHost
 
         long? reserved = null;
         long? changedAt = null;
+
+        // Ceph reads the system's clock, which a lab's clock faults do not change.
+        using var clocks = new MonitorClockWatch(new(_directory), _config.Name, TimeProvider.System, _logger);
         while (true)
         {
+            await clocks.RoundAsync();
+            HoldMonitor(clocks.HoldCause);
             await SyncStorageAsync(cancellationToken);
             if (CephComponents.ReservedBytes(_directory) is var current && current != reserved)
             {
@@ -70,6 +77,21 @@ public sealed partial class SupervisorHost
         }
     }
 
+    private void HoldMonitor(string? cause)
+    {
+        if (cause is not null && !_isMonitorHeld)
+        {
+            _logger.LogWarning("Stopping Ceph's monitor, because {Cause}", cause);
+            RecordRepair("HoldMonitor", cause, "stopped until the clocks agree, or the others need it");
+        }
+        else if (cause is null && _isMonitorHeld)
+        {
+            _logger.LogInformation("Starting Ceph's monitor, because the clocks agree or the others need it");
+        }
+
+        _isMonitorHeld = cause is not null;
+    }
+
     private async Task SyncStorageAsync(CancellationToken cancellationToken)
     {
         await _storageSync.WaitAsync(cancellationToken);
@@ -83,6 +105,7 @@ public sealed partial class SupervisorHost
             var ceph = new CephDirectory(_directory);
             var specs = CephDaemon
                 .Enabled(ceph)
+                .FindAll(d => !(_isMonitorHeld && d.Type == CephDaemon.Monitor))
                 .ConvertAll(d => CephComponents.Spec(d, ceph, _config.AdvertiseAddress));
             if (_nodeWantsStorageAgent || specs.Count > 0 || File.Exists(ceph.Cluster))
             {

@@ -32,6 +32,26 @@ public sealed class PlanningTests
     }
 
     [Theory]
+    [InlineData("abc", "bc", "a1 b2 c3", null, null)]
+    [InlineData("abc", "bc", "a1 b2 c3 d1", "d", null)]
+    [InlineData("abcd", "bcd", "a1 b2 c3 d1", null, "a")]
+    public void A_held_monitor_gives_way_only_to_a_spare(
+        string members,
+        string quorum,
+        string nodes,
+        string? join,
+        string? remove
+    )
+    {
+        var all = Nodes(nodes);
+        all[0] = all[0] with { Report = all[0].Report! with { MonitorHold = "its clock" } };
+
+        var plan = MonitorPlanner.Plan(Maps(members, quorum), all, [], ["a"]);
+
+        Assert.Equal((join, remove), (plan.Join, plan.Remove));
+    }
+
+    [Theory]
     [InlineData("abc", "abc", "c", false, null)]
     [InlineData("abc", "abc", "c", true, "c")]
     [InlineData("abc", "ac", "c", true, null)]

@@ -45,6 +45,8 @@ internal sealed class TestMachine : IDaemonSupervisor, IDisposable
 
     public List<string> Restarts { get; init; } = [];
 
+    public bool IsMonitorHeld { get; set; }
+
     public NodeAgent? Agent { get; private set; }
 
     /// <summary>The monitors' port is fixed, so each machine has a loopback address of its own.</summary>
@@ -72,6 +74,7 @@ internal sealed class TestMachine : IDaemonSupervisor, IDisposable
     public async Task SyncAsync(CancellationToken cancellationToken)
     {
         var enabled = CephDaemon.Enabled(Ceph).FindAll(daemon => Types.Contains(daemon.Type));
+        enabled.RemoveAll(daemon => IsMonitorHeld && daemon.Type == CephDaemon.Monitor);
         _running.Keys.Where(d => !enabled.Contains(d) || _running[d].HasExited).ToList().ForEach(Kill);
         foreach (var daemon in enabled.Where(d => !_running.ContainsKey(d)))
         {

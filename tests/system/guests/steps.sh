@@ -195,7 +195,7 @@ set_clock() {
 
 step_clock_drift() {
   set_tick "$victim" 10500 || return
-  check_that "the skew is reported" eventually mentions 'clocks differ' trireme storage status
+  check_that "the skew is reported" eventually prints 'clocks differ|its clock was' trireme storage status
   check_that "the clock gains five seconds" eventually is_ahead "$victim" 5
   recovers "the clients are served"
   set_tick "$victim" 10000 && set_clock "$victim" 0 && settles 30
@@ -212,6 +212,8 @@ step_clock_jump() {
   for offset in 3600 -3600; do
     set_clock "$victim" $offset || return
     mark 60 && check_that "the clients are served a minute after a jump of $offset s" eventually are_clients_served
+    check_that "the monitor is stopped, and the status says why" eventually prints "server-$victim is stopped because its clock" \
+      trireme storage status
   done
   set_clock "$victim" 0 && settles 60
 }
