@@ -15,7 +15,10 @@ database_host() { k -n "${1:-rbd}" get pod db-0 -o 'jsonpath={.spec.nodeName}' |
 # cluster_file BINARY [SETTING...]: describes the guests with the release of that binary.
 cluster_file() {
   local number setting release=$work/release-$(sha256sum < "$1" | head -c 8)
-  [ -d "$release" ] || "$checkout/eng/release" --fast --program "${1%/*}" "$release" >&2 || return
+  # An earlier release is packaged by the checkout that built it.
+  local packager=${1%/artifacts/*}/eng/release
+  [ -x "$packager" ] || packager=$checkout/eng/release
+  [ -d "$release" ] || "$packager" --fast --program "${1%/*}" "$release" >&2 || return
   printf '%s\n' 'apiVersion: trireme.dev/v1alpha2' 'kind: Cluster' 'name: guests' "release: $release" 'storage: {enabled: true}'
   echo 'settings:'
   for setting in "virtualIP: $virtual_ip" "${@:2}"; do echo "  $setting"; done

@@ -207,9 +207,13 @@ is_ahead() {
   own=$(guest "$1" date +%s) && now=$(guest_time) && ((own - ${now%.*} >= $2))
 }
 
+# The other monitors judge its leases by their own clocks, so its clock matters most.
+leading_monitor() { guest 1 'ceph -c /var/lib/trireme/ceph/ceph.conf quorum_status' | jq -r .quorum_leader_name | grep -o '[123]$'; }
+
 step_clock_jump() {
   local offset
-  for offset in 3600 -3600; do
+  victim=$(leading_monitor) || return
+  for offset in -3600 3600; do
     set_clock "$victim" $offset || return
     mark 60 && check_that "the clients are served a minute after a jump of $offset s" eventually are_clients_served
     check_that "the monitor is stopped, and the status says why" eventually prints "server-$victim is stopped because its clock" \
@@ -219,6 +223,7 @@ step_clock_jump() {
 }
 
 step_clock_1970() {
+  victim=$(leading_monitor) || return
   cut_power "$victim" && power_on "$victim" systemd.clock_usec=86400000000 && await_boot "$victim" || return
   check_that "server-$victim starts in 1970" outputs 1970 guest "$victim" date +%Y
   mark 60 && check_that "the clients are served a minute later" eventually are_clients_served
