@@ -1,6 +1,5 @@
 using System.Buffers.Text;
 using System.Globalization;
-using System.Security.Cryptography;
 using System.Text.Json;
 using Trireme.Api.Documents;
 using Trireme.Storage;
@@ -13,7 +12,7 @@ namespace Trireme.ApiServer.Cacher;
 /// <param name="Revision">Revision of the first page; null goes on with the newest state, consistently no more.</param>
 /// <param name="Start">First key that may follow, relative to the resource's prefix.</param>
 /// <param name="MadeAt">When it was given out, in seconds of its issuer's monotonic clock; null when it does not say.</param>
-/// <param name="Issuer">Identifies the process that gave it out.</param>
+/// <param name="Issuer">A random number that the server which gave it out drew at its start.</param>
 internal readonly record struct ContinueToken(Revision? Revision, string Start, long? MadeAt = null, long Issuer = 0)
 {
     private const string Version = "meta.k8s.io/v1";
@@ -21,12 +20,10 @@ internal readonly record struct ContinueToken(Revision? Revision, string Start, 
     // Kubernetes' last five to ten minutes, and its conformance suite waits for that.
     private const long LifeSeconds = 8 * 60;
 
-    private static readonly long s_thisProcess = RandomNumberGenerator.GetInt32(1, int.MaxValue);
-
-    public static ContinueToken Issue(Revision revision, string start, TimeProvider time) => new(revision, start, SecondsOf(time), s_thisProcess);
+    public static ContinueToken Issue(Revision revision, string start, long server, TimeProvider time) => new(revision, start, SecondsOf(time), server);
 
     /// <summary>Only the issuer knows a token's age, because wall clocks may differ. Other servers accept it while they have its state.</summary>
-    public bool HasExpired(TimeProvider time) => Issuer == s_thisProcess && MadeAt < SecondsOf(time) - LifeSeconds;
+    public bool HasExpired(long server, TimeProvider time) => Issuer == server && MadeAt < SecondsOf(time) - LifeSeconds;
 
     public string Encode()
     {

@@ -10,7 +10,7 @@ namespace Trireme.ApiServer.Cacher;
 /// Answers lists by copying the cached bytes of the objects that match: nothing is parsed and nothing is allocated per object.
 /// Who wants Protobuf is left to <see cref="ProtobufShape"/>.
 /// </summary>
-internal sealed class ListHandler(CacheReads reads, TimeProvider time)
+internal sealed class ListHandler(CacheReads reads, TimeProvider time, long serverId)
 {
     public async Task HandleAsync(HttpContext http, WatchCache cache, RequestInfo info, TableWriter tables)
     {
@@ -57,7 +57,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
         }
 
         cache.Pin(revision, snapshot);
-        return ContinueToken.Issue(revision, page.LastKey![cache.Resource.Prefix.Length..] + '\0', time).Encode();
+        return ContinueToken.Issue(revision, page.LastKey![cache.Resource.Prefix.Length..] + '\0', serverId, time).Encode();
     }
 
     private static IEnumerable<CacheEntry> Matching(ObjectRange range, ObjectFilter filter)
@@ -113,7 +113,7 @@ internal sealed class ListHandler(CacheReads reads, TimeProvider time)
             return (newest, newestRevision, start);
         }
 
-        if (token.HasExpired(time))
+        if (token.HasExpired(serverId, time))
         {
             throw Expired(token);
         }

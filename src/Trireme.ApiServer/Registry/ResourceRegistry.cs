@@ -63,8 +63,9 @@ public sealed partial class ResourceRegistry : IResourceRegistry
         _consistentReads = new ConsistentReads(store, _reflector, time) { Patience = options.StorePatience };
         _reads = new CacheReads(_reflector, _consistentReads, time);
         _get = new GetHandler(_reads, time);
-        _list = new ListHandler(_reads, time);
-        _watch = new WatchHandler(_reads, time, new Random(random.Next()));
+        var serverId = random.Next();
+        _list = new ListHandler(_reads, time, serverId);
+        _watch = new WatchHandler(_reads, time, new Random(serverId));
         var names = new NameGenerator(random);
         var commits = new FencedCommits(store, () => _resources[("coordination.k8s.io", "v1", "leases")].Cache);
         var room = new NamespaceRoom(options.NamespaceBytesMax, () => _resources.Values.Select(r => r.Cache));

@@ -30,7 +30,7 @@ internal sealed class CacheHarness : IAsyncDisposable
         StoreReflector = new StoreReflector(Store, "/registry/", TimeProvider.System, NullLogger<StoreReflector>.Instance);
         Pods = StoreReflector.Add(new CachedResource(BuiltInResources.Get("v1", "Pod"), "/registry/"));
         var reads = new CacheReads(StoreReflector, new ConsistentReads(Store, StoreReflector, TimeProvider.System), TimeProvider.System);
-        _list = new ListHandler(reads, TimeProvider.System);
+        _list = new ListHandler(reads, TimeProvider.System, serverId: 1);
         _watch = new WatchHandler(reads, TimeProvider.System, new Random(1));
         _get = new GetHandler(reads, TimeProvider.System);
         _running = run ? StoreReflector.RunAsync(_stop.Token) : Task.CompletedTask;

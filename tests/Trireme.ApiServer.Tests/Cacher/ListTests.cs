@@ -143,8 +143,8 @@ public sealed class ListTests
     {
         await using var cache = new CacheHarness();
         await cache.PutAsync("pod-1");
-        var token = ContinueToken.Issue(await cache.PutAsync("pod-2"), "default/pod-1\0", TimeProvider.System);
-        var foreign = token with { MadeAt = token.MadeAt - 3600, Issuer = token.Issuer + 1 };
+        var token = ContinueToken.Issue(await cache.PutAsync("pod-2"), "default/pod-1\0", server: 2, TimeProvider.System);
+        var foreign = token with { MadeAt = token.MadeAt - 3600 };
 
         Assert.Equal(["pod-2"], (await cache.ListAsync($"continue={foreign.Encode()}")).Item2.Names());
     }
