@@ -27,6 +27,9 @@ public sealed partial class SupervisorHost
     private volatile bool _isMonitorHeld;
     private bool _isStorageFrozen;
 
+    /// <inheritdoc cref="SupervisorOptions.SystemClock"/>
+    public required TimeProvider SystemClock { private get; init; }
+
     /// <summary>Uses the existing watch of the Node, so that a cluster without storage needs no other.</summary>
     private RequiredObject NoticingStorage(RequiredObject node) =>
         node with
@@ -55,9 +58,7 @@ public sealed partial class SupervisorHost
 
         long? reserved = null;
         long? changedAt = null;
-
-        // Ceph reads the system's clock, which a lab's clock faults do not change.
-        using var clocks = new MonitorClockWatch(new(_directory), _config.Name, TimeProvider.System, _logger);
+        using var clocks = new MonitorClockWatch(new(_directory), _config.Name, SystemClock, _logger);
         while (true)
         {
             await clocks.RoundAsync();

@@ -15,7 +15,11 @@ namespace Trireme.Cluster.Supervision;
 
 /// <summary>What the supervisor needs to know.</summary>
 /// <param name="Directory">The machine's data directory; <c>config.yaml</c> in it says everything else.</param>
-public sealed record SupervisorOptions(MachineDirectory Directory);
+public sealed record SupervisorOptions(MachineDirectory Directory)
+{
+    /// <summary>The clock that Ceph reads, which a lab's clock faults do not change. By default it is the supervisor's.</summary>
+    public TimeProvider? SystemClock { get; init; }
+}
 
 /// <summary>
 /// The process of a machine that starts and restarts the others, holds the API balancer and runs the loops of <see cref="LoopTable"/>.
@@ -110,7 +114,7 @@ public sealed partial class SupervisorHost : IUpgradedSupervisor
             await KernelModules.LoadAsync(cancellationToken);
         }
 
-        var host = new SupervisorHost(directory, config, chosen, loggerFactory, time);
+        var host = new SupervisorHost(directory, config, chosen, loggerFactory, time) { SystemClock = options.SystemClock ?? time };
         await host.RunAsync(inherited, cancellationToken);
         return host._successor;
     }

@@ -24,7 +24,7 @@ internal static class SupervisorCommand
                 var ownPath = Environment.ProcessPath!;
                 var ownTime = File.GetLastWriteTimeUtc(ownPath);
                 StateMigration.Refresh(directory, logger);
-                successor = await SupervisorHost.RunAsync(new SupervisorOptions(directory), loggers, MachineClock.Time, cancellationToken);
+                successor = await SupervisorHost.RunAsync(new SupervisorOptions(directory) { SystemClock = TimeProvider.System }, loggers, MachineClock.Time, cancellationToken);
 
                 // An older binary may run next: after 'upgrade rollback', or because a package replaced this one.
                 var next = successor ?? ownPath;
