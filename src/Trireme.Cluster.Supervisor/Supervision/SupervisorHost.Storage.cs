@@ -59,11 +59,13 @@ public sealed partial class SupervisorHost
         long? reserved = null;
         long? changedAt = null;
         using var clocks = new MonitorClockWatch(new(_directory), _config.Name, SystemClock, _logger);
+        var keys = new ServiceKeyWatch(new(_directory), SystemClock, _logger);
         while (true)
         {
             await clocks.RoundAsync();
             HoldMonitor(clocks.HoldCause);
             await SyncStorageAsync(cancellationToken);
+            await keys.RoundAsync(cancellationToken);
             if (CephComponents.ReservedBytes(_directory) is var current && current != reserved)
             {
                 (reserved, changedAt) = (current, _time.GetTimestamp());

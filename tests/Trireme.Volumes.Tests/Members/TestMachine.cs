@@ -47,6 +47,8 @@ internal sealed class TestMachine : IDaemonSupervisor, IDisposable
 
     public bool IsMonitorHeld { get; set; }
 
+    public Func<CephDaemon, ComponentSpec, ComponentSpec> Adapt { get; set; } = (_, spec) => spec;
+
     public NodeAgent? Agent { get; private set; }
 
     /// <summary>The monitors' port is fixed, so each machine has a loopback address of its own.</summary>
@@ -78,7 +80,7 @@ internal sealed class TestMachine : IDaemonSupervisor, IDisposable
         _running.Keys.Where(d => !enabled.Contains(d) || _running[d].HasExited).ToList().ForEach(Kill);
         foreach (var daemon in enabled.Where(d => !_running.ContainsKey(d)))
         {
-            var spec = CephComponents.Spec(daemon, Ceph, Address) with { Nice = 0, OomScoreAdjust = 0 };
+            var spec = Adapt(daemon, CephComponents.Spec(daemon, Ceph, Address)) with { Nice = 0, OomScoreAdjust = 0 };
             _running[daemon] = ProcessLauncher.Start(
                 spec with
                 {
