@@ -1,9 +1,13 @@
+using System.IO.Compression;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Timeline;
+using Trireme.Cluster.Applications;
 using Trireme.Cluster.Apply;
+using Trireme.Cluster.Sections;
 using Trireme.Cluster.Settings;
 using Trireme.Cluster.Turns;
 using Trireme.TestKit;
@@ -12,12 +16,12 @@ using Trireme.Tests.Released;
 
 namespace Trireme.Cluster.Tests;
 
-/// <summary>The settings, rollouts and cluster files of released binaries are read without loss.</summary>
+/// <summary>The settings, rollouts, timelines and cluster files of released binaries are read without loss.</summary>
 public sealed class ReleasedRecordTests : IDisposable
 {
     private readonly TempDirectory _folder = new();
 
-    public static TheoryData<string> Releases() => ["0.3.0"];
+    public static TheoryData<string> Releases() => ["0.3.0", "0.4.0"];
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -91,6 +95,78 @@ public sealed class ReleasedRecordTests : IDisposable
         );
         Assert.Equal(hosts, cluster.Hosts.Select(DescribeHost));
         Assert.All(cluster.Hosts, host => Assert.Equal(_folder["ssh-config"], host.Ssh.ConfigFile));
+    }
+
+    [Theory]
+    [MemberData(nameof(ReleasedArchive.Since040), MemberType = typeof(ReleasedArchive))]
+    public void A_cluster_file_keeps_its_sections_and_applications(string release)
+    {
+        ReleasedArchive.Unpack(release, "cluster", _folder.Path);
+        string[] sections =
+        [
+            "dns.coredns/NodeHosts=192.0.2.11 server-1\n",
+            "dns.custom/corp.server=corp.example.org {\n  forward . 192.0.2.53\n}\n",
+            "failover.connectionDraining=false",
+            "failover.fastFailover=false",
+            "failover.rebalancing=false",
+            "failover.surgeDrains=false",
+            "loadBalancer.addresses=192.0.2.200-192.0.2.249",
+            "storage.allowLowMemory=true",
+            "storage.enabled=true",
+        ];
+        (string?, DiskSpec)[] disks =
+        [
+            ("server-1", new(null, 100L << 30, null)),
+            ("server-2", new(null, 50L << 30, "/srv/osd")),
+            ("worker-1", new("/dev/disk/by-id/example", 0, null)),
+        ];
+
+        var cluster = ClusterFileReader.Read(Text("cluster.yaml"), "cluster.yaml", _folder.Path);
+
+        Assert.True(cluster.ResetsRemovedKeys);
+        Assert.Equal(["notifyWebhook"], cluster.FromCluster);
+        Assert.Empty(sections.Except(cluster.Sections.Select(value => $"{value.Key}={value.Value}")));
+        Assert.Equal(
+            disks,
+            cluster
+                .Sections.Where(value => FileKey.HostOf(value.Key) is not null)
+                .Select(value => (FileKey.HostOf(value.Key), DiskSpec.Parse(value.Value)))
+        );
+        Assert.Equal(Text("release.pub").Trim(), Assert.Single(cluster.TrustedKeys).Pem.Trim());
+        var chart = Assert.IsType<ChartApplication>(cluster.Applications[0]);
+        Assert.Equal(
+            ("store", "kept", "store", "https://charts.example.org", "1.2.3", _folder["values.yaml"]),
+            (chart.Name, chart.Namespace, chart.Chart, chart.Repository, chart.Version, Assert.Single(chart.Values))
+        );
+        Assert.Equal(new ManifestApplication(_folder["objects.yaml"], "kept"), cluster.Applications[1]);
+    }
+
+    [Theory]
+    [MemberData(nameof(ReleasedArchive.Since040), MemberType = typeof(ReleasedArchive))]
+    public void A_timeline_keeps_every_entry_and_field(string release)
+    {
+        ReleasedArchive.Unpack(release, "machine", _folder.Path);
+        var (recorded, rewritten) = (
+            ModelJson.Read<ConfigMap>(Recorded("configmaps", TimelineRecord.Name)),
+            new ConfigMap()
+        );
+
+        var timeline = TimelineRecord.Of(recorded)!;
+        timeline.WriteTo(rewritten);
+
+        Assert.Contains(timeline.Entries, entry =>
+            entry is { Type: TimelineEntry.Outage, Subject.Namespace: "kept", Until: not null }
+        );
+        Assert.Contains(timeline.Entries, entry => entry is { Type: TimelineEntry.Change, Subject.Namespace: "kept" });
+        AssertKept(JsonOf(recorded), JsonOf(rewritten));
+
+        static string JsonOf(ConfigMap map)
+        {
+            using var reader = new StreamReader(
+                new GZipStream(new MemoryStream(map.BinaryData![TimelineRecord.Key]), CompressionMode.Decompress)
+            );
+            return reader.ReadToEnd();
+        }
     }
 
     public void Dispose() => _folder.Dispose();

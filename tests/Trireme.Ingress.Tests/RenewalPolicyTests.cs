@@ -1,11 +1,16 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using Trireme.Api.Documents;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Routes;
 using Trireme.Client;
 using Trireme.Ingress.Acme;
 using Trireme.Ingress.Planning;
 using Trireme.Ingress.Watching;
+using Trireme.TestKit;
+using Trireme.Tests.Released;
 
 namespace Trireme.Ingress.Tests;
 
@@ -91,6 +96,28 @@ public sealed class RenewalPolicyTests
     [InlineData("{\"a\": 1}")]
     public void A_damaged_log_stops_no_order(string json) =>
         Assert.True(OrderLog.Read(s_server, Encoding.UTF8.GetBytes(json)).NotBefore(["a.test"]) < s_start);
+
+    [Theory]
+    [MemberData(nameof(ReleasedArchive.Since040), MemberType = typeof(ReleasedArchive))]
+    public void A_released_certificate_is_renewed_only_when_due_and_its_order_still_counts(string release)
+    {
+        using var folder = new TempDirectory();
+        ReleasedArchive.Unpack(release, "machine", folder.Path);
+        var secrets = ApiNode.Parse(File.ReadAllText(folder["objects.json"]))["/api/v1/secrets"]!
+            .AsArray()!
+            .Objects.Select(secret => ModelJson.Read<Secret>(secret.ToUtf8()))
+            .ToDictionary(secret => secret.Metadata.Name!);
+        var (server, account) = (new Uri("https://127.0.0.1:14000/dir"), secrets[AcmeSecrets.Account].Data!);
+        var wanted = Want(secrets["store-tls"], "shop.example.org");
+
+        var log = OrderLog.Read(server, account["orders.json"]);
+
+        Assert.NotEmpty(account[AcmeSecrets.AccountKey]);
+        Assert.Equal("kept", log.HolderOf("shop.example.org"));
+        var ordered = log.Latest(wanted.Hosts)!.Time;
+        Assert.Null(RenewalPolicy.Decide(wanted, log, server, ordered.AddDays(1)).Hosts);
+        Assert.Equal(wanted.Hosts, RenewalPolicy.Decide(wanted, log, server, ordered.AddYears(5)).Hosts);
+    }
 
     private static WantedCertificate Want(Secret? secret, params string[] hosts)
     {

@@ -19,7 +19,7 @@ firewall           30 binary root mmdebstrap | Preflight's commands fix ufw, fir
 gitops             60 lab curl git python3 openssl lego pebble argocd oauth2-proxy redis-server | From Git to HTTPS with no failed request
 guests            180 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | Three servers on separate kernels lose no write in 20 faults
 guests-debian-13  180 binary root amd64 mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | The same on Debian 13, with its Ceph
-guests-upgrade     90 binary root amd64 dotnet git mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | The last release upgrades there, under mounted volumes
+guests-upgrade     90 binary root amd64 dotnet git mmdebstrap ssh curl jq python3 kubectl gcc make flex bison bc | Release 0.3.0 upgrades there, under mounted volumes
 import             20 binary root etcd jq kubectl helm kubeadm kube-apiserver kube-controller-manager | 'import' from Kubernetes
 incidents          30 lab python3 ceph-osd | The causes of public reports are repaired or reported within three minutes
 kernel-volumes     60 lab amd64 debian-12 busybox ceph-osd qemu-system-x86_64 | A guest's kernel mounts nfs, rbd and ceph
@@ -46,6 +46,7 @@ storage-lifecycle  90 lab busybox ceph-osd | A replicated volume loses no write 
 storage-planted    45 lab dotnet ceph-osd | storage-faults finds two writers when the blocklist is skipped
 upgrade            90 lab dotnet git curl | The last release upgrades and rolls back under traffic
 upgrade-older      90 lab dotnet git curl | The release before it does too
+upgrade-oldest     90 lab dotnet git curl | So does 0.2.0
 upgrade-storage    90 lab dotnet git curl ceph-osd | A cancelled upgrade continues and rolls back, with mounted replicated volumes
 vm                240 binary root amd64 qemu-system-x86_64 qemu-img mmdebstrap rpmbuild ssh ar curl jq busybox kubectl | The deb in QEMU
 watchdog           60 amd64 debian-12 dotnet busybox qemu-system-x86_64 | A watchdog resets its guest only when it is not fed
@@ -85,7 +86,8 @@ run_soak-volumes() { ./test volumes --soak; }
 run_starvation() { "$system/starvation" "$binary" "$lab"; }
 run_storage-faults() { bench/storage faults --binary "$binary"; }
 run_upgrade() { "$system/upgrade-test" --new "$binary"; }
-run_upgrade-older() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
+run_upgrade-older() { "$system/upgrade-test" --old e0803c72 --new "$binary"; }
+run_upgrade-oldest() { "$system/upgrade-test" --old b074c2c3 --new "$binary"; }
 run_upgrade-storage() { "$system/upgrade-test" --new "$binary" --workers 0 --storage cancel upgrade rollback; }
 run_watchdog() { download_kernel; "$system/watchdog-test" "$work"/linux-image-*.deb; }
 

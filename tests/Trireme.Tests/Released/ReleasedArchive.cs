@@ -6,6 +6,9 @@ namespace Trireme.Tests.Released;
 /// <summary>The archives that <c>eng/record-release</c> writes.</summary>
 internal static class ReleasedArchive
 {
+    /// <summary>The releases whose archives have a trash, a timeline, ACME state and backups of local volumes.</summary>
+    public static TheoryData<string> Since040() => ["0.4.0"];
+
     public static void Unpack(string release, string archive, string destination)
     {
         var path = Path.Combine(AppContext.BaseDirectory, "Released", release, $"{archive}.tar.gz");

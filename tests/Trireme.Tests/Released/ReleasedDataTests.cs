@@ -4,6 +4,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Documents;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Trash;
+using Trireme.ApiServer.Trash;
 using Trireme.Chaos.Histories;
 using Trireme.Client;
 using Trireme.Client.Configuration;
@@ -36,13 +38,11 @@ public sealed class ReleasedDataTests : IDisposable
 
     private MachineDirectory Machine => new(_folder["data"]);
 
-    // Certificates are judged at the time of the recording, so that they never expire.
-    private PkiDirectory Pki =>
-        new(
-            Machine.Pki,
-            new FixedTime(DateTimeOffset.Parse(File.ReadAllText(_folder["time"]), CultureInfo.InvariantCulture)),
-            NullLogger.Instance
-        );
+    // Certificates and the trash are judged at the time of the recording, so that they never expire.
+    private FixedTime RecordedTime =>
+        new(DateTimeOffset.Parse(File.ReadAllText(_folder["time"]), CultureInfo.InvariantCulture));
+
+    private PkiDirectory Pki => new(Machine.Pki, RecordedTime, NullLogger.Instance);
 
     [Theory]
     [MemberData(nameof(Releases))]
@@ -77,12 +77,7 @@ public sealed class ReleasedDataTests : IDisposable
     {
         Unpack(release, "machine");
         await using var etcd = await EtcdCluster.StartAsync();
-        var member = etcd.Members[0];
-        member.Kill();
-        Directory.Delete(member.DataDirectory, recursive: true);
-        Directory.CreateSymbolicLink(member.DataDirectory, Machine.Etcd);
-        member.Start();
-        await etcd.WaitUntilHealthyAsync();
+        await LoadAsync(etcd);
 
         await using var raw = new EtcdStore(new EtcdOptions { Endpoints = etcd.Endpoints }, TimeProvider.System);
         var options = new EncryptionOptions { Roots = new EncryptionKeyFile(Pki.PathOf(PkiDirectory.EncryptionKey)) };
@@ -209,6 +204,42 @@ public sealed class ReleasedDataTests : IDisposable
         Assert.Empty(recorded.Except(judged));
     }
 
+    [Theory]
+    [MemberData(nameof(ReleasedArchive.Since040), MemberType = typeof(ReleasedArchive))]
+    public async Task The_trash_holds_every_deleted_object_and_the_data_of_its_volume(string release)
+    {
+        Unpack(release, "machine");
+        await using var etcd = await EtcdCluster.StartAsync();
+        await LoadAsync(etcd);
+        await using var raw = new EtcdStore(new EtcdOptions { Endpoints = etcd.Endpoints }, TimeProvider.System);
+        var options = new EncryptionOptions { Roots = new EncryptionKeyFile(Pki.PathOf(PkiDirectory.EncryptionKey)) };
+        await using var store = EncryptingStore.Open(raw, options, TimeProvider.System, NullLoggerFactory.Instance);
+        var listed = ApiNode.Parse(File.ReadAllText(_folder["trash.json"]))["items"]!
+            .AsArray()!
+            .Objects.Select(TrashEntry.FromJson);
+
+        var entries = await new TrashStore(store, "/registry/", TimeSpan.FromDays(1), RecordedTime)
+            .ListAsync("", Cancellation)
+            .ToListAsync(Cancellation);
+
+        Assert.Equal(listed.Select(Describe).Order(), entries.Select(Describe).Order());
+        var secret = Assert.Single(entries, entry =>
+            entry.Document is { Kind: "Secret", Metadata.Namespace: "deleted" }
+        );
+        Assert.Equal(EncodedPassword, secret.Document.Root.Find("data", "password")!.AsString());
+        Assert.Equal(Single("Namespace").Metadata.Uid, secret.NamespaceUid);
+        var volumes = new KubeletPaths(Machine.Kubelet, Machine.PodLogs).LocalVolumes;
+        Assert.Equal(
+            "order 2\n",
+            File.ReadAllText(Path.Combine(volumes, Single("PersistentVolume").Metadata.Name!, "orders"))
+        );
+
+        ApiDocument Single(string kind) => Assert.Single(entries, entry => entry.Document.Kind == kind).Document;
+
+        static string Describe(TrashEntry entry) =>
+            $"{entry.Id} {entry.Revision} {entry.Deleted:O} {entry.User} {entry.Resource} {entry.Document.Metadata.Uid}";
+    }
+
     public void Dispose()
     {
         _server?.Kill(entireProcessTree: true);
@@ -235,6 +266,16 @@ public sealed class ReleasedDataTests : IDisposable
                 );
             }
         });
+    }
+
+    private async Task LoadAsync(EtcdCluster etcd)
+    {
+        var member = etcd.Members[0];
+        member.Kill();
+        Directory.Delete(member.DataDirectory, recursive: true);
+        Directory.CreateSymbolicLink(member.DataDirectory, Machine.Etcd);
+        member.Start();
+        await etcd.WaitUntilHealthyAsync();
     }
 
     private ApiObject RecordedLists()

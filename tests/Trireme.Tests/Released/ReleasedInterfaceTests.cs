@@ -11,7 +11,7 @@ public sealed class ReleasedInterfaceTests
 {
     private static readonly string[] s_current = [.. PublicInterface.Describe()];
 
-    public static TheoryData<string> Releases() => ["0.2.0", "0.3.0"];
+    public static TheoryData<string> Releases() => ["0.2.0", "0.3.0", "0.4.0"];
 
     [Theory]
     [MemberData(nameof(Releases))]

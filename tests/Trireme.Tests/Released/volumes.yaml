@@ -10,6 +10,11 @@ metadata: {name: files, labels: {app: store}}
 spec: {storageClassName: replicated, accessModes: [ReadWriteMany], resources: {requests: {storage: 16Mi}}}
 ---
 apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: local, labels: {app: store}}
+spec: {storageClassName: local, accessModes: [ReadWriteOnce], resources: {requests: {storage: 16Mi}}}
+---
+apiVersion: v1
 kind: Pod
 metadata: {name: writer}
 spec:
@@ -20,8 +25,10 @@ spec:
       volumeMounts:
         - {name: image, mountPath: /image}
         - {name: files, mountPath: /files}
+        - {name: local, mountPath: /local}
         - {name: busybox, mountPath: /busybox}
   volumes:
     - {name: image, persistentVolumeClaim: {claimName: image}}
     - {name: files, persistentVolumeClaim: {claimName: files}}
+    - {name: local, persistentVolumeClaim: {claimName: local}}
     - {name: busybox, hostPath: {path: BUSYBOX, type: File}}
