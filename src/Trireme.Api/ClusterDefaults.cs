@@ -23,6 +23,9 @@ public static class ClusterDefaults
     /// <summary>How long deleted objects and volumes are kept.</summary>
     public static readonly TimeSpan TrashRetention = TimeSpan.FromHours(24);
 
+    /// <summary>The lifetime that a pod's default token asks for. As in Kubernetes, the odd number marks it as one to extend.</summary>
+    public const int PodTokenSeconds = 3607;
+
     /// <summary>Where a recycler pod mounts the volume that it empties.</summary>
     public const string RecyclerMountPath = "/trireme-recycled-volume";
 

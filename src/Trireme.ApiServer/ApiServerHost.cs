@@ -130,7 +130,11 @@ public sealed class ApiServerHost
             _options.AuthenticationConfigFile, AuthenticationConfiguration.Schema, file => new(file, _options.ServiceAccountIssuers, _time), _time, Log<AuthenticationConfiguration>());
         List<ITokenAuthenticator> tokenKinds =
         [
-            new ServiceAccountTokenAuthenticator(keys, _options.ServiceAccountIssuers, audiences, _registry, _time),
+            new ServiceAccountTokenAuthenticator(keys, _options.ServiceAccountIssuers, audiences, _registry, _time)
+            {
+                StaleTokens = _metrics.Counter("serviceaccount_stale_tokens_total", "Verifications of pod tokens that should have been replaced.").With(),
+                ValidTokens = _metrics.Counter("serviceaccount_valid_tokens_total", "Verifications of pod tokens within their first hour.").With(),
+            },
             new ApiTokenAuthenticator(new BootstrapTokenAuthenticator(_registry, _time), audiences),
             new ApiTokenAuthenticator(new JwtAuthenticator(configured), audiences),
         ];
@@ -194,7 +198,10 @@ public sealed class ApiServerHost
             new ComponentStatuses(_registry, probe.Check, _time),
             new AccessReviews(authorizer, _time),
             new IdentityReviews(tokens, audiences, _time),
-            new TokenRequests(new TokenIssuer(keys, issuer, _time), audiences, _options.ServiceAccountMaxTokenExpiration, _registry, _time),
+            new TokenRequests(new TokenIssuer(keys, issuer, _time), audiences, _options.ServiceAccountMaxTokenExpiration, _registry, _time)
+            {
+                ExtendsPodTokens = _options.ServiceAccountExtendTokenExpiration,
+            },
             new DiscoveryHandler(() => _registry.Definitions, address, paths)
             {
                 Extensions = extensions.Versions,

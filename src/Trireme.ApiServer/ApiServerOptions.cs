@@ -64,6 +64,9 @@ public sealed record ApiServerOptions
     /// <summary>Longest life of a token that is asked for.</summary>
     public TimeSpan ServiceAccountMaxTokenExpiration { get; init; } = TimeSpan.FromDays(365);
 
+    /// <summary>Whether a pod's default token is accepted for a year, for programs that read it only once.</summary>
+    public bool ServiceAccountExtendTokenExpiration { get; init; } = true;
+
     /// <summary>Whether requests without credentials go on as <c>system:anonymous</c>.</summary>
     public bool AnonymousAuth { get; init; } = true;
 

@@ -13,9 +13,6 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
     private const string MountPath = "/var/run/secrets/kubernetes.io/serviceaccount";
     private const string VolumePrefix = "kube-api-access-";
 
-    /// <summary>A little over an hour: recognizable, as in Kubernetes, as a token that the server wished for.</summary>
-    private const int TokenSeconds = 3607;
-
     /// <summary>The default account is made by a controller shortly after its namespace: wait a second for it.</summary>
     private const int DefaultAccountAttempts = 10;
 
@@ -24,7 +21,7 @@ internal sealed class ServiceAccountAdmission(ResourceLookup lookup, NameGenerat
     private static readonly ApiNode s_projection = ApiNode.Parse(
         $$$"""
         {"sources":[
-        {"serviceAccountToken":{"expirationSeconds":{{{TokenSeconds}}},"path":"token"}},
+        {"serviceAccountToken":{"expirationSeconds":{{{ClusterDefaults.PodTokenSeconds}}},"path":"token"}},
         {"configMap":{"name":"kube-root-ca.crt","items":[{"key":"ca.crt","path":"ca.crt"}]}},
         {"downwardAPI":{"items":[{"path":"namespace","fieldRef":{"apiVersion":"v1","fieldPath":"metadata.namespace"}}]}}
         ],"defaultMode":420}

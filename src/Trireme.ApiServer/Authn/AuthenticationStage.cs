@@ -19,6 +19,11 @@ internal sealed class AuthenticationStage(IReadOnlyList<IAuthenticator> authenti
             if (result.User is { } user)
             {
                 context.User = user;
+                if (result.StaleToken is { } stale)
+                {
+                    context.Annotate("authentication.k8s.io/stale-token", stale);
+                }
+
                 BearerCredentials.Remove(http.Request);
                 await next(http, context);
                 return;

@@ -28,6 +28,9 @@ public readonly record struct AuthenticationResult(UserInfo? User, string? Failu
     /// <summary>No credentials that this authenticator knows.</summary>
     public static AuthenticationResult NoOpinion => default;
 
+    /// <summary>For the audit log, if a pod still uses a token that the kubelet has replaced.</summary>
+    public string? StaleToken { get; init; }
+
     public static AuthenticationResult Failed(string why) => new(null, why);
 
     public static AuthenticationResult Success(UserInfo user, IReadOnlyList<string>? audiences = null) => new(user, null, audiences);

@@ -4,6 +4,7 @@ using Microsoft.IdentityModel.Tokens;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.ApiServer.Requests;
+using Trireme.Component.Metrics;
 
 namespace Trireme.ApiServer.Authn;
 
@@ -21,6 +22,12 @@ public sealed class ServiceAccountTokenAuthenticator(
     private static readonly TimeSpan s_deletionLeeway = TimeSpan.FromSeconds(60);
 
     private readonly JsonWebTokenHandler _handler = new() { MapInboundClaims = false };
+
+    /// <summary>Counts verifications of extended tokens that their holders should have replaced.</summary>
+    public Counter? StaleTokens { get; init; }
+
+    /// <summary>Counts verifications of the other extended tokens.</summary>
+    public Counter? ValidTokens { get; init; }
 
     public async ValueTask<AuthenticationResult> AuthenticateAsync(string token, IReadOnlyList<string> audiences, CancellationToken cancellationToken)
     {
@@ -53,7 +60,20 @@ public sealed class ServiceAccountTokenAuthenticator(
             return AuthenticationResult.Failed(why);
         }
 
-        return AuthenticationResult.Success(UserOf(bound, jwt.Id), [.. wanted.Where(a => jwt.Audiences.Contains(a))]);
+        return AuthenticationResult.Success(UserOf(bound, jwt.Id), [.. wanted.Where(a => jwt.Audiences.Contains(a))]) with { StaleToken = CheckAge(bound, jwt.Subject) };
+    }
+
+    private string? CheckAge(BoundClaims bound, string subject)
+    {
+        if (bound.WarnAfter is not { } warnAfter)
+        {
+            return null;
+        }
+
+        // Log queries that were written for Kubernetes parse this text.
+        var overdue = time.GetUtcNow().ToUnixTimeSeconds() - warnAfter;
+        (overdue > 0 ? StaleTokens : ValidTokens)?.Increment();
+        return overdue > 0 ? $"subject: {subject}, seconds after warning threshold: {overdue}" : null;
     }
 
     /// <summary>Looks at the issuer without verifying anything, so that other kinds of token come to their authenticators.</summary>
@@ -128,6 +148,9 @@ public sealed class ServiceAccountTokenAuthenticator(
 /// <summary>The claim <c>kubernetes.io</c>: whose token it is and what it is bound to.</summary>
 internal sealed record BoundClaims(string Namespace, BoundObject Account, BoundObject? Pod, BoundObject? Secret, BoundObject? Node)
 {
+    /// <summary>When an extended token should have been replaced, as Unix time.</summary>
+    public long? WarnAfter { get; init; }
+
     /// <summary>Reads the claim; null when it names no account.</summary>
     public static BoundClaims? Read(JsonElement claims)
     {
@@ -138,7 +161,10 @@ internal sealed record BoundClaims(string Namespace, BoundObject Account, BoundO
             return null;
         }
 
-        return new BoundClaims(ns.GetString()!, account, Reference(claims, "pod"), Reference(claims, "secret"), Reference(claims, "node"));
+        return new BoundClaims(ns.GetString()!, account, Reference(claims, "pod"), Reference(claims, "secret"), Reference(claims, "node"))
+        {
+            WarnAfter = claims.TryGetProperty("warnafter", out var after) && after.ValueKind == JsonValueKind.Number && after.TryGetInt64(out var seconds) ? seconds : null,
+        };
     }
 
     /// <summary>Writes the claim.</summary>
@@ -150,6 +176,11 @@ internal sealed record BoundClaims(string Namespace, BoundObject Account, BoundO
         Write(json, "pod", Pod);
         Write(json, "secret", Secret);
         Write(json, "serviceaccount", Account);
+        if (WarnAfter is { } warnAfter)
+        {
+            json.WriteNumber("warnafter"u8, warnAfter);
+        }
+
         json.WriteEndObject();
     }
 

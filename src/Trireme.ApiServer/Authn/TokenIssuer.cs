@@ -13,8 +13,8 @@ internal sealed class TokenIssuer(ServiceAccountKeys keys, string issuer, TimePr
     /// <summary>Whether this server can issue tokens.</summary>
     public bool CanIssue => keys.Signing is not null;
 
-    /// <summary>A new token and when it ends.</summary>
-    public (string Token, DateTimeOffset Expires) Issue(BoundClaims claims, IReadOnlyList<string> audiences, TimeSpan lifetime)
+    /// <summary>A new token and when its holder must have replaced it. With <paramref name="extendedLifetime"/> it is accepted for longer.</summary>
+    public (string Token, DateTimeOffset Expires) Issue(BoundClaims claims, IReadOnlyList<string> audiences, TimeSpan lifetime, TimeSpan? extendedLifetime = null)
     {
         var now = DateTimeOffset.FromUnixTimeSeconds(time.GetUtcNow().ToUnixTimeSeconds());
         var expires = now + lifetime;
@@ -29,11 +29,11 @@ internal sealed class TokenIssuer(ServiceAccountKeys keys, string issuer, TimePr
             }
 
             json.WriteEndArray();
-            json.WriteNumber("exp"u8, expires.ToUnixTimeSeconds());
+            json.WriteNumber("exp"u8, (now + (extendedLifetime ?? lifetime)).ToUnixTimeSeconds());
             json.WriteNumber("iat"u8, now.ToUnixTimeSeconds());
             json.WriteString("iss"u8, issuer);
             json.WriteString("jti"u8, Guid.CreateVersion7(now).ToString());
-            claims.Write(json);
+            (claims with { WarnAfter = extendedLifetime is null ? null : expires.ToUnixTimeSeconds() }).Write(json);
             json.WriteNumber("nbf"u8, now.ToUnixTimeSeconds());
             json.WriteString("sub"u8, new ServiceAccountName(claims.Namespace, claims.Account.Name).ToString());
             json.WriteEndObject();

@@ -7,6 +7,7 @@ using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Schema;
 using Trireme.Api.Validation;
 using Trireme.ApiServer.Requests;
+using Trireme.Component.Certificates;
 using UserInfo = Trireme.ApiServer.Requests.UserInfo;
 
 namespace Trireme.ApiServer.Authn;
@@ -18,7 +19,12 @@ internal sealed class TokenRequests(TokenIssuer issuer, IReadOnlyList<string> ap
     private const long MinSeconds = 10 * 60;
     private const long MaxSeconds = 1L << 32;
 
+    private static readonly TimeSpan s_extendedLifetime = TimeSpan.FromDays(365);
+
     private readonly NodeAudiences _audiences = new(reader);
+
+    /// <inheritdoc cref="ApiServerOptions.ServiceAccountExtendTokenExpiration"/>
+    public bool ExtendsPodTokens { get; init; } = true;
 
     /// <summary>Answers a TokenRequest.</summary>
     public async Task HandleAsync(HttpContext http, RequestInfo info, UserInfo user)
@@ -62,8 +68,12 @@ internal sealed class TokenRequests(TokenIssuer issuer, IReadOnlyList<string> ap
             await _audiences.DemandAsync(http, info, user, claims.Pod!.Name, asked);
         }
 
-        var lifetime = TimeSpan.FromSeconds(Math.Min(seconds, longest.TotalSeconds));
-        var (token, expires) = issuer.Issue(claims, spec.Audiences, lifetime);
+        // The token of a token Secret is copied to other systems, and in Kubernetes it lasts as long as the Secret.
+        var fillsSecret = claims.Secret is not null && user.Name == ClusterIdentities.ControllerManager;
+        spec.ExpirationSeconds = seconds = fillsSecret ? seconds : Math.Min(seconds, (long)longest.TotalSeconds);
+        var isPodDefault = claims.Pod is not null && seconds == ClusterDefaults.PodTokenSeconds && spec.Audiences.All(apiAudiences.Contains);
+        TimeSpan? extended = ExtendsPodTokens && isPodDefault ? TimeSpan.FromTicks(Math.Min(s_extendedLifetime.Ticks, longest.Ticks)) : null;
+        var (token, expires) = issuer.Issue(claims, spec.Audiences, TimeSpan.FromSeconds(seconds), extended);
         request.Kind = "TokenRequest";
         request.ApiVersion = "authentication.k8s.io/v1";
         request.Metadata = new ObjectMeta { Name = info.Name, Namespace = info.Namespace, Uid = account.Metadata.Uid, CreationTimestamp = time.GetUtcNow() };

@@ -14,8 +14,8 @@ namespace Trireme.Controllers.ServiceAccounts;
 
 /// <summary>Fills Secrets of type <c>kubernetes.io/service-account-token</c> with a token of the account that they name, and removes those whose account is gone.</summary>
 /// <remarks>
-/// The token is one that the API server issues, bound to the Secret: it ends with it. Unlike upstream's it also ends by time (the API server's longest life
-/// of a token), and is made anew in its place before that; who reads the Secret again now and then does not notice.
+/// The token is one that the API server issues, bound to the Secret: it ends with it. API servers up to 0.4.0 limited it to a year,
+/// so one that nears its end is replaced.
 /// </remarks>
 internal sealed class ServiceAccountTokenController : Controller
 {

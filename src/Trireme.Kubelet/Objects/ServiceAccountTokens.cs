@@ -68,7 +68,9 @@ internal sealed class ServiceAccountTokens(
             };
             var answer = await client.CreateSubresourceAsync<TokenRequest, TokenRequest>(
                 ServiceAccount.Resource, pod.Namespace(), account, "token", request, cancellationToken);
-            answer.Spec = request.Spec;
+
+            // The API server may have shortened the lifetime.
+            answer.Spec = answer.Spec?.ExpirationSeconds is null ? request.Spec : answer.Spec;
             lock (_lock)
             {
                 _tokens[(pod.Uid(), key)] = answer;

@@ -76,6 +76,12 @@ internal static class ApiServerCommand
     private static readonly Option<TimeSpan> s_maxTokenExpiration = ComponentFlags.Duration(
         "--service-account-max-token-expiration", TimeSpan.FromDays(365), "Maximum token lifetime");
 
+    private static readonly Option<bool> s_extendTokens = new("--service-account-extend-token-expiration")
+    {
+        Description = "Accept a pod's default token for a year instead of an hour",
+        DefaultValueFactory = _ => true,
+    };
+
     private static readonly Option<string> s_serviceRange = new("--service-cluster-ip-range") { Description = "Service CIDR", DefaultValueFactory = _ => ClusterDefaults.ServiceRange };
 
     private static readonly Option<string> s_nodePortRange = new("--service-node-port-range") { Description = "Range of node ports", DefaultValueFactory = _ => "30000-32767" };
@@ -156,7 +162,7 @@ internal static class ApiServerCommand
         {
             s_store, s_dataDirectory, s_etcdServers, s_etcdFollowMembers, s_etcdCaFile, s_etcdCertFile, s_etcdKeyFile, s_etcdBytes, s_encryptionKey,
             s_encryptionConfig, s_advertiseAddress, s_bindAddresses, s_securePort, s_tlsCertFile, s_tlsKeyFile,
-            s_clientCaFile, s_tokenAuthFile, s_anonymousAuth, s_serviceAccountKeyFiles, s_signingKeyFile, s_issuers, s_audiences, s_maxTokenExpiration, s_serviceRange,
+            s_clientCaFile, s_tokenAuthFile, s_anonymousAuth, s_serviceAccountKeyFiles, s_signingKeyFile, s_issuers, s_audiences, s_maxTokenExpiration, s_extendTokens, s_serviceRange,
             s_nodePortRange, s_admissionPlugins, s_namespaceBytes, s_kubeletCert, s_kubeletKey, s_kubeletCa, s_kubeletAddressTypes, s_requestHeaderCa, s_requestHeaderNames, s_requestHeaderUsers,
             s_requestHeaderGroups, s_requestHeaderExtra, s_proxyCert, s_proxyKey, s_shutdownDelay, s_eventTtl, s_trashRetention, s_podSecurity, s_goawayChance, s_runtimeConfig, s_featureGates,
             s_maxReads, s_maxWrites, s_authenticationConfig, s_auditPolicy, s_auditLogPath, s_auditLogMaxSize, s_auditLogMaxBackup, s_tracingConfig, s_verbosity,
@@ -248,6 +254,7 @@ internal static class ApiServerCommand
             ServiceAccountIssuers = issuers.Length > 0 ? issuers : defaults.ServiceAccountIssuers,
             ApiAudiences = result.GetValue(s_audiences)!,
             ServiceAccountMaxTokenExpiration = result.GetValue(s_maxTokenExpiration),
+            ServiceAccountExtendTokenExpiration = result.GetValue(s_extendTokens),
             ServiceClusterIPRange = result.GetValue(s_serviceRange)!,
             ServiceNodePortRange = result.GetValue(s_nodePortRange)!,
             RuntimeConfig = result.GetValue(s_runtimeConfig)!,
