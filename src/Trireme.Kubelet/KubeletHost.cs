@@ -269,6 +269,8 @@ public static class KubeletHost
             loggers.CreateLogger<NodeShutdown>());
         var shutdownWatch = new ShutdownWatch(options.SystemBus, options.LogindConfiguration, shutdown, time, loggers.CreateLogger<ShutdownWatch>());
         admission.Hindrance = pod => shutdown.Refusal ?? eviction.Refuse(pod);
+        syncer.Drain.IsUrgent = pod => shutdown.Refusal is not null || pods.Find(pod.Uid()) is null;
+        ownRuntime?.Starts.FindPod = pods.Find;
 
         IReadOnlyList<Api.Models.Core.V1.Pod> Running() => [.. pods.Pods.Where(p => workers.StateOf(p.Uid()) == PodWorkState.Syncing)];
 

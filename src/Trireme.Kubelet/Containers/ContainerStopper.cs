@@ -53,7 +53,9 @@ internal sealed class ContainerStopper(ICri cri, LifecycleHooks hooks, IEventRec
         }
 
         await turn.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        var left = waited ? grace - time.GetElapsedTime(began) : grace;
+
+        // The runtime counts whole seconds, and a fraction must not cost the container one.
+        var left = waited ? grace - TimeSpan.FromSeconds(Math.Floor(time.GetElapsedTime(began).TotalSeconds)) : grace;
         await cri.StopContainerAsync(running.Id, !waited || left > s_minimumGrace ? left : s_minimumGrace, cancellationToken);
     }
 

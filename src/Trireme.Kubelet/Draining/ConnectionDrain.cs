@@ -20,12 +20,15 @@ internal sealed class ConnectionDrain(
     TimeProvider time
 )
 {
-    // The rest of the grace period is the application's.
+    // The wait comes on top of the grace period. Whoever chooses a short one wants the pod gone soon.
     private const int ShareOfGrace = 3;
 
     private static readonly TimeSpan s_maxWait = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_quiet = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_pollInterval = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>Whether a pod has no time to spare, which also ends a wait that has begun.</summary>
+    public Func<Pod, bool> IsUrgent { get; set; } = _ => false;
 
     /// <returns>How long it has waited.</returns>
     public async Task<TimeSpan> WaitAsync(Pod pod, TimeSpan grace, CancellationToken cancellationToken)
@@ -43,7 +46,7 @@ internal sealed class ConnectionDrain(
         {
             if (await LeaveServicesAsync(pod, stop.Token))
             {
-                await WaitUntilQuietAsync(pod.Spec!.HostNetwork == true ? null : trafficOf(pod), stop.Token);
+                await WaitUntilQuietAsync(pod, pod.Spec!.HostNetwork == true ? null : trafficOf(pod), stop.Token);
             }
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -53,6 +56,12 @@ internal sealed class ConnectionDrain(
 
         return TimeSpan.FromTicks(Math.Min(time.GetElapsedTime(start).Ticks, limit.Ticks));
     }
+
+    // On an evacuated node, volumes are fenced soon after the deletionTimestamp. Saving data comes first.
+    private static bool IsLosingVolumes(Pod pod) =>
+        pod.Spec?.Volumes?.Exists(volume => volume.PersistentVolumeClaim is not null || volume.Ephemeral is not null)
+            == true
+        && pod.Condition("DisruptionTarget") is { Status: "True", Reason: "NodeUnhealthy" or "DeletionByTaintManager" };
 
     private bool IsWanted(Pod pod)
     {
@@ -64,6 +73,7 @@ internal sealed class ConnectionDrain(
         var home = namespaceOf(pod.Metadata.Namespace!);
         var optsOut = (ChoiceOf(pod.Metadata) ?? ChoiceOf(home)) == "false";
         return !optsOut
+            && !IsLosingVolumes(pod)
             && home?.DeletionTimestamp is null
             && FailoverSwitch.ConnectionDraining.IsOn(namespaceOf(FailoverSwitches.NamespaceName));
 
@@ -84,7 +94,7 @@ internal sealed class ConnectionDrain(
     /// <returns>Whether it had traffic that other pods take over. The last pod of a Service would wait in vain.</returns>
     private async Task<bool> LeaveServicesAsync(Pod pod, CancellationToken cancellationToken)
     {
-        while (ServicesOf(pod) is [_, ..] services)
+        while (!IsUrgent(pod) && ServicesOf(pod) is [_, ..] services)
         {
             var options = new ListOptions
             {
@@ -122,7 +132,7 @@ internal sealed class ConnectionDrain(
     }
 
     // Each proxy learns of the change at its own pace, and only the pod's traffic shows when the last one has.
-    private async Task WaitUntilQuietAsync(IPodTraffic? traffic, CancellationToken cancellationToken)
+    private async Task WaitUntilQuietAsync(Pod pod, IPodTraffic? traffic, CancellationToken cancellationToken)
     {
         var (accepted, quietSince) = (traffic?.CountAccepted(), time.GetTimestamp());
         do
@@ -132,6 +142,8 @@ internal sealed class ConnectionDrain(
             {
                 (accepted, quietSince) = (count, time.GetTimestamp());
             }
-        } while (time.GetElapsedTime(quietSince) < s_quiet || traffic?.HasActiveClients(s_quiet) == true);
+        } while (
+            !IsUrgent(pod) && (time.GetElapsedTime(quietSince) < s_quiet || traffic?.HasActiveClients(s_quiet) == true)
+        );
     }
 }

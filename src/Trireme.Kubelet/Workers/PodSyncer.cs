@@ -56,10 +56,14 @@ internal sealed class PodSyncer(
     /// <summary>The PLEG wakes a pod whose containers change state, so a resync may use an earlier reading for this long.</summary>
     private static readonly TimeSpan s_maxReadingAge = TimeSpan.FromMinutes(15);
 
+    /// <summary>Finding out that a pod need not drain takes less than this.</summary>
+    private static readonly TimeSpan s_notableDrain = TimeSpan.FromMilliseconds(600);
+
     private static readonly Histogram<double> s_starts = Meters.Shared.CreateHistogram<double>("kubelet_pod_start_duration_seconds", "s", "Time from accepting a pod to the pod running.");
 
     private readonly ConcurrentDictionary<string, IReadOnlyDictionary<string, WaitingReason>> _waiting = new(StringComparer.Ordinal);
     private readonly TerminatingPods _terminating = new();
+    private readonly ConcurrentDictionary<string, bool> _drained = new(StringComparer.Ordinal);
 
     // What the runtime last said of each pod whose last sync left nothing to do.
     private readonly ConcurrentDictionary<string, (PodRuntimeStatus Status, long ReadAt)> _settled = new(StringComparer.Ordinal);
@@ -247,7 +251,7 @@ internal sealed class PodSyncer(
             SetStatus(pod, current, failure, couldHaveRunning: true);
         }
 
-        var stopping = DrainAndKillAsync(pod, current, grace, cancellationToken);
+        var stopping = DrainAndKillAsync(pod, current, grace, mayDrain: failure is null, cancellationToken);
         await (pod.Spec is not null && current.HasRunningContainers
             ? _terminating.FollowAsync(pod.Uid(), stopping, () => RefreshTerminatingAsync(pod, failure, cancellationToken))
             : stopping);
@@ -318,6 +322,7 @@ internal sealed class PodSyncer(
         resizes.Forget(uid);
         resizes.Retry();
         _waiting.TryRemove(uid, out _);
+        _drained.TryRemove(uid, out _);
         if (removed)
         {
             objects.Release(uid);
@@ -353,16 +358,19 @@ internal sealed class PodSyncer(
         return current;
     }
 
-    private async Task DrainAndKillAsync(Pod pod, PodRuntimeStatus current, TimeSpan grace, CancellationToken cancellationToken)
+    private async Task DrainAndKillAsync(Pod pod, PodRuntimeStatus current, TimeSpan grace, bool mayDrain, CancellationToken cancellationToken)
     {
-        if (Drain is not null && current.HasRunningContainers)
+        // Only once: a second attempt follows a shortened grace period or a failure to stop.
+        if (Drain is not null && mayDrain && current.HasRunningContainers && _drained.TryAdd(pod.Uid(), true))
         {
             // A readiness probe would look like a client.
             var draining = Drain.WaitAsync(pod, grace, cancellationToken);
             await probes.PauseAsync(pod.Uid(), draining);
-
-            // The runtime counts whole seconds, and with none it sends no SIGTERM.
-            grace -= TimeSpan.FromSeconds(Math.Floor((await draining).TotalSeconds));
+            if (await draining is var waited && waited >= s_notableDrain)
+            {
+                events.Event(pod, "Normal", "ConnectionsDrained", FormattableString.Invariant(
+                    $"Delayed SIGTERM by {waited.TotalSeconds:0.#} s to drain connections; the grace period of {grace.TotalSeconds:0} s starts now"));
+            }
         }
 
         await runtime.KillPodAsync(pod, current, grace, cancellationToken);

@@ -13,7 +13,7 @@ using Trireme.TestKit.Client;
 
 namespace Trireme.Kubelet.Tests.Draining;
 
-public sealed class ConnectionDrainTests : IPodTraffic, IAsyncDisposable
+public sealed partial class ConnectionDrainTests : IPodTraffic, IAsyncDisposable
 {
     private readonly FakeTimeProvider _time = new();
     private readonly TestApi _api = new();
@@ -37,12 +37,14 @@ public sealed class ConnectionDrainTests : IPodTraffic, IAsyncDisposable
             Labels = new() { ["app"] = "web" },
             DeletionTimestamp = DateTimeOffset.UnixEpoch,
         },
-        Spec = new(),
+        Spec = Pods.Make("app").Spec,
     };
 
     private readonly CountedTimers _timers;
     private double _connectsUntil;
     private double _activeUntil;
+    private double _urgentFrom = double.MaxValue;
+    private CountedTimers? _hookTimers;
 
     public ConnectionDrainTests() => _timers = new(_time);
 
@@ -62,7 +64,7 @@ public sealed class ConnectionDrainTests : IPodTraffic, IAsyncDisposable
     [InlineData(0, 7, 30, 7)]
     [InlineData(99, 0, 300, 10)]
     [InlineData(0, 99, 12, 4)]
-    public async Task It_waits_until_the_clients_are_gone_but_leaves_most_of_the_grace_period(
+    public async Task It_waits_until_the_clients_are_gone_or_its_limit_is_reached(
         double connectsUntil,
         double activeUntil,
         int grace,
@@ -162,26 +164,31 @@ public sealed class ConnectionDrainTests : IPodTraffic, IAsyncDisposable
             }
         );
 
-    private Task<TimeSpan> Start(int grace) =>
-        new ConnectionDrain(
-            _api,
-            _ => [_service],
-            name => name == "default" ? _home : _kubeSystem,
-            _ => this,
-            _timers
-        ).WaitAsync(_pod, TimeSpan.FromSeconds(grace), Token);
+    private Task<TimeSpan> Start(int grace) => CreateDrain().WaitAsync(_pod, TimeSpan.FromSeconds(grace), Token);
 
-    // The clock moves only while the drain waits for it, beside its deadline.
+    private ConnectionDrain CreateDrain() =>
+        new(_api, _ => [_service], name => name == "default" ? _home : _kubeSystem, _ => this, _timers)
+        {
+            IsUrgent = _ => Seconds >= _urgentFrom,
+        };
+
     private async Task<double> DrainAsync(int grace)
     {
         var draining = Start(grace);
+        await AdvanceUntilAsync(draining);
+        return (await draining).TotalSeconds;
+    }
+
+    // The clock moves only while the drain waits for it, beside its deadline.
+    private async Task AdvanceUntilAsync(Task draining)
+    {
         for (var seen = 1; !draining.IsCompleted; seen++)
         {
             await Eventually.HoldsAsync(() => draining.IsCompleted || _timers.Count > seen, "it sleeps");
             _time.Advance(TimeSpan.FromMilliseconds(draining.IsCompleted ? 0 : 250));
         }
 
-        return (await draining).TotalSeconds;
+        await draining;
     }
 
     private sealed class CountedTimers(FakeTimeProvider time) : TimeProvider

@@ -99,15 +99,42 @@ public sealed class RuntimeHealthTests
     }
 
     [Theory]
-    [InlineData(2, null)]
-    [InlineData(3, "DependencyFailing")]
-    public void A_network_plugin_must_fail_for_several_pods(int pods, string? reason)
+    [InlineData("web-1 db-1", "note", null)]
+    [InlineData("web-1 web-1 db-1", "note", "DependencyFailing")]
+    [InlineData("web-1 web-1 web-1", "note", null)]
+    [InlineData("web-1 web-2 web-3", "note", null)]
+    [InlineData("web-1 api-1 db-1", "kubernetes.io/ingress-bandwidth", null)]
+    public void A_network_plugin_must_fail_for_ordinary_pods_of_several_workloads(
+        string replicaSets,
+        string annotation,
+        string? reason
+    )
     {
+        var owners = replicaSets.Split(' ').Index().ToDictionary(owner => $"{owner.Index}", owner => owner.Item);
+        _starts.FindPod = uid =>
+            new()
+            {
+                Metadata = new()
+                {
+                    Namespace = "shop",
+                    Name = uid,
+                    Annotations = new() { [annotation] = "10" },
+                    OwnerReferences =
+                    [
+                        new()
+                        {
+                            Kind = "ReplicaSet",
+                            Name = owners[uid],
+                            Controller = true,
+                        },
+                    ],
+                },
+            };
         var attempt = 0;
         var failure = Failure("failed to setup network for sandbox");
 
         var reasons = Rounds(20, () =>
-            _starts.TrackSandboxAsync(new() { Metadata = new() { Uid = $"{attempt++ % pods}" } }, failure)
+            _starts.TrackSandboxAsync(new() { Metadata = new() { Uid = $"{attempt++ % owners.Count}" } }, failure)
         );
 
         Assert.Equal(reason, reasons[^1]);

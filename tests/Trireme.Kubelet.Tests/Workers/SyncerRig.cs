@@ -10,6 +10,7 @@ using Trireme.Kubelet.Cgroups;
 using Trireme.Kubelet.Checkpoints;
 using Trireme.Kubelet.Containers;
 using Trireme.Kubelet.Devices;
+using Trireme.Kubelet.Draining;
 using Trireme.Kubelet.Images;
 using Trireme.Kubelet.Logs;
 using Trireme.Kubelet.Objects;
@@ -31,7 +32,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
     private readonly TempDirectory _directory = new();
     private readonly HttpActions _http = new();
 
-    public SyncerRig(VolumeManager? volumes = null, Func<SyncerRig, DeviceHost>? devices = null)
+    public SyncerRig(VolumeManager? volumes = null, Func<SyncerRig, DeviceHost>? devices = null, ConnectionDrain? drain = null, Func<FakeTimeProvider, TimeProvider>? hookTime = null)
     {
         Cri = new FakeCri(Time);
         Observed = ObservedCri.Of(Cri);
@@ -47,7 +48,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
         var configs = new RuntimeConfigFactory(
             Paths, new PodDns(["10.96.0.10"], "cluster.local", "/none"), this, new EnvironmentBuilder(this, () => none), Users, 1L << 30) { Devices = deviceHost };
         var runtime = new PodRuntime(
-            Cri, configs, images, new LifecycleHooks(Cri, _http, Time), Probes, this, Users, new LogLinks(Links, NullLogger<LogLinks>.Instance),
+            Cri, configs, images, new LifecycleHooks(Cri, _http, hookTime?.Invoke(Time) ?? Time), Probes, this, Users, new LogLinks(Links, NullLogger<LogLinks>.Instance),
             this, new RuntimeClasses(Api, new CheckpointStore(Paths.Checkpoints)), Time, NullLogger<PodRuntime>.Instance);
         volumes ??=
             new VolumeManager(Paths, new VolumePayload(this, () => none), new PersistentVolumes(Api, new CheckpointStore(Paths.Checkpoints)), 1L << 30, Time, NullLogger<VolumeManager>.Instance);
@@ -63,7 +64,7 @@ internal sealed class SyncerRig : IPodObjects, ICgroupManager, IEventRecorder, I
         Resizes = new PodResizes(Admission, Allocations, this, Time);
         Syncer = new PodSyncer(
             Observed.Client, runtime, volumes, Admission, Resizes, new ContainerResizer(Cri, this, configs), Probes, Statuses, this,
-            this, Paths, () => ["10.99.0.1"], () => NetworkProblem, this, Time, NullLogger<PodSyncer>.Instance) { Devices = deviceHost };
+            this, Paths, () => ["10.99.0.1"], () => NetworkProblem, this, Time, NullLogger<PodSyncer>.Instance) { Devices = deviceHost, Drain = drain };
     }
 
     public FakeTimeProvider Time { get; } = new(Pods.Noon);
