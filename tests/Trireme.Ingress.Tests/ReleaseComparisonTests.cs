@@ -61,6 +61,33 @@ public sealed class ReleaseComparisonTests
         Assert.Null(Serve(service, 60, 20, _ => 1));
     }
 
+    [Fact]
+    public void A_release_that_keeps_failing_is_still_reported_after_a_long_node_failure()
+    {
+        var service = Release(1, "web-aaaaa");
+        Serve(service, 30, 20, _ => 0);
+        Release(service, "web-bbbbb");
+
+        var reportedAt = Enumerable.Range(0, 600).Where(_ => Serve(service, 1, 5, _ => 1) is not null).ToList();
+
+        Assert.InRange(reportedAt[^1], 560, 600);
+        Assert.InRange(reportedAt.Count, 2, 25); // the event recorder drops further ones
+    }
+
+    [Fact]
+    public void A_past_outage_does_not_add_to_a_few_later_failures()
+    {
+        var service = Release(1, "web-aaaaa");
+        Serve(service, 30, 20, _ => 0);
+        Release(service, "web-bbbbb");
+        for (var second = 0; second < 60; second++)
+        {
+            Serve(service, 1, 1, _ => second < 19 ? 1 : 0);
+        }
+
+        Assert.Null(Serve(service, 3, 5, _ => 1));
+    }
+
     private static SimulatedService Release(int seed, string replicaSet) =>
         Release(new SimulatedService(seed), replicaSet);
 

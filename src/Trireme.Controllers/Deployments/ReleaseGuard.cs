@@ -23,16 +23,13 @@ internal sealed record Fallback(string Uid, long Revision, ReleaseVerdict? Verdi
 }
 
 /// <summary>Watches the rollouts of Deployments that have opted in, and decides to roll them back.</summary>
-/// <remarks>The spec is never changed, because a GitOps tool would undo that. The only state is a <see cref="FallbackMark"/>.</remarks>
+/// <remarks>The spec is never changed, because a GitOps tool would undo that. The only stored state is a <see cref="FallbackMark"/>.</remarks>
 internal sealed class ReleaseGuard
 {
-    /// <summary>How long a release is still watched when its rollout is complete.</summary>
-    private static readonly TimeSpan s_probation = TimeSpan.FromMinutes(5);
-
     private readonly ControllerContext _context;
     private readonly IEventRecorder _events;
     private readonly IIndexer<Namespace> _namespaces;
-    private readonly IIndexer<Event> _complaints;
+    private readonly ReleaseJudge _judge;
     private readonly IIndexer<Pod> _pods;
 
     public ReleaseGuard(ControllerContext context, IEventRecorder events)
@@ -40,8 +37,7 @@ internal sealed class ReleaseGuard
         (_context, _events) = (context, events);
         _namespaces = context.Informers.For<Namespace>().Indexer;
         _pods = context.Informers.For<Pod>().Indexer;
-        var options = new ListOptions { FieldSelector = $"reason={FailoverAnnotations.ReleaseFailing}" };
-        _complaints = context.Informers.Filtered<Event>(null, options).Indexer;
+        _judge = new(context, events);
     }
 
     public static string? ChoiceOf(ObjectMeta? metadata) =>
@@ -78,7 +74,9 @@ internal sealed class ReleaseGuard
         }
 
         var mark = FallbackMark.Of(fallback)!;
-        if (!isWanted || (mark.Verdict is null && HasPassed(deployment, mark, now)))
+        var pods = release is null ? [] : ActivePods(release);
+        var evidence = mark.Verdict is null ? _judge.Observe(deployment, pods, mark, now) : null;
+        if (!isWanted || (evidence is not null && ReleaseJudge.HasPassed(deployment, evidence, now)))
         {
             await WriteAsync(fallback, null);
             return null;
@@ -86,11 +84,11 @@ internal sealed class ReleaseGuard
 
         // If the old pods fail too, the cause is not the release.
         var mayAct =
-            mark.Verdict is null
+            release is not null
             && 2 * fallback.AvailableReplicas() >= fallback.Replicas()
             && !deployment.Spec!.Paused
             && !_context.Options.IsAutomationPaused();
-        if (mayAct && release is not null && Judge(deployment, ActivePods(release), mark, now) is { } verdict)
+        if (mayAct && evidence is not null && _judge.Judge(deployment, pods, evidence, now) is { } verdict)
         {
             var rollback = await WriteAsync(fallback, mark with { Verdict = verdict });
             _events.Event(
@@ -133,54 +131,13 @@ internal sealed class ReleaseGuard
             .MinBy(ReplicaSetRevisions.Of);
     }
 
-    private static DeploymentCondition? ProgressOf(Deployment deployment) =>
-        DeploymentConditions.Find(deployment.Status, DeploymentConditionType.Progressing);
-
-    // The condition can still be that of the previous rollout.
-    private static bool HasPassed(Deployment deployment, FallbackMark mark, DateTimeOffset now)
-    {
-        var progress = ProgressOf(deployment);
-        var isRolledOut =
-            deployment.Status is { } status
-            && status.ObservedGeneration >= deployment.Metadata.Generation
-            && (status.Replicas, status.UpdatedReplicas) == (deployment.Replicas(), deployment.Replicas())
-            && progress?.Reason is null or DeploymentConditions.NewReplicaSetAvailable;
-        var finished = progress?.LastUpdateTime > mark.Since ? progress.LastUpdateTime : mark.Since;
-        return isRolledOut && now - finished > s_probation;
-    }
-
-    private ReleaseVerdict? Judge(Deployment deployment, List<Pod> pods, FallbackMark mark, DateTimeOffset now)
-    {
-        var allowed = ProbeTimes.Startup(deployment.Spec!.Template!.Spec).TotalSeconds;
-        if (
-            ReleaseVerdict.Of(pods, TimeSpan.FromSeconds(Math.Max(allowed, 2.0 * mark.StartupSeconds)), now) is
-            { } verdict
-        )
-        {
-            return verdict;
-        }
-
-        var complaint = _complaints
-            .List(deployment.Metadata.Namespace!)
-            .FirstOrDefault(warning => pods.Exists(pod => pod.Metadata.Uid == warning.InvolvedObject?.Uid));
-        if (complaint is not null)
-        {
-            return new("RequestsFailing", complaint.Message ?? "");
-        }
-
-        var isStuck =
-            ProgressOf(deployment) is { Reason: DeploymentConditions.TimedOut } progress
-            && progress.LastUpdateTime > mark.Since;
-        return isStuck ? new(DeploymentConditions.TimedOut, "it made no progress within its deadline") : null;
-    }
-
     // The shortest, because a pod may have been unready since it started.
     private int StartupSecondsOf(ReplicaSet replicaSet)
     {
         var startup = ActivePods(replicaSet)
             .Where(pod => pod.IsReady())
             .Min(pod => pod.Condition("Ready")!.LastTransitionTime - pod.Status!.StartTime);
-        return (int)Math.Clamp(startup?.TotalSeconds ?? 0, 0, s_probation.TotalSeconds);
+        return (int)Math.Clamp(startup?.TotalSeconds ?? 0, 0, ReleaseJudge.Probation.TotalSeconds);
     }
 
     private List<Pod> ActivePods(ReplicaSet replicaSet) =>

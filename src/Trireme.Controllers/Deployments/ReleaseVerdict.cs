@@ -7,9 +7,8 @@ namespace Trireme.Controllers.Deployments;
 /// <param name="Message">The evidence.</param>
 internal sealed record ReleaseVerdict(string Reason, string Message)
 {
-    private const int Crashes = 2;
-
     private static readonly TimeSpan s_startTimeout = TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan s_maxBackOff = TimeSpan.FromMinutes(5);
 
     private static readonly HashSet<string?> s_startErrors =
     [
@@ -24,14 +23,20 @@ internal sealed record ReleaseVerdict(string Reason, string Message)
     /// <summary>Judges a release by its pods. One bad node cannot condemn it, unless that has half of them.</summary>
     /// <param name="pods">Its active pods.</param>
     /// <param name="startup">How long its containers are known to need until they are ready.</param>
+    /// <param name="evidence">Which failures count.</param>
     /// <param name="now">The time.</param>
-    public static ReleaseVerdict? Of(IReadOnlyList<Pod> pods, TimeSpan startup, DateTimeOffset now)
+    public static ReleaseVerdict? Of(
+        IReadOnlyList<Pod> pods,
+        TimeSpan startup,
+        ReleaseEvidence evidence,
+        DateTimeOffset now
+    )
     {
-        var failures = pods.Select(pod => Of(pod, startup, now)).OfType<ReleaseVerdict>().ToList();
+        var failures = pods.Select(pod => Of(pod, startup, evidence, now)).OfType<ReleaseVerdict>().ToList();
         return failures is [var first, ..] && 2 * failures.Count >= pods.Count ? first : null;
     }
 
-    private static ReleaseVerdict? Of(Pod pod, TimeSpan startup, DateTimeOffset now)
+    private static ReleaseVerdict? Of(Pod pod, TimeSpan startup, ReleaseEvidence evidence, DateTimeOffset now)
     {
         if (pod.IsReady())
         {
@@ -39,14 +44,16 @@ internal sealed record ReleaseVerdict(string Reason, string Message)
         }
 
         var containers = pod.Status?.ContainerStatuses ?? [];
-        var all = containers.Concat(pod.Status?.InitContainerStatuses ?? []).ToList();
-        if (all.Find(HasCrashed) is { } crashed)
+        var all = ReleaseEvidence.ContainersOf(pod).ToList();
+        if (all.Find(container => evidence.KeepsCrashing(pod, container)) is { } crashed)
         {
             return new("Crashing", $"container {crashed.Name} of pod {pod.Metadata.Name} keeps crashing");
         }
 
+        // A pull that failed during a disturbance is not repeated until its back-off ends.
+        var backOff = Math.Clamp((evidence.Excuse?.End - pod.Status?.StartTime)?.Ticks ?? 0, 0, s_maxBackOff.Ticks);
         if (
-            now - pod.Status?.StartTime > s_startTimeout
+            evidence.Elapsed(pod.Status?.StartTime, now) > s_startTimeout + TimeSpan.FromTicks(backOff)
             && all.Find(container => s_startErrors.Contains(container.State?.Waiting?.Reason)) is { } blocked
         )
         {
@@ -59,11 +66,8 @@ internal sealed record ReleaseVerdict(string Reason, string Message)
             ? containers.Max(container => container.State!.Running!.StartedAt)
             : null;
         var wasNeverReady = pod.Condition("Ready")?.LastTransitionTime <= started;
-        return wasNeverReady && now - started > limit
+        return wasNeverReady && evidence.Elapsed(started, now) > limit
             ? new("NotReady", $"pod {pod.Metadata.Name} is not ready after {limit.TotalSeconds:0} s")
             : null;
     }
-
-    private static bool HasCrashed(ContainerStatus container) =>
-        container.RestartCount >= Crashes && container.State?.Terminated?.ExitCode != 0;
 }

@@ -15,17 +15,28 @@ internal sealed class Release(Tally baseline, TimeSpan appeared)
     private const int MinBaseline = 20;
     private const int MinFailures = 5;
     private const int RequestsToAcquit = 200;
+    private const int RequestsToRecover = 10;
 
     // A new pod may fail its first requests, so one bad period does not count.
     private const int BadPeriods = 2;
 
     private static readonly TimeSpan s_minPeriod = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_watch = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan s_recoveryTime = TimeSpan.FromSeconds(30);
+
+    // During a node failure the Deployment controller puts its verdict off, and afterwards it needs a new notice.
+    private static readonly TimeSpan s_watchWhileFailing = TimeSpan.FromMinutes(30);
+
+    // After 25 events about a pod, only one in five minutes is written.
+    private static readonly TimeSpan s_noticeInterval = TimeSpan.FromSeconds(30);
 
     private Tally _period;
     private Tally _others;
     private TimeSpan _periodBegan = appeared;
     private int _badPeriods;
+    private TimeSpan _nextNotice;
+    private TimeSpan? _servingSince;
+    private long _servedInARow;
 
     /// <summary>Its last few thousand results.</summary>
     public Tally Recent { get; private set; }
@@ -46,12 +57,21 @@ internal sealed class Release(Tally baseline, TimeSpan appeared)
         }
 
         _period += result;
+        (_servedInARow, _servingSince) = result.Failed > 0 ? (0, null) : (_servedInARow + 1, _servingSince);
         Recent = (Recent.Total < Memory ? Recent : Recent * 0.5) + result;
     }
 
     public ReleaseNotice? Review(TimeSpan now)
     {
-        if (baseline.Total < MinBaseline || now - RolledOut > s_watch || now - _periodBegan < s_minPeriod)
+        // With little traffic, the failures of a past outage would otherwise add to much later ones.
+        _servingSince ??= now;
+        if (_badPeriods > 0 && _servedInARow >= RequestsToRecover && now - _servingSince >= s_recoveryTime)
+        {
+            (_period, _others, _periodBegan, _badPeriods) = (default, default, now, 0);
+        }
+
+        var watch = _badPeriods > 0 ? s_watchWhileFailing : s_watch;
+        if (baseline.Total < MinBaseline || now - RolledOut > watch || now - _periodBegan < s_minPeriod)
         {
             return null;
         }
@@ -67,7 +87,13 @@ internal sealed class Release(Tally baseline, TimeSpan appeared)
             (_period, _others, _periodBegan, _badPeriods) = (default, default, now, isBad ? _badPeriods + 1 : 0);
         }
 
-        return isBad && _badPeriods >= BadPeriods ? new(Pod!, own, baseline) : null;
+        if (!isBad || _badPeriods < BadPeriods || now < _nextNotice)
+        {
+            return null;
+        }
+
+        _nextNotice = now + s_noticeInterval;
+        return new(Pod!, own, baseline);
     }
 }
 

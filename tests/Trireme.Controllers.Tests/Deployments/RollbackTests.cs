@@ -9,7 +9,7 @@ using Trireme.Controllers.Runtime;
 namespace Trireme.Controllers.Tests.Deployments;
 
 /// <summary>A pod does what its image says.</summary>
-public sealed class RollbackTests : IAsyncDisposable
+public sealed partial class RollbackTests : IAsyncDisposable
 {
     private const string Good = "web:1";
 
@@ -88,15 +88,7 @@ public sealed class RollbackTests : IAsyncDisposable
             TimeSpan.FromSeconds(2)
         );
 
-        _harness.Api.Seed(
-            new Event
-            {
-                Metadata = new() { Namespace = Objects.Ns, Name = "complaint" },
-                InvolvedObject = new() { Namespace = Objects.Ns, Uid = _harness.Api.PeekAll<Pod>()[0].Metadata.Uid },
-                Reason = FailoverAnnotations.ReleaseFailing,
-                Message = "half of the requests fail",
-            }
-        );
+        Complain();
 
         await (
             isLate

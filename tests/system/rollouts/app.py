@@ -2,9 +2,28 @@
 import asyncio, os, signal, time
 
 mode, served = os.environ['MODE'], 0
-signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+
+
+def terminate(*_):
+    if mode == 'saving':
+        time.sleep(28)
+        print('saved', flush=True)
+    os._exit(0)
+
+
+signal.signal(signal.SIGTERM, terminate)
 time.sleep({'slow': 10, 'unready': 1e6}.get(mode, 0))
 assert mode != 'crashing'
+
+
+async def works():
+    if mode == 'dependent':
+        try:
+            _, writer = await asyncio.wait_for(asyncio.open_connection(os.environ['DATABASE_SERVICE_HOST'], 8080), 1)
+            writer.close()
+        except (OSError, asyncio.TimeoutError):
+            return False
+    return mode != 'failing'
 
 
 async def serve(reader, writer):
@@ -16,7 +35,7 @@ async def serve(reader, writer):
             if head.startswith(b'POST'):
                 await reader.readexactly(1)
                 await asyncio.sleep(3 if b'/report' in head else 0)
-                status, body, served = 500 if mode == 'failing' else 200, mode, served + 1
+                status, body, served = 200 if await works() else 500, mode, served + 1
             writer.write(f'HTTP/1.1 {status} .\r\nContent-Length: {len(body)}\r\n\r\n{body}'.encode())
     except (asyncio.IncompleteReadError, ConnectionError):
         writer.close()
