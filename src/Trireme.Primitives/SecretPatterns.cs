@@ -3,18 +3,32 @@ using System.Text.RegularExpressions;
 namespace Trireme.Primitives;
 
 /// <summary>Masks what looks like a credential, for values that are not known: expired, deleted or foreign.</summary>
+/// <remarks>Tenants write much of the text, so no pattern may scan the same characters from many starts.</remarks>
 public static partial class SecretPatterns
 {
     public const string Mask = "[redacted]";
 
     private const string KeepPrefix = "${keep}" + Mask;
 
+    /// <summary>Shortens text that is not redacted yet, in a time that does not depend on its length.</summary>
+    /// <remarks>It cuts between words, because the patterns would not recognize the first half of a credential.</remarks>
+    public static string Truncate(string? text, int maxLength)
+    {
+        if (text is null || text.Length <= maxLength)
+        {
+            return text ?? "";
+        }
+
+        var lastBreak = text.AsSpan(0, maxLength - 1).LastIndexOfAny(' ', '\n', '\t');
+        return string.Concat(text.AsSpan(0, lastBreak + 1), "…");
+    }
+
     /// <summary>Masks private keys, which span lines.</summary>
     public static string RedactKeys(string text) => PrivateKey().Replace(text, Mask);
 
     public static string Redact(string line) => RedactCredentials(WorkloadText().Replace(line, KeepPrefix));
 
-    /// <summary>Masks single values only, and never the rest of the line.</summary>
+    /// <summary>Masks single values only. A quoted value that was cut short ends with the line.</summary>
     public static string RedactCredentials(string line)
     {
         line = UrlCredential().Replace(line, KeepPrefix);
@@ -59,15 +73,16 @@ public static partial class SecretPatterns
     [GeneratedRegex(
         """(?<keep>(?:passw(?:or)?d|passphrase|secret|token|credentials?|signature|cookie|\bauth"""
             + """|(?:api|access|secret|private|recovery|certificate)[-_ ]?key(?:[-_]?(?:id|data))?)"""
-            + """[\\"']*(?: ?= ?|: ?(?!(?<=token: )(?-i:[A-Z][a-z]+ )))|--[a-z-]*(?:password|secret|token|key) )"""
-            + """(?:\\*"[^"]*"|'[^']*'|[^\s"]+)""",
+            + """[\\"']*(?: ?= ?|: ?(?!(?<=token: )(?-i:[A-Z][a-z]+ )))"""
+            + "|(?:password|secret|token|key) (?<=--[a-z-]+ ))"
+            + """(?:\\*"(?:"|[^"]+"?)|'[^']*'?|[^\s"]+)""",
         RegexOptions.IgnoreCase | RegexOptions.Singleline
     )]
     private static partial Regex NamedCredential();
 
     // JSON Web Tokens, bootstrap tokens, recovery keys, AWS access keys and Ceph keys.
     [GeneratedRegex(
-        @"\beyJ[\w-]{8,}\.[\w.-]+|\b[a-z0-9]{6}\.[a-z0-9]{16}\b|\b(?:[0-9a-f]{8}-){7}[0-9a-f]{8}\b"
+        @"\beyJ(?>(?:(?!-eyJ)[\w-]){8,})\.[\w.-]+|\b[a-z0-9]{6}\.[a-z0-9]{16}\b|\b(?:[0-9a-f]{8}-){7}[0-9a-f]{8}\b"
             + @"|\bA[KS]IA[A-Z0-9]{16}\b|\bAQ[A-Za-z0-9+/]{36}=="
     )]
     private static partial Regex TokenShape();

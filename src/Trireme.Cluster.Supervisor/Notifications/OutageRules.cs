@@ -105,7 +105,7 @@ internal sealed class OutageRules(TimeProvider time)
     private static string SubjectOf(string machine) => $"Node {machine}";
 
     private static string TextOf(Outage outage) =>
-        TerminalText.Escape(SecretPatterns.RedactCredentials(outage.Description));
+        TerminalText.Escape(SecretPatterns.RedactCredentials(SecretPatterns.RedactKeys(outage.Description)));
 
     private sealed record DownServer(long Round, long Since, long LastSeen, bool IsReported);
 }

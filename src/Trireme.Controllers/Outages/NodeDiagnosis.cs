@@ -47,9 +47,17 @@ internal sealed class NodeDiagnosis
         return (ready?.Status, problem) switch
         {
             ("Unknown", null) => new(Cause.NodeLost, $"node {name} has stopped reporting", name),
-            ("Unknown", _) => new(Cause.NodeLost, $"node {name} has stopped reporting, and has {problem}", name),
-            (_, not null) => new(problem.Type, $"node {name} has {problem}", name),
-            ("False", _) => new(Cause.NodeNotReady, $"node {name} is not ready: {ready?.Message}", name),
+            ("Unknown", _) => new(
+                Cause.NodeLost,
+                $"node {name} has stopped reporting, and has {Describe(problem)}",
+                name
+            ),
+            (_, not null) => new(problem.Type, $"node {name} has {Describe(problem)}", name),
+            ("False", _) => new(
+                Cause.NodeNotReady,
+                $"node {name} is not ready: {Cause.Truncate(ready?.Message)}",
+                name
+            ),
             _ => null,
         };
     }
@@ -68,6 +76,9 @@ internal sealed class NodeDiagnosis
             symptom.Kind != OutageKind.NodeDegraded || !failed.Exists(symptom.Cause.Mentions)
         );
     }
+
+    private static string Describe(NodeProblem problem) =>
+        new NodeProblem(problem.Type, Cause.Truncate(problem.Reason), Cause.Truncate(problem.Message)).ToString();
 
     private static bool IsMild(NodeProblem problem) =>
         problem.Reason is NodeProblems.Slow or NodeProblems.DependencyFailing;
@@ -92,9 +103,10 @@ internal sealed class NodeDiagnosis
         {
             // Load or a dependency usually affects many nodes alike, so they share one outage.
             return MildProblemsOf(node)
+                .DistinctBy(problem => problem.Type)
                 .Select(problem => new Symptom(
                     subject,
-                    new(problem.Type, $"node {subject.Name} has {problem}"),
+                    new(problem.Type, $"node {subject.Name} has {Describe(problem)}"),
                     OutageKind.NodeDegraded
                 )
                 {

@@ -74,7 +74,7 @@ internal sealed class PodDiagnosis(InformerFactory informers)
         if (string.IsNullOrEmpty(pod.Spec?.NodeName))
         {
             var reason = pod.Condition("PodScheduled")?.Message ?? "no scheduler has placed it";
-            return new(Cause.Unschedulable, $"{name} has no node: {reason}");
+            return new(Cause.Unschedulable, $"{name} has no node: {Cause.Truncate(reason)}");
         }
 
         name += $" on {pod.Spec.NodeName}";

@@ -49,14 +49,14 @@ internal sealed class PodWarnings
             Cause.CrashLoop => warnings.Select(FailedProbeOf).FirstOrDefault(probe => probe is not null),
             _ => null,
         };
-        return detail is null ? cause : new(cause.Reason, $"{cause.Message}: {detail}");
+        return detail is null ? cause : new(cause.Reason, $"{cause.Message}: {Cause.Truncate(detail)}");
     }
 
     /// <summary>The claims that are nearly full.</summary>
     public IEnumerable<Symptom> Symptoms() =>
         from warning in Current(_filling())
         let pod = _pods.Get(warning.Metadata.Namespace, warning.InvolvedObject?.Name ?? "")
-        let claim = VolumeFilling.ClaimOf(warning.Message)
+        let claim = VolumeFilling.ClaimOf(Cause.Truncate(warning.Message))
         where pod is not null && !pod.IsTerminal() && VolumeClaims.NamesOf(pod).Contains(claim)
         select new Symptom(
             Subject.OfReference(PersistentVolumeClaim.Resource.Kind, pod.Metadata.Namespace, claim),
@@ -77,7 +77,7 @@ internal sealed class PodWarnings
 
     // A probe's output belongs to the workload, and stays out of notifications.
     private static string? FailedProbeOf(Event warning) =>
-        warning.Message?.Split(' ', 3) switch
+        Cause.Truncate(warning.Message).Split(' ', 3) switch
         {
             ["Liveness", "probe", _] => "its liveness probe fails",
             ["Startup", "probe", _] => "its startup probe fails",

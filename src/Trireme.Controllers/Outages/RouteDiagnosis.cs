@@ -35,8 +35,11 @@ internal sealed class RouteDiagnosis
         _events.AddEventHandler(ResourceEventHandler.When<Event>(IsVerdict, changed));
     }
 
-    public IEnumerable<Symptom> Symptoms() =>
-        _events
+    public IEnumerable<Symptom> Symptoms()
+    {
+        // Any number of events can name one Service, whose pods are then listed only once.
+        var backends = new Dictionary<Service, Backends>();
+        return _events
             .Indexer.List()
             .Where(verdict => IsVerdict(verdict) && _time.GetUtcNow() - verdict.LastTimestamp < s_lifetime)
             .OrderByDescending(verdict => verdict.LastTimestamp)
@@ -44,7 +47,7 @@ internal sealed class RouteDiagnosis
             .Select(verdict =>
                 verdict.Reason switch
                 {
-                    RouteFailing => OfRoute(verdict),
+                    RouteFailing => OfRoute(verdict, backends),
                     ReplicaFailing => OfReplica(verdict),
                     CertificateFailing => new(
                         SubjectOf(verdict),
@@ -55,6 +58,7 @@ internal sealed class RouteDiagnosis
                 }
             )
             .OfType<Symptom>();
+    }
 
     private static bool IsVerdict(Event verdict) =>
         verdict.Reason is RouteFailing or ReplicaFailing or "RouteRecovered" or "ReplicaRecovered"
@@ -66,20 +70,31 @@ internal sealed class RouteDiagnosis
     private static Subject SubjectOf(Event verdict) =>
         Subject.OfReference(verdict.InvolvedObject?.Kind, verdict.Metadata.Namespace, verdict.InvolvedObject?.Name);
 
-    private Symptom OfRoute(Event verdict)
+    private Symptom OfRoute(Event verdict, Dictionary<Service, Backends> known)
     {
         var route = SubjectOf(verdict);
-        var service = verdict.Message?.Split(' ', '/') is [.., "Service", var space, var name, "fail"]
+        var service = Cause.Truncate(verdict.Message).Split(' ', '/') is [.., "Service", var space, var name, "fail"]
             ? _services.Get(space, name)
             : null;
-        var pods = PodsOf(service).OrderBy(pod => pod.Metadata.Name, StringComparer.Ordinal).ToList();
-        var readySince = pods.Where(pod => pod.IsReady()).Min(pod => pod.Condition("Ready")?.LastTransitionTime);
+        var (application, readySince) = service is null ? default : BackendsOf(service, known);
         return new(route, new(RouteFailing, verdict.Message ?? ""), OutageKind.RouteFailing)
         {
-            Root = pods.Select(_diagnosis.ApplicationOf).FirstOrDefault(route),
+            Root = application ?? route,
             Since = verdict.LastTimestamp,
             IsExpected = readySince > verdict.LastTimestamp && _time.GetUtcNow() - readySince < s_idleRecovery,
         };
+    }
+
+    private Backends BackendsOf(Service service, Dictionary<Service, Backends> known)
+    {
+        if (!known.TryGetValue(service, out var backends))
+        {
+            var pods = PodsOf(service).OrderBy(pod => pod.Metadata.Name, StringComparer.Ordinal).ToList();
+            var readySince = pods.Where(pod => pod.IsReady()).Min(pod => pod.Condition("Ready")?.LastTransitionTime);
+            known[service] = backends = new(pods.Select(_diagnosis.ApplicationOf).FirstOrDefault(), readySince);
+        }
+
+        return backends;
     }
 
     private Symptom? OfReplica(Event verdict)
@@ -101,7 +116,7 @@ internal sealed class RouteDiagnosis
         }
 
         var cause = _diagnosis.NodeFailureOf(pod)
-            ?? new(ReplicaFailing, $"pod {subject.Name} on {pod.Spec?.NodeName}. {verdict.Message}");
+            ?? new(ReplicaFailing, $"pod {subject.Name} on {pod.Spec?.NodeName}. {Cause.Truncate(verdict.Message)}");
         return new(_diagnosis.ApplicationOf(pod), cause, OutageKind.ReplicaFailing);
     }
 
@@ -114,4 +129,6 @@ internal sealed class RouteDiagnosis
                     && selector.All(label => pod.Metadata.Labels?.GetValueOrDefault(label.Key) == label.Value)
                 )
             : [];
+
+    private readonly record struct Backends(Subject? Application, DateTimeOffset? ReadySince);
 }

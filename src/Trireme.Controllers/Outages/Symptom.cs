@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Primitives;
 
 namespace Trireme.Controllers.Outages;
 
@@ -58,13 +59,13 @@ internal sealed record Cause(string Reason, string Message, string? Node = null)
     private const int MaxLength = 400;
 
     /// <summary>One line of limited length, without a full stop.</summary>
-    public string Message { get; } =
-        (Message.Length > MaxLength ? string.Concat(Message.EnumerateRunes().Take(MaxLength)) : Message)
-            .ReplaceLineEndings(" ")
-            .TrimEnd('.', ' ');
+    public string Message { get; } = Truncate(Message).ReplaceLineEndings(" ").TrimEnd('.', ' ');
 
     /// <summary>The pod whose events may say more.</summary>
     public Pod? Pod { get; init; }
+
+    /// <summary>Bounds text from an object, which can be a megabyte long, before each round copies or parses it.</summary>
+    public static string Truncate(string? text) => SecretPatterns.Truncate(text, MaxLength);
 
     public bool Mentions(string name) =>
         Message.Split(' ').Any(word => word.Trim('.', ',', ':', ';', '(', ')') == name);

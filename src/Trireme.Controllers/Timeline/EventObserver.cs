@@ -125,7 +125,8 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
 
         var about = new TimelineSubject(kind, involved.Namespace ?? "", name);
         var subject = workloads.OwnerOf(about) ?? about;
-        var message = subject == about ? e.Message ?? "" : $"{kind} {name}: {e.Message}";
+        var text = EntryText.Truncate(e.Message);
+        var message = subject == about ? text : $"{kind} {name}: {text}";
         var users = workloads.UsersOf(FailingService(e) ?? subject);
         var isRelevant =
             subject.IsWorkload || users is not null || kind is "Node" or "Ingress" or "HTTPRoute" or "GRPCRoute";
@@ -140,7 +141,8 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
     }
 
     private static TimelineSubject? FailingService(Event e) =>
-        e.Reason == "RouteFailing" && e.Message?.Split(' ', '/') is [.., "Service", var space, var name, "fail"]
+        e.Reason == "RouteFailing"
+        && EntryText.Truncate(e.Message).Split(' ', '/') is [.., "Service", var space, var name, "fail"]
             ? new("Service", space, name)
             : null;
 }

@@ -23,7 +23,10 @@ internal sealed class NodeObserver(Observations observations, WorkloadLookup wor
     public void Watch(IInformerFactory informers) =>
         informers.For<Node>().AddEventHandler(new(node => Compare(null, node), Compare, Deleted));
 
-    private static IEnumerable<State> StatesOf(Node? node)
+    // The API lets a node repeat a condition any number of times.
+    private static List<State> StatesOf(Node? node) => [.. ReportedStates(node).DistinctBy(state => state.Reason)];
+
+    private static IEnumerable<State> ReportedStates(Node? node)
     {
         if (node?.Spec?.Unschedulable == true)
         {
@@ -38,19 +41,24 @@ internal sealed class NodeObserver(Observations observations, WorkloadLookup wor
             }
             else if (condition.Status == "True" && s_failures.Contains(condition.Type))
             {
-                yield return new(condition.Type!, condition.Reason, $"{condition.Reason}: {condition.Message}");
+                yield return new(
+                    condition.Type!,
+                    condition.Reason,
+                    $"{condition.Reason}: {EntryText.Truncate(condition.Message)}"
+                );
             }
         }
     }
 
     private void Compare(Node? old, Node node)
     {
-        foreach (var ended in StatesOf(old).Where(state => !StatesOf(node).Any(state.IsSame)))
+        var (before, after) = (StatesOf(old), StatesOf(node));
+        foreach (var ended in before.Where(state => !after.Exists(state.IsSame)))
         {
             observations.End(WorkloadLookup.SubjectOf(node), ended.Reason);
         }
 
-        foreach (var (reason, _, message) in StatesOf(node).Where(state => !StatesOf(old).Any(state.IsSame)))
+        foreach (var (reason, _, message) in after.Where(state => !before.Exists(state.IsSame)))
         {
             var entry = Entry(node, reason == Cordoned ? TimelineEntry.Change : TimelineEntry.Failure, reason, message);
             var isJoining = reason == NotReady && old?.IsReady() != true;

@@ -4,10 +4,9 @@ using Trireme.Primitives;
 namespace Trireme.Controllers.Timeline;
 
 /// <summary>What this manager has seen and not stored, as leader or standby. Bounded and thread-safe.</summary>
+/// <remarks>Informer handlers call it, so messages are only truncated here. They are redacted when they are stored.</remarks>
 internal sealed class Observations(TimeProvider time)
 {
-    private const int MaxMessageLength = 400;
-
     // About twice as many as a trim leaves.
     private const int MaxUnsaved = 8192;
 
@@ -29,7 +28,7 @@ internal sealed class Observations(TimeProvider time)
     {
         lock (_lock)
         {
-            _unsaved.Add(entry with { Message = Clean(entry.Message) });
+            _unsaved.Add(entry with { Message = EntryText.Truncate(entry.Message) });
             TrimIfLarge();
         }
 
@@ -45,7 +44,7 @@ internal sealed class Observations(TimeProvider time)
                 entry with
                 {
                     Ongoing = true,
-                    Message = Clean(entry.Message),
+                    Message = EntryText.Truncate(entry.Message),
                 },
                 countsFrom ?? default
             )
@@ -86,7 +85,7 @@ internal sealed class Observations(TimeProvider time)
             var lasted = isFinal ? TimeSpan.MaxValue : Now - period.Cause.Since;
             if (lasted > period.LongestCause)
             {
-                (period.Entry, period.LongestCause) = (period.Entry with { Message = Clean(cause) }, lasted);
+                (period.Entry, period.LongestCause) = (period.Entry with { Message = cause }, lasted);
             }
         }
     }
@@ -144,13 +143,6 @@ internal sealed class Observations(TimeProvider time)
             _unsaved.Trim(Now);
         }
     }
-
-    // Events expire after an hour, but the timeline keeps their text for a week and in another namespace.
-    private static string Clean(string text) =>
-        Shorten(SecretPatterns.RedactCredentials(SecretPatterns.RedactKeys(text)));
-
-    private static string Shorten(string text) =>
-        text.Length <= MaxMessageLength ? text : string.Concat(text.EnumerateRunes().Take(MaxMessageLength - 1)) + "…";
 
     private sealed class Period(TimelineEntry entry, DateTimeOffset countsFrom)
     {

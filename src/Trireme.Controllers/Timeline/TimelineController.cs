@@ -135,10 +135,10 @@ internal sealed class TimelineController : IController
 
         foreach (var entry in finished.Entries)
         {
-            log.Add(entry);
+            log.Add(EntryText.Redact(entry));
         }
 
-        log.SetOngoing(ongoing, now);
+        log.SetOngoing(ongoing.ConvertAll(EntryText.Redact), now);
         log.Trim(now);
         var record = new TimelineRecord(stored?.Started ?? now, now, [.. log.Entries])
         {

@@ -123,6 +123,14 @@ public sealed class OutageControllerTests : IAsyncDisposable
     }
 
     [Fact]
+    public void A_long_cause_does_not_end_in_half_a_credential()
+    {
+        var cause = new Cause(Cause.Starting, $"cannot reach postgres://app:{new string('z', 500)}@db");
+
+        Assert.Equal("cannot reach …", cause.Message);
+    }
+
+    [Fact]
     public async Task A_filling_claim_is_reported_with_its_application()
     {
         SeedApplication("db", 2, pod =>

@@ -92,6 +92,36 @@ public sealed class TimelineControllerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Huge_events_images_and_conditions_hold_up_nothing()
+    {
+        await StartAsync();
+        var dashes = new string('-', 500_000);
+        var node = Objects.Node("n1", "False");
+        node.Status!.Conditions![0].Message = dashes;
+        node.Status.Conditions.AddRange(
+            Enumerable
+                .Range(0, 5000)
+                .Select(i => new NodeCondition
+                {
+                    Type = "DiskProblem",
+                    Status = "True",
+                    Reason = $"R{i}",
+                })
+        );
+
+        Warn("BackOff", $"It said {dashes}");
+        await _harness.ChangeAsync<Deployment>("web", web => web.Spec!.Template!.Spec!.Containers![0].Image = dashes);
+        _harness.Api.Seed(node);
+        node.Spec!.Unschedulable = true;
+        _harness.Api.Seed(node);
+        _harness.Api.Seed(Objects.Deployment(1, "next"));
+
+        await UntilAsync(e => e.Reason == "Cordoned");
+        await UntilAsync(e => e is { Reason: "Created", Subject.Name: "next" });
+        await UntilAsync(e => e.Message == "Pod web-1: It said …");
+    }
+
+    [Fact]
     public async Task Changes_are_named_without_their_values()
     {
         await StartAsync();
