@@ -141,10 +141,12 @@ public static class KubeletHost
         await using var probes = new ProbeManager(new Prober(cri, http, time), events, time) { Counts = new ProbeCounts(probeMetrics), IsStarved = () => starvation.IsStarved() || freezer.IsFreezing };
         var metrics = new MetricsRegistry();
         var pulled = new PulledImages(store, secrets);
+        bool IsOn(FailoverSwitch setting) => setting.IsOn(namespaces?.Get(null, FailoverSwitches.NamespaceName)?.Metadata);
         using var mirror = ImageMirror.Create(
             options, () => node.HostIPs[0], ownRuntime, client, pulled, events, metrics, time, log);
         var images = new ImageManager(cri, objects, pulled, events, time, options.MaxParallelImagePulls, mirror, options.RegistryCredentialsFile)
         {
+            MayUsePeers = () => IsOn(FailoverSwitch.PeerImages),
             Providers = options.CredentialProviderConfigFile is { Length: > 0 } providers
                 ? new CredentialProviders(providers, options.CredentialProviderDirectory, client, objects, events, time, log)
                 : null,
@@ -169,7 +171,7 @@ public static class KubeletHost
             Fencing = fenced,
         };
         await using var csi = new CsiHost(options.NodeName, paths, plugins, client, objects, events, time, loggers);
-        var volumeHealth = new VolumeHealth(events, time) { Abnormal = () => csi.Upkeep.Abnormal, IsPaused = options.IsAutomationPaused };
+        var volumeHealth = new VolumeHealth(events, time) { Abnormal = () => csi.Upkeep.Abnormal, IsPaused = () => options.IsAutomationPaused() || !IsOn(FailoverSwitch.VolumeRemounts) };
         var volumes = new VolumeManager(
             paths, new VolumePayload(objects, () => allocatable) { Certificates = podCertificates, TrustBundles = trustBundles },
             persistent, allocatable[Api.Models.Core.V1.ResourceName.Memory].LongValue, time, loggers.CreateLogger<VolumeManager>())

@@ -41,6 +41,9 @@ public sealed class AddressVerdicts(IEnumerable<(IPNetwork Network, Verdict Verd
         return new(parsed);
     }
 
+    /// <summary>Only the verdicts on the addresses of nodes.</summary>
+    public AddressVerdicts WithoutPodNetworks() => new(_entries.Where(entry => entry.Network.LastOffset() == 0));
+
     public Verdict Of(IPAddress address)
     {
         foreach (var (network, verdict) in _entries)

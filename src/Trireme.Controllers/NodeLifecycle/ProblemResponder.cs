@@ -74,10 +74,12 @@ internal sealed class ProblemResponder(ControllerContext context, NodeDisruption
 
     private ResponseInput InputOf(IReadOnlyCollection<Node> nodes)
     {
-        var switches = FailoverSwitches.Of(_namespaces.Get(null, FailoverSwitches.NamespaceName)?.Metadata);
+        var settings = _namespaces.Get(null, FailoverSwitches.NamespaceName)?.Metadata;
+        var switches = FailoverSwitches.Of(settings);
         return new ResponseInput(nodes, Time.GetUtcNow(), switches.FastFailover, context.Options.IsAutomationPaused())
         {
             HasWorkloads = _planner.HasWorkloads,
+            MayTaint = FailoverSwitch.NodeTaints.IsOn(settings),
         };
     }
 

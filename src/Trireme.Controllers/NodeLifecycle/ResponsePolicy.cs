@@ -27,6 +27,9 @@ internal sealed record ResponseInput(IReadOnlyCollection<Node> Nodes, DateTimeOf
 {
     /// <summary>Whether a node has started pods of applications. One that is still joining has not.</summary>
     public Func<Node, bool> HasWorkloads { get; init; } = static _ => true;
+
+    /// <summary>Without its taint, a node is neither avoided nor evacuated.</summary>
+    public bool MayTaint { get; init; } = true;
 }
 
 /// <summary>Decides the response to nodes that report problems. It has no clock and does no I/O.</summary>
@@ -94,7 +97,7 @@ internal sealed class ResponsePolicy
             .Where(problem => problem.Reason == NodeProblems.Slow)
             .CountBy(problem => problem.Type)
             .ToDictionary();
-        var mayHoldDown = !IsMost(ill + well.Count(node => NodeProblems.TaintOf(node) is not null));
+        var mayHoldDown = input.MayTaint && !IsMost(ill + well.Count(node => NodeProblems.TaintOf(node) is not null));
         return tracked.ConvertAll(entry =>
             entry.Problem is { } problem
                 ? WithProblem(entry.Node, problem, entry.History, IsWidespread(problem), input)
@@ -143,6 +146,14 @@ internal sealed class ResponsePolicy
         if (isWidespread)
         {
             return new NodeResponse(node, problem, null) { Withheld = "most nodes report problems" };
+        }
+
+        if (!input.MayTaint)
+        {
+            return new NodeResponse(node, problem, null)
+            {
+                Withheld = "node taints are off; run 'trireme failover enable --only node-taints'",
+            };
         }
 
         // The taint comes first: it keeps the replacements off this node.

@@ -24,6 +24,9 @@ internal sealed class ImageManager(
 
     public CredentialProviders? Providers { get; init; }
 
+    /// <summary>While it is false, only the registry is asked. The mirror still keeps its copies.</summary>
+    public Func<bool> MayUsePeers { get; init; } = () => true;
+
     /// <summary>Makes the image of a container available.</summary>
     public Task<ImageResult> EnsureAsync(Pod pod, Container container, Cri.V1.PodSandboxConfig sandbox, CancellationToken cancellationToken) =>
         EnsureAsync(pod, container.Image ?? "", container.ImagePullPolicy, $"spec.containers{{{container.Name}}}", sandbox, cancellationToken);
@@ -155,7 +158,7 @@ internal sealed class ImageManager(
         {
             var began = time.GetTimestamp();
             var request = new PullRequest(pod, reference, await CredentialsAsync(pod, reference, cancellationToken), sandbox);
-            var image = mirror is null
+            var image = mirror is null || !MayUsePeers()
                 ? await PullAndRecordAsync(request, provided, cancellationToken)
                 : await mirror.Fallback.PullAsync(request, stop => PullAndRecordAsync(request, provided, stop), place.Dispose, cancellationToken);
             events.Event(

@@ -60,15 +60,20 @@ internal static class FailoverCommand
         var flags = new TargetFlags();
         var only = new Option<string?>("--only") { Description = "Change only this setting" };
         only.AcceptOnlyFromAmong([.. FailoverSwitch.All.Select(setting => setting.Name)]);
-        return flags.AddTo(new Command(name, description) { only }).Runs(RunAsync);
+        var all = new Option<bool>("--all") { Description = "Change every setting that --only can name" };
+        return flags.AddTo(new Command(name, description) { only, all }).Runs(RunAsync);
 
         async Task<ExitCode> RunAsync(ParseResult parsed, CancellationToken cancellationToken)
         {
+            var chosen = (parsed.GetValue(only), parsed.GetValue(all)) switch
+            {
+                (null, false) => FailoverSwitch.Basic,
+                (null, true) => FailoverSwitch.All,
+                (var one, false) => FailoverSwitch.All.Where(setting => setting.Name == one),
+                _ => throw new UsageException("--all and --only cannot be used together"),
+            };
             using var client = await ConnectAsync(flags.Locate(parsed), cancellationToken);
-            var changes =
-                from setting in FailoverSwitch.All
-                where (parsed.GetValue(only) ?? setting.Name) == setting.Name
-                select (setting, isOn);
+            var changes = chosen.Select(setting => (setting, isOn));
             WriteSwitches(await FailoverSection.SetAsync(client, changes, cancellationToken));
             return ExitCode.Done;
         }

@@ -1,6 +1,8 @@
 using System.CommandLine;
 using Microsoft.Extensions.Logging;
+using Trireme.Api.Pods;
 using Trireme.Ceph.Mounts;
+using Trireme.Client.Informers;
 using Trireme.Cluster;
 using Trireme.Cluster.Backups;
 using Trireme.Cluster.Disruptions;
@@ -8,6 +10,7 @@ using Trireme.Cluster.Engines;
 using Trireme.Cluster.Health;
 using Trireme.Cluster.Supervision;
 using Trireme.Component.Flags;
+using Trireme.Component.Lifetime;
 using Trireme.Output;
 using Trireme.Primitives;
 using Trireme.Volumes.Controllers;
@@ -71,8 +74,10 @@ internal static class StorageAgentCommand
         return new StorageAgentHost(directory, config, loggers, time)
         {
             ClientProblem = () => clients.Problem,
-            NodePart = new("node plugin", (_, ceph, stop) =>
+            NodePart = new("node plugin", (api, ceph, stop) =>
             {
+                var informers = new InformerFactory(api, loggers, time);
+                var switches = new SwitchWatch(informers);
                 var options = new NodePluginOptions
                 {
                     NodeName = config.Name,
@@ -81,11 +86,14 @@ internal static class StorageAgentCommand
                     CephUser = ceph.Credentials.User["client.".Length..],
                     CephKeyring = ceph.Credentials.KeyringFile,
                     Health = clients,
-                    IsAutomationPaused = () => PauseMarker.IsSet(directory),
+                    IsAutomationPaused = () =>
+                        PauseMarker.IsSet(directory) || !switches.IsOn(FailoverSwitch.VolumeRemounts),
                     ProbeCommand = [.. Programs.This(), CephComponents.Agent, ProbeFlag],
                     Sync = CephComponents.VolumeSync,
                 };
-                return NodePlugin.RunAsync(options, time, loggers, stop);
+                return Loops.RunTogetherAsync(stop, informers.RunAsync, token =>
+                    NodePlugin.RunAsync(options, time, loggers, token)
+                );
             }),
             LeaderParts =
             [

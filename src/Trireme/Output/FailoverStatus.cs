@@ -10,6 +10,14 @@ internal sealed record FailoverStatus(
     bool Rebalancing,
     bool ConnectionDraining,
     bool SurgeDrains,
+    bool VolumeFailover,
+    bool IngressEjection,
+    bool IngressRetries,
+    bool NodeTaints,
+    bool EndpointAvoidance,
+    bool ConnectionResets,
+    bool VolumeRemounts,
+    bool PeerImages,
     IReadOnlyList<FailoverNode> Nodes
 )
 {
@@ -32,6 +40,14 @@ internal sealed record FailoverStatus(
             FailoverSwitch.Rebalancing.IsOn(settings),
             FailoverSwitch.ConnectionDraining.IsOn(settings),
             FailoverSwitch.SurgeDrains.IsOn(settings),
+            FailoverSwitch.VolumeFailover.IsOn(settings),
+            FailoverSwitch.IngressEjection.IsOn(settings),
+            FailoverSwitch.IngressRetries.IsOn(settings),
+            FailoverSwitch.NodeTaints.IsOn(settings),
+            FailoverSwitch.EndpointAvoidance.IsOn(settings),
+            FailoverSwitch.ConnectionResets.IsOn(settings),
+            FailoverSwitch.VolumeRemounts.IsOn(settings),
+            FailoverSwitch.PeerImages.IsOn(settings),
             sorted.ConvertAll(Describe)
         );
 

@@ -248,6 +248,24 @@ public sealed partial class VolumeFailoverTests
         Assert.Equal(["first", "second"], Evicted);
     }
 
+    [Fact]
+    public async Task With_node_taints_off_a_broken_node_loses_its_taint_and_keeps_its_pods()
+    {
+        RunStateless("web");
+        await FallIllAsync(NodeProblems.Disk, "True");
+        Assert.NotNull(NodeProblems.TaintOf(FirstNode));
+
+        var holder = _harness.Api.Peek<Namespace>(null, FailoverSwitches.NamespaceName)!;
+        holder.Metadata.Annotations![FailoverSwitch.NodeTaints.Annotation] = "false";
+        _harness.Api.Seed(holder);
+        await _harness.UntilAsync(() => _harness.IsCurrent(_harness.Informers.For<Namespace>().Indexer));
+        await PassAsync(10, 10);
+
+        Assert.Null(NodeProblems.TaintOf(FirstNode));
+        Assert.Empty(Evicted);
+        Assert.Equal(["NodeUnhealthy", "EvacuationWithheld"], NodeEvents);
+    }
+
     private Pod RunStateless(string name, Action<PodSpec>? change = null)
     {
         var pod = Objects.Pod(name, "10.0.0.8");

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
+using Trireme.Api.Pods;
 using Trireme.Client;
 using Trireme.Client.Configuration;
 using Trireme.Cluster.Reporting;
@@ -57,6 +58,17 @@ public sealed class ServerCommandTests : IDisposable
         var status = JsonElement.Parse(await RunAsync("status", "-o", "json"));
         Assert.True(status.GetProperty("fastFailover").GetBoolean());
         Assert.False(status.GetProperty("rebalancing").GetBoolean());
+
+        Assert.Equal(["fastFailover", "rebalancing", "connectionDraining", "surgeDrains"], await OffAfterAsync("disable"));
+        Assert.Equal(FailoverSwitch.All.Select(setting => setting.Field), await OffAfterAsync("disable", "--all"));
+        Assert.Empty(await OffAfterAsync("enable", "--all"));
+
+        async Task<IEnumerable<string>> OffAfterAsync(params string[] arguments)
+        {
+            await RunAsync(arguments);
+            var fields = JsonElement.Parse(await RunAsync("status", "-o", "json")).EnumerateObject();
+            return fields.Where(field => field.Value.ValueKind == JsonValueKind.False).Select(field => field.Name);
+        }
 
         async Task<string> RunAsync(params string[] arguments)
         {

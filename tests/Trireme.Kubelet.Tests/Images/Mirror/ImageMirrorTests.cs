@@ -60,6 +60,9 @@ public sealed class ImageMirrorTests : IAsyncLifetime
         _api.Remove<Pod>("default", _api.PeekAll<Pod>().Single().Name());
         await b.StartAsync();
         AssertFailed("connection refused", await c.PullAsync(image, "other"));
+        c.MayUsePeers = false;
+        AssertFailed("connection refused", await c.PullAsync(image));
+        c.MayUsePeers = true;
         AssertPulled(digest, await c.PullAsync(image));
         Assert.Null(await c.Cri.ImageStatusAsync(image, default));
         await c.UntilCopiedAsync(image, "b");

@@ -36,6 +36,8 @@ internal sealed class MirrorNode(string name, TestApi api, ContainerdProcess con
 
     public CriClient Cri { get; } = new(containerd.Socket, s_time);
 
+    public bool MayUsePeers { get; set; } = true;
+
     public int Port { get; } = FreePort.Next();
 
     public ConcurrentQueue<string> Events { get; } = new();
@@ -134,7 +136,10 @@ internal sealed class MirrorNode(string name, TestApi api, ContainerdProcess con
             s_time,
             NullLogger.Instance
         );
-        _images = new ImageManager(Cri, this, pulled, this, s_time, 2, mirror, RegistryFiles.CredentialsPath(machine));
+        _images = new ImageManager(Cri, this, pulled, this, s_time, 2, mirror, RegistryFiles.CredentialsPath(machine))
+        {
+            MayUsePeers = () => MayUsePeers,
+        };
         var endpoints = new KubeletEndpoints(
             null!,
             null!,
