@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Discovery.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
@@ -49,7 +50,12 @@ public static class ProxyHost
         var podNetwork = new PodNetworkReconciler(options, kernel, time, loggers.CreateLogger<PodNetworkReconciler>());
         var conntrack = new ConntrackSize(options.ConntrackMax, Environment.ProcessorCount);
         var overlay = new OverlayKeeper(options, asNode, time, loggers.CreateLogger<OverlayKeeper>()) { Kernel = kernel };
-        using var detection = new DetectorHost(options, informers, asNode, time, loggers.CreateLogger<FailureDetector>());
+        var switches = new SwitchWatch(informers);
+        var resetPolicy = new ResetPolicy(options, client, informers, switches, events, time);
+        using var detection = new DetectorHost(options, informers, asNode, time, loggers.CreateLogger<FailureDetector>())
+        {
+            Avoidance = new(options.NodeName, switches, informers.For<EndpointSlice>().Indexer, events),
+        };
         var proxier = new Proxier(options, informers, host, events, time, loggers.CreateLogger<Proxier>())
         {
             Overlay = overlay,
@@ -57,8 +63,9 @@ public static class ProxyHost
             Verdicts = detection.Verdicts,
             WithRelays = routes => detection.Detector.View.WithRelays(routes),
         };
-        var stranded = new UnreachableFlows(() => proxier.Rules, detection.Verdicts, new HostConnections(time), time, loggers.CreateLogger<UnreachableFlows>());
+        var stranded = new UnreachableFlows(() => proxier.Rules, detection.Verdicts, new HostConnections(time), resetPolicy, time, loggers.CreateLogger<UnreachableFlows>());
         detection.Detector.Changed += proxier.Wake;
+        switches.OnChange(proxier.Wake);
         proxier.Synced += stranded.Wake;
         var (nodes, slices) = (informers.For<Node>(), new ServiceSlices(informers));
         var policies = new PolicyEnforcer(options, client, informers, HostTools.RunAsync, events, loggers, time) { Kernel = kernel };
@@ -78,7 +85,7 @@ public static class ProxyHost
             problems.Clear(NodeProblems.Dns);
         }
 
-        var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, new HostConnections(time), time, loggers.CreateLogger<ConnectionResetter>());
+        var resets = new ConnectionResetter(options, slices, nodes, () => proxier.Rules, new HostConnections(time), resetPolicy, time, loggers.CreateLogger<ConnectionResetter>());
         var checks = new BalancerChecks(options, informers, slices, () => proxier.IsServing && network.Forwards, events, time, loggers.CreateLogger<BalancerChecks>());
         using var local = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromMilliseconds(600) };
         var speaker = new Speaker(options, informers, host, () => proxier.HasRules, stop => Speaker.AskIngressAsync(local, stop), events, time, loggers.CreateLogger<Speaker>())

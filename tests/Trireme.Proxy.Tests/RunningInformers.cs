@@ -1,6 +1,9 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
+using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Proxy.Services;
 using Trireme.TestKit;
@@ -9,7 +12,7 @@ using Trireme.TestKit.Client;
 namespace Trireme.Proxy.Tests;
 
 /// <summary>The API and a proxy's copies of it.</summary>
-internal sealed class RunningInformers : IAsyncDisposable
+internal sealed class RunningInformers : IEventRecorder, IAsyncDisposable
 {
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _running;
@@ -18,6 +21,7 @@ internal sealed class RunningInformers : IAsyncDisposable
     {
         Factory = new InformerFactory(Api, NullLoggerFactory.Instance, TimeProvider.System);
         Slices = new ServiceSlices(Factory);
+        Switches = new SwitchWatch(Factory);
         _ = (Factory.For<Node>(), Factory.For<Service>());
         _running = Factory.RunAsync(_stop.Token);
     }
@@ -27,6 +31,21 @@ internal sealed class RunningInformers : IAsyncDisposable
     public InformerFactory Factory { get; }
 
     public ServiceSlices Slices { get; }
+
+    public SwitchWatch Switches { get; }
+
+    public ConcurrentQueue<string> Events { get; } = new();
+
+    public void Event(IKubernetesObject regarding, string type, string reason, string message, string? fieldPath = null) =>
+        Events.Enqueue($"{regarding.Kind} {regarding.Metadata.Name} {reason}: {message}");
+
+    public Task TurnOffAsync(FailoverSwitch setting)
+    {
+        var holder = Api.Peek<Namespace>(null, FailoverSwitches.NamespaceName)!;
+        holder.Metadata.Annotations = new() { [setting.Annotation] = "false" };
+        Api.Seed(holder);
+        return Eventually.HoldsAsync(() => !Switches.IsOn(setting), "the switch is off");
+    }
 
     /// <summary>Stores an object, and waits until the copy has it.</summary>
     public Task SeedAsync<T>(T obj)

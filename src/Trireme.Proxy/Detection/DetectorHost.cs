@@ -59,7 +59,9 @@ internal sealed class DetectorHost : IDisposable
 
     public ProbePod Pod { get; }
 
-    public AddressVerdicts Verdicts() => Detector.View.Addresses;
+    public required EndpointAvoidance Avoidance { get; init; }
+
+    public AddressVerdicts Verdicts() => Avoidance.VerdictsOf(Detector.View);
 
     public bool IsIsolated() => Detector.View.IsIsolated(name => _nodes.Indexer.Get(null, name)?.IsReady() != false);
 
@@ -163,7 +165,7 @@ internal sealed class DetectorHost : IDisposable
             var error = _sockets.ListenError is { } reason ? $"UDP port {Ports.PeerProbes}: {reason}" : null;
             try
             {
-                Share(view.Addresses);
+                Share(Avoidance.VerdictsOf(view));
                 if (_savedPath is not null && !ReferenceEquals(view, saved))
                 {
                     StateFile.Write(_savedPath, Encoding.UTF8.GetBytes(SavedPeers.Format(view.Peers)));
@@ -202,6 +204,11 @@ internal sealed class DetectorHost : IDisposable
         });
         await foreach (var (peer, verdict, path) in _verdicts.Reader.ReadAllAsync(cancellationToken))
         {
+            if (verdict == Verdict.Unreachable)
+            {
+                Avoidance.Record(Detector.View, peer, path);
+            }
+
             var subject = path is null ? peer.Name : $"{peer.Name} ({path})";
             switch (verdict)
             {

@@ -15,7 +15,7 @@ namespace Trireme.Proxy.Resets;
 /// <summary>Ends TCP connections through services to backends that will never answer, so that no client waits for them.</summary>
 /// <remarks>
 /// A backend is suspect when it is in no slice of its service, or when its node is silent; never for being unready or terminating. What the API says is not enough: a
-/// pod that lost a label still works, and so do the pods of a node whose kubelet is gone. So after a moment the backend is tried, see <see cref="IsLost"/>.
+/// pod that lost a label still works, and so do the pods of a node whose kubelet is gone. So after a moment the backend is tried, see <see cref="IsLostAsync"/>.
 /// Only connections through the service itself are ended: whoever writes a slice may name any address in it.
 /// </remarks>
 /// <param name="options">How to run.</param>
@@ -23,10 +23,12 @@ namespace Trireme.Proxy.Resets;
 /// <param name="nodes">The nodes.</param>
 /// <param name="rules">The rules in force; null while there are none.</param>
 /// <param name="host">The connections.</param>
+/// <param name="policy">Whose connections may be reset.</param>
 /// <param name="time">Clock.</param>
 /// <param name="logger">Log.</param>
 internal sealed class ConnectionResetter(
-    ProxyOptions options, ServiceSlices slices, ISharedInformer<Node> nodes, Func<IReadOnlyList<ServicePortRule>?> rules, IHostConnections host, TimeProvider time, ILogger logger)
+    ProxyOptions options, ServiceSlices slices, ISharedInformer<Node> nodes, Func<IReadOnlyList<ServicePortRule>?> rules, IHostConnections host,
+    ResetPolicy policy, TimeProvider time, ILogger logger)
 {
     /// <summary>An endpoint that moves from one slice to another is in none for a moment, and an API server that stops listens for two seconds more.</summary>
     public static readonly TimeSpan Grace = TimeSpan.FromSeconds(3);
@@ -93,7 +95,7 @@ internal sealed class ConnectionResetter(
         var suspects = new Dictionary<(string Service, IPEndPoint Backend), Suspect>();
         foreach (var same in flows.GroupBy(f => (Service: ruleOf(f.Destination)?.Service, f.Backend)))
         {
-            if (same.Key is ({ } service, var backend))
+            if (same.Key is ({ } service, var backend) && policy.Covers(service))
             {
                 var endpoints = standings.TryGetValue(service, out var known) ? known : standings[service] = StandingsIn(service);
                 if (endpoints.GetValueOrDefault(backend.Address, Standing.Left) is var standing and not Standing.Good)
@@ -106,13 +108,11 @@ internal sealed class ConnectionResetter(
 
         _suspects = suspects;
         var due = suspects.Where(s => WaitOf(s.Value) <= TimeSpan.Zero).OrderBy(s => s.Value.KnockedAt ?? long.MinValue).Take(MaxKnocks).ToList();
-        var knocks = await Task.WhenAll(due.Select(s => host.KnockAsync(DoorOf(s.Key.Service, s.Key.Backend, s.Value), cancellationToken)));
+        var verdicts = await Task.WhenAll(due.Select(s => IsLostAsync(s.Key.Service, s.Key.Backend, s.Value, cancellationToken)));
         var lost = new List<TcpFlow>();
-        foreach (var ((key, suspect), knock) in due.Zip(knocks))
+        foreach (var ((key, suspect), isLost) in due.Zip(verdicts))
         {
-            suspect.KnockedAt = time.GetTimestamp();
-            suspect.RefusesSince = knock == Knock.Refused ? suspect.RefusesSince ?? suspect.KnockedAt : null;
-            if (IsLost(key.Backend, suspect, knock) && StandingsIn(key.Service).GetValueOrDefault(key.Backend.Address, Standing.Left) != Standing.Good)
+            if (isLost && StandingsIn(key.Service).GetValueOrDefault(key.Backend.Address, Standing.Left) != Standing.Good)
             {
                 logger.LogInformation("Resetting {Count} connections of service {Service} to removed backend {Backend}", suspect.Flows.Count, key.Service, key.Backend);
                 lost.AddRange(suspect.Flows);
@@ -125,6 +125,7 @@ internal sealed class ConnectionResetter(
             logger.LogWarning("Failed to reset idle connections to a removed backend: {Reason}", complaint);
         }
 
+        policy.Record(lost, flow => ruleOf(flow.Destination)?.Service);
         return suspects.Count == 0 ? null : suspects.Values.Min(WaitOf);
     }
 
@@ -147,15 +148,23 @@ internal sealed class ConnectionResetter(
     }
 
     /// <summary>
-    /// Who does not answer is lost. Who refuses has a kernel that ends his connections with him, and gets time to finish. Who accepts lives, if it is a pod;
-    /// anything else that has left its slices was taken out by somebody who knows better, as a hung API server is, whose kernel accepts for it.
+    /// An application's backend that accepts or refuses has a live kernel, which closes its connections when it exits. A hung API server or ingress also accepts,
+    /// but then its removal from the slices is the evidence.
     /// </summary>
-    private bool IsLost(IPEndPoint backend, Suspect suspect, Knock knock) => knock switch
+    private async Task<bool> IsLostAsync(string service, IPEndPoint backend, Suspect suspect, CancellationToken cancellationToken)
     {
-        Knock.Unanswered => true,
-        Knock.Refused => suspect.Standing == Standing.Left && time.GetElapsedTime(suspect.RefusesSince!.Value) >= DrainTime,
-        _ => suspect.Standing == Standing.Left && !options.ClusterCidr.Contains(backend.Address),
-    };
+        var knock = await host.KnockAsync(DoorOf(service, backend, suspect), cancellationToken);
+        suspect.KnockedAt = time.GetTimestamp();
+        suspect.RefusesSince = knock == Knock.Refused ? suspect.RefusesSince ?? suspect.KnockedAt : null;
+        if (suspect.Standing == Standing.OnSilentNode)
+        {
+            return knock == Knock.Unanswered;
+        }
+
+        return ResetPolicy.IsBuiltIn(service)
+            ? knock != Knock.Refused || time.GetElapsedTime(suspect.RefusesSince!.Value) >= DrainTime
+            : knock == Knock.Unanswered && !await policy.MayBeRunningAsync(service, backend.Address, cancellationToken);
+    }
 
     /// <summary>Of a silent node the machine is asked: a network policy may keep us from a pod that is well.</summary>
     private IPEndPoint DoorOf(string service, IPEndPoint backend, Suspect suspect) => suspect.Standing == Standing.OnSilentNode

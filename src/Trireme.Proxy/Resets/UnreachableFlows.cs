@@ -15,6 +15,7 @@ internal sealed class UnreachableFlows(
     Func<IReadOnlyList<ServicePortRule>?> rules,
     Func<AddressVerdicts> verdicts,
     IHostConnections host,
+    ResetPolicy policy,
     TimeProvider time,
     ILogger logger
 )
@@ -47,7 +48,11 @@ internal sealed class UnreachableFlows(
         var ruleOf = ConnectionResetter.RulesOf(flows.Count == 0 ? [] : rules() ?? []);
         var stranded = flows
             .Where(flow => current.Of(flow.Backend.Address) == Verdict.Unreachable)
-            .Where(flow => ruleOf(flow.Destination) is { } rule && !LeadsTo(rule, flow.Backend.Address))
+            .Where(flow =>
+                ruleOf(flow.Destination) is { } rule
+                && policy.Covers(rule.Service)
+                && !LeadsTo(rule, flow.Backend.Address)
+            )
             .ToList();
         _unreachableSince = stranded
             .Select(flow => flow.Backend.Address)
@@ -69,6 +74,7 @@ internal sealed class UnreachableFlows(
             }
         }
 
+        policy.Record(due, flow => ruleOf(flow.Destination)?.Service);
         return due.Count < stranded.Count;
     }
 

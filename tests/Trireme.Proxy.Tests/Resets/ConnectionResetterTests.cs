@@ -6,6 +6,8 @@ using static Trireme.Proxy.Tests.Services.ServiceMapTests;
 using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
+using Trireme.Api.Pods;
+using Trireme.Client;
 using Trireme.Component.Reachability;
 using Trireme.Proxy.Resets;
 using Trireme.Proxy.Services;
@@ -24,23 +26,28 @@ public sealed class ConnectionResetterTests : IHostConnections, IAsyncDisposable
     private readonly ConcurrentQueue<TcpFlow> _reset = new();
     private readonly ConcurrentQueue<IPEndPoint> _asked = new();
     private readonly ConnectionResetter _resetter;
+    private readonly ResetPolicy _policy;
     private IReadOnlyList<TcpFlow> _flows = [];
     private Knock _knock = Knock.Unanswered;
     private int _reads;
 
     public ConnectionResetterTests()
     {
-        var rules = ServiceMap.Build([Web()], [], "n1", Machines).Rules;
+        var api = Web();
+        (api.Metadata.Name, api.Spec!.ClusterIP) = ("kubernetes", "10.96.0.1");
+        var rules = ServiceMap.Build([Web(), api], [], "n1", Machines).Rules;
         var options = new ProxyOptions { NodeName = "n1", ClusterCidr = IPNetwork.Parse("10.201.0.0/16") };
-        _resetter = new ConnectionResetter(options, _copies.Slices, _copies.Factory.For<Node>(), () => rules, this, _time, NullLogger.Instance);
+        _policy = new ResetPolicy(options, _copies.Api, _copies.Factory, _copies.Switches, _copies, _time);
+        _resetter = new ConnectionResetter(options, _copies.Slices, _copies.Factory.For<Node>(), () => rules, this, _policy, _time, NullLogger.Instance);
     }
 
     public ValueTask DisposeAsync() => _copies.DisposeAsync();
 
     [Theory]
     [InlineData(InPod, "left", "Unanswered", "soon")]
-    [InlineData(OnMachine, "left", "Accepted", "soon")] // an API server that hangs
-    [InlineData(OnMachine, "left", "Refused", "late")] // one that stops
+    [InlineData(OnMachine, "left", "Accepted", "never")] // a host-network pod, or a database outside
+    [InlineData(OnMachine, "left", "Refused", "never")]
+    [InlineData(InPod, "left", "Refused", "never")] // it finishes its work after a switch of the selector
     [InlineData(InPod, "left", "Accepted", "never")] // it has lost a label
     [InlineData(InPod, "silent", "Unanswered", "soon")]
     [InlineData(InPod, "silent", "Accepted", "never")] // only its kubelet is gone
@@ -55,6 +62,57 @@ public sealed class ConnectionResetterTests : IHostConnections, IAsyncDisposable
 
         Assert.False(await IsResetAfterAsync(TimeSpan.Zero));
         Assert.Equal(expected, await IsResetAfterAsync(ConnectionResetter.Grace) ? "soon" : await IsResetAfterAsync(ConnectionResetter.DrainTime) ? "late" : "never");
+    }
+
+    [Theory]
+    [InlineData("Accepted", true)] // it hangs
+    [InlineData("Refused", false)] // it is stopping
+    public async Task Connections_to_a_removed_API_server_end_whatever_the_switch_says(string knock, bool isSoon)
+    {
+        (_flows, _knock) = ([Flow("10.96.0.1:80", OnMachine)], Enum.Parse<Knock>(knock));
+        await _copies.TurnOffAsync(FailoverSwitch.ConnectionResets);
+
+        Assert.False(await IsResetAfterAsync(TimeSpan.Zero));
+        Assert.Equal(isSoon, await IsResetAfterAsync(ConnectionResetter.Grace));
+        Assert.True(await IsResetAfterAsync(ConnectionResetter.DrainTime));
+    }
+
+    [Fact]
+    public async Task A_deselected_pod_behind_a_network_policy_keeps_its_connections_until_its_node_dies()
+    {
+        _flows = [Flow("10.96.0.7:80", InPod)];
+        await _copies.SeedAsync(Web());
+        await _copies.SeedAsync(Node("True"));
+        _copies.Api.Seed(new Pod
+        {
+            Metadata = new() { Namespace = "default", Name = "blue" },
+            Spec = new() { NodeName = "n2", Containers = [new() { Name = "web", Image = "web" }] },
+            Status = new() { Phase = "Running", PodIP = InPod },
+        });
+        await _copies.SeedAsync(Slice());
+        await IsResetAfterAsync(TimeSpan.Zero);
+        Assert.False(await IsResetAfterAsync(ConnectionResetter.DrainTime));
+        _copies.Api.Intercept = call => call.Resource == "pods" ? new ApiUnavailableException("down") : null;
+        Assert.False(await IsResetAfterAsync(ConnectionResetter.DrainTime));
+        _copies.Api.Intercept = null;
+
+        await _copies.SeedAsync(Node("Unknown"));
+
+        Assert.True(await IsResetAfterAsync(ConnectionResetter.DrainTime));
+        Assert.Equal("Service web ConnectionsReset: Node n1 reset 1 of its connections to dead backends", Assert.Single(_copies.Events));
+    }
+
+    [Fact]
+    public async Task With_the_switch_off_no_connection_of_an_application_ends()
+    {
+        _flows = [Flow("10.96.0.7:80", InPod)];
+        await _copies.TurnOffAsync(FailoverSwitch.ConnectionResets);
+        var rules = ServiceMap.Build([Web()], [], "n1", Machines).Rules;
+        var flows = new UnreachableFlows(() => rules, () => AddressVerdicts.Parse("10.201.2.0/24=Unreachable"), this, _policy, _time, NullLogger.Instance);
+
+        Assert.False(await flows.SweepAsync(TestContext.Current.CancellationToken));
+        await IsResetAfterAsync(TimeSpan.Zero);
+        Assert.False(await IsResetAfterAsync(ConnectionResetter.DrainTime));
     }
 
     [Theory]
@@ -121,7 +179,7 @@ public sealed class ConnectionResetterTests : IHostConnections, IAsyncDisposable
         var halfOpen = established with { IsEstablished = false };
         _flows = [established, halfOpen, Flow("10.99.1.1:8080", InPod)];
         var rules = ServiceMap.Build([Web()], [Slice(Pod(inRules))], "n1", Machines).Rules;
-        var flows = new UnreachableFlows(() => rules, () => AddressVerdicts.Parse($"10.201.2.0/24={verdict}"), this, _time, NullLogger.Instance);
+        var flows = new UnreachableFlows(() => rules, () => AddressVerdicts.Parse($"10.201.2.0/24={verdict}"), this, _policy, _time, NullLogger.Instance);
 
         Assert.Equal(areReset, await flows.SweepAsync(TestContext.Current.CancellationToken));
         Assert.Equal(areReset ? [halfOpen] : [], _reset.ToArray());
