@@ -96,7 +96,10 @@ internal sealed class PodDiagnosis(InformerFactory informers)
             _ when initContainers.Exists(container => container.State?.Waiting is null) => new(
                 Cause.Initializing,
                 $"{name} waits for its init containers"
-            ),
+            )
+            {
+                Pod = pod,
+            },
             _ => new(Cause.Starting, $"{name} waits for its image, network or volumes{listed}") { Pod = pod },
         };
     }

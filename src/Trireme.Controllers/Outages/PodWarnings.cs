@@ -11,6 +11,7 @@ namespace Trireme.Controllers.Outages;
 internal sealed class PodWarnings
 {
     private const string ByPod = "pod";
+    private const string HookRunning = "PostStartHookRunning";
 
     // The kubelet repeats a warning at least this often for as long as it applies.
     private static readonly TimeSpan s_lifetime = TimeSpan.FromMinutes(10);
@@ -43,6 +44,14 @@ internal sealed class PodWarnings
         }
 
         var warnings = Current(_events.ByIndex(ByPod, KeyOf(pod.Namespace, pod.Uid)));
+        if (
+            cause.Reason is Cause.Starting or Cause.Initializing
+            && warnings.FirstOrDefault(BlocksStart) is { Reason: HookRunning } hook
+        )
+        {
+            return new(cause.Reason, $"pod {pod.Name} does not start. {Cause.Truncate(hook.Message)}");
+        }
+
         var detail = cause.Reason switch
         {
             Cause.Starting => warnings.FirstOrDefault(BlocksStart)?.Message,
@@ -73,7 +82,11 @@ internal sealed class PodWarnings
     private static bool IsFilling(Event warning) => warning.Reason == VolumeFilling.Reason;
 
     private static bool BlocksStart(Event warning) =>
-        warning.Reason != "FailedScheduling" && warning.Reason?.StartsWith("Failed", StringComparison.Ordinal) == true;
+        warning.Reason == HookRunning
+        || (
+            warning.Reason != "FailedScheduling"
+            && warning.Reason?.StartsWith("Failed", StringComparison.Ordinal) == true
+        );
 
     // A probe's output belongs to the workload, and stays out of notifications.
     private static string? FailedProbeOf(Event warning) =>

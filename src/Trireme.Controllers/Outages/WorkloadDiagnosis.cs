@@ -14,6 +14,7 @@ internal sealed class WorkloadDiagnosis
 
     private readonly ControllerContext _context;
     private readonly PodDiagnosis _diagnosis;
+    private readonly IIndexer<Namespace> _namespaces;
     private readonly Func<IReadOnlyCollection<Pod>> _troubledPods;
     private readonly Dictionary<string, WorkloadSource> _kinds = [];
 
@@ -21,6 +22,7 @@ internal sealed class WorkloadDiagnosis
     {
         _context = context;
         _diagnosis = new PodDiagnosis(context.Informers);
+        _namespaces = context.Informers.For<Namespace>().Indexer;
         _troubledPods = Indices.Subset(context.Informers.For<Pod>().Indexer, Troubled, IsTroubled);
         Add<Deployment>(WorkloadState.Of);
         Add<StatefulSet>(WorkloadState.Of);
@@ -144,7 +146,11 @@ internal sealed class WorkloadDiagnosis
 
     private bool IsInGracePeriod(Pod pod) => pod.Metadata.DeletionTimestamp > _context.TimeProvider.GetUtcNow();
 
-    private IEnumerable<WorkloadState> TroubledWorkloads() => _kinds.Values.SelectMany(kind => kind.ListTroubled());
+    // The deletion of a namespace removes its pods before their workloads.
+    private IEnumerable<WorkloadState> TroubledWorkloads() =>
+        _kinds
+            .Values.SelectMany(kind => kind.ListTroubled())
+            .Where(workload => _namespaces.Get(null, workload.Subject.Namespace)?.Metadata.DeletionTimestamp is null);
 
     private ILookup<Subject, Pod> TroubledPods() =>
         _troubledPods().OrderBy(pod => pod.Metadata.Name, StringComparer.Ordinal).ToLookup(_diagnosis.ApplicationOf);

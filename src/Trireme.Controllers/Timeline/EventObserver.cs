@@ -2,6 +2,8 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Timeline;
 using Trireme.Client;
 using Trireme.Client.Informers;
+using Trireme.Controllers.Actions;
+using Trireme.Primitives;
 
 namespace Trireme.Controllers.Timeline;
 
@@ -26,33 +28,6 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
         "NodeNotReady",
     ];
 
-    private static readonly HashSet<string> s_actions =
-    [
-        "FastFailover",
-        "VolumeFailover",
-        "TaintManagerEviction",
-        "Fenced",
-        "SelfFenced",
-        "VolumeFenced",
-        "BackInService",
-        "NodeUnhealthy",
-        "NodeEvacuating",
-        "EvacuationWithheld",
-        "NodeRestored",
-        "Evacuated",
-        "NotEvacuated",
-        "ComponentRestarted",
-        "VolumeFailed",
-        "Evicted",
-        "Preempted",
-        "Rebalanced",
-        "RolledBack",
-        "ReplicaEjected",
-        "StorePlaceChanged",
-        "StoreMemberGivenUp",
-        "UpgradeReverted",
-    ];
-
     private static readonly HashSet<string> s_changes =
     [
         "RebootDraining",
@@ -65,6 +40,11 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
         "NodeShutdown",
         "RouteRecovered",
     ];
+
+    private readonly RoutineWarnings _routine = new(workloads);
+
+    // By UID, whether a warning was routine when it was last seen. It becomes a failure if it outlasts its pod's start.
+    private readonly RecentlyUsed<string, bool> _excused = new(8192);
 
     public void Watch(IInformerFactory informers)
     {
@@ -84,15 +64,15 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
         e.Reason switch
         {
             null or { Length: > 128 } => null,
-            _ when s_actions.Contains(e.Reason) => TimelineEntry.Action,
             _ when s_changes.Contains(e.Reason) => TimelineEntry.Change,
+            _ when ActionTable.Find(e.Reason) is not null => TimelineEntry.Action,
             _ => e.Type == "Warning" ? TimelineEntry.Failure : null,
         };
 
     private void Added(Event e)
     {
         Note(e, FirstSeen(e));
-        if (TypeOf(e) != TimelineEntry.Failure)
+        if (TypeOf(e) != TimelineEntry.Failure || IsExcused(e))
         {
             Note(e, LastSeen(e));
         }
@@ -100,11 +80,13 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
 
     private void Updated(Event old, Event e)
     {
-        if (TypeOf(e) != TimelineEntry.Failure || LastSeen(e) - LastSeen(old) >= s_relapseAfter)
+        if (TypeOf(e) != TimelineEntry.Failure || IsExcused(e) || LastSeen(e) - LastSeen(old) >= s_relapseAfter)
         {
             Note(e, LastSeen(e));
         }
     }
+
+    private bool IsExcused(Event e) => _excused.TryGet(e.Metadata.Uid!, out var isExcused) && isExcused;
 
     private void Note(Event e, DateTimeOffset? seen)
     {
@@ -119,6 +101,13 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
 
         // An event with an eventTime can name any namespace, of any length.
         if (!string.IsNullOrEmpty(involved.Namespace) && involved.Namespace != e.Metadata.Namespace)
+        {
+            return;
+        }
+
+        var isRoutine = _routine.Includes(e, time);
+        _excused.Set(e.Metadata.Uid!, isRoutine);
+        if (isRoutine)
         {
             return;
         }

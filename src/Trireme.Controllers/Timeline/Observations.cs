@@ -13,6 +13,9 @@ internal sealed class Observations(TimeProvider time)
     // Evacuation takes less. A workload that is lost later may have left the node long before.
     private static readonly TimeSpan s_maxBackdating = TimeSpan.FromMinutes(3);
 
+    // 'kubectl delete all' removes the pods a moment before their workload.
+    private static readonly TimeSpan s_deletionTime = TimeSpan.FromSeconds(5);
+
     private readonly Lock _lock = new();
     private readonly Dictionary<(TimelineSubject, string), Period> _periods = [];
     private TimelineLog _unsaved = new([]);
@@ -101,6 +104,23 @@ internal sealed class Observations(TimeProvider time)
         }
     }
 
+    /// <summary>Ends a period whose subject is no longer wanted. One that has only just begun was part of that.</summary>
+    public void Withdraw(TimelineSubject subject, string reason)
+    {
+        lock (_lock)
+        {
+            if (
+                _periods.GetValueOrDefault((subject, reason)) is { IsTaken: false } period
+                && Now - period.Entry.Time < s_deletionTime
+            )
+            {
+                _periods.Remove((subject, reason));
+            }
+
+            End(subject, reason);
+        }
+    }
+
     /// <summary>Hands over the finished entries, with the periods that are open at the same moment.</summary>
     public (TimelineLog Finished, List<TimelineEntry> Ongoing, bool IsInGrace) Take()
     {
@@ -108,11 +128,9 @@ internal sealed class Observations(TimeProvider time)
         {
             var finished = _unsaved;
             _unsaved = new([]);
-            var ongoing = _periods
-                .Values.Where(period => Now >= period.CountsFrom)
-                .Select(period => period.Entry)
-                .ToList();
-            return (finished, ongoing, ongoing.Count < _periods.Count);
+            var ongoing = _periods.Values.Where(period => Now >= period.CountsFrom).ToList();
+            ongoing.ForEach(period => period.IsTaken = true);
+            return (finished, ongoing.ConvertAll(period => period.Entry), ongoing.Count < _periods.Count);
         }
     }
 
@@ -149,6 +167,9 @@ internal sealed class Observations(TimeProvider time)
         public TimelineEntry Entry { get; set; } = entry;
 
         public DateTimeOffset CountsFrom => countsFrom;
+
+        /// <summary>Whether it may be stored already, and so needs an end.</summary>
+        public bool IsTaken { get; set; }
 
         /// <summary>The workloads whose pods stay ready during this failure, although they cannot serve.</summary>
         public required HashSet<string> CutOff { get; init; }

@@ -35,7 +35,7 @@ internal sealed class TimelineController : IController
         _observations = new(context.TimeProvider);
         _workloads = new(context.Informers);
         _diagnosis = new(context);
-        new WorkloadObserver(_observations).Watch(context.Informers);
+        new WorkloadObserver(_observations, _workloads).Watch(context.Informers);
         new NodeObserver(_observations, _workloads).Watch(context.Informers);
     }
 

@@ -1,4 +1,5 @@
 using Trireme.Api.Timeline;
+using Trireme.Controllers.Actions;
 
 namespace Trireme.Controllers.Timeline;
 
@@ -121,9 +122,13 @@ internal sealed class TimelineLog(IReadOnlyList<TimelineEntry> stored)
             { IsPeriod: true } => entry.IsNear(known, TimeSpan.Zero),
             { Type: TimelineEntry.Failure } => entry.IsNear(known, s_failureWindow),
             { Type: TimelineEntry.Action } => entry.IsNear(known, s_actionWindow)
-                && (entry.Subject.IsWorkload || entry.Message == known.Message),
+                && (StandsForAllPods(entry) || entry.Message == known.Message),
             _ => false,
         };
+
+    // One entry tells that a workload's pods moved, but each count must be kept.
+    private static bool StandsForAllPods(TimelineEntry action) =>
+        action.Subject.IsWorkload && ActionTable.Find(action.Reason)?.IsCounted != true;
 
     private static (TimelineSubject, string) SeriesOf(TimelineEntry entry) => (entry.Subject, entry.Reason);
 

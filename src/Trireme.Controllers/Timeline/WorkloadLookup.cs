@@ -24,10 +24,11 @@ internal sealed class WorkloadLookup
     private readonly IIndexer<DaemonSet> _daemonSets;
     private readonly IIndexer<Service> _services;
     private readonly IIndexer<PersistentVolume> _volumes;
+    private readonly IIndexer<Namespace> _namespaces;
     private readonly ConditionalWeakTable<PodTemplateSpec, NeededObject[]> _references = [];
 
     // The event of an eviction can arrive after its pod is gone.
-    private readonly RecentlyUsed<TimelineSubject, TimelineSubject> _formerOwners = new(2048);
+    private readonly RecentlyUsed<TimelineSubject, FormerPod> _formerOwners = new(2048);
 
     public WorkloadLookup(IInformerFactory informers)
     {
@@ -38,6 +39,7 @@ internal sealed class WorkloadLookup
         _daemonSets = informers.For<DaemonSet>().Indexer;
         _services = informers.For<Service>().Indexer;
         _volumes = informers.For<PersistentVolume>().Indexer;
+        _namespaces = informers.For<Namespace>().Indexer;
         _pods.AddIndex(ByNode, static pod => string.IsNullOrEmpty(pod.Spec?.NodeName) ? [] : [pod.Spec.NodeName]);
 
         // Also when it is added, because a pod leaves the cache a moment before its handlers hear of that.
@@ -52,12 +54,32 @@ internal sealed class WorkloadLookup
     public TimelineSubject? OwnerOf(TimelineSubject subject) =>
         subject.Kind switch
         {
-            "Pod" => WorkloadOf(_pods.Get(subject.Namespace, subject.Name)) ?? FormerOwnerOf(subject),
+            "Pod" => WorkloadOf(_pods.Get(subject.Namespace, subject.Name)) ?? Recall(subject)?.Owner,
             "ReplicaSet" => ControllerOf(_replicaSets.Get(subject.Namespace, subject.Name))
                 is { IsWorkload: true } owner
                 ? owner
                 : null,
             _ => subject.IsWorkload ? subject : null,
+        };
+
+    /// <summary>The deletion of a namespace removes its pods before their workloads.</summary>
+    public bool IsBeingDeleted(IKubernetesObject obj) =>
+        obj.Metadata.DeletionTimestamp is not null
+        || _namespaces.Get(null, obj.Metadata.Namespace ?? "")?.Metadata.DeletionTimestamp is not null;
+
+    public Pod? FindPod(TimelineSubject pod) => _pods.Get(pod.Namespace, pod.Name);
+
+    /// <summary>Whether a pod is, or ended as, the extra pod of a move.</summary>
+    public bool IsSurge(TimelineSubject pod) =>
+        FindPod(pod) is { } found ? SurgePod.ReplacedUid(found) is not null : Recall(pod)?.IsSurge == true;
+
+    public PodTemplateSpec? TemplateOf(Pod pod) =>
+        WorkloadOf(pod) switch
+        {
+            ("Deployment", var space, var name) => _deployments.Get(space, name)?.Spec?.Template,
+            ("StatefulSet", var space, var name) => _statefulSets.Get(space, name)?.Spec?.Template,
+            ("DaemonSet", var space, var name) => _daemonSets.Get(space, name)?.Spec?.Template,
+            _ => null,
         };
 
     /// <summary>The value of <see cref="TimelineEntry.Affects"/>; null if no workload depends on the object.</summary>
@@ -117,11 +139,11 @@ internal sealed class WorkloadLookup
             .GetValue(template, static t => [.. PodReferences.Of(ApiDocument.Parse(ModelJson.ToUtf8(t)))])
             .Any(needed => needed.Resource == resource && needed.Name == name);
 
-    private TimelineSubject? FormerOwnerOf(TimelineSubject pod)
+    private FormerPod? Recall(TimelineSubject pod)
     {
         lock (_formerOwners)
         {
-            return _formerOwners.TryGet(pod, out var owner) ? owner : null;
+            return _formerOwners.TryGet(pod, out var former) ? former : null;
         }
     }
 
@@ -131,8 +153,10 @@ internal sealed class WorkloadLookup
         {
             lock (_formerOwners)
             {
-                _formerOwners.Set(SubjectOf(pod), owner);
+                _formerOwners.Set(SubjectOf(pod), new(owner, SurgePod.ReplacedUid(pod) is not null));
             }
         }
     }
+
+    private sealed record FormerPod(TimelineSubject Owner, bool IsSurge);
 }

@@ -8,7 +8,7 @@ using Trireme.Client.Informers;
 namespace Trireme.Controllers.Timeline;
 
 /// <summary>Notes when workloads are changed, and when they lose and regain their last ready replica.</summary>
-internal sealed class WorkloadObserver(Observations observations)
+internal sealed class WorkloadObserver(Observations observations, WorkloadLookup workloads)
 {
     public const string Unavailable = "Unavailable";
 
@@ -81,7 +81,7 @@ internal sealed class WorkloadObserver(Observations observations)
                 Changed(workload, "Created", "");
             }
 
-            if (stateOf(workload).IsDown)
+            if (stateOf(workload).IsDown && !workloads.IsBeingDeleted(workload))
             {
                 var outage = Outage(workload) with { Approximate = !informer.HasSynced };
                 observations.Begin(outage, workload.Metadata.CreationTimestamp + Observations.StartupGrace);
@@ -104,7 +104,11 @@ internal sealed class WorkloadObserver(Observations observations)
                 }
             }
 
-            if (after.IsDown && !before.IsDown)
+            if (after.Wanted == 0 || workloads.IsBeingDeleted(workload))
+            {
+                observations.Withdraw(WorkloadLookup.SubjectOf(workload), Unavailable);
+            }
+            else if (after.IsDown && !before.IsDown)
             {
                 // With more replicas, the others may have served until now.
                 var outage = Outage(workload);
@@ -125,7 +129,7 @@ internal sealed class WorkloadObserver(Observations observations)
 
         void Deleted(T workload)
         {
-            observations.End(WorkloadLookup.SubjectOf(workload), Unavailable);
+            observations.Withdraw(WorkloadLookup.SubjectOf(workload), Unavailable);
             Changed(workload, "Deleted", "");
         }
 

@@ -445,7 +445,11 @@ internal sealed class PodRuntime(
             return null;
         }
 
+        // While the hook runs, the pod's status looks the same as during a pull or a mount.
+        var message = $"The postStart hook of container {container.Name} has not finished";
+        using var reminder = time.CreateTimer(_ => events.Event(pod, "Warning", "PostStartHookRunning", message, path), null, TimeSpan.FromMinutes(1), TimeSpan.FromMinutes(5));
         var failure = await hooks.RunAsync(hook, container, id, pod.Status?.PodIP ?? "", cancellationToken);
+        reminder.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         if (failure is null)
         {
             return null;

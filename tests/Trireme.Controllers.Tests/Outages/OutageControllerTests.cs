@@ -101,6 +101,7 @@ public sealed class OutageControllerTests : IAsyncDisposable
 
     [Theory]
     [InlineData("ContainerCreating", "FailedMount", "secret login not found", "volumes: secret login not found.")]
+    [InlineData("ContainerCreating", "PostStartHookRunning", "The hook hangs", "does not start. The hook hangs.")]
     [InlineData("CrashLoopBackOff", "Unhealthy", "Liveness probe failed: private", ": its liveness probe fails.")]
     [InlineData("CrashLoopBackOff", "Unhealthy", "Readiness probe failed: private", "(out of memory).")]
     public async Task A_warning_of_the_pod_completes_the_cause(

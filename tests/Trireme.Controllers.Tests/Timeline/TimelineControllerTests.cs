@@ -9,7 +9,7 @@ using Trireme.Controllers.Timeline;
 
 namespace Trireme.Controllers.Tests.Timeline;
 
-public sealed class TimelineControllerTests : IAsyncDisposable
+public sealed partial class TimelineControllerTests : IAsyncDisposable
 {
     private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(500);
 
@@ -327,7 +327,7 @@ public sealed class TimelineControllerTests : IAsyncDisposable
     private Task UntilAsync(Func<TimelineEntry, bool> matches) =>
         _harness.UntilAsync(() => Entries.Any(matches), s_step);
 
-    private void Warn(string reason, string? message = null) =>
+    private void Warn(string reason, string? message = null, string type = "Warning", string pod = "web-1") =>
         _harness.Api.Seed(
             new Event
             {
@@ -336,9 +336,9 @@ public sealed class TimelineControllerTests : IAsyncDisposable
                 {
                     Kind = "Pod",
                     Namespace = Objects.Ns,
-                    Name = "web-1",
+                    Name = pod,
                 },
-                Type = "Warning",
+                Type = type,
                 Reason = reason,
                 Message = message,
                 FirstTimestamp = _harness.Time.GetUtcNow(),

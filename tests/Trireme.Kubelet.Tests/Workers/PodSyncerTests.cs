@@ -466,6 +466,23 @@ public sealed class PodSyncerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_post_start_hook_is_reported_only_while_it_hangs()
+    {
+        _rig.Cri.OnExec = (_, _) =>
+        {
+            _rig.Time.Advance(TimeSpan.FromMinutes(2));
+            return new Cri.V1.ExecSyncResponse();
+        };
+        var pod = Pods.Make("main");
+        pod.Spec!.Containers![0].Lifecycle = new Lifecycle { PostStart = new LifecycleHandler { Exec = new ExecAction { Command = ["hello"] } } };
+
+        await _rig.SyncAsync(pod);
+        _rig.Time.Advance(TimeSpan.FromMinutes(10));
+
+        Assert.Single(_rig.Events, "PostStartHookRunning");
+    }
+
+    [Fact]
     public async Task A_failed_post_start_hook_kills_the_container()
     {
         _rig.Cri.OnExec = (_, _) => new Cri.V1.ExecSyncResponse { ExitCode = 1 };

@@ -9,6 +9,7 @@ namespace Trireme.Tests.Packaging;
 public sealed class ReferencePagesTests
 {
     [Theory]
+    [InlineData("automatic-actions.md")]
     [InlineData("cli-reference.md")]
     [InlineData("configuration-reference.md")]
     public async Task The_committed_page_is_current(string page)
