@@ -18,7 +18,7 @@ public static partial class ActionTable
             },
             new("Move a pod on replicated volumes", "concepts/failover.md#pods-on-replicated-volumes")
             {
-                Evidence = "Its node is unreachable",
+                Evidence = "Its node is unreachable; peers must confirm that for a pod that may not run twice",
                 Check = "Every placement group enforces the blocklist",
                 WayBack = "The node can mount the volume again",
                 Deadline = "None: the new pod never starts before the blocklist holds",
@@ -27,16 +27,17 @@ public static partial class ActionTable
                 OptOut = "A toleration",
                 Events = ["VolumeFailover", "VolumeFenced"],
             },
-            new("Stop a cut-off pod before it moves", "concepts/failover.md#pods-on-replicated-volumes")
+            new("Freeze a cut-off pod before it moves", "concepts/failover.md#pods-on-replicated-volumes")
             {
-                Evidence = "Its node is cut off, it uses replicated volumes, and it may not run twice",
-                Check = "Its volumes are fenced as well",
-                WayBack = "It starts again, here or on another node",
-                Deadline = "Before its replacement starts",
-                StopsInPause = true,
+                Evidence =
+                    "It may not run twice, and its node has renewed no Lease for 7 s and has lost most Ceph monitors",
+                Check = "It is killed if it has moved",
+                WayBack = "It resumes if it has not moved",
+                Deadline = "The end of the partition, or 30 s after Ceph is reachable",
+                StopsInPause = false,
                 Switch = FailoverSwitch.VolumeFailover,
                 OptOut = "A toleration",
-                Events = ["StoppedForFailover"],
+                Events = ["StoppedForFailover", "ResumedAfterIsolation"],
             },
             new("Evict a pod whose toleration has ended", "concepts/failover.md")
             {
@@ -117,7 +118,8 @@ public static partial class ActionTable
                 Evidence = "A pod that may run twice is evicted from a cordoned node",
                 Check = "The new pod is available",
                 WayBack = "Uncordon the node",
-                Deadline = "40 s after its containers start, or longer if its probes allow; then an ordinary eviction",
+                Deadline =
+                    "20 to 40 s unready, or longer for a slow starter, and 5 minutes to start; then an ordinary eviction, or a reboot fails",
                 StopsInPause = true,
                 Switch = FailoverSwitch.SurgeDrains,
                 OptOut = "`Recreate` or `maxSurge: 0`",
@@ -150,10 +152,11 @@ public static partial class ActionTable
                     "Its pods crash, do not start, or fail requests that the old ones served, while no node is failing",
                 Check = "Its available pods stay until the old ones are available",
                 WayBack = "Remove the annotation, or change the template",
-                Deadline = "A release is watched until 5 minutes after its rollout",
+                Deadline =
+                    "A release is watched until 5 minutes after its rollout; other failures defer the verdict by 30 minutes at most",
                 StopsInPause = true,
                 OptOut = "Off without `trireme.dev/auto-rollback: \"true\"`",
-                Events = ["RolledBack"],
+                Events = ["RolledBack", "RollbackDeferred"],
             },
             new("Eject a replica from the ingress", "concepts/ingress-ejection.md")
             {
