@@ -26,4 +26,7 @@ public static class FailoverAnnotations
 
     /// <summary>On a Node that Trireme has cordoned for its turn in a reboot.</summary>
     public const string CordonedFor = "trireme.dev/cordoned-for";
+
+    /// <summary>The value of <see cref="CordonedFor"/> for a reboot that nobody watches.</summary>
+    public const string AutomaticReboot = "automatic-reboot";
 }

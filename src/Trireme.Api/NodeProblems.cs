@@ -59,6 +59,9 @@ public static class NodeProblems
     /// <summary>All types. An earlier one can be the cause of a later one.</summary>
     public static IReadOnlyList<string> Types { get; } = [Disk, Network, Runtime, Component, Storage, Volume, Dns];
 
+    /// <summary>Whether a supervisor says that a component hangs or keeps exiting.</summary>
+    public static bool IsComponentDown(NodeProblem? problem) => problem is { Type: Component, Reason: not Slow };
+
     /// <summary>The node's <see cref="Taint"/>, or null.</summary>
     public static Taint? TaintOf(Node node) =>
         node.Spec?.Taints?.Find(taint => taint.Key == Taint && taint.Effect == TaintEffect.NoSchedule);

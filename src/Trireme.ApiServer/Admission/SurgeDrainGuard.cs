@@ -28,6 +28,9 @@ internal static class SurgeDrainGuard
     private static readonly TimeSpan s_answerTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_retryAfter = TimeSpan.FromMinutes(1);
 
+    // The controller has shorter deadlines. This one covers a controller that stops after it has accepted.
+    private static readonly TimeSpan s_abandonedAfter = TimeSpan.FromMinutes(30);
+
     public static async Task<SurgeVerdict> JudgeAsync(
         IResourceReader reader,
         Pod pod,
@@ -44,8 +47,11 @@ internal static class SurgeDrainGuard
 
         // The cordon may have been written a moment ago, through another server.
         await reader.WaitUntilCurrentAsync("", "nodes", cancellationToken);
-        var isDraining =
-            Find<Node>(reader, pod.Spec!.NodeName ?? "") is { Spec.Unschedulable: true } node && node.IsReady();
+        var node = Find<Node>(reader, pod.Spec!.NodeName ?? "");
+        var isDraining = node is { Spec.Unschedulable: true } && node.IsReady();
+
+        // A reboot has a deadline of its own, at which it is undone.
+        var isForReboot = node?.Metadata.Annotations?.ContainsKey(FailoverAnnotations.CordonedFor) == true;
         return DrainMark.Of(pod) switch
         {
             _ when !isDraining => SurgeVerdict.Evict,
@@ -53,7 +59,8 @@ internal static class SurgeDrainGuard
             { State: DrainState.Accepted } mark when isSingleWriter && now - mark.Since > ImagePrefetch.Timeout =>
                 SurgeVerdict.Evict,
             null => SurgeVerdict.Request,
-            { State: DrainState.Accepted } => SurgeVerdict.Wait,
+            { State: DrainState.Accepted } mark when isForReboot || now - mark.Since < s_abandonedAfter =>
+                SurgeVerdict.Wait,
             { State: DrainState.Requested } mark when now - mark.Since < s_answerTimeout => SurgeVerdict.Wait,
             { State: DrainState.Declined } mark when now - mark.Since > s_retryAfter => SurgeVerdict.EvictOrRequest,
             _ => SurgeVerdict.Evict,
@@ -64,7 +71,7 @@ internal static class SurgeDrainGuard
     public static ApiStatusException Refusal() =>
         new(
             ApiStatus.TooManyRequests(
-                "Waiting until its replacement is ready or its images are pulled. To skip that, drain with --disable-eviction.",
+                "Waiting until its replacement is ready or its images are pulled.",
                 retryAfterSeconds: 0
             )
         );

@@ -1,6 +1,7 @@
 using Trireme.Api;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Models.Meta.V1;
 using Trireme.Api.Pods;
 
 namespace Trireme.Audit.Model;
@@ -55,7 +56,8 @@ internal sealed class FailoverModel(ClusterModel cluster)
             var waits = workload.IsScaled
                 ? HasOwnToleration(workload)
                 : workload.Pods.Any(pod => PodFailover.HasOwnToleration(null, pod.Spec));
-            return StorageModel.FailoverTime + (waits ? workload.Patience : TimeSpan.Zero);
+            return StorageModel.FailoverTime
+                + (waits || LossOf(workload) is not null ? workload.Patience : TimeSpan.Zero);
         }
 
         if (workload.Kind is "Pod" or "DaemonSet" || (workload.Kind == "StatefulSet" && !cluster.ControlPlane.IsFenced))
@@ -81,7 +83,8 @@ internal sealed class FailoverModel(ClusterModel cluster)
     public bool SurgesInDrains(Workload workload) =>
         IsSupported
         && FailoverSwitch.SurgeDrains.IsOn(Settings?.Metadata)
-        && (workload.Object as Deployment)?.Spec?.Strategy?.RollingUpdate?.MaxSurge?.Scaled(1, roundUp: true) > 0
+        && workload.Object is Deployment deployment
+        && SurgePolicy.WhyNoSurge(deployment, NamespaceOf(workload)) is null
         && Is(workload, FailoverClass.Stateless);
 
     public bool IsSelfFenced(Workload workload) => IsSupported && Is(workload, FailoverClass.Fenced);
@@ -92,7 +95,7 @@ internal sealed class FailoverModel(ClusterModel cluster)
 
     /// <summary>Whether only its own toleration does.</summary>
     public bool AwaitsToleration(Workload workload) =>
-        IsFast && Is(workload, FailoverClass.Stateless) && HasOwnToleration(workload);
+        IsFast && Is(workload, FailoverClass.Stateless) && HasOwnToleration(workload) && LossOf(workload) is null;
 
     /// <summary>Whether the annotation would let a single writer continue on another node with its data.</summary>
     public bool CouldSelfFence(Workload workload) =>
@@ -105,27 +108,46 @@ internal sealed class FailoverModel(ClusterModel cluster)
         && !cluster.Storage.FailsOver(workload)
         && cluster.Placement.Eligible(workload, pod).Skip(1).Any();
 
+    /// <summary>The work or files for which alone it waits for a failed node; null if there are none.</summary>
+    public Restriction? AwaitsPermission(Workload workload) =>
+        (IsFast && Is(workload, FailoverClass.Stateless)) || cluster.Storage.FailsOver(workload)
+            ? LossOf(workload)
+            : null;
+
+    public static FailoverOwner OwnerOf(Workload workload) =>
+        workload.Object switch
+        {
+            Deployment deployment when workload.Kind == "Deployment" => FailoverOwner.Of(deployment),
+
+            // The ReplicaSet may belong to a controller that is not read, so it counts as a custom one.
+            Pod => new(null, workload.Kind is "Pod" or "DaemonSet" ? null : workload.Kind),
+            _ => new("apps/v1", workload.Kind),
+        };
+
+    public WorkloadPolicy PolicyOf(Workload workload, Pod pod) =>
+        new(pod.Metadata, pod.Spec ?? new(), OwnerOf(workload), NamespaceOf(workload));
+
     private static bool HasOwnToleration(Workload workload) =>
         PodFailover.HasOwnToleration(workload.Spec, null)
         || workload.Pods.Any(pod => PodFailover.HasOwnToleration(null, pod.Spec));
 
     private bool QualifiesForFastFailover(Workload workload) =>
-        workload.Object is Deployment && Is(workload, FailoverClass.Stateless) && !HasOwnToleration(workload);
+        workload.Object is Deployment
+        && Is(workload, FailoverClass.Stateless)
+        && !HasOwnToleration(workload)
+        && LossOf(workload) is null;
+
+    private bool Is(Workload workload, FailoverClass expected) =>
+        PoliciesOf(workload).All(policy => policy.Class == expected);
+
+    private Restriction? LossOf(Workload workload) =>
+        PoliciesOf(workload).Select(policy => policy.Loss).FirstOrDefault(loss => loss is not null);
 
     // Pods decide where there are any, since a webhook or a user may have changed them.
-    private bool Is(Workload workload, FailoverClass expected)
-    {
-        var strategy = (workload.Object as Deployment)?.Spec?.Strategy?.Type;
-        var owner = new FailoverOwner(
-            workload.Object is Pod ? null : "apps/v1",
-            workload.Kind is "Pod" or "DaemonSet" ? null : workload.Kind,
-            strategy
-        );
-        var podNamespace = cluster.Find<Namespace>(null, workload.Namespace)?.Metadata;
-        return workload.Pods.Count == 0
-            ? PodFailover.Classify(workload.PodMetadata, workload.Spec, owner, podNamespace) == expected
-            : workload.Pods.All(pod =>
-                PodFailover.Classify(pod.Metadata, pod.Spec ?? new(), owner, podNamespace) == expected
-            );
-    }
+    private IEnumerable<WorkloadPolicy> PoliciesOf(Workload workload) =>
+        workload.Pods.Count == 0
+            ? [new WorkloadPolicy(workload.PodMetadata, workload.Spec, OwnerOf(workload), NamespaceOf(workload))]
+            : workload.Pods.Select(pod => PolicyOf(workload, pod));
+
+    private ObjectMeta? NamespaceOf(Workload workload) => cluster.Find<Namespace>(null, workload.Namespace)?.Metadata;
 }

@@ -1,4 +1,3 @@
-using System.Net;
 using System.Text;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
@@ -7,13 +6,11 @@ using Trireme.Api.Selectors;
 
 namespace Trireme.Audit.Model;
 
-/// <summary>Where pods could run: by selectors, taints, volumes, their own anti-affinity and host ports, hard spread constraints, requests and addresses. It knows no affinity to other pods.</summary>
+/// <summary>Applies <see cref="PodFit"/> to all workloads and failure domains, with caches, and adds hard spread constraints.</summary>
 internal sealed class Placement(ClusterModel cluster)
 {
-    private const string Pods = "pods";
-
     private readonly ILookup<string?, Pod> _running = cluster.All<Pod>().Where(p => p.IsActive() && !(p.Spec?.Priority < 0)).ToLookup(p => p.Spec?.NodeName);
-    private readonly Dictionary<(Node, string), decimal> _free = [];
+    private readonly Dictionary<Node, NodeRoom> _rooms = [];
 
     // Most workloads ask the same of a node, and each is asked about once for every machine that it runs on.
     private readonly Dictionary<string, List<Node>> _suitedByWishes = [];
@@ -27,7 +24,7 @@ internal sealed class Placement(ClusterModel cluster)
     public IEnumerable<Node> Eligible(Workload workload, Pod? replaced) => Reaching(Suited(workload), replaced);
 
     /// <summary>Whether its anti-affinity or its host ports leave no node for one more of its pods.</summary>
-    public bool IsEverywhere(Workload workload) => Suited(workload) is [_, ..] nodes && nodes.TrueForAll(n => IsTaken(workload, workload.Serving[0], n, new Domain("", "", [])))
+    public bool IsEverywhere(Workload workload) => Suited(workload) is [_, ..] nodes && nodes.Select(RoomOf).All(FitOf(workload, workload.Serving[0], new Domain("", "", [])).ConflictsIn)
         && workload.Spec.Affinity?.PodAntiAffinity?.RequiredDuringSchedulingIgnoredDuringExecution?.Exists(t => t.MatchLabelKeys is not null) != true;
 
     /// <summary>The nodes that a pod's volumes can be reached from. Those that are made for the pod alone are made anew.</summary>
@@ -39,7 +36,7 @@ internal sealed class Placement(ClusterModel cluster)
     ];
 
     /// <summary>How many more pods of a workload a node has room for.</summary>
-    public decimal RoomFor(Workload workload, Node node) => Needs(workload.Spec).Min(need => Math.Max(Math.Floor(Free(node, need.Resource) / need.Amount), 0));
+    public decimal RoomFor(Workload workload, Node node) => new PodFit(new Pod { Spec = workload.Spec }).Needs.Min(need => Math.Max(Math.Floor(Free(node, need.Resource) / need.Amount), 0));
 
     /// <summary>Finds places for the pods of a lost domain, the largest first.</summary>
     /// <returns>Those for which there is none, and why.</returns>
@@ -49,11 +46,12 @@ internal sealed class Placement(ClusterModel cluster)
         var spread = new Dictionary<Workload, List<Skew>>();
         foreach (var (workload, pod) in pods.OrderByDescending(p => (p.Pod.Spec?.Priority ?? 0, PodResources.Requested(p.Pod, "memory"), PodResources.Requested(p.Pod, "cpu"))))
         {
-            var needs = Needs(pod.Spec);
+            var fit = FitOf(workload, pod, lost);
+            var needs = fit.Needs.ToList();
             var key = (Suited(workload), string.Join(' ', needs));
-            var roomy = _withRoom.GetValueOrDefault(key) ?? (_withRoom[key] = Suited(workload).FindAll(n => needs.TrueForAll(need => Free(n, need.Resource) >= need.Amount)));
+            var roomy = _withRoom.GetValueOrDefault(key) ?? (_withRoom[key] = Suited(workload).FindAll(n => fit.HasRoomIn(RoomOf(n))));
             var skews = spread.GetValueOrDefault(workload) ?? (spread[workload] = SkewsOf(workload).ConvertAll(s => s.Without(lost)));
-            bool IsLeft(Node n) => !lost.Machines.Contains(n.Name) && !IsTaken(workload, pod, n, lost);
+            bool IsLeft(Node n) => !lost.Machines.Contains(n.Name) && !fit.ConflictsIn(RoomOf(n));
             bool IsOpen(Node n) => skews.TrueForAll(s => s.Allows(n)) && IsLeft(n);
             if (Reaching(roomy, pod).FirstOrDefault(n => needs.TrueForAll(need => Free(n, need.Resource) - taken.GetValueOrDefault((n, need.Resource)) >= need.Amount) && IsOpen(n)) is { } node)
             {
@@ -66,6 +64,9 @@ internal sealed class Placement(ClusterModel cluster)
             }
         }
     }
+
+    /// <summary>Whether a replacement would find a place if the pod's node were lost.</summary>
+    public bool FitsElsewhere(Workload workload, Pod pod) => !Homeless([(workload, pod)], new Domain("", "", [pod.Spec?.NodeName ?? ""])).Any();
 
     private List<Skew> SkewsOf(Workload workload) => _skews.GetValueOrDefault(workload) ?? (_skews[workload] = [.. workload.HardSpreads.Select(c => new Skew(cluster, workload, c))]);
 
@@ -83,35 +84,25 @@ internal sealed class Placement(ClusterModel cluster)
 
     private List<Node> Suited(PodSpec wishes)
     {
-        var (key, selection, tolerations) = (Encoding.UTF8.GetString(ModelJson.ToUtf8(wishes)), new NodeSelection(wishes), new Tolerations(wishes.Tolerations));
+        var (key, fit) = (Encoding.UTF8.GetString(ModelJson.ToUtf8(wishes)), new PodFit(new Pod { Spec = wishes }));
         return _suitedByWishes.GetValueOrDefault(key) ?? (_suitedByWishes[key] =
         [
-            .. cluster.Nodes.Where(n => n.IsUp && n.Spec?.Unschedulable != true && (wishes.NodeName is null or "" || wishes.NodeName == n.Name)
-                && selection.Matches(n.Name, n.Metadata.Labels) && tolerations.FirstUntolerated([.. n.Spec?.Taints ?? []]) is null
+            .. cluster.Nodes.Where(n => fit.Suits(n) && (wishes.NodeName is null or "" || wishes.NodeName == n.Name)
                 && wishes.TopologySpreadConstraints!.TrueForAll(c => n.Label(c.TopologyKey ?? "") is not null)),
         ]);
     }
 
-    private bool IsTaken(Workload workload, Pod pod, Node node, Domain lost) =>
-        HostPort.Of(pod).Any(port => _running[node.Name].SelectMany(HostPort.Of).Any(port.ConflictsWith))
-        || (workload.Spec.Affinity?.PodAntiAffinity?.RequiredDuringSchedulingIgnoredDuringExecution ?? []).Exists(term =>
-            node.Label(term.TopologyKey ?? "") is { } value && LabelRequirements.Of(term.LabelSelector).Matches(workload.Labels)
-            && workload.Serving.Any(p => !lost.Machines.Contains(p.Spec?.NodeName ?? "") && cluster.Find<Node>(null, p.Spec?.NodeName)?.Label(term.TopologyKey!) == value));
+    private PodFit FitOf(Workload workload, Pod pod, Domain lost) => new(
+        pod,
+        neighbors: from term in PodAffinities.Repelling(pod)
+                   from other in cluster.PodsMatching(workload.Namespace, LabelRequirements.Of(term.LabelSelector))
+                   let node = cluster.Find<Node>(null, other.Spec?.NodeName)
+                   where other.IsActive() && node is { IsUp: true } && !lost.Machines.Contains(node.Name)
+                   select (other, node));
 
-    private static List<(string Resource, decimal Amount)> Needs(PodSpec? spec) =>
-        [.. PodResources.RequestedNames(spec).Select(name => (name, Amount: PodResources.Requested(spec, name))).Where(need => need.Amount > 0), (Pods, 1)];
+    private NodeRoom RoomOf(Node node) => _rooms.GetValueOrDefault(node) ?? (_rooms[node] = new NodeRoom(node, () => _running[node.Name]));
 
-    private decimal Free(Node node, string resource)
-    {
-        if (!_free.TryGetValue((node, resource), out var free))
-        {
-            var all = PodResources.Amount(node.Status?.Allocatable, resource) ?? 0;
-            var addresses = IPNetwork.TryParse(node.Spec?.PodCIDR, out var range) && range.PrefixLength is > 16 and <= 32 ? (1 << (32 - range.PrefixLength)) - 3 : all;
-            free = _free[(node, resource)] = resource == Pods ? Math.Min(all, addresses) - _running[node.Name].Count() : all - _running[node.Name].Sum(p => PodResources.Requested(p, resource));
-        }
-
-        return free;
-    }
+    private decimal Free(Node node, string resource) => RoomOf(node).Free(resource);
 }
 
 /// <summary>Why a pod would find no node.</summary>

@@ -1,4 +1,3 @@
-using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
@@ -24,23 +23,14 @@ internal sealed class StorageModel(ClusterModel cluster)
     public bool FailsOver(Workload workload) =>
         workload.Kind is not ("Pod" or "DaemonSet")
         && (workload.Pods.Count > 0 ? workload.Pods : workload.Leaving) is { Count: > 0 } pods
-        && pods.All(CanMove)
+        && FailoverSwitch.VolumeFailover.IsOn(cluster.Failover.Settings?.Metadata)
+        && pods.All(pod =>
+            ClaimsOf(pod).AllReplicated && cluster.Failover.PolicyOf(workload, pod).StateBeyondClaims is null
+        )
         && workload.Patience is not null;
 
-    private bool CanMove(Pod pod)
-    {
-        var claims = VolumeClaims.NamesOf(pod).Count();
-        if (claims == 0 || cluster.VolumesOf(pod).Count(IsReplicated) != claims)
-        {
-            return false;
-        }
-
-        var withoutClaims = pod.Spec!.Clone();
-        withoutClaims.Volumes!.RemoveAll(volume => VolumeClaims.NameOf(pod, volume) is not null);
-        var podNamespace = cluster.Find<Namespace>(null, pod.Namespace)?.Metadata;
-        var anyOwner = new FailoverOwner("apps/v1", "ReplicaSet");
-        return PodFailover.Classify(pod.Metadata, withoutClaims, anyOwner, podNamespace) == FailoverClass.Stateless;
-    }
+    /// <remarks>CSIDrivers are not read, so each is assumed to attach its volumes, which is the default.</remarks>
+    public ClaimTraits ClaimsOf(Pod pod) => ClaimTraits.Of(pod, [.. cluster.VolumesOf(pod)], attaches: _ => true);
 
     private static bool IsReplicated(PersistentVolume volume) => volume.Spec?.Csi?.Driver == ReplicatedStorage.Driver;
 

@@ -13,7 +13,6 @@ namespace Trireme.Audit.Model;
 internal sealed class Workload(IKubernetesObject obj, PodTemplateSpec? template)
 {
     private static readonly string[] s_system = ["/dev", "/etc", "/lib", "/proc", "/run", "/sys", "/tmp", "/usr", "/var/run", "/var/log", "/var/lib/kubelet", "/var/lib/docker", "/opt/cni"];
-    private static readonly Taint s_unreachable = new() { Key = WellKnownTaints.Unreachable, Effect = TaintEffect.NoExecute };
 
     public IKubernetesObject Object { get; } = obj;
 
@@ -61,9 +60,7 @@ internal sealed class Workload(IKubernetesObject obj, PodTemplateSpec? template)
     public int Least => Kind == "DaemonSet" && Pods.Count == 0 ? 2 : Replicas == 0 ? 0 : Autoscaler?.Spec?.MinReplicas ?? Replicas;
 
     /// <summary>How long a pod is left on a node that is silent; null for ever. Admission gives five minutes to who says nothing.</summary>
-    public TimeSpan? Patience => new Tolerations((Pods.Count > 0 ? Pods[0].Spec : Spec)?.Tolerations) is var tolerations && tolerations.Tolerate(s_unreachable)
-        ? tolerations.Grace(s_unreachable)
-        : TimeSpan.FromMinutes(5);
+    public TimeSpan? Patience => PodFailover.ToleratedTime(Pods.Count > 0 ? Pods[0].Spec : Spec);
 
     /// <summary>The only value of a node label that its selector and required affinity allow; null if there are more.</summary>
     public string? RequiredLabel(string key)

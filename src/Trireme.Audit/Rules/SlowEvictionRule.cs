@@ -38,6 +38,7 @@ internal sealed class SlowEvictionRule() : Rule(
     {
         var failover when failover.AwaitsSwitch(workload) => Mend.Run("Enable fast failover", FailoverModel.EnableCommand),
         var failover when failover.AwaitsToleration(workload) => new($"Stop tolerating {WellKnownTaints.Unreachable}, so that fast failover applies"),
+        var failover when failover.AwaitsPermission(workload) is { } loss => new($"It waits because {loss.Reason}. {loss.Change?.TrimEnd('.')}"),
         var failover when failover.CouldSelfFence(workload) => Mend.SelfFence(workload),
         { IsSupported: true } when cluster.RecoveryOf(workload) <= FailoverTimings.Fenced => Mend.Double(cluster, workload),
         _ when cluster.Storage.FailsOver(workload) => Mend.Double(cluster, workload),

@@ -14,31 +14,28 @@ internal static class Cordon
     public static bool IsOurs(Node node) => node.Spec?.Unschedulable == true && IsMarked(node);
 
     /// <exception cref="ApiException">A conflict: the Node has changed since it was read.</exception>
-    public static Task TakeAsync(IApiClient client, Node node, CancellationToken cancellationToken) =>
-        node.Spec?.Unschedulable == true ? Task.CompletedTask : SetAsync(client, node, true, cancellationToken);
+    public static Task TakeAsync(IApiClient client, Node node, string purpose, CancellationToken cancellationToken) =>
+        node.Spec?.Unschedulable == true ? Task.CompletedTask : SetAsync(client, node, purpose, cancellationToken);
 
     public static Task ReleaseAsync(IApiClient client, Node node, CancellationToken cancellationToken) =>
-        IsMarked(node) ? SetAsync(client, node, false, cancellationToken) : Task.CompletedTask;
+        IsMarked(node) ? SetAsync(client, node, null, cancellationToken) : Task.CompletedTask;
 
     private static bool IsMarked(Node node) => node.Metadata.Annotations?.ContainsKey(Annotation) == true;
 
     private static Task<Node> SetAsync(
         IApiClient client,
         Node node,
-        bool isCordoned,
+        string? purpose,
         CancellationToken cancellationToken
     )
     {
-        var metadata = new JsonObject
-        {
-            ["annotations"] = new JsonObject { [Annotation] = isCordoned ? "reboot" : null },
-        };
-        if (isCordoned)
+        var metadata = new JsonObject { ["annotations"] = new JsonObject { [Annotation] = purpose } };
+        if (purpose is not null)
         {
             metadata["resourceVersion"] = node.Metadata.ResourceVersion;
         }
 
-        var spec = new JsonObject { ["unschedulable"] = isCordoned ? JsonValue.Create(true) : null };
+        var spec = new JsonObject { ["unschedulable"] = purpose is not null ? JsonValue.Create(true) : null };
         var patch = Encoding.UTF8.GetBytes(new JsonObject { ["metadata"] = metadata, ["spec"] = spec }.ToJsonString());
         return client.PatchAsync<Node>(null, node.Metadata.Name!, Patch.Merge(patch), null, cancellationToken);
     }

@@ -6,6 +6,9 @@ using Trireme.Client;
 
 namespace Trireme.Cluster.Drains;
 
+/// <summary>A pod that holds an automatic reboot up.</summary>
+internal sealed record ProtectedPod(string Description, bool WillEnd);
+
 /// <summary>Drains a cordoned node through the Eviction API, in steps that never block.</summary>
 public sealed class NodeDrain(IApiClient client, TimeProvider time)
 {
@@ -14,6 +17,21 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
     /// <summary>Describes the pods that nothing would recreate; null if there are none.</summary>
     public async Task<string?> FindUnmanagedAsync(string node, CancellationToken cancellationToken) =>
         FindUnmanaged(await ListEvictableAsync(node, cancellationToken));
+
+    /// <summary>Describes a pod that may not be interrupted; null if there is none.</summary>
+    internal async Task<ProtectedPod?> FindProtectedAsync(string node, CancellationToken cancellationToken) =>
+        (
+            from pod in await ListEvictableAsync(node, cancellationToken)
+            where pod.IsActive() && pod.Status?.Phase == PodPhase.Running
+            let restriction = WorkloadPolicy.Of(pod).Interruption
+            where restriction is not null
+            let willEnd = WorkloadPolicy.Of(pod).RunsToCompletion
+            orderby willEnd
+            select new ProtectedPod(
+                $"pod {NameOf(pod)} is not evicted automatically, because {restriction.Reason}",
+                willEnd
+            )
+        ).FirstOrDefault();
 
     /// <summary>Records what runs on a node. Call it once, after the cordon.</summary>
     public async Task<DrainPlan> PlanAsync(string node, CancellationToken cancellationToken)

@@ -185,6 +185,13 @@ internal sealed class TurnRunner(Rollout rollout, RolloutStep step, TimeProvider
     private async Task<Turn> DrainAsync(Turn turn, TurnMachine machine, CancellationToken cancellationToken)
     {
         var node = machine.Node!;
+        var protectedPod = rollout.Automatic ? await _drain.FindProtectedAsync(machine.Name, cancellationToken) : null;
+        var isWaitOver = step.Timer.Elapsed.TotalSeconds > rollout.TimeoutSeconds / 3.0;
+        if (protectedPod is not null && (!protectedPod.WillEnd || isWaitOver))
+        {
+            return Skip(turn, protectedPod.Description);
+        }
+
         if (turn.Drain is not { } plan)
         {
             if (!rollout.Force && await _drain.FindUnmanagedAsync(machine.Name, cancellationToken) is { } unmanaged)
@@ -193,7 +200,12 @@ internal sealed class TurnRunner(Rollout rollout, RolloutStep step, TimeProvider
             }
 
             // The plan is stored before the first eviction, so that another server knows what has to come back.
-            await Cordon.TakeAsync(step.Client, node, cancellationToken);
+            await Cordon.TakeAsync(
+                step.Client,
+                node,
+                rollout.Automatic ? FailoverAnnotations.AutomaticReboot : "reboot",
+                cancellationToken
+            );
             var planned = await _drain.PlanAsync(machine.Name, cancellationToken);
             var isOnlyNode = step.Machines.Count(other => other.Node is not null) == 1;
             return turn with { Drain = isOnlyNode ? planned with { Pods = [] } : planned };
@@ -202,6 +214,12 @@ internal sealed class TurnRunner(Rollout rollout, RolloutStep step, TimeProvider
         if (node.Spec?.Unschedulable != true)
         {
             return Fail(turn, "it was uncordoned during the drain");
+        }
+
+        // The cordon keeps new Jobs away while those that run finish. Nothing is evicted until then.
+        if (protectedPod is not null)
+        {
+            return turn with { Message = protectedPod.Description };
         }
 
         return await _drain.StepAsync(node, plan, step.Timer.Elapsed, cancellationToken) is { } remaining

@@ -11,6 +11,14 @@ internal static class ProbeTimes
             Math.Min((template?.Containers ?? []).Select(StartupSeconds).DefaultIfEmpty().Max(), 3600)
         );
 
+    /// <summary>Until each container has had two readiness probes.</summary>
+    public static TimeSpan FirstReadiness(PodSpec? template) =>
+        TimeSpan.FromSeconds(
+            (template?.Containers ?? []).Max(container =>
+                container.ReadinessProbe?.InitialDelaySeconds + (2L * container.ReadinessProbe?.PeriodSeconds)
+            ) ?? 0
+        );
+
     private static long StartupSeconds(Container container)
     {
         var probe = container.StartupProbe;

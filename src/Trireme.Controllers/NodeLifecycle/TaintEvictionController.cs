@@ -21,7 +21,7 @@ internal sealed class TaintEvictionController : Controller
     private readonly ISharedInformer<Pod> _pods;
     private readonly IEventRecorder _events;
     private readonly NodeDisruption _disruption;
-    private readonly FastEviction _fastEviction;
+    private readonly PodWorkloads _workloads;
     private readonly VolumeFailover _volumeFailover;
 
     // First sight of each NoExecute taint, by node and key; written by informer handlers, read by workers.
@@ -32,7 +32,7 @@ internal sealed class TaintEvictionController : Controller
         : base("taint-eviction-controller", context, 4)
     {
         _disruption = disruption;
-        _fastEviction = new FastEviction(context);
+        _workloads = new PodWorkloads(context);
         _volumeFailover = new VolumeFailover(context, disruption);
         _events = context.EventRecorder("taint-eviction-controller");
         _nodes = context.Informers.For<Node>();
@@ -73,7 +73,7 @@ internal sealed class TaintEvictionController : Controller
         var left = Until(node, pod, isHeld);
         var failure = left > TimeSpan.Zero ? await FastFailoverCauseAsync(node, pod, cancellationToken) : null;
         var mayMove = left > TimeSpan.Zero && _volumeFailover.VolumesOf(pod).Count > 0;
-        var moves = mayMove && _fastEviction.IsReplaceable(pod) && await _volumeFailover.CanMoveAsync(pod, cancellationToken);
+        var moves = mayMove && await MovesWithVolumesAsync(pod, cancellationToken);
         if (failure is null && !moves && (left is null || left > TimeSpan.Zero))
         {
             return new ReconcileResult(left).Or(isHeld || mayMove ? s_lookAgain : null);
@@ -103,10 +103,34 @@ internal sealed class TaintEvictionController : Controller
     {
         // The taints come first: they keep the replacement off this node.
         var hasFailed = Keys(node).Contains(WellKnownTaints.Unreachable) && _disruption.FailureOf(node) is not null;
-        var applies = hasFailed && await _fastEviction.AppliesToAsync(pod, cancellationToken);
+        var applies = hasFailed && await _workloads.MayLeaveAtOnceAsync(pod, claimsCanMove: false, cancellationToken);
 
         // The node may have returned during that request.
         return applies ? _disruption.FailureOf(node) : null;
+    }
+
+    // A pod that stays would keep the volume attached, and the other's eviction would gain nothing.
+    private async Task<bool> MovesWithVolumesAsync(Pod pod, CancellationToken cancellationToken)
+    {
+        var sharers = _pods.Indexer.ByIndex(NodeLifecycleController.ByNode, pod.Spec!.NodeName!)
+            .Where(other => other.Metadata.Uid != pod.Metadata.Uid && other.IsActive() && _volumeFailover.ShareExclusiveVolume(pod, other));
+        foreach (var member in sharers.Append(pod))
+        {
+            if (!await MayLeaveWithVolumesAsync(member, cancellationToken))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private async Task<bool> MayLeaveWithVolumesAsync(Pod pod, CancellationToken cancellationToken)
+    {
+        var mayOverlap = _workloads.CachedPolicyOf(pod).Overlap is null;
+        return _volumeFailover.CanLeave(pod, mayOverlap)
+            && await _workloads.MayLeaveAtOnceAsync(pod, claimsCanMove: true, cancellationToken)
+            && _volumeFailover.CanLeave(pod, mayOverlap);
     }
 
     /// <summary>How long the pod may stay; null for ever.</summary>

@@ -20,6 +20,9 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
 
     public static TimeSpan RecheckInterval { get; } = TimeSpan.FromSeconds(1);
 
+    public bool IsEnabled =>
+        FailoverSwitch.VolumeFailover.IsOn(_namespaces.Get(null, FailoverSwitches.NamespaceName)?.Metadata);
+
     /// <summary>Whether a verdict may yet allow the node's volumes to be fenced.</summary>
     public static bool IsSuspect(Node? node) =>
         node is not null && (node.Readiness() == "Unknown" || NodeProblems.TaintOf(node) is not null);
@@ -60,16 +63,34 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
         return volumes;
     }
 
-    /// <summary>Whether the pod's node is lost, and all of its state is on replicated volumes.</summary>
-    public async Task<bool> CanMoveAsync(Pod pod, CancellationToken cancellationToken) =>
-        IsLost(NodeOf(pod)) && await HasOnlyReplicatedStateAsync(pod, cancellationToken) && IsLost(NodeOf(pod));
+    /// <summary>Whether the state of the pod's node allows its eviction before its toleration ends.</summary>
+    /// <remarks>
+    /// A pod that may not overlap with its replacement leaves only if its node will stop it. The kubelet does that when
+    /// it is cut off from its peers, and the supervisor when the kubelet is down. Missing heartbeats prove neither.
+    /// </remarks>
+    public bool CanLeave(Pod pod, bool mayOverlap) =>
+        IsEnabled
+        && NodeOf(pod) is { } node
+        && IsLost(node)
+        && (mayOverlap || IsCutOff(node) || NodeProblems.Of(node).Any(NodeProblems.IsComponentDown));
+
+    /// <summary>Whether two pods have a volume in common that only one node can use.</summary>
+    public bool ShareExclusiveVolume(Pod pod, Pod other) =>
+        pod.Metadata.Namespace == other.Metadata.Namespace
+        && VolumeClaims
+            .NamesOf(pod)
+            .Intersect(VolumeClaims.NamesOf(other))
+            .Any(claim =>
+                _claims.Get(pod.Metadata.Namespace, claim)?.Spec?.AccessModes
+                    is [PersistentVolumeAccessMode.ReadWriteOnce]
+            );
 
     /// <summary>Whether fencing its volumes is enough to replace the pod safely.</summary>
     /// <remarks>A pod that opted in to self-fencing must also have stopped, so that mechanism moves it.</remarks>
-    public async Task<bool> HasOnlyReplicatedStateAsync(Pod pod, CancellationToken cancellationToken)
+    private async Task<bool> HasOnlyReplicatedStateAsync(Pod pod, CancellationToken cancellationToken)
     {
         var podNamespace = _namespaces.Get(null, pod.Metadata.Namespace!)?.Metadata;
-        if (podNamespace is null || VolumesOf(pod).Count == 0)
+        if (!IsEnabled || podNamespace is null || VolumesOf(pod).Count == 0)
         {
             return false;
         }
@@ -78,19 +99,9 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
         var stored = await context
             .Client.Confirmed()
             .FindAsync<Pod>(pod.Metadata.Namespace, pod.Metadata.Name!, cancellationToken);
-        if (stored?.Spec is not { } spec || stored.Metadata.Uid != pod.Metadata.Uid)
-        {
-            return false;
-        }
-
-        var withoutClaims = new PodSpec
-        {
-            Containers = spec.Containers,
-            InitContainers = spec.InitContainers,
-            Volumes = spec.Volumes?.FindAll(volume => VolumeClaims.NameOf(stored, volume) is null),
-        };
-        var anyOwner = new FailoverOwner("apps/v1", "ReplicaSet");
-        return PodFailover.Classify(stored.Metadata, withoutClaims, anyOwner, podNamespace) == FailoverClass.Stateless;
+        return stored is not null
+            && stored.Metadata.Uid == pod.Metadata.Uid
+            && WorkloadPolicy.Of(stored, podNamespace).StateBeyondClaims is null;
     }
 
     /// <summary>Whether the pod can move, and its volumes have been detached from its node.</summary>
@@ -116,6 +127,18 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
     // A node can be not ready for a cause, such as its CNI plugin, that does not keep pods from stopping.
     private static bool MayStillStopPods(Node node) =>
         ProblemResponse.CanStopPods(node) || ProblemResponse.ProblemOf(node)?.Type == ProblemResponse.NotReady;
+
+    private bool IsCutOff(Node node)
+    {
+        var reporters = _nodes
+            .List()
+            .Where(peer => peer.Readiness() != "Unknown" && PeerReports.Of(peer.Metadata).Contains(node.Metadata.Name))
+            .ToList();
+        var hasServer = reporters.Exists(peer =>
+            peer.Metadata.Labels?.ContainsKey(WellKnownLabels.ControlPlane) == true
+        );
+        return PeerReports.AreEnough(reporters.Count, hasServer, _nodes.Count);
+    }
 
     private bool IsBroken(Node node) => disruption.IsBroken(node) && !context.Options.IsAutomationPaused();
 

@@ -20,6 +20,7 @@ internal sealed class ClusterView
     private readonly IIndexer<Pod> _pods;
     private readonly IIndexer<ReplicaSet> _replicaSets;
     private readonly IIndexer<Namespace> _namespaces;
+    private readonly IIndexer<Service> _services;
     private readonly IIndexer<PodDisruptionBudget> _budgets;
     private readonly Func<IReadOnlyCollection<Pod>> _surges;
     private readonly Func<IReadOnlyCollection<Pod>> _withAffinity;
@@ -29,6 +30,7 @@ internal sealed class ClusterView
         _pods = informers.For<Pod>().Indexer;
         _replicaSets = informers.For<ReplicaSet>().Indexer;
         _namespaces = informers.For<Namespace>().Indexer;
+        _services = informers.For<Service>().Indexer;
         _budgets = informers.For<PodDisruptionBudget>().Indexer;
         Nodes = informers.For<Node>().Indexer;
         Deployments = informers.For<Deployment>().Indexer;
@@ -93,7 +95,7 @@ internal sealed class ClusterView
 
     public Node? NodeOf(Pod pod) => Nodes.Get(null, pod.Spec?.NodeName ?? "");
 
-    public Target TargetOf(Node node) => new(node, () => _pods.ByIndex(ByNode, node.Metadata.Name!));
+    public NodeRoom TargetOf(Node node) => new(node, () => _pods.ByIndex(ByNode, node.Metadata.Name!));
 
     /// <summary>Null unless the Deployment allows moves, is rolled out and has all its replicas ready.</summary>
     public Workload? WorkloadOf(Deployment deployment)
@@ -105,7 +107,7 @@ internal sealed class ClusterView
         if (
             !isComplete
             || podNamespace is not { DeletionTimestamp: null }
-            || !TemplatePolicy.AllowsSurge(deployment, podNamespace)
+            || SurgePolicy.WhyNoSurge(deployment, podNamespace) is not null
         )
         {
             return null;
@@ -119,6 +121,7 @@ internal sealed class ClusterView
 
         var pods = SurgeReplicas.Counted(ActivePods(replicaSet.Metadata.Uid!));
         var podsByNode = pods.ToLookup(pod => pod.Spec?.NodeName);
+        var services = _services.List(deployment.Metadata.Namespace!);
         var replicas = new List<Replica>();
         foreach (var pod in pods)
         {
@@ -129,7 +132,7 @@ internal sealed class ClusterView
 
             var isLastOnNode = podsByNode[node.Metadata.Name].Count() == 1;
             var mayMove =
-                PodPolicy.MayMove(pod, deployment, podNamespace)
+                SurgePolicy.WhyNotRebalanced(pod, deployment, podNamespace, services) is null
                 && PodPolicy.BudgetsAllow(BudgetsOf(pod))
                 && !(isLastOnNode && IsWantedOnItsNode(pod));
             replicas.Add(new Replica(pod, node, mayMove));

@@ -96,20 +96,19 @@ internal sealed class ImagePrefetchController : Controller
             return false;
         }
 
-        var nodes = ImagePrefetch.NodesLacking(
-            pod,
-            (await Client.ListAsync<Node>(null, null, cancellationToken)).Items
-        );
+        List<PersistentVolume> volumes = [];
         foreach (
             var claim in pod.Spec!.Volumes!.Select(volume => volume.PersistentVolumeClaim?.ClaimName).OfType<string>()
         )
         {
-            if (await AffinityOfAsync(pod.Metadata.Namespace, claim, cancellationToken) is { } affinity)
+            if (await VolumeOfAsync(pod.Metadata.Namespace, claim, cancellationToken) is { } found)
             {
-                nodes = nodes.Where(node => affinity.Match(node.Metadata.Name!, node.Metadata.Labels));
+                volumes.Add(found);
             }
         }
 
+        var all = await Client.ListAsync<Node>(null, null, cancellationToken);
+        var nodes = ImagePrefetch.NodesLacking(pod, all.Items, volumes);
         var pulling = new List<string>();
         foreach (var node in nodes.Select(node => node.Metadata.Name!).Take(MaxNodes))
         {
@@ -151,11 +150,13 @@ internal sealed class ImagePrefetchController : Controller
         return pulling.Count > 0;
     }
 
-    private async Task<NodeTerms?> AffinityOfAsync(string? space, string claim, CancellationToken cancellationToken) =>
+    private async Task<PersistentVolume?> VolumeOfAsync(
+        string? space,
+        string claim,
+        CancellationToken cancellationToken
+    ) =>
         await Client.FindAsync<PersistentVolumeClaim>(space, claim, cancellationToken)
             is { Spec.VolumeName: { Length: > 0 } name }
-        && await Client.FindAsync<PersistentVolume>(null, name, cancellationToken)
-            is { Spec.NodeAffinity.Required: { } required }
-            ? new NodeTerms(required)
+            ? await Client.FindAsync<PersistentVolume>(null, name, cancellationToken)
             : null;
 }

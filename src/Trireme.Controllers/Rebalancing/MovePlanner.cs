@@ -19,7 +19,7 @@ internal static class MovePlanner
     /// <param name="workload">The replicas and their nodes.</param>
     /// <param name="targets">The stable nodes.</param>
     /// <param name="isRetry">Offers every node with a gain, since the best ones may have been refused.</param>
-    public static Move? Plan(Workload workload, IReadOnlyList<Target> targets, bool isRetry)
+    public static Move? Plan(Workload workload, IReadOnlyList<NodeRoom> targets, bool isRetry)
     {
         var spread = workload.Spread;
         var sources = workload
@@ -33,7 +33,7 @@ internal static class MovePlanner
             .ThenBy(replica => replica.Pod.Metadata.Name, StringComparer.Ordinal)
             .DistinctBy(replica => replica.Node.Metadata.Name)
             .ToList();
-        if (sources.Count == 0)
+        if (sources.Count == 0 || targets.Count == 0)
         {
             return null;
         }
@@ -41,16 +41,16 @@ internal static class MovePlanner
         var pod = sources[0].Pod;
         var selection = new NodeSelection(pod.Spec);
         var tolerations = new Tolerations(pod.Spec!.Tolerations);
-        var nodes = targets
-            .Where(target => Admits(target.Node) && target.HasRoomFor(pod))
-            .Select(target => target.Node)
-            .ToList();
+
+        // A balanced workload is spared the look at every other pod.
+        var emptiest = Emptiest([.. targets.Select(target => target.Node)]);
+        var nodes = sources.Exists(replica => IsCrowded(replica.Node)) ? NodesFor(pod, workload, targets) : [];
         if (nodes.Count == 0)
         {
             return null;
         }
 
-        var (emptiestNode, emptiestZone) = (nodes.Min(spread.OnNode), nodes.Min(node => spread.InZone(node)));
+        emptiest = Emptiest(nodes);
         foreach (var source in sources.Where(replica => IsCrowded(replica.Node)))
         {
             var tiers = nodes
@@ -72,18 +72,34 @@ internal static class MovePlanner
 
         return null;
 
-        bool Admits(Node node) =>
-            selection.Matches(node.Metadata.Name!, node.Metadata.Labels)
-            && tolerations.FirstUntolerated(Taints(node)) is null;
+        (int Node, int? Zone) Emptiest(List<Node> among) =>
+            (among.Min(spread.OnNode), among.Min(node => spread.InZone(node)));
 
         // Spares a large, balanced workload the comparison of every pair of nodes.
         bool IsCrowded(Node node) =>
-            Spread.IsCrowded(spread.OnNode(node), emptiestNode)
-            || (emptiestZone is { } fewest && Spread.IsCrowded(spread.InZone(node) ?? 0, fewest));
+            Spread.IsCrowded(spread.OnNode(node), emptiest.Node)
+            || (emptiest.Zone is { } fewest && Spread.IsCrowded(spread.InZone(node) ?? 0, fewest));
 
         long Preference(Node node) => selection.Preference(node.Metadata.Name!, node.Metadata.Labels);
 
         int Dislike(Node node) => tolerations.CountDisliked(Taints(node));
+    }
+
+    private static List<Node> NodesFor(Pod pod, Workload workload, IReadOnlyList<NodeRoom> targets)
+    {
+        var neighbors = NodeRoom.Occupants(targets);
+
+        // The spread already accounts for anti-affinity among the workload's own replicas.
+        var replicas = workload.Replicas.Select(replica => replica.Pod.Metadata.Uid).ToHashSet();
+        var strangers = neighbors.Where(neighbor => !replicas.Contains(neighbor.Pod.Metadata.Uid));
+        var avoided = PodAffinities.DomainsOf(pod, strangers, PodAffinities.Avoiding);
+        return
+        [
+            .. targets
+                .Where(new PodFit(pod, neighbors: neighbors).Fits)
+                .Select(target => target.Node)
+                .Where(node => !avoided.Overlaps(node.Metadata.Labels ?? [])),
+        ];
     }
 
     private static Taint[] Taints(Node node) => [.. node.Spec?.Taints ?? []];

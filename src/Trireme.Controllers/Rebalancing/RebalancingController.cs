@@ -128,7 +128,7 @@ internal sealed class RebalancingController : Controller
     }
 
     private bool MayMove(Deployment deployment) =>
-        TemplatePolicy.IsClusterDns(deployment) ? MovesClusterDns : MovesOtherWorkloads && _cluster.IsEnabled;
+        FailoverOwner.IsClusterDns(deployment) ? MovesClusterDns : MovesOtherWorkloads && _cluster.IsEnabled;
 
     private MovePacing? PacingOf(Deployment deployment) => _pacing.GetValueOrDefault(deployment.Metadata.Uid!);
 

@@ -13,7 +13,7 @@ namespace Trireme.Controllers.Rebalancing;
 /// <summary>Starts the replacement of a pod whose eviction a drain has asked for, and then evicts the pod.</summary>
 /// <remarks>
 /// The key is a ReplicaSet, whose pods move one at a time. All state is in each pod's <see cref="DrainMark"/>. If the
-/// replacement never becomes ready, the drain never ends: the pod may be the last one that works.
+/// replacement is not ready in time, the pod is evicted as in Kubernetes, and the replacement stays to take over.
 /// </remarks>
 internal sealed class SurgeDrainController : Controller
 {
@@ -26,6 +26,7 @@ internal sealed class SurgeDrainController : Controller
 
     // Surge pods that the cache may not show yet.
     private readonly ConcurrentDictionary<NamespacedName, Pod> _created = new();
+    private readonly ConcurrentDictionary<NamespacedName, ReplacementClock> _clocks = new();
 
     public SurgeDrainController(ControllerContext context)
         : base("surge-drain-controller", context, 2)
@@ -61,6 +62,7 @@ internal sealed class SurgeDrainController : Controller
         _created.TryRemove(key, out _);
         if (_cluster.ReplicaSetOf(key) is not { } owner)
         {
+            _clocks.TryRemove(key, out _);
             return ReconcileResult.Done;
         }
 
@@ -85,9 +87,16 @@ internal sealed class SurgeDrainController : Controller
 
         if (marked.Find(IsReplacement) is { } surge)
         {
-            await ContinueAsync(surge, waiting, cancellationToken);
+            if (!_clocks.TryGetValue(key, out var clock) || clock.Uid != surge.Metadata.Uid)
+            {
+                _clocks[key] = clock = new ReplacementClock(surge.Metadata.Uid!, Time);
+            }
+
+            await ContinueAsync(surge, clock, waiting, cancellationToken);
             return ReconcileResult.After(s_moveInterval);
         }
+
+        _clocks.TryRemove(key, out _);
 
         // The rebalancer gives up a move of its own first.
         if (waiting.Count > 0 && !pods.Exists(pod => pod.IsActive() && ClusterView.IsSurge(pod)))
@@ -146,13 +155,13 @@ internal sealed class SurgeDrainController : Controller
         var maySurge =
             _cluster.DeploymentOf(pod) is { } deployment
             && _cluster.NamespaceOf(pod.Metadata.Namespace!) is { } home
-            && TemplatePolicy.AllowsSurge(deployment, home);
+            && SurgePolicy.WhyNoSurge(deployment, home) is null;
         if (!maySurge)
         {
             yield return "its Deployment allows no extra pod";
         }
 
-        if (!PodPolicy.BudgetsCanAllow(_cluster.BudgetsOf(pod)))
+        if (!SurgePolicy.BudgetsCanAllow(_cluster.BudgetsOf(pod)))
         {
             yield return "its disruption budgets allow no eviction";
         }
@@ -185,6 +194,11 @@ internal sealed class SurgeDrainController : Controller
             // A quota or policy refuses it. Any other failure is retried.
             await DeclineAsync(original, error.Message, cancellationToken);
         }
+        catch (ApiException error)
+            when (!error.IsConflict && mark.Since - DrainMark.Of(original)?.Since > ReplacementClock.Timeout)
+        {
+            await DeclineAsync(original, error.Message, cancellationToken);
+        }
         catch (ApiException error) when (!error.IsConflict)
         {
             Report(
@@ -196,7 +210,12 @@ internal sealed class SurgeDrainController : Controller
         }
     }
 
-    private async Task ContinueAsync(Pod surge, List<Pod> waiting, CancellationToken cancellationToken)
+    private async Task ContinueAsync(
+        Pod surge,
+        ReplacementClock clock,
+        List<Pod> waiting,
+        CancellationToken cancellationToken
+    )
     {
         if (_cluster.OriginalOf(surge) is not { } cached)
         {
@@ -215,7 +234,13 @@ internal sealed class SurgeDrainController : Controller
         }
         else
         {
-            await HandOverAsync(surge, original, deployment, cancellationToken);
+            await HandOverAsync(
+                surge,
+                original,
+                deployment,
+                clock.IsOverdue(surge, original, deployment, _cluster.NodeOf(original)),
+                cancellationToken
+            );
         }
     }
 
@@ -223,14 +248,22 @@ internal sealed class SurgeDrainController : Controller
         Pod surge,
         Pod original,
         Deployment deployment,
+        bool isOverdue,
         CancellationToken cancellationToken
     )
     {
         var now = Time.GetUtcNow();
-        var state = MoveProgress.IsAvailable(surge, deployment, now) ? DrainState.Replaced : DrainState.Accepted;
+        var isAvailable = MoveProgress.IsAvailable(surge, deployment, now);
+        var state = isAvailable || isOverdue ? DrainState.Replaced : DrainState.Accepted;
         if (DrainMark.Of(original)?.State != state)
         {
             original = await _writer.MarkAsync(original, new(state, now), cancellationToken);
+            if (isOverdue && !isAvailable)
+            {
+                var message =
+                    $"Pod {original.Metadata.Name} is drained now: {surge.Metadata.Name} was not ready in time";
+                Report(original, "SurgeDrainDeclined", message);
+            }
         }
 
         if (

@@ -22,7 +22,7 @@ internal static class ControllerProjections
                 controller.kubernetes.io/pod-deletion-cost
                 batch.kubernetes.io/job-completion-index batch.kubernetes.io/job-index-failure-count batch.kubernetes.io/job-index-ignored-failure-count
                 {{{{SurgePod.ReplacesAnnotation}}}} {{{{DrainMark.Annotation}}}} {{{{FailoverAnnotations.Rebalance}}}} {{{{FailoverAnnotations.Failover}}}}
-                cluster-autoscaler.kubernetes.io/safe-to-evict karpenter.sh/do-not-disrupt descheduler.alpha.kubernetes.io/prefer-no-eviction
+                {{{{EvictionAnnotations.Keys}}}}
               }
             }
             spec{
@@ -34,8 +34,8 @@ internal static class ControllerProjections
             }
             status{
               phase reason nominatedNodeName podIP podIPs startTime conditions resourceClaimStatuses extendedResourceClaimStatus
-              containerStatuses[]{name restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
-              initContainerStatuses[]{name restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
+              containerStatuses[]{name started restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
+              initContainerStatuses[]{name started restartCount state{{{{ContainerState}}}} lastState{{{{ContainerState}}}}}
             }
             """).Then<Pod>(DropOfPod),
 

@@ -318,6 +318,31 @@ public sealed class RolloutTests : IAsyncDisposable
         await AssertRebootsAsync(SteppedCluster.Witness, Worker);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_automatic_reboot_waits_for_a_Job_or_skips_its_node(bool finishes)
+    {
+        _cluster.Window = "12:00-14:00";
+        SeedPod("report", Worker, "Job");
+        await File.WriteAllTextAsync(_cluster[Worker].RequiredFile, "", Token);
+        await _cluster.RunUntilAsync(rollout =>
+            rollout.Current?.Message?.Contains("runs to completion", StringComparison.Ordinal) == true
+        );
+
+        if (finishes)
+        {
+            _cluster.Api.Remove<Pod>("default", "report");
+        }
+        else
+        {
+            _cluster.Time.Advance(TimeSpan.FromMinutes(6));
+        }
+
+        await AssertRebootsAsync(finishes ? [Worker] : []);
+        Assert.Empty(Evicted);
+    }
+
     [Fact]
     public async Task A_drain_that_outlasts_the_window_is_undone()
     {

@@ -54,6 +54,15 @@ public sealed class FastFailoverTests : IAsyncDisposable
     {
         Deploy("stateless");
         Deploy("recreate", spec => spec.Strategy = new() { Type = "Recreate" });
+        Deploy("no-surge", spec => spec.Strategy!.RollingUpdate = new() { MaxSurge = 0, MaxUnavailable = 1 });
+        Deploy("protected", pod: pod =>
+            pod.Metadata.Annotations = new() { [EvictionAnnotations.SafeToEvict] = "false" }
+        );
+        Deploy("files", pod: pod =>
+        {
+            pod.Spec!.Volumes = [new() { Name = "data", EmptyDir = new() }];
+            pod.Spec.Containers![0].VolumeMounts = [new() { Name = "data", MountPath = "/data" }];
+        });
         Deploy("tolerant", spec => spec.Template!.Spec!.Tolerations = [DefaultToleration()]);
         Deploy("pinned", spec => spec.Template!.Spec!.NodeName = "n0");
         Deploy("selective", pod: pod => pod.Spec!.NodeSelector = new() { ["gpu"] = "yes" });

@@ -266,6 +266,18 @@ public sealed partial class VolumeFailoverTests
         Assert.Equal(["NodeUnhealthy", "EvacuationWithheld"], NodeEvents);
     }
 
+    [Fact]
+    public async Task A_pod_that_may_not_be_interrupted_gives_its_node_five_minutes()
+    {
+        Run("db", pod => pod.Metadata.Annotations = new() { [EvictionAnnotations.SafeToEvict] = "false" });
+        await FallIllAsync(NodeProblems.Network, "True");
+        await PassAsync(20, 270);
+        Assert.Empty(Evicted);
+
+        await PassAsync(10);
+        Assert.Equal(["db"], Evicted);
+    }
+
     private Pod RunStateless(string name, Action<PodSpec>? change = null)
     {
         var pod = Objects.Pod(name, "10.0.0.8");

@@ -92,6 +92,9 @@ public sealed partial class VolumeFailoverTests : IAsyncDisposable
                     Nfs = new() { Server = "nas", Path = "/" },
                 }
             ));
+        Run("job", pod => pod.Spec!.RestartPolicy = "Never");
+        Run("beside-job", pod => pod.Spec!.Volumes!.Add(ClaimVolume("job")));
+        Run("protected", pod => pod.Metadata.Annotations = new() { [EvictionAnnotations.SafeToEvict] = "false" });
         Run("tolerant", hasOwnToleration: true);
         Run("bare", pod => pod.Metadata.OwnerReferences = null);
         Run("pinned", pod => pod.Spec!.NodeSelector = new() { ["gpu"] = "yes" });
@@ -126,6 +129,48 @@ public sealed partial class VolumeFailoverTests : IAsyncDisposable
         Assert.Equal("Unknown", _harness.Api.Peek<Node>(null, "n1")!.Readiness());
         Assert.Empty(Evicted);
         Assert.Empty(Detaching);
+    }
+
+    [Fact]
+    public async Task Only_pods_that_may_overlap_leave_a_silent_node_that_its_peers_still_reach()
+    {
+        var replicaSet = OwnerReferences.ToController(_harness.Api.Seed(Objects.ReplicaSet(1)));
+        Run("db");
+        Run("web", pod => pod.Metadata.OwnerReferences = [replicaSet]);
+
+        await SilenceAsync(isCutOff: false);
+
+        Assert.Equal(["web"], Evicted);
+
+        // The supervisor now stops the pods in the kubelet's place.
+        var node = FirstNode;
+        node.Status!.Conditions!.Add(
+            new()
+            {
+                Type = NodeProblems.Component,
+                Status = "True",
+                Reason = "CrashLoop",
+            }
+        );
+        _harness.Api.Seed(node);
+        await StepAsync();
+        Assert.Equal(["db", "web"], Evicted);
+    }
+
+    [Fact]
+    public async Task With_the_setting_off_no_pod_is_evicted_early_or_removed()
+    {
+        var holder = _harness.Api.Peek<Namespace>(null, FailoverSwitches.NamespaceName)!;
+        holder.Metadata.Annotations = new() { [FailoverSwitch.VolumeFailover.Annotation] = "false" };
+        _harness.Api.Seed(holder);
+        Run("db");
+        await SilenceAsync();
+        Assert.Empty(Evicted);
+
+        await _harness.Api.DeleteAsync<Pod>(Objects.Ns, "db", null, _harness.Token);
+        _harness.Api.Remove<VolumeAttachment>(null, _volumes[0].AttachmentName("n1"));
+        await StepAsync();
+        Assert.Equal(["db"], Evicted);
     }
 
     private static Volume ClaimVolume(string name) =>
@@ -214,14 +259,17 @@ public sealed partial class VolumeFailoverTests : IAsyncDisposable
         );
     }
 
-    private async Task SilenceAsync(bool everyNode = false, bool hasPostedStatus = true)
+    private async Task SilenceAsync(bool everyNode = false, bool hasPostedStatus = true, bool isCutOff = true)
     {
         var node = Objects.Node("n1");
         node.Status!.VolumesInUse = [.. _volumes.Select(volume => volume.UniqueName)];
         node.Status.Conditions![0].LastHeartbeatTime = _harness.Time.GetUtcNow().AddSeconds(1);
         node.Status.Conditions = hasPostedStatus ? node.Status.Conditions : null;
         _harness.Api.Seed(node);
-        _harness.Api.Seed(Objects.Node("n2"));
+        var peer = Objects.Node("n2");
+        peer.Metadata.Labels = new() { [WellKnownLabels.ControlPlane] = "" };
+        peer.Metadata.Annotations = new() { [FailoverAnnotations.UnreachablePeers] = isCutOff ? "n1" : "" };
+        _harness.Api.Seed(peer);
         await _harness.StartAsync();
         await _lifecycle.MonitorAsync(_harness.Token);
         _harness.Time.Advance(TimeSpan.FromSeconds(21));

@@ -64,6 +64,27 @@ public sealed class MovePlannerTests
         Assert.Equal(moves, Plan([source, target], [source, source], pod) is not null);
     }
 
+    [Theory]
+    [InlineData("required", "web", "other", true)]
+    [InlineData("required", "web", "db", false)]
+    [InlineData("required", "db", "web", false)]
+    [InlineData("preferred", "web", "other", true)]
+    [InlineData("preferred", "web", "db", false)]
+    [InlineData("preferred", "db", "web", false)]
+    public void A_replica_is_not_moved_against_anti_affinity(string kind, string holder, string avoided, bool moves)
+    {
+        var (source, target) = (NodeIn('a', 0), NodeIn('b', 1));
+        var (web, db) = (Objects.Pod("web"), Objects.Pod("db", labels: new() { ["app"] = "db" }));
+        db.Metadata.Uid = "db";
+        var term = $"{{topologyKey: {WellKnownLabels.Zone}, labelSelector: {{matchLabels: {{app: {avoided} }} }} }}";
+        var entry = kind == "required" ? term : $"{{weight: 100, podAffinityTerm: {term} }}";
+        (holder == "web" ? web : db).Spec!.Affinity = Parse<Affinity>(
+            $"podAntiAffinity:\n  {kind}DuringSchedulingIgnoredDuringExecution: [{entry}]"
+        );
+
+        Assert.Equal(moves, Plan([source, target], [source, source], web, neighbor: db) is not null);
+    }
+
     [Fact]
     public void Every_move_lowers_the_number_of_pairs_in_a_domain()
     {
@@ -110,10 +131,23 @@ public sealed class MovePlannerTests
             },
         };
 
-    private static Move? Plan(List<Node> nodes, List<Node> hosts, Pod? pod = null, bool isRetry = false)
+    private static Move? Plan(
+        List<Node> nodes,
+        List<Node> hosts,
+        Pod? pod = null,
+        bool isRetry = false,
+        Pod? neighbor = null
+    )
     {
+        nodes.ForEach(node => (node.Status ??= new()).Conditions = [new() { Type = "Ready", Status = "True" }]);
         var replicas = hosts.ConvertAll(node => new Replica(pod ?? Objects.Pod("web"), node, MayMove: true));
         var workload = new Workload(Objects.Deployment(hosts.Count), Objects.ReplicaSet(hosts.Count), replicas);
-        return MovePlanner.Plan(workload, nodes.ConvertAll(node => new Target(node, () => [])), isRetry);
+        return MovePlanner.Plan(
+            workload,
+            nodes.ConvertAll(node => new NodeRoom(node, () =>
+                neighbor is null || hosts.Contains(node) ? [] : [neighbor]
+            )),
+            isRetry
+        );
     }
 }

@@ -33,10 +33,35 @@ public sealed class MovePolicyTests
     public void Only_pods_that_lose_nothing_move(string annotations, string spec, bool moves)
     {
         var pod = Parse<Pod>($"metadata:\n  annotations: {{{annotations}}}\nspec: {{{spec}}}");
+        pod.Metadata.Labels = Objects.Web;
         var deployment = Objects.Deployment(2);
         deployment.Spec!.Template = new() { Metadata = pod.Metadata, Spec = pod.Spec };
 
-        Assert.Equal(moves, TemplatePolicy.AllowsSurge(deployment, new()) && PodPolicy.MayMove(pod, deployment, new()));
+        Assert.Equal(
+            moves,
+            (
+                SurgePolicy.WhyNoSurge(deployment, new())
+                ?? SurgePolicy.WhyNotRebalanced(pod, deployment, new(), [ServiceWith("http")])
+            )
+                is null
+        );
+    }
+
+    [Theory]
+    [InlineData("", "", "http", true)]
+    [InlineData("", "{containerPort: 80}", "metrics", true)]
+    [InlineData("", "", "metrics", false)]
+    [InlineData("", "{name: http-metrics, containerPort: 80}", "metrics", false)]
+    [InlineData("trireme.dev/rebalance: 'true'", "", "metrics", true)]
+    public void A_worker_that_takes_no_requests_stays(string annotations, string port, string servicePort, bool moves)
+    {
+        var pod = Parse<Pod>($"metadata:\n  annotations: {{{annotations}}}\nspec:\n  containers:\n  - ports: [{port}]");
+        pod.Metadata.Labels = Objects.Web;
+
+        Assert.Equal(
+            moves,
+            SurgePolicy.WhyNotRebalanced(pod, Objects.Deployment(2), new(), [ServiceWith(servicePort)]) is null
+        );
     }
 
     [Theory]
@@ -48,7 +73,7 @@ public sealed class MovePolicyTests
     {
         var deployment = new Deployment { Spec = Parse<DeploymentSpec>(yaml + "\ntemplate: {spec: {}}") };
 
-        Assert.Equal(allows, TemplatePolicy.AllowsSurge(deployment, new()));
+        Assert.Equal(allows, SurgePolicy.WhyNoSurge(deployment, new()) is null);
     }
 
     [Theory]
@@ -72,4 +97,10 @@ public sealed class MovePolicyTests
 
         Assert.Equal(isWanted, PodPolicy.IsWantedBy(Objects.Pod("web"), neighbor));
     }
+
+    private static Service ServiceWith(string port) =>
+        new()
+        {
+            Spec = new() { Selector = Objects.Web, Ports = [new() { Name = port }] },
+        };
 }

@@ -45,6 +45,7 @@ internal sealed class RebalancingBench : IAsyncDisposable
     public void AddDeployment(string name = "web", Action<Deployment>? change = null)
     {
         var deployment = Objects.Deployment(2, name);
+        deployment.Spec!.Template!.Spec!.Containers![0].Ports = [new() { ContainerPortValue = 80 }];
         deployment.Status = new()
         {
             Replicas = 2,

@@ -1,4 +1,5 @@
 using System.Net;
+using Trireme.Api;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
@@ -15,6 +16,7 @@ namespace Trireme.Controllers.Tests.Rebalancing;
 public sealed class SurgeDrainTests : IAsyncDisposable
 {
     private readonly ControllerHarness _harness = new();
+    private SurgeDrainController _controller = null!;
 
     private List<Pod> Pods => [.. _harness.Api.PeekAll<Pod>().Where(pod => pod.IsActive())];
 
@@ -99,6 +101,77 @@ public sealed class SurgeDrainTests : IAsyncDisposable
         );
     }
 
+    [Theory]
+    [InlineData("waits for a lock", 1, 20)]
+    [InlineData("waits for a lock", 0, 40)]
+    [InlineData("is as slow as the original", 0, 135)]
+    [InlineData("crashes", 0, 40)]
+    [InlineData("has not passed its startup probe", 0, 100)]
+    [InlineData("lacks its image", 0, 400)]
+    public async Task A_drain_ends_although_the_replacement_is_never_ready(string state, int unavailable, int seconds)
+    {
+        var deployment = Objects.Deployment(1, unavailable: unavailable);
+        deployment.Spec!.Template!.Spec!.Containers![0].StartupProbe = new()
+        {
+            TcpSocket = new() { Port = 80 },
+            PeriodSeconds = 10,
+            FailureThreshold = 10,
+        };
+        var pod = Assert.Single(await StartAsync(deployment));
+        Assert.False(await TryEvictAsync(pod));
+        await _harness.UntilAsync(() => Surge is not null);
+        var surge = Surge!;
+        SetState(surge, state);
+        if (state == "is as slow as the original")
+        {
+            var original = _harness.Api.Peek<Pod>(Objects.Ns, pod.Metadata.Name!)!;
+            original.Status!.StartTime = original.Condition("Ready")!.LastTransitionTime!.Value.AddSeconds(-90);
+            _harness.Api.Seed(original);
+        }
+
+        await _harness.EndTermAsync();
+
+        var start = state == "lacks its image" ? surge.Metadata.CreationTimestamp!.Value : _harness.Time.GetUtcNow();
+        await StepAsync();
+        _harness.Time.SetUtcNow(start.AddSeconds(seconds - 1));
+        await StepAsync();
+        Assert.Equal(2, Pods.Count);
+        _harness.Time.Advance(TimeSpan.FromSeconds(2));
+        await StepAsync();
+
+        Assert.Equal(surge.Metadata.Uid, Assert.Single(Pods).Metadata.Uid);
+        Assert.Contains(_harness.Events.All, found => found.Reason == "SurgeDrainDeclined");
+    }
+
+    [Theory]
+    [InlineData("reboot", "lacks its image", 1, true)]
+    [InlineData("reboot", "crashes", 0, true)]
+    [InlineData("reboot", "waits for a lock", 0, false)]
+    [InlineData(FailoverAnnotations.AutomaticReboot, "waits for a lock", 0, true)]
+    [InlineData(FailoverAnnotations.AutomaticReboot, "waits for a lock", 1, false)]
+    public async Task A_reboot_keeps_a_pod_whose_replacement_may_be_broken(
+        string purpose,
+        string state,
+        int unavailable,
+        bool stays
+    )
+    {
+        var pod = Assert.Single(await StartAsync(Objects.Deployment(1, unavailable: unavailable)));
+        var node = _harness.Api.Peek<Node>(null, "n1")!;
+        node.Metadata.Annotations = new() { [FailoverAnnotations.CordonedFor] = purpose };
+        _harness.Api.Seed(node);
+        Assert.False(await TryEvictAsync(pod));
+        await _harness.UntilAsync(() => Surge is not null);
+        await _harness.EndTermAsync();
+        SetState(Surge!, state);
+        await StepAsync();
+
+        _harness.Time.Advance(TimeSpan.FromHours(1));
+        await StepAsync();
+
+        Assert.Equal(!stays, await TryEvictAsync(pod));
+    }
+
     [Fact]
     public async Task An_uncordon_undoes_it()
     {
@@ -179,7 +252,7 @@ public sealed class SurgeDrainTests : IAsyncDisposable
     {
         _harness.Add(context => new DeploymentController(context));
         _harness.Add(context => new ReplicaSetController(context));
-        _harness.Add(context => new SurgeDrainController(context));
+        _controller = _harness.Add(context => new SurgeDrainController(context));
         _harness.Add(context => new ImagePrefetchController(context));
         _harness.Add(context => new RebalancingController(context));
         _harness.Api.Seed(
@@ -204,6 +277,35 @@ public sealed class SurgeDrainTests : IAsyncDisposable
         await _harness.UntilAsync(() => Pods.Count(pod => pod.IsReady()) == deployment.Replicas());
         _harness.Kubelet = null;
         return Pods;
+    }
+
+    private void SetState(Pod surge, string state)
+    {
+        ContainerStatus status = state switch
+        {
+            "crashes" => new() { RestartCount = 1 },
+            "lacks its image" => new(),
+            _ => new()
+            {
+                State = new() { Running = new() },
+                Started = state != "has not passed its startup probe",
+            },
+        };
+        status.Name = "web";
+        surge.Spec!.NodeName = "n2";
+        surge.Status = new() { Phase = "Pending", ContainerStatuses = [status] };
+        _harness.Api.Seed(surge);
+    }
+
+    private async Task StepAsync()
+    {
+        await TestKit.Eventually.HoldsAsync(
+            () =>
+                _harness.IsCurrent(_harness.Informers.For<Pod>().Indexer)
+                && _harness.IsCurrent(_harness.Informers.For<Node>().Indexer),
+            "the caches are current"
+        );
+        await _controller.ReconcileAsync(NamespacedName.Of(_harness.Api.PeekAll<ReplicaSet>()[0]), _harness.Token);
     }
 
     private async Task<bool> TryEvictAsync(Pod pod)
