@@ -54,9 +54,10 @@ public sealed class ImportPlanner(ApiReader source, IApiClient target, ImportOpt
         );
 
         var compatibility = new Compatibility(items, existing);
+        var changes = new BehaviorChanges(items, existing);
         foreach (var item in pending.Where(item => item.IsWritten))
         {
-            item.Warnings.AddRange(compatibility.Check(item));
+            item.Warnings.AddRange(compatibility.Check(item).Concat(changes.Of(item)));
         }
 
         return new ImportPlan(items, pending, read.Unread, _target, writer, options);

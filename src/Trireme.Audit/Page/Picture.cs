@@ -43,6 +43,9 @@ public sealed record PicturedWorkload(string Name, int Ready, int Replicas, stri
 
     /// <summary>Its active pods, unready ones first.</summary>
     public IReadOnlyList<PicturedPod> Pods { get; init; } = [];
+
+    /// <summary>What each event would do to it; empty on other distributions.</summary>
+    public IReadOnlyList<Prediction> Forecast { get; init; } = [];
 }
 
 /// <summary>A pod of a workload. The node is empty until it is scheduled.</summary>
@@ -85,7 +88,7 @@ public sealed record Picture(
             e.Message ?? "", e.Namespace));
         return new Picture(
             inventory.Now, verdicts.OfCluster(), [.. zones], [.. entrances.DistinctBy(e => e.Host)],
-            [.. cluster.Workloads.Where(w => w.Replicas > 0).Select(w => WorkloadOf(w, verdicts.Of(w))).OrderByDescending(w => w.Verdict.Level)],
+            [.. cluster.Workloads.Where(w => w.Replicas > 0).Select(w => WorkloadOf(w, verdicts.Of(w)) with { Forecast = Forecasts.Of(cluster, w) }).OrderByDescending(w => w.Verdict.Level)],
             [.. events.OrderByDescending(e => e.Time).Take(NewestEvents)], CheckReport.Of(cluster, new CheckOptions()))
         {
             Timeline = TimelineRecord.Of(cluster.Find<ConfigMap>(TimelineRecord.Namespace, TimelineRecord.Name)) is { } record

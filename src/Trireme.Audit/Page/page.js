@@ -115,7 +115,8 @@ const workload = w => tile(w.name, w.verdict,
     h('span', { class: 'name' }, w.subject?.name ?? w.name, ' ', h('span', { class: 'quiet' }, w.subject?.namespace)),
     h('span', {}, `${w.ready}/${w.replicas}`),
   ],
-  w.pods && table(['Pod', 'Node', 'Ready'], w.pods, p => [p.name, p.node || 'not scheduled', p.isReady ? 'yes' : 'no']));
+  w.pods && table(['Pod', 'Node', 'Ready'], w.pods, p => [p.name, p.node || 'not scheduled', p.isReady ? 'yes' : 'no']),
+  w.forecast?.length > 0 && table(['Event', 'What happens', 'To change that'], w.forecast, f => [f.title, f.outcome, f.change]));
 
 const finding = f => h('details', { class: 'finding', 'data-key': f.id },
   h('summary', {}, said(severity(f)), ' ', h('b', {}, subject(f.subject)), `: ${f.evidence}`),

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using Trireme.Api.Models.Coordination.V1;
+using Trireme.Api.Pods;
 using Trireme.Api.Timeline;
 
 namespace Trireme.Audit.Timeline;
@@ -30,6 +31,9 @@ public sealed record TimelineReport(
 
     /// <summary>How many entries <see cref="Shorten"/> left out.</summary>
     public int Omitted { get; init; }
+
+    /// <summary>What each event would do to <see cref="Workload"/>; empty without one.</summary>
+    public IReadOnlyList<Prediction> Forecast { get; init; } = [];
 
     /// <summary>Selects from a record. The Lease, if known, shows whether anyone is still recording.</summary>
     public static TimelineReport Of(

@@ -6,6 +6,7 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Coordination.V1;
 using Trireme.Api.Models.Core.V1;
+using Trireme.Api.Pods;
 using Trireme.Api.Timeline;
 using Trireme.Audit.Timeline;
 using Trireme.Client;
@@ -65,6 +66,25 @@ internal sealed class WhyCommand
             item.Metadata.Namespace ?? "",
             item.Metadata.Name ?? ""
         ));
+    }
+
+    private static async Task<IReadOnlyList<Prediction>> ForecastAsync(
+        ApiClient client,
+        TimelineSubject workload,
+        List<string> warnings,
+        CancellationToken cancellationToken
+    )
+    {
+        try
+        {
+            return await Forecasts.ReadAsync(client, workload, MachineClock.Time, cancellationToken);
+        }
+        catch (Exception error) when (error is ApiException or ApiUnavailableException)
+        {
+            // The timeline is still worth showing.
+            warnings.Add($"There is no forecast: {error.Message}");
+            return [];
+        }
     }
 
     private static TimelineEntry EntryOf(ActionRecord action) =>
@@ -156,7 +176,8 @@ internal sealed class WhyCommand
             since,
             workload
         );
-        report = report with { Warnings = [.. report.Warnings, .. warnings] };
+        var forecast = workload is null ? [] : await ForecastAsync(client, workload, warnings, cancellationToken);
+        report = report with { Warnings = [.. report.Warnings, .. warnings], Forecast = forecast };
         if (parsed.GetValue(_output) == "json")
         {
             Console.WriteLine(JsonSerializer.Serialize(report, TimelineReportJson.Default.TimelineReport));

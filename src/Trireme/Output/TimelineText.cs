@@ -19,6 +19,21 @@ internal static class TimelineText
 
     private static IEnumerable<string> Lines(TimelineReport report)
     {
+        if (report.Forecast.Count > 0)
+        {
+            yield return $"What would happen to {report.Workload}, unless automation is paused";
+            foreach (var prediction in report.Forecast)
+            {
+                yield return $"  {prediction.Title}: {prediction.Outcome}";
+                if (prediction.Change is { } change)
+                {
+                    yield return $"      To change that: {change}";
+                }
+            }
+
+            yield return "";
+        }
+
         yield return $"{report.Workload?.ToString() ?? "Timeline"} since {report.Since:u}";
         foreach (var entry in report.Entries)
         {
