@@ -35,6 +35,9 @@ internal sealed class StorageLab(BenchLab lab, FileInfo image)
                 break;
             case Fault.Partition or Fault.PlantedNoBlocklist:
                 PlantBug(fault == Fault.PlantedNoBlocklist);
+
+                // A working kubelet would freeze the old writer, and Ceph's fencing would go untested.
+                await machine.SignalAsync("kubelet", ComponentSignal.Stop, cancellationToken);
                 await machine.RunAsync(["nft", PartitionRules()], cancellationToken);
                 break;
             case Fault.WipedDisk:
@@ -57,6 +60,7 @@ internal sealed class StorageLab(BenchLab lab, FileInfo image)
             case Fault.Partition or Fault.PlantedNoBlocklist:
                 PlantBug(false);
                 await machine.RunAsync(["nft", $"add {PartitionTable}; delete {PartitionTable}"], cancellationToken);
+                await machine.ReviveAsync(cancellationToken);
                 break;
             case Fault.WipedDisk:
                 await lab.TriremeAsync(["up"], cancellationToken);

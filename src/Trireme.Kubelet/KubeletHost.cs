@@ -10,6 +10,7 @@ using Trireme.Component.Health;
 using Trireme.Component.Lifetime;
 using Trireme.Component.Metrics;
 using Trireme.Component.Mounts;
+using Trireme.Component.Reachability;
 using Trireme.Component.Resources;
 using Trireme.Kubelet.Admission;
 using Trireme.Kubelet.Backups;
@@ -313,6 +314,26 @@ public static class KubeletHost
         {
             IsStarved = starvation.IsStarved,
         };
+        var verdicts = new VerdictFile(VerdictFile.DefaultPath, time);
+        var isolation = new IsolationView
+        {
+            VolumeUsers = csi.Volumes.Lost.Users,
+            FindPod = pods.Find,
+            HasListedPods = () => pods.ApiSeen,
+            FindNamespace = name => namespaces?.Get(null, name)?.Metadata,
+            HasLostVolume = csi.Volumes.Lost.HasAny,
+            Silence = () => lease.Silence,
+            UnreachableHosts = () => verdicts.Current.UnreachableHosts,
+            CephMonitors = options.CephMonitors,
+            CannotStopPods = () => nodeStatus.Node is { } own && IsolationView.IsBroken(own),
+        };
+        var isolated = new IsolatedPods(options.NodeName, isolation, cgroups, secrets, client, events, time, loggers.CreateLogger<IsolatedPods>())
+        {
+            PauseProbes = probes.PauseAsync,
+            Wake = workers.Wake,
+        };
+        isolated.Recover();
+        podRuntime.Isolation = isolated;
 
         // Its doors.
         ProcessMetrics.AddTo(metrics);
@@ -364,6 +385,7 @@ public static class KubeletHost
             statuses.RunAsync,
             pods.RunAsync,
             fenced.RunAsync,
+            isolated.RunAsync,
             pleg.RunAsync,
             nodeStatus.RunAsync,
             nodeStatus.ReconcileLabelsAsync,

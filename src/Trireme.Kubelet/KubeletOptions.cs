@@ -68,6 +68,9 @@ public sealed record KubeletOptions
     /// <summary>Where the supervisor grants fencing permits. Without it, self-fenced pods do not start.</summary>
     public string? FencingDirectory { get; init; }
 
+    /// <summary>The addresses of Ceph's monitors. A node that loses most of them stops its pods on replicated volumes.</summary>
+    public Func<IReadOnlyList<System.Net.IPAddress>> CephMonitors { get; init; } = () => [];
+
     /// <summary>While it holds, failed volumes are only reported.</summary>
     public Func<bool> IsAutomationPaused { get; init; } = () => false;
 

@@ -22,6 +22,7 @@ internal sealed class CellTable(SituationContext context, Shop shop)
     {
         ["disk-failing"] = new(60, ShopClients.Usual),
         ["runtime-hung"] = new(90, ShopClients.Usual),
+        ["kubelet-failing"] = new(90, ShopClients.Database),
         ["link-hung"] = new(20, ShopClients.Database),
         ["link-between-others"] = new(20, ShopClients.Database),
         ["link-forward-drop"] = new(10, ShopClients.Service, ShopClients.Ingress),

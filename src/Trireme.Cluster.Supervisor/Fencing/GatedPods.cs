@@ -19,6 +19,9 @@ internal sealed class GatedPods(IApiClient client, TimeProvider time)
     /// <summary>While true, no pod is deleted.</summary>
     public Func<bool> IsPaused { get; init; } = static () => false;
 
+    /// <summary>Called with each pod that it has deleted.</summary>
+    public Action<Pod>? Deleted { get; init; }
+
     /// <summary>Handles the gated pods of one node. They and the Lease may be stale.</summary>
     /// <exception cref="ApiException">A pod has changed, or a request was refused.</exception>
     /// <exception cref="ApiUnavailableException">The API did not answer.</exception>
@@ -75,6 +78,7 @@ internal sealed class GatedPods(IApiClient client, TimeProvider time)
                 PreconditionResourceVersion: pod.Metadata.ResourceVersion
             );
             await client.DeleteAsync<Pod>(pod.Metadata.Namespace, pod.Metadata.Name!, stillGated, cancellationToken);
+            Deleted?.Invoke(pod);
         }
     }
 

@@ -3,6 +3,7 @@ using Trireme.Cluster.Balancing;
 using Trireme.Cluster.Disruptions;
 using Trireme.Cluster.Engines;
 using Trireme.Cluster.Images;
+using Trireme.Cluster.Members;
 using Trireme.Cluster.Membership;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Registries;
@@ -203,6 +204,7 @@ public sealed class MachineComponents(MachineDirectory directory, MachineConfig 
                 [SecretsKeyVariable] = config.KeepsPodSecrets ? Pki(name == Ingress ? PkiDirectory.IngressSecretsKey : PkiDirectory.PodSecretsKey) : "",
                 [LogDirectoryVariable] = directory.Logs,
                 [FencingDirectoryVariable] = directory.Run,
+                [KnownMonitors.DirectoryVariable] = directory.Root,
                 [LoopWatch.FileVariable] = directory.StuckLoopFileOf(name),
                 [PauseMarker.PathVariable] = PauseMarker.PathIn(directory),
                 [ImageMirrorVariable] = name == Kubelet && config.ImageMirror ? directory.Root : "",

@@ -4,8 +4,10 @@ using Trireme.Api.Models.Core.V1;
 using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Cluster.Daemons;
+using Trireme.Cluster.Fencing;
 using Trireme.Cluster.Pki;
 using Trireme.Component.Lifetime;
+using Trireme.Component.Resources;
 
 namespace Trireme.Cluster.Supervision;
 
@@ -24,15 +26,24 @@ public sealed partial class SupervisorHost
             FollowsWallClock = component => CephComponents.IsDaemon(component) || component == CephComponents.Agent,
             ReadNodeAsync = stop => client.Confirmed().GetAsync<Node>(null, _config.Name, stop),
         };
-        await Loops.RunTogetherAsync(cancellationToken, reporter.RunAsync, stop =>
-            Loops.EveryAsync(ComponentHealth.Period, _time, CheckAsync, stop)
+        var abandoned = new AbandonedPods(_config.Name, client, new PodKiller(Cgroup.Root).TryKill, events);
+        NodeProblem? problem = null;
+        await Loops.RunTogetherAsync(
+            cancellationToken,
+            reporter.RunAsync,
+            stop => Loops.EveryAsync(ComponentHealth.Period, _time, CheckAsync, stop),
+            stop => Loops.EveryAsync(TimeSpan.FromSeconds(1), _time, KillAbandonedAsync, stop)
         );
+
+        Task KillAbandonedAsync(CancellationToken stop) =>
+            abandoned.StepAsync(NodeProblems.IsComponentDown(problem), stop);
 
         async Task CheckAsync(CancellationToken stop)
         {
             if (await watch.CanJudgeAsync())
             {
-                reporter.Set(NodeProblems.Component, watch.Check(Units(), stop));
+                problem = watch.Check(Units(), stop);
+                reporter.Set(NodeProblems.Component, problem);
             }
         }
 

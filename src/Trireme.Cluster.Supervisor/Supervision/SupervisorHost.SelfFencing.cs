@@ -160,7 +160,12 @@ public sealed partial class SupervisorHost
 
         // Other loops already report an unreachable API.
         var informers = new InformerFactory(client, NullLoggerFactory.Instance, _time);
-        var gated = new GatedPods(client.Impatient(s_fencingAttempt), _time) { IsPaused = takeover.IsPaused };
+        var gated = new GatedPods(client.Impatient(s_fencingAttempt), _time)
+        {
+            IsPaused = takeover.IsPaused,
+            Deleted = pod =>
+                events.Event(pod, "Warning", "GatedPodDeleted", "Its node failed before the fenced pod could start"),
+        };
         await new TakeoverLoop(takeover, gated, informers, _time, _logger).RunAsync(cancellationToken);
     }
 }

@@ -1,6 +1,7 @@
 using System.Text;
 using Trireme.Component.Checkpoints;
 using Trireme.Component.Resources;
+using Trireme.Kubelet.Cgroups;
 
 namespace Trireme.Kubelet.Backups;
 
@@ -41,7 +42,7 @@ internal sealed class PodFreezer
         {
             _frozen = cgroups;
             _timer = _time.CreateTimer(_ => Thaw(), null, limit, Timeout.InfiniteTimeSpan);
-            Array.ForEach(cgroups, cgroup => Set(cgroup, isFrozen: true));
+            Array.ForEach(cgroups, cgroup => Named(cgroup).SetFrozen(true));
         }
 
         while (!Array.TrueForAll(cgroups, HasStopped))
@@ -62,7 +63,7 @@ internal sealed class PodFreezer
         {
             var wasFrozen = _timer is not null && Array.TrueForAll(_frozen, HasStopped);
             _timer?.Dispose();
-            Array.ForEach(_frozen, TryThaw);
+            Array.ForEach(_frozen, cgroup => Named(cgroup).TrySetFrozen(false));
             (_timer, _frozen) = (null, []);
             try
             {
@@ -77,29 +78,7 @@ internal sealed class PodFreezer
         }
     }
 
-    private void TryThaw(string cgroup)
-    {
-        try
-        {
-            Set(cgroup, isFrozen: false);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            // The pod has ended.
-        }
-    }
+    private Cgroup Named(string cgroup) => _root with { Name = _root.Name + cgroup };
 
-    private string FileOf(string cgroup, string unified, string legacy) =>
-        $"{(_root with { Name = _root.Name + cgroup }).DirectoryOf("freezer")}/{(_root.IsUnified ? unified : legacy)}";
-
-    private void Set(string cgroup, bool isFrozen)
-    {
-        var (frozen, thawed) = _root.IsUnified ? ("1", "0") : ("FROZEN", "THAWED");
-        File.WriteAllText(FileOf(cgroup, "cgroup.freeze", "freezer.state"), isFrozen ? frozen : thawed);
-    }
-
-    private bool HasStopped(string cgroup) =>
-        KernelFile
-            .Text(FileOf(cgroup, "cgroup.events", "freezer.state"))
-            .Contains(_root.IsUnified ? "frozen 1" : "FROZEN", StringComparison.Ordinal);
+    private bool HasStopped(string cgroup) => Named(cgroup).IsFrozen();
 }

@@ -63,10 +63,13 @@ internal sealed class PodRuntime(
     /// <summary>Holds back the containers of self-fenced pods; null for none.</summary>
     public FencedPods? Fencing { get; init; }
 
+    /// <summary>Holds back the containers of pods that may have failed over; null for none.</summary>
+    public IsolatedPods? Isolation { get; set; }
+
     /// <summary>Why self-fencing forbids starting a container of the pod now; null when it does not.</summary>
     public WaitingReason? CheckFencing(Pod pod)
     {
-        if (Fencing?.Check(pod) is not { } wait)
+        if ((Isolation?.Check(pod) ?? Fencing?.Check(pod)) is not { } wait)
         {
             return null;
         }

@@ -19,6 +19,12 @@ internal sealed class NodeLease(
     private Lease? _last;
     private int _failures;
 
+    // What an earlier kubelet has sent is unknown, so a new one assumes that it has already missed a renewal.
+    private long _renewedAt = time.GetTimestamp() - (long)(2 * interval.TotalSeconds * time.TimestampFrequency);
+
+    /// <summary>The time since the last successful renewal was sent.</summary>
+    public TimeSpan Silence => time.GetElapsedTime(Volatile.Read(ref _renewedAt));
+
     /// <summary>Whether the node is short of CPU.</summary>
     public Func<bool> IsStarved { get; init; } = () => false;
 
@@ -39,7 +45,9 @@ internal sealed class NodeLease(
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, deadline.Token);
         try
         {
+            var sentAt = time.GetTimestamp();
             await RenewAsync(limited.Token);
+            Volatile.Write(ref _renewedAt, sentAt);
             if (_failures > 0)
             {
                 logger.LogInformation("Renewed the lease of node {Node} after {Failures} failures", nodeName, _failures);

@@ -6,6 +6,7 @@ using Trireme.Api;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Cluster;
 using Trireme.Cluster.Disruptions;
+using Trireme.Cluster.Members;
 using Trireme.Cluster.Pki;
 using Trireme.Cluster.Registries;
 using Trireme.Cluster.Supervision;
@@ -212,6 +213,7 @@ internal static class KubeletCommand
             KubeReserved = ReservedOf(parsed.GetValue(s_reserved) ?? ""),
             SandboxImage = parsed.GetValue(s_sandboxImage) is { Length: > 0 } image ? image : null,
             FencingDirectory = Environment.GetEnvironmentVariable(MachineComponents.FencingDirectoryVariable) is { Length: > 0 } fencing ? fencing : null,
+            CephMonitors = new KnownMonitors(Environment.GetEnvironmentVariable(KnownMonitors.DirectoryVariable)).Read,
             IsAutomationPaused = PauseMarker.IsSetForComponent,
             ImageMirror = parsed.GetValue(s_imageMirror) is { Length: > 0 } data ? MirrorOf(new(Path.GetFullPath(data))) : null,
             RegistryCredentialsFile = Environment.GetEnvironmentVariable(RegistryFiles.CredentialsVariable),

@@ -11,6 +11,10 @@ internal sealed class LostVolumes(Publications publications, TimeProvider time)
     private static readonly TimeSpan s_period = TimeSpan.FromSeconds(2);
     private readonly ConcurrentDictionary<(string PodUid, string Name), bool> _recovering = new();
 
+    /// <summary>The number of replicated volumes of each pod, by UID.</summary>
+    public IEnumerable<KeyValuePair<string, int>> Users() =>
+        publications.All.Where(p => p.Driver == ReplicatedStorage.Driver).CountBy(p => p.PodUid);
+
     public bool IsLost(Publication publication) =>
         publication.Driver == ReplicatedStorage.Driver && publications.HasLostMount(publication);
 
@@ -18,6 +22,19 @@ internal sealed class LostVolumes(Publications publications, TimeProvider time)
         publications
             .All.Where(p => p.PodUid == podUid && IsLost(p))
             .Select(p => new LostVolume(p.Name, "failed or was fenced", _ => BeginRecoveryAsync(p)));
+
+    public bool HasAny(string podUid)
+    {
+        try
+        {
+            return Of(podUid).Any();
+        }
+        catch (IOException)
+        {
+            // A volume was torn down while its state was read.
+            return false;
+        }
+    }
 
     /// <summary>Allows a new mount, once the pod's containers have stopped.</summary>
     private Task BeginRecoveryAsync(Publication publication)
