@@ -60,7 +60,10 @@ internal sealed class AbandonedPods(string node, IApiClient client, Func<string,
         }
 
         // While the kubelet is heard, it stops them itself, with their grace period.
-        if ((await client.Confirmed().GetAsync<Node>(null, node, cancellationToken)).Readiness() != "Unknown")
+        var isSilent =
+            (await client.Confirmed().GetAsync<Node>(null, node, cancellationToken)).Readiness() == "Unknown";
+        var settings = await client.FindAsync<Namespace>(null, FailoverSwitches.NamespaceName, cancellationToken);
+        if (!isSilent || !FailoverSwitch.VolumeFailover.IsOn(settings?.Metadata))
         {
             _movable.RemoveAll(known => !pods.Any(pod => pod.Metadata.Uid == known.Metadata.Uid));
             return;

@@ -18,7 +18,8 @@ public static partial class ActionTable
             },
             new("Move a pod on replicated volumes", "concepts/failover.md#pods-on-replicated-volumes")
             {
-                Evidence = "Its node is unreachable; peers must confirm that for a pod that may not run twice",
+                Evidence =
+                    "Its node is unreachable; its peers or supervisor must confirm that for a pod that may not run twice",
                 Check = "Every placement group enforces the blocklist",
                 WayBack = "The node can mount the volume again",
                 Deadline = "None: the new pod never starts before the blocklist holds",
@@ -29,15 +30,24 @@ public static partial class ActionTable
             },
             new("Freeze a cut-off pod before it moves", "concepts/failover.md#pods-on-replicated-volumes")
             {
-                Evidence =
-                    "It may not run twice, and its node has renewed no Lease for 7 s and has lost most Ceph monitors",
+                Evidence = "Its node has renewed no Lease for 7 s and has lost most Ceph monitors",
                 Check = "It is killed if it has moved",
                 WayBack = "It resumes if it has not moved",
                 Deadline = "The end of the partition, or 30 s after Ceph is reachable",
                 StopsInPause = false,
                 Switch = FailoverSwitch.VolumeFailover,
-                OptOut = "A toleration",
-                Events = ["StoppedForFailover", "ResumedAfterIsolation"],
+                OptOut = "`safe-to-evict: \"false\"`, until its toleration ends",
+                Events = ["ResumedAfterIsolation"],
+            },
+            new("Kill a pod that has moved with its volumes", "concepts/failover.md#pods-on-replicated-volumes")
+            {
+                Evidence = "It was evicted while it was frozen, or while its kubelet, runtime or disk had failed",
+                Check = "Repeated while it has processes",
+                WayBack = "Its controller recreates it",
+                Deadline = NoWait,
+                StopsInPause = false,
+                Switch = FailoverSwitch.VolumeFailover,
+                Events = ["StoppedForFailover"],
             },
             new("Evict a pod whose toleration has ended", "concepts/failover.md")
             {
@@ -264,7 +274,7 @@ public static partial class ActionTable
                 StopsInPause = true,
                 IsGated = true,
                 OptOut = "Off without `rebootWindow`",
-                Events = ["RebootDraining", "RebootActing", "RebootDone"],
+                Events = ["RebootDraining", "RebootActing", "RebootDone", "RebootSkipped"],
                 Journal = ["Reboot"],
             },
         ];

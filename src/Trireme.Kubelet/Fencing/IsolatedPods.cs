@@ -154,7 +154,8 @@ internal sealed class IsolatedPods(
         Freeze(uid, hold);
 
         // Without an API, Ceph is the witness: it has fenced the volumes of a pod that moved, and refuses a new mount.
-        var isBackWithoutApi = isSilent && time.GetElapsedTime(_cutOffAt) > s_volumeCheck;
+        var showsFencing = FailoverSwitch.VolumeRemounts.IsOn(view.FindNamespace(FailoverSwitches.NamespaceName));
+        var isBackWithoutApi = isSilent && showsFencing && time.GetElapsedTime(_cutOffAt) > s_volumeCheck;
 
         // The worker of a moved pod would start it again until it has heard of the deletion.
         if (fate == Fate.Moved ? pod?.IsActive() != true : fate == Fate.Stays || isBackWithoutApi)
