@@ -5,6 +5,7 @@
 
 catalog() {
   cat << 'END'
+applications      240 lab debian-12 python3 ceph-osd | Seven real applications do no worse with the defaults than with our additions off
 apply              60 lab mmdebstrap ssh sudo openssl rpmbuild | 'cluster apply' grows, upgrades and shrinks a cluster
 arm64              90 amd64 dotnet aarch64-linux-gnu-gcc qemu-aarch64 kubectl | The arm64 server runs under qemu-user
 cluster-file       45 lab ceph-osd mmdebstrap ssh openssl rpmbuild | A cluster with storage is rebuilt from its export
@@ -53,6 +54,7 @@ watchdog           60 amd64 debian-12 dotnet busybox qemu-system-x86_64 | A watc
 END
 }
 
+run_applications() { "$system/applications-test" "$binary" "$lab"; }
 run_apply() { "$system/apply-test" "$binary" "$lab"; }
 run_arm64() { "$system/arm64-test"; }
 run_cluster-file() { "$system/cluster-file-test" "$binary" "$lab"; }
