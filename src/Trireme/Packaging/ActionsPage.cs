@@ -12,7 +12,7 @@ internal static class ActionsPage
             {notice}
 
             [Automation](../concepts/automation.md) explains the pause, the journal and the gate. A gated action holds the
-            gate for 15 minutes at most. `trireme failover disable --only NAME` turns a
+            gate for 15 minutes at most. `trireme failover disable` with `--only` turns a
             [switch](../concepts/failover.md#turn-it-on-or-off) off, and [`trireme why`](../guides/why.md) shows the events.
 
             ## Actions on applications
