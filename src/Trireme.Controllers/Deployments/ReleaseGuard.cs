@@ -95,7 +95,8 @@ internal sealed class ReleaseGuard
                 deployment,
                 "Warning",
                 Fallback.RolledBack,
-                $"Revision {revision} failed: {rollback.Message}"
+                $"Revision {revision} failed: {rollback.Message}",
+                ReleaseJudge.EventField
             );
             return rollback;
         }

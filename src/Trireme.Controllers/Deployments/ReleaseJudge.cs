@@ -15,6 +15,9 @@ internal sealed class ReleaseJudge
     /// <summary>The reason of the event about a release that fails during a disturbance.</summary>
     public const string Deferred = "RollbackDeferred";
 
+    /// <summary>Gives events about a release their own rate limit. Scaling events soon use up the Deployment's.</summary>
+    public const string EventField = "spec.template";
+
     // The ingress needs about 10 s to report a release that fails from the start.
     private static readonly TimeSpan s_provenAfter = TimeSpan.FromSeconds(15);
 
@@ -91,7 +94,8 @@ internal sealed class ReleaseJudge
                     deployment,
                     "Normal",
                     Deferred,
-                    $"Revision {evidence.Mark.Revision} is not judged for now, because {evidence.Excuse!.Cause}: {failure.Message}"
+                    $"Revision {evidence.Mark.Revision} is not judged for now, because {evidence.Excuse!.Cause}: {failure.Message}",
+                    EventField
                 );
             }
 
