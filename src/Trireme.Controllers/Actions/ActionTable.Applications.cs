@@ -166,7 +166,7 @@ public static partial class ActionTable
                     "A release is watched until 5 minutes after its rollout; other failures defer the verdict by 30 minutes at most",
                 StopsInPause = true,
                 OptOut = "Off without `trireme.dev/auto-rollback: \"true\"`",
-                Events = ["RolledBack", "RollbackDeferred"],
+                Events = ["RolledBack", "RollbackDeferred", "ReleaseNotJudged"],
             },
             new("Eject a replica from the ingress", "concepts/ingress-ejection.md")
             {

@@ -107,7 +107,7 @@ internal sealed class DeploymentSync(
             return true;
         }
 
-        return await ShrinkOldAsync(cancellationToken);
+        return Fallback?.KeepsPods != true && await ShrinkOldAsync(cancellationToken);
     }
 
     private async Task<bool> ShrinkOldAsync(CancellationToken cancellationToken)

@@ -19,6 +19,9 @@ internal sealed record Fallback(string Uid, long Revision, ReleaseVerdict? Verdi
     /// <summary>The type of a Deployment's condition, and the reason of its event.</summary>
     public const string RolledBack = "RolledBack";
 
+    /// <summary>Whether a rolling update must remove no old pod, because a verdict is deferred.</summary>
+    public bool KeepsPods { get; init; }
+
     public string Message => $"it was rolled back to revision {Revision}, because {Verdict?.Message}";
 }
 
@@ -76,7 +79,7 @@ internal sealed class ReleaseGuard
         var mark = FallbackMark.Of(fallback)!;
         var pods = release is null ? [] : ActivePods(release);
         var evidence = mark.Verdict is null ? _judge.Observe(deployment, pods, mark, now) : null;
-        if (!isWanted || (evidence is not null && ReleaseJudge.HasPassed(deployment, evidence, now)))
+        if (!isWanted || (evidence is not null && _judge.EndsWatch(deployment, evidence, now)))
         {
             await WriteAsync(fallback, null);
             return null;
@@ -101,7 +104,10 @@ internal sealed class ReleaseGuard
             return rollback;
         }
 
-        return new(fallback.Metadata.Uid!, ReplicaSetRevisions.Of(fallback), mark.Verdict);
+        return new(fallback.Metadata.Uid!, ReplicaSetRevisions.Of(fallback), mark.Verdict)
+        {
+            KeepsPods = mayAct && evidence is not null && _judge.IsInDoubt(deployment, pods, evidence, now),
+        };
 
         async Task<Fallback> WriteAsync(ReplicaSet replicaSet, FallbackMark? changed)
         {

@@ -21,6 +21,9 @@ internal sealed class ReleaseJudge
     // The ingress needs about 10 s to report a release that fails from the start.
     private static readonly TimeSpan s_provenAfter = TimeSpan.FromSeconds(15);
 
+    // The ingress repeats a complaint every 30 s.
+    private static readonly TimeSpan s_complaintTime = TimeSpan.FromSeconds(45);
+
     private readonly IEventRecorder _events;
     private readonly IIndexer<Event> _complaints;
     private readonly NodeDisturbances _nodes;
@@ -71,15 +74,32 @@ internal sealed class ReleaseJudge
         return evidence;
     }
 
-    public static bool HasPassed(Deployment deployment, ReleaseEvidence evidence, DateTimeOffset now)
+    /// <summary>Whether the release stays for good. Warns if it could not be judged.</summary>
+    public bool EndsWatch(Deployment deployment, ReleaseEvidence evidence, DateTimeOffset now)
     {
         var completed = CompletionOf(deployment, evidence.Mark);
 
         // After a disturbance, a container's back-off can outlast the probation.
         var isRecovering = evidence.Excuse is not null && deployment.Status?.AvailableReplicas < deployment.Replicas();
-        return now - completed > Disturbance.MaxDelay
-            || (evidence.Elapsed(completed, now) > Probation && !isRecovering);
+        var hasPassed = evidence.Elapsed(completed, now) > Probation && !isRecovering;
+        var hasExpired = !hasPassed && now - completed > Disturbance.MaxDelay;
+        if (hasExpired)
+        {
+            _events.Event(
+                deployment,
+                "Warning",
+                "ReleaseNotJudged",
+                $"Revision {evidence.Mark.Revision} stays without a verdict, because {evidence.Excuse?.Cause}. Check that it works",
+                EventField
+            );
+        }
+
+        return hasPassed || hasExpired;
     }
+
+    /// <summary>Whether the release has failed during a disturbance, and has had no time since to fail again.</summary>
+    public bool IsInDoubt(Deployment deployment, List<Pod> pods, ReleaseEvidence evidence, DateTimeOffset now) =>
+        !evidence.Counts(now - s_complaintTime) && FindFailure(deployment, pods, new(evidence.Mark), now) is not null;
 
     /// <returns>Null unless the release is to be rolled back now.</returns>
     public ReleaseVerdict? Judge(Deployment deployment, List<Pod> pods, ReleaseEvidence evidence, DateTimeOffset now)

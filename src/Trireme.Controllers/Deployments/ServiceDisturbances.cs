@@ -14,17 +14,16 @@ internal sealed class ServiceDisturbances
 
     private static readonly TimeSpan s_stableAfter = TimeSpan.FromMinutes(5);
 
-    // The previous release ran with this outage too.
-    private static readonly TimeSpan s_earlierOutageLimit = TimeSpan.FromMinutes(5);
+    // For an outage that began before the release, or of which nothing shows that it concerns the Deployment.
+    private static readonly TimeSpan s_doubtfulLimit = TimeSpan.FromMinutes(5);
 
-    // Otherwise two bad releases would excuse each other.
-    private static readonly TimeSpan s_otherReleaseLimit = TimeSpan.FromMinutes(2);
+    // A stateless pod that is not back by then may be the release's victim, or was stopped on purpose.
+    private static readonly TimeSpan s_replacementLimit = TimeSpan.FromMinutes(2);
 
     private readonly TimeProvider _time;
     private readonly DateTimeOffset _started;
     private readonly IIndexer<Pod> _pods;
     private readonly IIndexer<Service> _services;
-    private readonly IIndexer<ReplicaSet> _replicaSets;
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Loss> _lossByServiceUid = [];
     private bool _hasEarlierLosses;
@@ -33,11 +32,7 @@ internal sealed class ServiceDisturbances
     {
         var (pods, services) = (context.Informers.For<Pod>(), context.Informers.For<Service>());
         (_time, _started) = (context.TimeProvider, context.TimeProvider.GetUtcNow());
-        (_pods, _services, _replicaSets) = (
-            pods.Indexer,
-            services.Indexer,
-            context.Informers.For<ReplicaSet>().Indexer
-        );
+        (_pods, _services) = (pods.Indexer, services.Indexer);
         pods.AddEventHandler(new ResourceEventHandler<Pod>(OnUpdate: OnPodChanged, OnDelete: OnPodDeleted));
         services.AddEventHandler(new ResourceEventHandler<Service>(OnDelete: Forget));
     }
@@ -54,7 +49,7 @@ internal sealed class ServiceDisturbances
             return _lossByServiceUid
                 .Values.Where(loss => released - loss.Time < Disturbance.MaxDelay && MayUse(loss))
                 .Select(loss => new Disturbance(
-                    EndOf(loss, released),
+                    EndOf(loss, isDoubtful: loss.Time < released || !IsNear(loss)),
                     $"Service {loss.Namespace}/{loss.Service.Metadata.Name} lost pod {loss.Pod.Metadata.Name}"
                 ))
                 .MaxBy(disturbance => disturbance.End);
@@ -65,7 +60,11 @@ internal sealed class ServiceDisturbances
                 ? !own.Matches(loss.Pod.Metadata.Labels)
                 : (IsStateful(loss.Pod) && !IsCrashLooping(loss.Pod, loss.Time))
                     || loss.Namespace == "kube-system"
-                    || Mentions(deployment, $"{loss.Service.Metadata.Name}.{loss.Namespace}");
+                    || IsNear(loss);
+
+        bool IsNear(Loss loss) =>
+            loss.Namespace == deployment.Metadata.Namespace
+            || Mentions(deployment, $"{loss.Service.Metadata.Name}.{loss.Namespace}");
     }
 
     private static bool Mentions(Deployment deployment, string host) =>
@@ -158,8 +157,7 @@ internal sealed class ServiceDisturbances
             var hasLeft = Selects(service, pod) && (relabelled is null || !Selects(service, relabelled));
             if (hasLeft && (relabelled is not null || IsStateful(pod) || !HasOtherBackend(service, pod)))
             {
-                var replicaSet = _replicaSets.Get(space, owner?.Name ?? "");
-                Add(new(service, pod, time, replicaSet is null ? null : OwnerReferences.ControllerOf(replicaSet)?.Uid));
+                Add(new(service, pod, time));
             }
         }
     }
@@ -190,13 +188,15 @@ internal sealed class ServiceDisturbances
     private IEnumerable<Pod> BackendsOf(Service service) =>
         _pods.List(service.Metadata.Namespace!).Where(pod => Serves(pod) && Selects(service, pod));
 
-    private DateTimeOffset EndOf(Loss loss, DateTimeOffset released)
+    private DateTimeOffset EndOf(Loss loss, bool isDoubtful)
     {
         loss.Recovered ??= RecoveryOf(loss);
-        var limit = loss.Time < released ? s_earlierOutageLimit : TimeSpan.MaxValue;
-        if (IsWatched(loss.DeploymentUid) && !IsStateful(loss.Pod))
+        var limit = isDoubtful ? s_doubtfulLimit : TimeSpan.MaxValue;
+        var isScaledToZero =
+            loss.Recovered is null && !_pods.List(loss.Namespace).Any(pod => Selects(loss.Service, pod));
+        if (isScaledToZero || !IsStateful(loss.Pod))
         {
-            limit = s_otherReleaseLimit;
+            limit = s_replacementLimit;
         }
 
         var duration = (loss.Recovered ?? _time.GetUtcNow()) - loss.Time;
@@ -218,13 +218,7 @@ internal sealed class ServiceDisturbances
         return BackendsOf(service).Min(ReadinessChanged);
     }
 
-    private bool IsWatched(string? deploymentUid) =>
-        deploymentUid is not null
-        && _replicaSets
-            .ByIndex(ControllerRefManager.ControllerIndex, deploymentUid)
-            .Any(replicaSet => FallbackMark.Of(replicaSet) is not null);
-
-    private sealed record Loss(Service Service, Pod Pod, DateTimeOffset Time, string? DeploymentUid)
+    private sealed record Loss(Service Service, Pod Pod, DateTimeOffset Time)
     {
         public string Namespace => Service.Metadata.Namespace!;
 

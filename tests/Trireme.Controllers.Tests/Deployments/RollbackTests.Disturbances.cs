@@ -42,13 +42,13 @@ public sealed partial class RollbackTests
     }
 
     [Theory]
-    [InlineData(Objects.Ns)]
-    [InlineData("databases")]
-    public async Task Failing_requests_count_again_only_when_the_database_is_back(string space)
+    [InlineData(Objects.Ns, 7)]
+    [InlineData("databases", 4)]
+    public async Task Failing_requests_count_again_only_when_the_database_is_back(string space, int minutes)
     {
         await ServeWellAsync(space);
         await SeedAsync(Database(space, isReady: false));
-        for (var minute = 0; minute < 7; minute++)
+        for (var minute = 0; minute < minutes; minute++)
         {
             Complain();
             await StaysForAsync(60);
@@ -135,6 +135,51 @@ public sealed partial class RollbackTests
         await _harness.UntilAsync(() => !IsWatched || RolledBack is not null, s_longStep);
 
         Assert.Equal(isRolledBack, RolledBack is not null);
+        Assert.Equal(!isRolledBack, _harness.Events.All.Any(recorded => recorded.Reason == "ReleaseNotJudged"));
+    }
+
+    [Theory]
+    [InlineData("stateless", Objects.Ns, 200)]
+    [InlineData("scaled to zero", Objects.Ns, 200)]
+    [InlineData("stateful", "unrelated", 380)]
+    public async Task A_neighbour_that_stays_down_protects_a_bad_release_only_for_minutes(
+        string kind,
+        string space,
+        int seconds
+    )
+    {
+        await ServeWellAsync(space);
+        var neighbour = Database(space);
+        neighbour.Spec!.Volumes = kind == "stateless" ? null : neighbour.Spec.Volumes;
+        await SeedAsync(neighbour);
+        await SeedAsync(Database(space, isReady: false));
+        if (kind == "scaled to zero")
+        {
+            _harness.Api.Remove<Pod>(space, "db");
+        }
+
+        await StaysForAsync(seconds);
+        Complain();
+
+        await _harness.UntilAsync(() => RolledBack?.Reason == "RequestsFailing", s_step);
+    }
+
+    [Fact]
+    public async Task A_rollout_keeps_its_old_pods_while_the_verdict_is_deferred()
+    {
+        _harness.Api.Seed(Objects.Node("n2"));
+        await StartAsync();
+        _harness.Kubelet = null;
+        await DisturbAsync("node is drained");
+        await ReleaseAsync("web:2");
+        await _harness.UntilAsync(() => WebPods.Exists(pod => ImageOf(pod) != Good));
+        Complain();
+        await _harness.UntilEventAsync(recorded => recorded.Reason == ReleaseJudge.Deferred);
+
+        _harness.Kubelet = Run;
+
+        await _harness.StaysAsync(() => WebPods.Count(pod => ImageOf(pod) == Good) == 3, TimeSpan.FromMinutes(1));
+        await _harness.UntilAsync(() => Runs("web:2"), s_step);
     }
 
     private Task StaysForAsync(int seconds) =>
@@ -234,7 +279,11 @@ public sealed partial class RollbackTests
             new Event
             {
                 Metadata = new() { Namespace = Objects.Ns, Name = "complaint" },
-                InvolvedObject = new() { Namespace = Objects.Ns, Uid = WebPods[0].Metadata.Uid },
+                InvolvedObject = new()
+                {
+                    Namespace = Objects.Ns,
+                    Uid = WebPods.First(pod => ImageOf(pod) != Good).Metadata.Uid,
+                },
                 Reason = FailoverAnnotations.ReleaseFailing,
                 Message = "half of the requests fail",
                 LastTimestamp = _harness.Time.GetUtcNow(),
