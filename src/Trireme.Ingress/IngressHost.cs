@@ -53,6 +53,7 @@ public sealed class IngressHost
     private readonly RequestHandler _handler;
     private readonly OpenDoors _doors;
     private readonly EventRecorder _events;
+    private readonly EventRecorder _retryEvents;
     private readonly EjectionReporter _ejections;
     private readonly ReplicaSlices _slices;
     private readonly ChoreList _ownChores;
@@ -73,7 +74,8 @@ public sealed class IngressHost
         _upstreams = new Upstreams(service => _view!.Slices.Under(service.ToString()), options.NodeAddress.AddressFamily, options.Locate, time) { Verdicts = verdicts };
         _view = new ClusterView(context, _upstreams.Refresh);
         _events = new EventRecorder(client, "trireme-ingress", options.NodeName, _logger, time);
-        _ejections = new EjectionReporter(_events, metrics);
+        _retryEvents = new EventRecorder(client, "trireme-ingress", options.NodeName, _logger, time);
+        _ejections = new EjectionReporter(_events, _retryEvents, metrics);
         _stock = new Stock(context, _upstreams, metrics, _events) { Auth = new AuthClient(options, _view, _upstreams, _logger, time) };
         _accessLog = new AccessLog(options.AccessLog, metrics, time);
         _handler = new RequestHandler(_upstreams.Handler, new RouteMeter(metrics, "none"), _accessLog, time);
@@ -124,7 +126,7 @@ public sealed class IngressHost
         await using var health = new Switch(_health.RunAsync, _logger);
         await using var tending = new Switch(TendAsync, _logger);
         await using var campaign = new Switch(_leader.RunAsync, _logger);
-        await Loops.RunTogetherAsync(cancellationToken, _events.RunAsync, _saved.RunAsync, token => _ownChores.RunAsync(_client, token), async token =>
+        await Loops.RunTogetherAsync(cancellationToken, _events.RunAsync, _retryEvents.RunAsync, _saved.RunAsync, token => _ownChores.RunAsync(_client, token), async token =>
         {
             while (true)
             {
@@ -220,6 +222,9 @@ public sealed class IngressHost
         var references = new References(_view, _stock, plan);
         var (ingresses, gateways) = (IngressPlanner.Ours(_view, references), GatewayPlanner.Ours(_view));
         var isNeeded = ingresses.Count + gateways.Count > 0;
+
+        // The plan does not wait for the switches: the state that an older version saved lacks them.
+        _upstreams.Switches.Update(_view.Switches.Set(isNeeded).Get(null, ClusterView.OwnNamespace)?.Metadata);
         plan.IsComplete &= _view.Services.Set(isNeeded).IsKnown & _view.Slices.Set(isNeeded).IsKnown & _view.Namespaces.Set(gateways.Count > 0).IsKnown;
         _view.BeginPlan();
         var claims = new HostClaims(ingresses, _view, plan);

@@ -171,17 +171,49 @@ public sealed class DirectForwarderTests
 
     // Sporadic 502s: https://github.com/kubernetes/ingress-nginx/issues/3099
     [Theory]
-    [InlineData("close")]
-    [InlineData("reset")]
-    public async Task An_idle_connection_that_ends_as_a_request_arrives_costs_no_try(string end)
+    [MemberData(nameof(BothPaths))]
+    public async Task A_request_that_is_unread_when_its_idle_connection_ends_is_sent_again(bool forcesYarp)
     {
-        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Sized}|read|{end}", forcesYarp: false);
+        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Sized}|peek|close", forcesYarp);
 
         Assert.Equal("hi", await proxy.Visitor.AskAsync("/"));
         Assert.Equal("/echo", await proxy.Visitor.AskAsync("/echo"));
 
-        Assert.Equal("status=200 tries=1", await proxy.LoggedAsync(2));
-        Assert.Equal([1, 1, 2], proxy.Backend.Requests.Select(request => request.Connection));
+        Assert.Equal([1, 2], proxy.Backend.Requests.Select(request => request.Connection));
+    }
+
+    [Theory]
+    [MemberData(nameof(BothPaths))]
+    public async Task A_backend_that_closes_connections_unannounced_gets_each_request_once(bool forcesYarp)
+    {
+        await using var proxy = await ScriptedProxy.StartAsync($"{Ok}{Sized}|close", forcesYarp);
+
+        for (var i = 0; i < 300; i++)
+        {
+            Assert.Equal("hi", await proxy.Visitor.AskAsync("/"));
+        }
+
+        Assert.Equal(300, proxy.Backend.Requests.Count);
+    }
+
+    [Theory]
+    [InlineData(false, null, 2)]
+    [InlineData(true, null, 2)]
+    [InlineData(false, 0, 1)]
+    [InlineData(true, 0, 1)]
+    public async Task A_reset_of_a_reused_connection_is_retried_once_at_most(
+        bool forcesYarp,
+        int? attempts,
+        int arrivals
+    )
+    {
+        var retry = attempts is { } count ? new RetryPolicy(count, [], TimeSpan.Zero) : null;
+        await using var proxy = await ScriptedProxy.StartAsync("reset", forcesYarp, retry: retry);
+        await proxy.Visitor.AskAsync("/echo");
+        proxy.Backend.Requests.Clear();
+
+        Assert.Equal("502", await proxy.Visitor.AskAsync("/"));
+        Assert.Equal(arrivals, proxy.Backend.Requests.Count);
     }
 
     [Theory]

@@ -58,6 +58,9 @@ internal sealed class Echo(string name) : IAsyncDisposable
         }
     }
 
+    /// <summary>Closes the port, and leaves running requests alone.</summary>
+    public void StopListening() => _ = Interlocked.Exchange(ref _server, null)!.StopAsync(CancellationToken.None);
+
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _server, null) is { } server)

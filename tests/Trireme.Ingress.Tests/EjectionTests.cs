@@ -1,7 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Net.WebSockets;
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using Trireme.Api.Pods;
 using Trireme.TestKit;
 
 namespace Trireme.Ingress.Tests;
@@ -55,64 +57,195 @@ public sealed class EjectionTests(ServingRig rig) : IClassFixture<ServingRig>
             })
         );
 
-    [Fact]
-    public Task GETs_are_retried_until_the_replica_is_ejected() =>
-        Task.WhenAll(RetriesAsync("500"), RetriesAsync("hang", "proxy-read-timeout=2", "proxy-send-timeout=2"));
+    [Theory]
+    [InlineData("500")]
+    [InlineData("reset")]
+    [InlineData("hang")]
+    public async Task One_bad_replica_of_three_costs_under_two_percent_of_GETs(string fault)
+    {
+        var site = await CreateAsync("proxy-read-timeout=2", "proxy-send-timeout=2");
+        site.C.Fault = s_faults[fault];
+        var requests = new List<Task<string>>();
+
+        await site.SendUntilAsync(Ejected, Send);
+        while (requests.Count < 600)
+        {
+            await Send();
+        }
+
+        var failed = (await Task.WhenAll(requests)).Count(pod => pod is not ("a" or "b"));
+        TestContext.Current.TestOutputHelper!.WriteLine($"{fault}: {failed} of {requests.Count} failed");
+        Assert.InRange((double)failed / requests.Count, 0, 0.0199);
+        await site.Site.ReportsAsync("The ingress retried");
+        Assert.All(site.Events("RequestsRetried"), retried => Assert.Equal("c", retried.InvolvedObject!.Name));
+
+        Task Send()
+        {
+            requests.Add(site.SendAsync("GET"));
+            return requests[^1];
+        }
+    }
 
     [Fact]
     public async Task Retries_can_be_turned_off()
     {
         var site = await CreateAsync("proxy-next-upstream=off");
+        site.C.Fault = s_faults["500"];
+        var sent = 0;
 
-        Assert.Equal("500", await site.SendAsync("GET", "/?fail"));
-        Assert.Single(site.Pods.SelectMany(p => p.Seen), "/?fail");
+        await site.SendUntilAsync(Ejected, () => site.SendAsync("GET", $"/mail/{sent++}"));
+
+        Assert.Distinct(site.Pods.SelectMany(p => p.Seen).Where(seen => seen != "/"));
     }
 
     [Fact]
-    public async Task Retries_that_fail_stay_within_the_budget()
+    public async Task The_switches_apply_without_a_restart()
     {
-        var site = await CreateAsync();
-        Array.ForEach(site.Pods, pod =>
-            pod.Intercept = http => http.Response.StatusCode = http.Request.Path == "/2" ? 500 : 200
-        );
-        for (var i = 0; i < 50; i++)
+        await using var own = new Rig();
+        var ingress = own.Start();
+        await own.ApplyAsync("IngressClass", null, "trireme", "spec: {controller: trireme.dev/ingress-controller}");
+        var site = await ReplicatedSite.CreateAsync(own);
+        site.C.Fault = s_faults["500"];
+        await site.SendUntilAsync(Ejected, () => site.SendAsync("GET"));
+
+        await TurnOffAsync(FailoverSwitch.IngressEjection, FailoverSwitch.IngressRetries);
+        await Eventually.HoldsAsync(() => HasEjectedAsync(0), "c is back");
+        var unprotected = await SendManyAsync();
+        Assert.InRange(unprotected.Failed, 18, 22);
+        Assert.Equal(unprotected.Failed, unprotected.AtC);
+
+        await TurnOffAsync(FailoverSwitch.IngressEjection);
+        await Eventually.HoldsAsync(async () => await SendManyAsync() is (0, >= 18), "c's requests are retried");
+        Assert.Contains("trireme_ingress_ejections_total{reason=\"errors\"} 1\n", await ingress.AskAsync("/metrics"));
+
+        await TurnOffAsync();
+        await Eventually.HoldsAsync(() => HasEjectedAsync(1), "c is ejected again");
+
+        Task TurnOffAsync(params FailoverSwitch[] switches)
         {
-            await site.SendAsync("GET", "/1");
-            Assert.Equal("500", await site.SendAsync("GET", "/2"));
+            var annotations = string.Join(", ", switches.Select(one => $"{one.Annotation}: 'false'"));
+            return own.ApplyAsync("Namespace", null, "kube-system", "", $"annotations: {{{annotations}}}");
         }
 
-        Assert.InRange(site.Pods.Sum(p => p.Seen.Count(seen => seen == "/2")) - 50, 20, 40);
+        async ValueTask<bool> HasEjectedAsync(int count) =>
+            (await ingress.AskAsync("/metrics")).Contains(
+                $"trireme_ingress_ejected_endpoints {count}",
+                StringComparison.Ordinal
+            );
+
+        async Task<(int Failed, int AtC)> SendManyAsync()
+        {
+            site.C.Seen.Clear();
+            var failed = 0;
+            for (var i = 0; i < 60; i++)
+            {
+                failed += await site.SendAsync("GET") == "500" ? 1 : 0;
+            }
+
+            return (failed, site.C.Seen.Count);
+        }
     }
 
     [Fact]
-    public async Task A_session_cannot_eject_its_replica_and_leaves_it_only_if_it_is_broken()
+    public async Task A_session_with_bad_requests_moves_neither_itself_nor_its_neighbours()
     {
         var site = await CreateAsync("affinity=cookie");
-        var cookies = new Dictionary<string, string>();
-        while (cookies.Count < 3)
-        {
-            using var response = await site.Site.Plain.SendAsync(site.Site.Host + "/");
-            var pod = (await response.Content.ReadAsStringAsync(Rig.Token))[..1];
-            cookies[pod] = "Cookie: " + response.Header("Set-Cookie")!.Split(';')[0];
-        }
-
-        for (var i = 0; i < 5; i++)
-        {
-            Assert.Equal("500", await site.Site.HeaderAsync("/?fail", "Set-Cookie", cookies["a"]));
-        }
+        var cookies = await site.OpenSessionsAsync();
 
         // Only one of three can be ejected, so c is ejected only if a is not.
+        await FailOnAAsync();
         site.C.Fault = s_faults["500"];
-        var ejection = await site.SendUntilAsync(Ejected, async () =>
-        {
-            await site.SendAsync("POST", "/?fail&times=1000", cookies["a"]);
-            await site.SendAsync("POST", "/?fail&times=0", cookies["b"]);
-            await site.SendAsync("GET", "/", cookies["c"]);
-        });
+        var ejection = await site.SendUntilAsync(Ejected, () => site.SendAsync("GET"));
+        await FailOnAAsync();
 
         Assert.Equal("c", ejection.InvolvedObject!.Name);
+        Assert.Equal(20, site.Arrivals("/?fail&times=1000"));
+        Assert.Equal("a", await site.SendAsync("GET", "/?fail&times=0", cookies["a"] + "; user=other"));
         Assert.Equal("a", await site.SendAsync("GET", "/", cookies["a"]));
         Assert.StartsWith("200 INGRESSCOOKIE=", await site.Site.HeaderAsync("/", "Set-Cookie", cookies["c"]));
+
+        async Task FailOnAAsync()
+        {
+            for (var i = 0; i < 10; i++)
+            {
+                Assert.Equal("500", await site.Site.HeaderAsync("/?fail&times=1000", "Set-Cookie", cookies["a"]));
+                Assert.Equal("b", await site.SendAsync("GET", "/?fail&times=0", cookies["b"]));
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_session_leaves_a_broken_replica_without_a_repeated_request()
+    {
+        var site = await CreateAsync("affinity=cookie");
+        var cookies = await site.OpenSessionsAsync();
+        site.C.Fault = s_faults["500"];
+        var sent = 0;
+
+        await Rig.BecomesAsync("200 INGRESSCOOKIE", async () =>
+        {
+            await site.SendAsync("GET", $"/cart/{sent++}", cookies["b"]);
+            return (await site.Site.HeaderAsync($"/cart/{sent++}", "Set-Cookie", cookies["c"])).Split('=')[0];
+        });
+
+        Assert.Equal(sent, site.Arrivals("/cart/"));
+    }
+
+    [Fact]
+    public async Task An_outage_of_all_replicas_moves_no_session()
+    {
+        var site = await CreateAsync("affinity=cookie");
+        var cookies = await site.OpenSessionsAsync();
+        Array.ForEach(site.Pods, pod => pod.Fault = s_faults["500"]);
+        foreach (var cookie in Enumerable.Repeat(cookies.Values, 6).SelectMany(round => round))
+        {
+            await site.SendAsync("GET", "/cart", cookie);
+        }
+
+        Array.ForEach(site.Pods, pod => pod.Fault = null);
+
+        Assert.Equal(18, site.Arrivals("/cart"));
+        foreach (var (pod, cookie) in cookies)
+        {
+            Assert.Equal(pod, await site.SendAsync("GET", "/cart", cookie));
+        }
+    }
+
+    [Fact]
+    public async Task Streams_and_WebSockets_outlast_the_ejection_and_removal_of_their_replica()
+    {
+        var site = await CreateAsync("affinity=cookie");
+        var cookie = (await site.OpenSessionsAsync())["c"]["Cookie: ".Length..];
+        using var socket = new ClientWebSocket();
+        socket.Options.SetRequestHeader("Cookie", cookie);
+        await socket.ConnectAsync(new Uri($"ws://{site.Site.Host}/socket"), site.Site.Plain.Client, Rig.Token);
+        site.C.Fault = async http =>
+        {
+            await http.Response.WriteAsync("first ");
+            await site.C.Release.Task;
+            await http.Response.WriteAsync("last");
+        };
+        using var request = new HttpRequestMessage(HttpMethod.Get, $"http://{site.Site.Host}/events");
+        request.Headers.Add("Cookie", cookie);
+        using var stream = await site.Site.Plain.Client.SendAsync(
+            request,
+            HttpCompletionOption.ResponseHeadersRead,
+            Rig.Token
+        );
+
+        site.C.Fault = s_faults["500"];
+        await site.SendUntilAsync(Ejected, () => site.SendAsync("GET"));
+        foreach (var pod in "cba")
+        {
+            await rig.DeleteAsync("EndpointSlice", site.Site.Namespace, $"{pod}");
+        }
+
+        await Rig.BecomesAsync("503", () => site.SendAsync("GET"));
+        site.C.Release.SetResult();
+
+        Assert.Equal("first last", await stream.Content.ReadAsStringAsync(Rig.Token));
+        await socket.SendAsync("ping"u8.ToArray(), WebSocketMessageType.Text, true, Rig.Token);
+        Assert.Equal(4, (await socket.ReceiveAsync(new byte[10], Rig.Token)).Count);
     }
 
     [Fact]
@@ -142,7 +275,7 @@ public sealed class EjectionTests(ServingRig rig) : IClassFixture<ServingRig>
     }
 
     [Fact]
-    public async Task Copies_of_GETs_bring_a_recovered_replica_back()
+    public async Task Requests_that_are_sent_once_bring_a_recovered_replica_back()
     {
         await using var own = new Rig();
         var time = new HastyTime();
@@ -159,16 +292,21 @@ public sealed class EjectionTests(ServingRig rig) : IClassFixture<ServingRig>
         // The balancer avoids a replica for as long as it owes the answers that hung.
         site.Site.Plain.Client.CancelPendingRequests();
         site.C.Fault = null;
-        site.C.Seen.Clear();
+        var sent = 0;
         await Eventually.HoldsAsync(
             async () =>
             {
-                time.Skip(TimeSpan.FromMilliseconds(200));
-                return await site.SendAsync("GET") == "c";
+                time.Skip(TimeSpan.FromSeconds(10));
+                Assert.Matches("^[abc]$", await site.SendAsync("GET", $"/mail/{sent++}"));
+                return (await ingress.AskAsync("/metrics")).Contains(
+                    "trireme_ingress_ejected_endpoints 0",
+                    StringComparison.Ordinal
+                );
             },
-            "c serves again"
+            "c is back"
         );
-        Assert.True(site.C.Seen.Count > 10);
+        Assert.Equal(sent, site.Arrivals("/mail/"));
+        Assert.True(site.C.Seen.Count(seen => seen != "/") >= 10);
     }
 
     // Announces five bytes, and gives up as an impatient client does.
@@ -187,35 +325,4 @@ public sealed class EjectionTests(ServingRig rig) : IClassFixture<ServingRig>
 
     private Task<ReplicatedSite> CreateAsync(params string[] annotations) =>
         ReplicatedSite.CreateAsync(rig, annotations);
-
-    private async Task RetriesAsync(string fault, params string[] annotations)
-    {
-        var site = await CreateAsync(annotations);
-        site.C.Fault = s_faults[fault];
-        var requests = new List<Task<string>>();
-
-        await site.SendUntilAsync(Ejected, () =>
-        {
-            requests.Add(site.SendAsync("GET"));
-            return requests[^1];
-        });
-
-        Assert.All(await Task.WhenAll(requests), pod => Assert.Matches("^[ab]$", pod));
-    }
-
-    /// <summary>Real time that can skip ahead, and in which a route's ten-second windows are short.</summary>
-    private sealed class HastyTime : TimeProvider
-    {
-        private long _skipped;
-
-        public void Skip(TimeSpan time) =>
-            Interlocked.Add(ref _skipped, (long)(time.TotalSeconds * TimestampFrequency));
-
-        public override long GetTimestamp() => base.GetTimestamp() + Interlocked.Read(ref _skipped);
-
-        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            period == TimeSpan.FromSeconds(10)
-                ? base.CreateTimer(callback, state, dueTime / 100, period / 100)
-                : base.CreateTimer(callback, state, dueTime, period);
-    }
 }

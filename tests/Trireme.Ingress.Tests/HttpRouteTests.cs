@@ -165,8 +165,8 @@ public class HttpRouteTests(ServingRig rig) : IClassFixture<ServingRig>
         Assert.Equal(("a /again?fail&times=2 order", "text/x"), (await third.Content.ReadAsStringAsync(Rig.Token), third.Header("Saw-Content-Type")));
         Assert.Equal("500", await visitor.AskAsync("/again?fail&times=3"));
 
-        // Unasked, only what does no harm is sent again.
-        Assert.Equal("a", await visitor.WhoAsync("/?abort&times=1"));
+        // Unasked, nothing is sent again to a replica that is not known to be broken.
+        Assert.Equal(["a", "502"], [await visitor.WhoAsync("/again?abort&times=1"), await visitor.WhoAsync("/?abort&times=1")]);
         using var once = await visitor.SendAsync("POST /buy?abort&times=1", "order");
         Assert.Equal((HttpStatusCode.BadGateway, 1), (once.StatusCode, echo.Seen.Count(r => r.StartsWith("/buy", StringComparison.Ordinal))));
     }

@@ -81,6 +81,89 @@ public sealed class OutlierDetectorTests
         }
     }
 
+    [Theory]
+    [InlineData(2, 2, 0.1)]
+    [InlineData(2, 2, 0.3)]
+    [InlineData(3, 2, 0.1)]
+    [InlineData(2, 20, 0.1)]
+    public void Occasional_slow_requests_eject_nobody_and_hide_no_hang(int replicas, int rate, double share)
+    {
+        foreach (var service in Services(rate, replicas))
+        {
+            service.Run(900, rate, (_, _) => Healthy());
+            Assert.Empty(service.Ejections);
+
+            var results = service.Run(300, rate, (replica, _) => replica == 0 ? Hang : Healthy());
+            Assert.InRange(results.Where(r => r.At >= 10).Average(r => r.Replica == 0 ? 1 : 0), 0, 0.0199);
+
+            Reply Healthy() => service.Random.NextDouble() < share ? new Reply(Outcome.Served, 3) : Good;
+        }
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void One_client_that_polls_for_bursts_ejects_nobody(int replicas)
+    {
+        foreach (var burst in Enumerable.Range(2, 6))
+        {
+            foreach (var service in Services(2, replicas))
+            {
+                for (var message = 0; message < 120; message++)
+                {
+                    var reply = message % burst == 0 ? new Reply(Outcome.Served, 2 + service.Random.Next(20)) : Good;
+                    service.Run(1, 1, (_, _) => reply);
+                    service.AdvanceTo(service.Now + reply.Seconds + 0.01);
+                }
+
+                Assert.Empty(service.Ejections);
+            }
+        }
+    }
+
+    [Fact]
+    public void A_slow_replica_is_ejected_after_a_time_in_which_all_were_slow()
+    {
+        var service = new SimulatedService(0);
+        service.Run(10, 20, (_, _) => new Reply(Outcome.Served, 5));
+        service.Run(15, 20, (_, _) => Good);
+
+        service.Run(10, 20, (replica, _) => replica == 0 ? new Reply(Outcome.Served, 3) : Good);
+
+        Assert.Equal(service.Targets[0], Assert.Single(service.Upstream.Outliers.Ejected).Target);
+    }
+
+    [Fact]
+    public void A_session_that_a_trial_began_keeps_its_replica()
+    {
+        var service = new SimulatedService(0);
+        var ejected = service.Targets[0];
+        service.Run(3, 20, (replica, _) => replica == 0 ? Error : Good);
+        Assert.Null(service.Upstream.Find(ejected.Id));
+
+        service.Run(8, 20, (_, _) => Good);
+
+        Assert.Single(service.Upstream.Outliers.Ejected);
+        Assert.Same(ejected, service.Upstream.Find(ejected.Id));
+    }
+
+    [Fact]
+    public void Retries_that_fail_use_up_the_budget_and_new_requests_restore_it()
+    {
+        var service = new SimulatedService(0);
+        var (outliers, retry) = (service.Upstream.Outliers, new Post("/") { Tries = 2 });
+        for (var i = 0; i < 20; i++)
+        {
+            Assert.True(outliers.HasRetryBudget);
+            outliers.Begin(retry, service.Targets[0]);
+            outliers.End(retry, Outcome.Error);
+        }
+
+        Assert.False(outliers.HasRetryBudget);
+        service.Run(1, 6, (_, _) => Good);
+        Assert.True(outliers.HasRetryBudget);
+    }
+
     [Fact]
     public void A_replica_that_fails_quickly_gets_no_more_than_its_share()
     {
@@ -172,18 +255,18 @@ public sealed class OutlierDetectorTests
             var target = upstream.PickFor(request)!;
             upstream.Outliers.Begin(request, target);
             upstream.Outliers.Review();
-            upstream.Outliers.ObserveLatency(request.Kind, TimeSpan.Zero);
+            upstream.Outliers.ObserveAnswer(request);
             upstream.Outliers.End(request, Outcome.Served);
-            upstream.Outliers.TakeCopy(request, target);
+            upstream.Retries.TakeDue();
         }
     }
 
     // Chance matters most where requests are few.
-    private static IEnumerable<SimulatedService> Services(int rate)
+    private static IEnumerable<SimulatedService> Services(int rate, int replicas = 3)
     {
         for (var seed = 0; seed < (rate < 10 ? 10 : 1); seed++)
         {
-            var service = new SimulatedService(seed);
+            var service = new SimulatedService(seed, replicas);
             service.Run(3, rate, (_, _) => Good);
             yield return service;
         }

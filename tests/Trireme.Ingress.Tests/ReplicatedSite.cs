@@ -4,7 +4,7 @@ using Trireme.TestKit;
 
 namespace Trireme.Ingress.Tests;
 
-/// <summary>An Ingress to the pods <c>a</c>, <c>b</c> and <c>c</c>.</summary>
+/// <summary>An Ingress to the pods <c>a</c>, <c>b</c> and, unless there are only two, <c>c</c>.</summary>
 internal sealed class ReplicatedSite(Rig rig, Site site, Echo[] pods)
 {
     public Site Site => site;
@@ -13,15 +13,41 @@ internal sealed class ReplicatedSite(Rig rig, Site site, Echo[] pods)
 
     public Echo C => pods[2];
 
-    public static async Task<ReplicatedSite> CreateAsync(Rig rig, params string[] annotations)
+    public static Task<ReplicatedSite> CreateAsync(Rig rig, params string[] annotations) =>
+        CreateAsync(rig, 3, annotations);
+
+    public static async Task<ReplicatedSite> CreateAsync(Rig rig, int replicas, params string[] annotations)
     {
         var site = await Site.CreateAsync(rig);
-        Echo[] pods = [site.Backend, rig.Own(await Echo.StartAsync("b")), rig.Own(await Echo.StartAsync("c"))];
-        await rig.EndpointAsync(site.Namespace, "a", "b", pods[1].Port);
-        await rig.EndpointAsync(site.Namespace, "a", "c", pods[2].Port);
+        var names = "abc"[..replicas].Select(char.ToString).ToList();
+        List<Echo> pods = [site.Backend];
+        foreach (var name in names.Skip(1))
+        {
+            pods.Add(rig.Own(await Echo.StartAsync(name)));
+            await rig.EndpointAsync(site.Namespace, "a", name, pods[^1].Port);
+        }
+
         await site.ApplyAsync("i", "/", annotations);
-        await Rig.BecomesAsync("c /", () => site.AskAsync("/"));
-        return new ReplicatedSite(rig, site, pods);
+        await Rig.BecomesAsync($"{names[^1]} /", () => site.AskAsync("/"));
+        return new ReplicatedSite(rig, site, [.. pods]);
+    }
+
+    /// <summary>How many requests that begin like this have reached any pod.</summary>
+    public int Arrivals(string prefix) =>
+        pods.Sum(pod => pod.Seen.Count(seen => seen.StartsWith(prefix, StringComparison.Ordinal)));
+
+    /// <summary>The <c>Cookie</c> header of a session on each pod.</summary>
+    public async Task<Dictionary<string, string>> OpenSessionsAsync()
+    {
+        var cookies = new Dictionary<string, string>();
+        while (cookies.Count < pods.Length)
+        {
+            using var response = await site.Plain.SendAsync(site.Host + "/");
+            var pod = (await response.Content.ReadAsStringAsync(Rig.Token))[..1];
+            cookies[pod] = "Cookie: " + response.Header("Set-Cookie")!.Split(';')[0];
+        }
+
+        return cookies;
     }
 
     public List<Event> Events(string reason) =>

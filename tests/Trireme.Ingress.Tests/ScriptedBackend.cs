@@ -6,7 +6,7 @@ using System.Text;
 namespace Trireme.Ingress.Tests;
 
 /// <summary>Answers <c>/echo…</c> with the path, and any other request with a script.</summary>
-/// <param name="script">Steps between bars: bytes to send, <c>wait</c>, <c>close</c>, <c>reset</c> or <c>read</c>.</param>
+/// <param name="script">Steps between bars: bytes to send, <c>wait</c>, <c>close</c>, <c>reset</c> or <c>peek</c>.</param>
 internal sealed class ScriptedBackend(string script) : IDisposable
 {
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
@@ -69,8 +69,8 @@ internal sealed class ScriptedBackend(string script) : IDisposable
                     case "wait":
                         await Proceed.WaitAsync(_stop.Token);
                         break;
-                    case "read":
-                        await ReadAsync(reader, number);
+                    case "peek":
+                        await socket.ReceiveAsync(new byte[1], SocketFlags.Peek, _stop.Token);
                         break;
                     default:
                         await reader.BaseStream.WriteAsync(Encoding.Latin1.GetBytes(step), _stop.Token);

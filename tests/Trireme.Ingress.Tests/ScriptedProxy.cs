@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using Trireme.Client;
 using Trireme.Component.Metrics;
 using Trireme.Component.Reachability;
@@ -26,7 +27,9 @@ internal sealed class ScriptedProxy : IAsyncDisposable
         var (time, metrics) = (TimeProvider.System, new MetricsRegistry());
         Backend = new ScriptedBackend(script);
         var address = Backend.Start();
-        Target = new Target(address, address, new VerdictFile("/nonexistent", time), time);
+
+        // Idle connections do not expire here, however slow the machine is.
+        Target = new Target(address, address, new VerdictFile("/nonexistent", time), new FakeTimeProvider());
         _handler = Upstreams.NewHandler(
             (_, token) =>
             {
@@ -34,6 +37,7 @@ internal sealed class ScriptedProxy : IAsyncDisposable
                 return Target.ConnectAsync(token);
             }
         );
+        _handler.PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan;
         (_log, _meter) = (new AccessLog(_logged, metrics, time), new RouteMeter(metrics, "scripted"));
         _doors = new OpenDoors(
             IPAddress.Loopback,
@@ -61,7 +65,7 @@ internal sealed class ScriptedProxy : IAsyncDisposable
     )
     {
         var proxy = new ScriptedProxy(script);
-        var upstream = new Upstream("n/a", TimeProvider.System, new Random(0));
+        var upstream = new Upstream("n/a", TimeProvider.System, new Random(0), new IngressSwitches());
         upstream.Set([proxy.Target], []);
         var backend = new Backend(upstream, IsHttp2: false) { Handler = forcesYarp ? proxy._handler : null };
         var rule = new Rule(proxy._meter, [backend], new Dice(0)) { IdleTimeout = idleTimeout, Retry = retry };

@@ -20,7 +20,7 @@ internal sealed class SimulatedService
         var addresses = Enumerable.Range(1, replicas).Select(port => new IPEndPoint(IPAddress.Loopback, port));
         Targets = [.. addresses.Select(address => new Target(address, address, verdicts, _time))];
         Random = new Random(seed);
-        Upstream = new Upstream("n/a", _time, Random);
+        Upstream = new Upstream("n/a", _time, Random, new IngressSwitches());
         Upstream.Set(Targets, []);
         Review();
     }
@@ -75,11 +75,12 @@ internal sealed class SimulatedService
     private void End(Post request, Target target, Reply reply)
     {
         target.End();
-        Upstream.Outliers.End(request, reply.Outcome);
         if (reply.Outcome == Outcome.Served)
         {
-            Upstream.Outliers.ObserveLatency(request.Kind, TimeSpan.FromSeconds(reply.Seconds));
+            Upstream.Outliers.ObserveAnswer(request);
         }
+
+        Upstream.Outliers.End(request, reply.Outcome);
     }
 
     private void Review()
@@ -111,9 +112,9 @@ internal sealed class SimulatedService
 
         public bool IsPinned => false;
 
-        public bool IsCopyable => false;
+        public int Session => 0;
 
-        public int Tries => 1;
+        public int Tries { get; init; } = 1;
 
         public bool IsUploading => false;
 

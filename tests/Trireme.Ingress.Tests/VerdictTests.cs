@@ -16,7 +16,11 @@ public sealed class VerdictTests
         File.WriteAllText(directory["verdicts"], "127.0.2.0/24=Unreachable");
         File.SetLastWriteTimeUtc(directory["verdicts"], time.GetUtcNow().UtcDateTime);
         var verdicts = new VerdictFile(directory["verdicts"], time);
-        var (alive, hung, upstream) = (At("127.0.1.5:80"), At("127.0.2.5:80"), new Upstream("n/a", time, new(0)));
+        var (alive, hung, upstream) = (
+            At("127.0.1.5:80"),
+            At("127.0.2.5:80"),
+            new Upstream("n/a", time, new(0), new())
+        );
 
         upstream.Set([alive, hung], []);
         Assert.All([upstream.Pick(), upstream.Pick()], picked => Assert.Same(alive, picked));

@@ -100,6 +100,7 @@ internal sealed class AuthClient(
     {
         var handler = Upstreams.NewHandler(connect);
         handler.PooledConnectionLifetime = TimeSpan.FromMinutes(1); // follows changes in DNS
+        handler.PooledConnectionIdleTimeout = TimeSpan.FromSeconds(50); // the server may be far away
         return new HttpMessageInvoker(handler);
     }
 

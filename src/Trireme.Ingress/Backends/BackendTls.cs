@@ -52,7 +52,7 @@ internal sealed record BackendTls(string ServerName)
         }
 
         await PollingThreads.LeaveAsync();
-        var tls = new SslStream(new ThreadPoolStream(stream));
+        var tls = new BackendTlsStream(stream);
         try
         {
             await tls.AuthenticateAsClientAsync(options, cancellationToken)

@@ -27,6 +27,8 @@ internal sealed class Ejection(ulong kinds, int relapses, TimeSpan began)
 
     public TimeSpan FailedAt => _failedAt;
 
+    public bool HasPassedLastTrial => _passed > 0;
+
     public bool IsOver(TimeSpan now) => _passed >= TrialsToPass || now - _requestedAt >= s_idleLimit;
 
     /// <param name="share">Ejected replicas share the allowance for lost trials.</param>
@@ -34,9 +36,9 @@ internal sealed class Ejection(ulong kinds, int relapses, TimeSpan began)
     public void CountRequest(double share, TimeSpan now) =>
         (_requestsSinceFailure, _requestedAt) = (_requestsSinceFailure + share, now);
 
-    public bool Accepts(IProxiedRequest request, bool asCopy, TimeSpan now)
+    public bool Accepts(IProxiedRequest request, TimeSpan now)
     {
-        var isAffordable = asCopy || (!request.IsCopyable && _requestsSinceFailure >= RequestsPerLostTrial);
+        var isAffordable = _requestsSinceFailure >= RequestsPerLostTrial;
         return (isAffordable && RequestKind.IsIn(request.Kind, kinds)) || now - _failedAt >= s_anyRequestAfter;
     }
 

@@ -10,8 +10,9 @@ namespace Trireme.Ingress.Backends;
 
 internal sealed record EjectionNotice(Member Member, ReplicaChange Change);
 
-/// <summary>Publishes ejections and failing releases as events and metrics.</summary>
-internal sealed class EjectionReporter(IEventRecorder events, MetricsRegistry metrics)
+/// <summary>Publishes ejections, retries and failing releases as events and metrics.</summary>
+/// <remarks>Retries have their own recorder, so that they cannot use up a pod's allowance for the events behind alerts.</remarks>
+internal sealed class EjectionReporter(IEventRecorder events, IEventRecorder retryEvents, MetricsRegistry metrics)
 {
     private readonly CounterFamily _ejections = metrics.Counter(
         "trireme_ingress_ejections_total",
@@ -27,12 +28,7 @@ internal sealed class EjectionReporter(IEventRecorder events, MetricsRegistry me
             _ejections.With(hangs ? "timeouts" : "errors").Increment();
         }
 
-        IKubernetesObject regarding = notice.Member.Pod is { } pod
-            ? PodOf(service, pod)
-            : new Service
-            {
-                Metadata = new() { Namespace = service.Namespace, Name = service.Name },
-            };
+        var regarding = PodOrService(service, notice.Member.Pod);
         var replica = $"{notice.Member.Target.Name} of Service {service}";
         var fault = hangs ? "does not answer" : "fails";
         var warning = $"The ingress avoids {replica}: it {fault} requests that other replicas serve";
@@ -61,6 +57,40 @@ internal sealed class EjectionReporter(IEventRecorder events, MetricsRegistry me
                 $"{100 * notice.Own.FailureRate:0} % of the requests to Service {service.Name} fail, against {100 * notice.Before.FailureRate:0} % before"
             )
         );
+
+    public void Report(NamespacedName service, RetryNotice notice)
+    {
+        var total = Counted(notice.Counts.Values.Sum(), "request");
+        var causes = notice.Counts.OrderBy(count => count.Key).Select(count => Counted(count.Value, NameOf(count.Key)));
+        retryEvents.Event(
+            PodOrService(service, notice.Pod),
+            "Normal",
+            "RequestsRetried",
+            $"The ingress retried {total} to {notice.Target.Name} of Service {service}: {string.Join(", ", causes)}"
+        );
+    }
+
+    private static string NameOf(RetryCause cause) =>
+        cause switch
+        {
+            RetryCause.NotConnected => "failed connection",
+            RetryCause.BrokenConnection => "broken connection",
+            RetryCause.ErrorResponse => "error response",
+            RetryCause.Timeout => "timeout",
+            RetryCause.FailingSession => "diverted session request",
+            _ => throw new ArgumentOutOfRangeException(nameof(cause)),
+        };
+
+    private static string Counted(long count, string noun) =>
+        string.Create(CultureInfo.InvariantCulture, $"{count} {noun}{(count == 1 ? "" : "s")}");
+
+    private static IKubernetesObject PodOrService(NamespacedName service, ObjectReference? pod) =>
+        pod is not null
+            ? PodOf(service, pod)
+            : new Service
+            {
+                Metadata = new() { Namespace = service.Namespace, Name = service.Name },
+            };
 
     // Always in the Service's namespace: the author of an EndpointSlice can name any other.
     private static Pod PodOf(NamespacedName service, ObjectReference pod) =>

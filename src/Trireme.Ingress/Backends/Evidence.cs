@@ -6,7 +6,6 @@ internal sealed class Evidence
 {
     private const int FailuresToFade = 48;
     private const int QuietRequestsPerMember = 15;
-    private const int FailuresOfABrokenKind = 3;
 
     private static readonly TimeSpan s_quiet = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_shortestHalfLife = TimeSpan.FromSeconds(3);
@@ -51,8 +50,6 @@ internal sealed class Evidence
         var total = _totals?[kind] ?? default;
         return total.Served >= 0.5 || (total.Failed <= 1 && RequestKind.IsIn(kind, ServedKinds));
     }
-
-    public bool FailsEverywhere(int kind) => !IsComparable(kind) && _totals?[kind].Failed >= FailuresOfABrokenKind;
 
     public (Tally Own, Tally Siblings, ulong FailedKinds) Compare(Member member)
     {

@@ -22,8 +22,8 @@ internal interface IProxiedRequest
     /// <summary>Whether the client chose the replica, with a session cookie.</summary>
     bool IsPinned { get; }
 
-    /// <summary>Whether a copy of it may be sent to a second replica.</summary>
-    bool IsCopyable { get; }
+    /// <summary>Tells the clients of pinned requests apart: a hash of their address and cookies.</summary>
+    int Session { get; }
 
     int Tries { get; }
 

@@ -6,11 +6,8 @@ namespace Trireme.Ingress.Backends;
 /// <remarks>Written under the lock of <see cref="OutlierDetector"/>. The balancer tolerates stale reads.</remarks>
 internal sealed class Member(Target target)
 {
-    private const int SessionFailuresInARow = 3;
-
     private int _failuresInARow;
     private int _timeoutsInARow;
-    private int _sessionFailures;
 
     public Target Target => target;
 
@@ -48,10 +45,12 @@ internal sealed class Member(Target target)
 
     public bool MayBeHung => _timeoutsInARow > 0 && SuspectReviews > 0;
 
-    /// <summary>Whether it has failed several requests of its sessions, and served nobody since.</summary>
-    public bool FailsSessions => _sessionFailures >= SessionFailuresInARow;
+    /// <summary>See <see cref="SessionFailures"/>. Any request that it serves ends the row.</summary>
+    public int SessionFailuresInARow { get; set; }
 
-    public void EndStreak() => (_failuresInARow, _timeoutsInARow, _sessionFailures) = (0, 0, 0);
+    public TimeSpan SessionFailedAt { get; set; }
+
+    public void EndStreak() => (_failuresInARow, _timeoutsInARow) = (0, 0);
 
     public void ExtendStreak(Outcome failure)
     {
@@ -59,6 +58,4 @@ internal sealed class Member(Target target)
         _failuresInARow++;
         _timeoutsInARow = failure == Outcome.Timeout ? _timeoutsInARow + 1 : 0;
     }
-
-    public void CountSessionFailure() => _sessionFailures++;
 }

@@ -5,28 +5,24 @@ namespace Trireme.Ingress.Backends;
 // Turns tries into evidence. Open ones are watched, because a hung replica ends none.
 internal sealed partial class OutlierDetector
 {
-    private const int LateFactor = 4;
     private const double MaxRetryBudget = 20;
     private const double RetriesPerRequest = 0.2;
-    private const float MaxLimitSeconds = 300;
 
     private readonly Dictionary<IProxiedRequest, OpenTry> _open = [];
-    private readonly Dictionary<IProxiedRequest, Member> _overdue = [];
-    private readonly float[] _limitSeconds = new float[RequestKind.Count];
+    private readonly Dictionary<IProxiedRequest, OpenTry> _overdue = [];
+    private readonly AnswerTimes _times = new();
+    private SessionFailures? _sessions;
     private double _retryBudget = MaxRetryBudget;
     private long _failedSinceServed;
     private TimeSpan _failingSince;
-    private volatile bool _hasDoubts;
+    private long _failures;
     private bool _hasNewFailure;
 
     /// <summary>Whether the latest results of the replicas in rotation are all failures.</summary>
     public bool IsFailing => Volatile.Read(ref _failedSinceServed) >= OutlierPolicy.TimeoutsInARow;
 
-    /// <summary>Whether a try has failed since the last call.</summary>
+    /// <summary>Whether failures since the last call ask for a new order of the replicas.</summary>
     public bool TakeNewFailure() => _hasNewFailure && Interlocked.Exchange(ref _hasNewFailure, false);
-
-    /// <summary>When an answer is late: after four times the usual time for its kind, and at least a second.</summary>
-    public TimeSpan LimitOf(int kind) => TimeSpan.FromSeconds(Math.Max(1, _limitSeconds[kind]));
 
     /// <summary>Opens a try, which <see cref="End"/> must close.</summary>
     public void Begin(IProxiedRequest request, Target target)
@@ -41,70 +37,63 @@ internal sealed partial class OutlierDetector
         }
     }
 
-    /// <summary>Closes a try. Returns false if it was counted before, as an overdue one is.</summary>
-    public bool End(IProxiedRequest request, Outcome outcome)
+    /// <summary>Closes a try, if it is still open.</summary>
+    public void End(IProxiedRequest request, Outcome outcome)
     {
         lock (_lock)
         {
-            if (!_open.Remove(request, out var open))
+            var now = Now;
+            if (_open.Remove(request, out var open))
             {
-                if (_overdue.Remove(request, out var member))
+                _releases.Count(open.Member, outcome);
+                if (outcome == Outcome.Abandoned)
                 {
-                    _releases.Count(
-                        member,
-                        outcome == Outcome.Abandoned && !request.IsStreaming ? Outcome.Timeout : outcome
-                    );
+                    var hadTime =
+                        !request.IsUploading
+                        && now - open.Since >= _times.LimitOf(request.Kind) / AnswerTimes.LateFactor;
+                    outcome = hadTime && !request.IsStreaming ? Outcome.Timeout : Outcome.Unknown;
                 }
 
-                return false;
+                Settle(request, open, outcome, now);
+                RecordForSessions(request, open.Member, outcome, now);
             }
-
-            _releases.Count(open.Member, outcome);
-            var now = Now;
-            if (outcome == Outcome.Abandoned)
+            else if (_overdue.Remove(request, out open))
             {
-                var hadTime = !request.IsUploading && now - open.Since >= LimitOf(request.Kind) / LateFactor;
-                outcome = hadTime && !request.IsStreaming ? Outcome.Timeout : Outcome.Unknown;
+                outcome = outcome == Outcome.Abandoned && !request.IsStreaming ? Outcome.Timeout : outcome;
+                _releases.Count(open.Member, outcome);
+                RecordForSessions(request, open.Member, outcome, now);
             }
-
-            Settle(request, open, outcome, now);
-            return true;
         }
     }
 
-    /// <summary>Takes the result of the copy that <see cref="TakeCopy"/> asked for.</summary>
-    public void EndCopy(Target target, int kind, Outcome outcome)
+    /// <summary>Learns how long a kind of request takes. Called when the headers of a good response arrive.</summary>
+    public void ObserveAnswer(IProxiedRequest request)
     {
         lock (_lock)
         {
-            if (_members.TryGetValue(target, out var member))
+            var isOpen = _open.TryGetValue(request, out var open) || _overdue.TryGetValue(request, out open);
+            if (isOpen && open.Member.Ejection is null)
             {
-                member.NextTrial = Now;
-                Record(member, kind, outcome, isPinned: false, Now);
+                _times.Observe(open.Member, request.Kind, open.Since, Now);
             }
         }
-    }
-
-    /// <summary>Learns how long a kind of request takes. Races lose a step, which does no harm.</summary>
-    public void ObserveLatency(int kind, TimeSpan took)
-    {
-        // Steps down are larger, so the limit follows the faster answers and a slow replica cannot raise it.
-        var limit = LimitOf(kind);
-        var step = LateFactor * took > limit ? 1.25 : 0.7;
-        _limitSeconds[kind] = Math.Min(MaxLimitSeconds, (float)(limit.TotalSeconds * step));
     }
 
     /// <summary>Whether there is budget for a retry. Only retries that fail use it up.</summary>
     public bool HasRetryBudget => Volatile.Read(ref _retryBudget) >= 1;
 
-    /// <summary>Whether an error response is worth a retry. A session does not leave its replica for one.</summary>
-    public bool MaySucceedElsewhere(IProxiedRequest request, Target failed)
+    // Only final results count: a session does not leave its replica for a late answer, or for a poll that it gave up.
+    private void RecordForSessions(IProxiedRequest request, Member member, Outcome outcome, TimeSpan now)
     {
-        lock (_lock)
+        var isUnanswered = outcome == Outcome.Timeout && !_times.IsSlowAtTimes(request.Kind);
+        if (outcome == Outcome.Served)
         {
-            return request.IsPinned
-                ? _members.GetValueOrDefault(failed)?.FailsSessions == true
-                : !_evidence.FailsEverywhere(request.Kind);
+            member.SessionFailuresInARow = 0;
+            _sessions?.AddServed(request.Kind, now);
+        }
+        else if (request.IsPinned && (outcome == Outcome.Error || isUnanswered))
+        {
+            (_sessions ??= new()).AddFailure(member, request, now);
         }
     }
 
@@ -112,14 +101,15 @@ internal sealed partial class OutlierDetector
     {
         foreach (var (request, open) in _open)
         {
+            var limit = request.IsStreaming ? _times.UsualLimitOf(request.Kind) : _times.LimitOf(request.Kind);
             if (request.IsUploading && !request.IsStreaming)
             {
                 CollectionsMarshal.GetValueRefOrNullRef(_open, request) = open with { Since = now };
             }
-            else if (now - open.Since >= LimitOf(request.Kind))
+            else if (now - open.Since >= limit)
             {
                 _open.Remove(request);
-                _overdue[request] = open.Member;
+                _overdue[request] = open;
                 Settle(request, open, request.IsStreaming ? Outcome.Served : Outcome.Timeout, now);
             }
         }
@@ -146,7 +136,12 @@ internal sealed partial class OutlierDetector
         member.HasJustFailed = !isServed;
         if (member.Ejection is { } ejection)
         {
-            member.NextTrial = ejection.RecordTrial(isServed, now);
+            // A session's requests need not be of the kinds that the replica has to prove itself with.
+            if (!isPinned || !isServed)
+            {
+                member.NextTrial = ejection.RecordTrial(isServed, now);
+            }
+
             return;
         }
 
@@ -164,13 +159,10 @@ internal sealed partial class OutlierDetector
         }
 
         _failingSince = _failedSinceServed++ == 0 ? now : _failingSince;
-        _hasNewFailure = true;
-        if (isPinned)
-        {
-            member.CountSessionFailure();
-            _hasDoubts |= member.FailsSessions;
-        }
-        else if (_evidence.IsComparable(kind))
+
+        // Two replicas can only swap. Swapping after every failure would give every third request to the same one.
+        _hasNewFailure |= _inRotation.Length != 2 || ++_failures % 2 == 0;
+        if (!isPinned && _evidence.IsComparable(kind))
         {
             member.ExtendStreak(outcome);
         }

@@ -1,7 +1,7 @@
 namespace Trireme.Ingress.Backends;
 
 /// <summary>Takes the replicas of a Service port out of rotation that fail what others serve. Thread-safe.</summary>
-internal sealed partial class OutlierDetector(TimeProvider time)
+internal sealed partial class OutlierDetector(TimeProvider time, IngressSwitches switches)
 {
     // About a second, for the siblings' results to arrive. Reviews are counted so that a stall here adds nothing.
     private const int ReviewsBeforeEjection = 8;
@@ -85,51 +85,52 @@ internal sealed partial class OutlierDetector(TimeProvider time)
                 member.Ejection!.CountRequest(1.0 / _ejected.Length, Now);
             }
 
-            return TakeDue(_ejected, request, asCopy: false);
+            return TakeDue(request);
         }
     }
 
-    /// <summary>An ejected or doubtful replica to test with a copy of a request that a sibling has served.</summary>
-    public Target? TakeCopy(IProxiedRequest request, Target servedBy)
+    /// <summary>Whether there is evidence that a replica is broken while its siblings serve this kind of request.</summary>
+    public bool IsAtFault(Target target, int kind)
     {
-        if (_ejected.Length == 0 && !_hasDoubts)
-        {
-            return null;
-        }
-
         lock (_lock)
         {
-            if (_members.GetValueOrDefault(servedBy) is not { Ejection: null } sibling)
+            if (!_members.TryGetValue(target, out var member) || !_evidence.IsComparable(kind))
             {
-                return null;
+                return false;
             }
 
-            _hasDoubts = Array.Exists(_inRotation, IsDoubtful);
-            var target = TakeDue(_inRotation, request, asCopy: true) ?? TakeDue(_ejected, request, asCopy: true);
-            if (target is not null && request.IsPinned)
+            if (member.Ejection is not null)
             {
-                // Both replicas get this request, so it is a fair comparison although it belongs to a session.
-                _evidence.Add(sibling, request.Kind, isServed: true, Now);
+                return true;
             }
 
-            return target;
+            var (own, siblings, _) = _evidence.Compare(member);
+            return OutlierPolicy.Judge(own, siblings, member.HasStreak, Now < member.ProbationEnds) == Standing.Outlier;
         }
     }
 
-    private static bool IsDoubtful(Member member) => member.MayBeHung || member.FailsSessions;
+    /// <summary>Whether a session's request should go to a sibling of its replica.</summary>
+    public bool FailsSession(Target target, IProxiedRequest request)
+    {
+        lock (_lock)
+        {
+            return switches.Ejects
+                && _members.TryGetValue(target, out var member)
+                && _sessions?.ShouldLeave(member, request, Now) == true;
+        }
+    }
 
     private static int CountReachable(Member[] members) => members.Count(static member => member.Target.IsHealthy);
 
-    private Target? TakeDue(Member[] members, IProxiedRequest request, bool asCopy)
+    private Target? TakeDue(IProxiedRequest request)
     {
         var now = Now;
-        foreach (var member in members)
+        foreach (var member in _ejected)
         {
-            var isWanted = member.Ejection?.Accepts(request, asCopy, now) ?? IsDoubtful(member);
-            if (isWanted && now >= member.NextTrial && member.Target.IsHealthy)
+            if (member.Ejection!.Accepts(request, now) && now >= member.NextTrial && member.Target.IsHealthy)
             {
                 // One at a time: the result comes before this, and sets the next time.
-                member.NextTrial = now + (2 * LimitOf(request.Kind));
+                member.NextTrial = now + (2 * _times.LimitOf(request.Kind));
                 return member.Target;
             }
         }
@@ -151,9 +152,9 @@ internal sealed partial class OutlierDetector(TimeProvider time)
             var isOnProbation = now < member.ProbationEnds;
             var standing = OutlierPolicy.Judge(own, siblings, member.HasStreak, isOnProbation);
             member.SuspectReviews = standing == Standing.Normal ? 0 : member.SuspectReviews + 1;
-            _hasDoubts |= member.MayBeHung;
             var hasLasted = isOnProbation || member.SuspectReviews > ReviewsBeforeEjection;
-            if (standing != Standing.Outlier || !hasLasted || !member.Target.IsHealthy || !KeepsHalf(ejecting: 1))
+            var isDue = switches.Ejects && standing == Standing.Outlier && hasLasted;
+            if (!isDue || !member.Target.IsHealthy || !KeepsHalf(ejecting: 1))
             {
                 continue;
             }
@@ -195,7 +196,7 @@ internal sealed partial class OutlierDetector(TimeProvider time)
         var isNeeded = _ejected.Length > 0 && (areSiblingsFailing || !KeepsHalf(ejecting: 0));
         foreach (var member in _ejected)
         {
-            if (member.Ejection!.IsOver(now))
+            if (!switches.Ejects || member.Ejection!.IsOver(now))
             {
                 Readmit(member, now);
                 return;

@@ -1,7 +1,7 @@
 namespace Trireme.Ingress.Backends;
 
 /// <summary>One port of a Service: the targets that it has now. Thread-safe.</summary>
-internal sealed class Upstream(string service, TimeProvider time, Random random)
+internal sealed class Upstream(string service, TimeProvider time, Random random, IngressSwitches switches)
 {
     /// <summary>Requests and streams at a time, so that a Service that hangs cannot take all connections of the process.</summary>
     private const int MaxRequests = 16384;
@@ -16,18 +16,33 @@ internal sealed class Upstream(string service, TimeProvider time, Random random)
     /// <summary><c>NAMESPACE/NAME</c>.</summary>
     public string Service => service;
 
-    public OutlierDetector Outliers { get; } = new(time);
+    public OutlierDetector Outliers { get; } = new(time, switches);
+
+    public RetryCounts Retries { get; } = new(time);
+
+    public IngressSwitches Switches { get; } = switches;
 
     public IEnumerable<Target> Targets => _ready.Concat(_leaving);
 
     public bool IsEmpty => _ready.Length + _leaving.Length == 0;
 
-    /// <summary>The target of a session, while it is ready, healthy and not ejected.</summary>
+    public bool IsReady(Target target) => Array.IndexOf(_ready, target) >= 0;
+
+    /// <summary>The target of a session, while it is ready, healthy and not known to fail.</summary>
     public Target? Find(string? session)
     {
         foreach (var member in session is null ? [] : Outliers.InRotation)
         {
             if (member.Target.Id == session && member.Target.IsHealthy)
+            {
+                return member.Target;
+            }
+        }
+
+        // A trial may have begun this session.
+        foreach (var member in session is null ? [] : Outliers.Ejected)
+        {
+            if (member.Target.Id == session && member.Target.IsHealthy && member.Ejection?.HasPassedLastTrial != false)
             {
                 return member.Target;
             }
@@ -53,7 +68,19 @@ internal sealed class Upstream(string service, TimeProvider time, Random random)
     public void Leave() => Interlocked.Decrement(ref _requests);
 
     /// <summary>The target for the first try of a request. Null when there is none at all.</summary>
-    public Target? PickFor(IProxiedRequest request) => Outliers.TakeTrial(request) ?? Balance(avoidsHung: request.IsCopyable) ?? LastResort(null);
+    public Target? PickFor(IProxiedRequest request) => Outliers.TakeTrial(request) ?? Balance(avoidsHung: false) ?? LastResort(null);
+
+    /// <summary>The session's own target, unless that keeps failing this client while its siblings work.</summary>
+    public Target PickForSession(IProxiedRequest request, Target pinned)
+    {
+        if (!Outliers.FailsSession(pinned, request) || SiblingOf(pinned) is not { } sibling)
+        {
+            return pinned;
+        }
+
+        Retries.Add(pinned, RetryCause.FailingSession);
+        return sibling;
+    }
 
     /// <summary>A healthy target, and another than the one that has just failed, as far as there is one: a try is better than a certain error. Null when there is none at all.</summary>
     public Target? Pick(Target? failed = null) => (failed is null ? Balance(avoidsHung: true) : SiblingOf(failed)) ?? LastResort(failed);

@@ -45,6 +45,8 @@ internal sealed class Upstreams : IDisposable
 
     public required VerdictFile Verdicts { get; init; }
 
+    public IngressSwitches Switches { get; } = new();
+
     public IEnumerable<Target> Targets => _targets.Select(t => t.Value).Where(t => t.Users > 0);
 
     /// <summary>A connection pool that changes nothing in requests and responses.</summary>
@@ -62,6 +64,7 @@ internal sealed class Upstreams : IDisposable
         RequestHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
         ResponseHeaderEncodingSelector = static (_, _) => Encoding.Latin1,
         ConnectCallback = connect,
+        PlaintextStreamFilter = static (context, _) => ValueTask.FromResult(GuardAgainstResends(context)),
     };
 
     /// <summary>A pool for backends that cannot use <see cref="Handler"/>.</summary>
@@ -89,7 +92,7 @@ internal sealed class Upstreams : IDisposable
         lock (_lock)
         {
             var ports = _services.TryGetValue(service, out var known) ? known : _services[service] = [];
-            var upstream = ports[port] = new Upstream(service.ToString(), _time, _random);
+            var upstream = ports[port] = new Upstream(service.ToString(), _time, _random, Switches);
             Fill(service, port, upstream);
             return upstream;
         }
@@ -148,7 +151,7 @@ internal sealed class Upstreams : IDisposable
         }
     }
 
-    /// <summary>Ejects and readmits replicas.</summary>
+    /// <summary>Ejects and readmits replicas, and reports retries.</summary>
     public void ReviewOutliers(EjectionReporter reporter)
     {
         lock (_lock)
@@ -160,6 +163,11 @@ internal sealed class Upstreams : IDisposable
                     if (upstream.Outliers.Review() is { } notice)
                     {
                         reporter.Report(service, notice);
+                    }
+
+                    if (upstream.Retries.TakeDue() is { } retries)
+                    {
+                        reporter.Report(service, retries);
                     }
 
                     if (upstream.Outliers.ReviewReleases() is { } release)
@@ -180,6 +188,14 @@ internal sealed class Upstreams : IDisposable
     }
 
     public void Dispose() => Handler.Dispose();
+
+    // HTTP/2 resends only the streams that the backend says it has not processed.
+    private static Stream GuardAgainstResends(SocketsHttpPlaintextStreamFilterContext context)
+    {
+        var stream = context.PlaintextStream;
+        var transport = stream is BackendTlsStream tls ? tls.Transport : stream;
+        return context.NegotiatedHttpVersion.Major == 1 && transport is NetworkStream network ? new ResendGuard(stream, network.Socket) : stream;
+    }
 
     private static void Count(Upstream upstream, int by)
     {

@@ -12,7 +12,12 @@ internal sealed class ConnectionPool(Func<CancellationToken, ValueTask<NetworkSt
     private readonly LinkedList<TaskCompletionSource<BackendConnection>> _waiting = [];
     private ITimer? _sweep;
 
-    public static TimeSpan IdleTimeout { get; } = TimeSpan.FromSeconds(50);
+    /// <summary>Apache, Node.js and Uvicorn close idle connections after 5 s, which fails a request on its way.</summary>
+    public static TimeSpan IdleTimeout { get; } = TimeSpan.FromSeconds(3);
+
+    /// <summary>Opens a connection even if there are idle ones.</summary>
+    public async ValueTask<BackendConnection> OpenAsync(CancellationToken cancellationToken) =>
+        new(await connect(cancellationToken), this);
 
     /// <summary>Takes the most recently used connection, so that spare ones expire.</summary>
     public ValueTask<BackendConnection> TakeAsync(CancellationToken cancellationToken)

@@ -70,7 +70,7 @@ internal sealed class Exchange(Door door, IPAddress? peer, string host) : HttpTr
 
     public bool IsPinned { get; set; }
 
-    public bool IsCopyable { get; set; }
+    public int Session { get; set; }
 
     /// <summary>Whether the request's headers allow for a body.</summary>
     public bool CanHaveBody { get; set; }

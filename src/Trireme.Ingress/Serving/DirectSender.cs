@@ -6,8 +6,8 @@ namespace Trireme.Ingress.Serving;
 /// <summary>Sends a formatted GET or HEAD request on a pooled connection.</summary>
 internal sealed class DirectSender(byte[] request, bool isHead) : IRequestSender, IDisposable
 {
-    // As in .NET's client. A backend may close an idle connection while a request is on its way, which is no failure.
-    private const int MaxResends = 3;
+    // After one stale connection, the backend is probably closing the other idle ones too.
+    private bool _needsNewConnection;
 
     public BackendConnection? Connection { get; private set; }
 
@@ -15,15 +15,16 @@ internal sealed class DirectSender(byte[] request, bool isHead) : IRequestSender
 
     public async ValueTask<int> SendAsync(Target target, CancellationToken cancellationToken)
     {
-        var resends = 0;
         while (true)
         {
-            var (mayResend, hasAnswered) = (false, false);
+            var (wasIdle, isUnread, hasAnswered) = (false, true, false);
             try
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                var connection = Connection = await target.Pool.TakeAsync(cancellationToken);
-                var wasIdle = connection.ReturnedAt is not null;
+                var connection = Connection = _needsNewConnection
+                    ? await target.Pool.OpenAsync(cancellationToken)
+                    : await target.Pool.TakeAsync(cancellationToken);
+                wasIdle = connection.ReturnedAt is not null;
 
                 // Reading first finds a closed connection or surplus bytes without an extra system call.
                 var receiving = connection.ReceiveAsync(cancellationToken);
@@ -33,8 +34,8 @@ internal sealed class DirectSender(byte[] request, bool isHead) : IRequestSender
                     continue;
                 }
 
-                mayResend = wasIdle;
                 await connection.Stream.WriteAsync(request, cancellationToken);
+                isUnread = false;
                 for (var count = await receiving; count > 0; count = await connection.ReceiveAsync(cancellationToken))
                 {
                     hasAnswered = true;
@@ -46,15 +47,21 @@ internal sealed class DirectSender(byte[] request, bool isHead) : IRequestSender
                     }
                 }
 
-                mayResend = true;
+                isUnread = !hasAnswered && ConnectionEnd.PrecededRequest(connection.Stream.Socket);
                 throw new HttpIOException(HttpRequestError.ResponseEnded, "The backend closed the connection");
+            }
+            catch (IOException) when (wasIdle && isUnread)
+            {
+                _needsNewConnection = true;
+            }
+            catch (IOException e) when (wasIdle && !hasAnswered && ConnectionEnd.IsReset(e))
+            {
+                _needsNewConnection = true;
+                throw new HttpRequestException(e.Message, new StaleConnectionException(e));
             }
             catch (IOException e)
             {
-                if (hasAnswered || !mayResend || ++resends > MaxResends)
-                {
-                    throw new HttpRequestException(e.Message, e);
-                }
+                throw new HttpRequestException(e.Message, isUnread ? new NotConnectedException(e.Message) : e);
             }
             finally
             {

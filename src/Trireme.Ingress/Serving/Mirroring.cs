@@ -1,11 +1,12 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Trireme.Ingress.Backends;
+using Trireme.Ingress.Http1;
 using Trireme.Ingress.Routing;
 
 namespace Trireme.Ingress.Serving;
 
-/// <summary>Sends copies of requests to mirrors, and to replicas that are being tested. Nobody waits for them: a mirror that is slow gets fewer.</summary>
+/// <summary>Sends copies of requests to mirrors. Nobody waits for them: a mirror that is slow gets fewer.</summary>
 internal sealed class Mirroring(HttpMessageHandler handler, TimeProvider time)
 {
     private const int MaxWaiting = 64;
@@ -31,13 +32,6 @@ internal sealed class Mirroring(HttpMessageHandler handler, TimeProvider time)
         }
     }
 
-    /// <summary>Tests a replica with a request that another has served, at no cost to the client. Returns when the copy is made.</summary>
-    public async Task TestAsync(HttpContext http, Exchange exchange, Target target)
-    {
-        var backend = exchange.Backend!;
-        _ = SendTestAsync(await MakeCopyAsync(http, exchange, backend, target, default), backend, target, exchange.Kind);
-    }
-
     private static async ValueTask<HttpRequestMessage> MakeCopyAsync(HttpContext http, Exchange exchange, Backend backend, Target target, ReadOnlyMemory<byte> body)
     {
         var copy = new HttpRequestMessage(HttpMethod.Parse(http.Request.Method), (Uri?)null)
@@ -51,31 +45,15 @@ internal sealed class Mirroring(HttpMessageHandler handler, TimeProvider time)
         return copy;
     }
 
-    private async Task SendTestAsync(HttpRequestMessage copy, Backend backend, Target target, int kind)
-    {
-        var outliers = backend.Upstream!.Outliers;
-        using var timeout = new CancellationTokenSource(outliers.LimitOf(kind), time);
-        using var invoker = new HttpMessageInvoker(backend.Handler ?? handler, disposeHandler: false);
-        try
-        {
-            using var response = await invoker.SendAsync(copy, timeout.Token);
-            await response.Content.CopyToAsync(Stream.Null, timeout.Token);
-            outliers.EndCopy(target, kind, ServerErrors.IsError((int)response.StatusCode) ? Outcome.Error : Outcome.Served);
-        }
-        catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException or ObjectDisposedException)
-        {
-            outliers.EndCopy(target, kind, timeout.IsCancellationRequested ? Outcome.Timeout : Outcome.Error);
-        }
-        finally
-        {
-            copy.Dispose();
-        }
-    }
-
     private async Task SendAsync(HttpRequestMessage copy, Backend backend, Target target, RouteMeter meter)
     {
         using var timeout = new CancellationTokenSource(s_patience, time);
         using var invoker = new HttpMessageInvoker(backend.Handler ?? handler, disposeHandler: false);
+        if (copy.Content is null)
+        {
+            ResendGuard.Enable();
+        }
+
         target.Begin();
         try
         {

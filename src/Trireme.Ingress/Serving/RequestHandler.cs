@@ -235,8 +235,8 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         var pinned = upstream.Find(session);
         exchange.IsPinned = pinned is not null;
         exchange.Kind = RequestKind.Of(exchange.Method, exchange.Path.Text, exchange.Query);
-        exchange.IsCopyable = Tries.IsSafe(exchange.Method) && !exchange.CanHaveBody && !IsUpgrade(http.Request) && exchange.Match!.Rule.Retry is not { Attempts: 0 };
-        return pinned ?? upstream.PickFor(exchange);
+        exchange.Session = pinned is null ? 0 : HashCode.Combine(exchange.ClientAddress, http.Request.Headers.Cookie.ToString());
+        return pinned is null ? upstream.PickFor(exchange) : upstream.PickForSession(exchange, pinned);
     }
 
     private static int Redirect(HttpContext http, Exchange exchange, Location to)
@@ -328,12 +328,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
                 exchange.FilterAnswer(http);
             }
 
-            var wasServedInTime = tries.Finish(error);
-            if (wasServedInTime && exchange.IsCopyable && backend.Upstream.Outliers.TakeCopy(exchange, exchange.Target!) is { } doubtful)
-            {
-                await _mirroring.TestAsync(http, exchange, doubtful);
-            }
-
+            tries.Finish(error);
             if (hasMirrors && hasBody)
             {
                 await _mirroring.CopyAsync(http, exchange, kept!.Whole);

@@ -1,4 +1,6 @@
+using Microsoft.AspNetCore.Http;
 using Trireme.Ingress.Backends;
+using Trireme.Ingress.Http1;
 using Trireme.Ingress.Routing;
 using Yarp.ReverseProxy.Forwarder;
 
@@ -6,8 +8,8 @@ namespace Trireme.Ingress.Serving;
 
 /// <summary>Sends one request until it has an answer. The forwarder sees one exchange.</summary>
 /// <remarks>
-/// What was not connected goes to another target, whatever it is. What a backend may have seen is sent again only if that does no harm (GET, HEAD, OPTIONS) or the rule asks for it,
-/// and if all of its body is still here. Retries that the rule does not ask for have a budget.
+/// What was not connected goes to another target, whatever it is. What a backend may have seen is sent again if the rule asks for it and all of its body is still here.
+/// Without such a rule, only a GET, HEAD or OPTIONS is repeated, within a budget, and only with evidence that the replica is at fault: these requests can have effects too.
 /// </remarks>
 internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeProvider time) : HttpMessageInvoker(handler, disposeHandler: false), IRequestSender
 {
@@ -16,9 +18,14 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
 
     private static readonly TimeSpan s_reconnectPause = TimeSpan.FromMilliseconds(250);
 
+    // A process that exits may close its connections before its listener.
+    private static readonly TimeSpan s_exitPause = TimeSpan.FromMilliseconds(50);
+
     private HttpRequestMessage? _request;
     private HttpResponseMessage? _response;
     private bool _isFinished;
+    private bool _hasReconnected;
+    private int _repeats;
 
     public bool HasBody { get; init; }
 
@@ -40,7 +47,13 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
 
     private OutlierDetector Outliers => Upstream.Outliers;
 
-    public static bool IsSafe(string method) => method is "GET" or "HEAD" or "OPTIONS";
+    private RetryPolicy? Policy => exchange.Match!.Rule.Retry;
+
+    private bool IsSafe => !HasBody && exchange.Method is "GET" or "HEAD" or "OPTIONS";
+
+    private bool MayRepeatUnasked => Policy is null && IsSafe && Upstream.Switches.Retries && _repeats < MaxUnasked && Outliers.HasRetryBudget;
+
+    private bool MayReconnect => IsSafe && !_hasReconnected && (Policy is null ? Upstream.Switches.Retries : Policy.Attempts > 0);
 
     public override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
@@ -49,10 +62,9 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
             KeptBody.Attach(body, request);
         }
 
-        // What has no content .NET sends again by itself when a connection ends without an answer.
-        if (request.Method == HttpMethod.Post || request.Method == HttpMethod.Patch)
+        if (!HasBody)
         {
-            request.Content ??= new ByteArrayContent([]);
+            ResendGuard.Enable();
         }
 
         _request = request;
@@ -78,14 +90,12 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
     {
         var rule = exchange.Match!.Rule;
         var isRepeatable = !HasBody || Body is not null;
-        var unasked = IsSafe(_request?.Method.Method ?? exchange.Method) ? MaxUnasked - exchange.Tries : 0;
-        var retries = isRepeatable ? rule.Retry?.Attempts ?? unasked : 0;
         var unconnected = 0;
         while (true)
         {
             var target = exchange.Target!;
             var began = time.GetTimestamp();
-            var wasSent = true;
+            var cause = RetryCause.NotConnected;
             using (var timeout = rule.BackendTimeout is { } limit ? new CancellationTokenSource(limit, time) : null)
             using (var either = timeout is null ? null : CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken))
             {
@@ -97,8 +107,8 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                 {
                     var status = await sender.SendAsync(target, either?.Token ?? cancellationToken);
                     target.Answered();
-                    RecordStatus(status, began);
-                    if (retries-- <= 0 || !ShouldRetry(status, target))
+                    RecordStatus(status);
+                    if (!isRepeatable || !ShouldRetry(status, target))
                     {
                         // The rest of this try's time is for its body.
                         if (rule.BackendTimeout - time.GetElapsedTime(began) is { } left && !(rule.Timeout - time.GetElapsedTime(Began) < left))
@@ -112,17 +122,24 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
 
                     Outliers.End(exchange, Outcome.Unknown);
                     sender.Discard();
+                    cause = RetryCause.ErrorResponse;
+                }
+                catch (HttpRequestException e) when (e.InnerException is StaleConnectionException && MayReconnect)
+                {
+                    // This says nothing about the replica, so the request and its session stay there.
+                    _hasReconnected = true;
+                    Outliers.End(exchange, Outcome.Unknown);
+                    RetryAt(target, RetryCause.BrokenConnection);
+                    continue;
                 }
                 catch (HttpRequestException e) when (e.InnerException is NotConnectedException && ++unconnected <= MaxUnconnected)
                 {
                     // A target that refuses connections is avoided already. One that fails the TLS handshake is not.
                     Outliers.End(exchange, target.IsHealthy ? Outcome.Error : Outcome.Unknown);
-                    wasSent = false;
                 }
                 catch (HttpRequestException e) when (e.InnerException is NotConnectedException && target.IsSilent && time.GetElapsedTime(Began) < rule.ConnectTimeout)
                 {
                     // Short attempts instead of one long one, so that another endpoint is used as soon as it is ready.
-                    wasSent = false;
                     Outliers.End(exchange, Outcome.Unknown);
                     await Task.Delay(s_reconnectPause, time, cancellationToken);
                 }
@@ -136,8 +153,9 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                     }
 
                     Outliers.End(exchange, HasTimedOut ? Outcome.Timeout : Outcome.Error);
-                    var mayRetry = rule.Retry is not null || (!HasTimedOut && Outliers.HasRetryBudget);
-                    if (!mayRetry || retries-- <= 0)
+                    cause = HasTimedOut ? RetryCause.Timeout : RetryCause.BrokenConnection;
+                    var mayRetry = Policy is null ? !HasTimedOut && await ShouldRetryBrokenAsync(target, cancellationToken) : _repeats < Policy.Attempts;
+                    if (!mayRetry)
                     {
                         throw;
                     }
@@ -148,33 +166,33 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
                 }
             }
 
-            rule.Meter.CountRetry();
-            if (wasSent && rule.Retry is { } retry)
+            if (cause != RetryCause.NotConnected)
             {
-                await Task.Delay(retry.Backoff, time, cancellationToken);
+                _repeats++;
+                await Task.Delay(Policy?.Backoff ?? TimeSpan.Zero, time, cancellationToken);
             }
 
-            exchange.Target = Upstream.Pick(target)!;
+            RetryAt(Upstream.Pick(target)!, cause);
         }
     }
 
     /// <summary>Chooses another target for a request that got no answer, if it may be sent again.</summary>
     public bool TryMoveAfterIdleTimeout()
     {
-        var mayRetry = !HasTimedOut && !HasBody && IsSafe(exchange.Method) && exchange.Match!.Rule.Retry is null && exchange.Tries <= MaxUnasked;
-        if (!mayRetry || !Outliers.HasRetryBudget || Upstream.SiblingOf(exchange.Target!) is not { } sibling)
+        var mayRetry = !HasTimedOut && MayRepeatUnasked && Outliers.IsAtFault(exchange.Target!, exchange.Kind);
+        if (!mayRetry || Upstream.SiblingOf(exchange.Target!) is not { } sibling)
         {
             return false;
         }
 
         Outliers.End(exchange, Outcome.Timeout);
-        exchange.Match!.Rule.Meter.CountRetry();
-        exchange.Target = sibling;
+        _repeats++;
+        RetryAt(sibling, RetryCause.Timeout);
         return true;
     }
 
-    /// <summary>Records how the last try ended, and returns whether it was served in time.</summary>
-    public bool Finish(ForwarderError error)
+    /// <summary>Records how the last try ended.</summary>
+    public void Finish(ForwarderError error)
     {
         var outcome = error switch
         {
@@ -184,12 +202,11 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
             ForwarderError.RequestTimedOut or ForwarderError.RequestCanceled or ForwarderError.RequestBodyCanceled or ForwarderError.ResponseBodyCanceled => Outcome.Abandoned,
             _ => Outcome.Unknown,
         };
-        var isInTime = Outliers.End(exchange, outcome);
+        Outliers.End(exchange, outcome);
         _isFinished = true;
 
         // Clients leave long polls too. That is a failure only while the Service serves nobody.
         exchange.HasFailed = outcome == Outcome.Error || (outcome == Outcome.Abandoned && !exchange.IsStreaming && Outliers.IsFailing);
-        return isInTime && outcome == Outcome.Served;
     }
 
     protected override void Dispose(bool disposing)
@@ -203,7 +220,7 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
     }
 
     // A good status leaves the try open: its body or trailers may still fail.
-    private void RecordStatus(int status, long began)
+    private void RecordStatus(int status)
     {
         if (ServerErrors.IsError(status))
         {
@@ -211,11 +228,55 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
         }
         else
         {
-            Outliers.ObserveLatency(exchange.Kind, time.GetElapsedTime(began));
+            Outliers.ObserveAnswer(exchange);
         }
     }
 
-    private bool ShouldRetry(int status, Target target) => exchange.Match!.Rule.Retry is { } retry
-        ? retry.Codes.Contains(status)
-        : ServerErrors.IsError(status) && Outliers.HasRetryBudget && Outliers.MaySucceedElsewhere(exchange, target) && Upstream.SiblingOf(target) is not null;
+    private void RetryAt(Target next, RetryCause cause)
+    {
+        exchange.Match!.Rule.Meter.CountRetry();
+        var isStillConnecting = cause == RetryCause.NotConnected && next == exchange.Target;
+        if (!isStillConnecting)
+        {
+            Upstream.Retries.Add(exchange.Target!, cause);
+        }
+
+        exchange.Target = next;
+    }
+
+    private bool ShouldRetry(int status, Target target)
+    {
+        if (Policy is { } policy)
+        {
+            return _repeats < policy.Attempts && policy.Codes.Contains(status);
+        }
+
+        if (!ServerErrors.IsError(status) || !MayRepeatUnasked || Upstream.SiblingOf(target) is null)
+        {
+            return false;
+        }
+
+        var isShuttingDown = status == StatusCodes.Status503ServiceUnavailable && !Upstream.IsReady(target);
+        return isShuttingDown || Outliers.IsAtFault(target, exchange.Kind);
+    }
+
+    private async Task<bool> ShouldRetryBrokenAsync(Target target, CancellationToken cancellationToken)
+    {
+        if (!MayRepeatUnasked || Upstream.Pick(target) == target)
+        {
+            return false;
+        }
+
+        if (IsGone(target) || Outliers.IsAtFault(target, exchange.Kind))
+        {
+            return true;
+        }
+
+        // If the pod still accepts connections, only this request has failed, and it may have done its work.
+        await Task.Delay(s_exitPause, time, cancellationToken);
+        await target.ProbeAsync(cancellationToken);
+        return IsGone(target);
+    }
+
+    private bool IsGone(Target target) => !target.IsHealthy || !Upstream.IsReady(target);
 }

@@ -40,6 +40,7 @@ internal sealed class ClusterView
         OwnServices = new Followed<Service>(context) { Selection = new() { LabelSelector = WellKnownLabels.Ingress + "=true" } }.Set(true);
         HostRecords = new Followed<ConfigMap>(context) { Namespace = OwnNamespace, Selection = new() { LabelSelector = HostsOfLabel } }.Set(true);
         Namespaces = new Followed<Namespace>(context) { Part = Parts.OfNamespace };
+        Switches = new Followed<Namespace>(context) { Selection = new() { FieldSelector = "metadata.name=" + OwnNamespace } };
         Nodes = new Followed<Node>(context) { Part = Parts.OfNode, Matters = (former, present) => former is null || present is null };
         Services = new Followed<Service>(context)
         {
@@ -87,6 +88,9 @@ internal sealed class ClusterView
     public Followed<EndpointSlice> Slices { get; }
 
     public Followed<Namespace> Namespaces { get; }
+
+    /// <summary>Only <see cref="OwnNamespace"/>, whose annotations hold the cluster's switches.</summary>
+    public Followed<Namespace> Switches { get; }
 
     public Followed<GatewayClass> GatewayClasses { get; }
 

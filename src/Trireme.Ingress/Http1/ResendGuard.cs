@@ -1,0 +1,107 @@
+using System.Net.Sockets;
+using System.Runtime.CompilerServices;
+using Trireme.Primitives;
+
+namespace Trireme.Ingress.Http1;
+
+/// <summary>An HTTP/1.1 connection on which .NET's client does not resend a request that the backend has read.</summary>
+/// <remarks>
+/// When the stream ends without an answer, that client sends a request without a body up to three more times, even a
+/// DELETE. It has no setting for this, but it does not resend after an exception.
+/// </remarks>
+internal sealed class ResendGuard(Stream stream, Socket socket) : UnseekableStream
+{
+    // Tells a request from an upload or a WebSocket frame, after which the stream may end normally.
+    private static readonly AsyncLocal<bool> s_isGuarded = new();
+
+    private readonly Lock _writing = new();
+    private volatile bool _awaitsAnswer;
+    private volatile bool _hasAnswered;
+
+    public override bool CanRead => true;
+
+    public override bool CanWrite => true;
+
+    /// <summary>Guards what the calling async method sends from here on, which must have no body.</summary>
+    public static void Enable() => s_isGuarded.Value = true;
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        int count;
+        try
+        {
+            count = await stream.ReadAsync(buffer, cancellationToken);
+        }
+        catch (IOException e) when (IsStale(e))
+        {
+            throw new StaleConnectionException(e);
+        }
+
+        if (count > 0)
+        {
+            (_awaitsAnswer, _hasAnswered) = (false, true);
+        }
+        else if (!buffer.IsEmpty && _awaitsAnswer && WasReceived())
+        {
+            throw new HttpIOException(HttpRequestError.ResponseEnded, "The backend closed the connection");
+        }
+
+        return count;
+    }
+
+    public override async ValueTask WriteAsync(
+        ReadOnlyMemory<byte> buffer,
+        CancellationToken cancellationToken = default
+    )
+    {
+        try
+        {
+            ValueTask writing;
+            lock (_writing)
+            {
+                _awaitsAnswer = s_isGuarded.Value;
+                writing = stream.WriteAsync(buffer, cancellationToken);
+            }
+
+            await writing;
+        }
+        catch (IOException e) when (IsStale(e))
+        {
+            throw new StaleConnectionException(e);
+        }
+    }
+
+    public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
+        ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
+
+    public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
+        WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
+
+    public override Task FlushAsync(CancellationToken cancellationToken) => stream.FlushAsync(cancellationToken);
+
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    protected override void Dispose(bool disposing)
+    {
+        if (disposing)
+        {
+            stream.Dispose();
+        }
+
+        base.Dispose(disposing);
+    }
+
+    private bool IsStale(IOException error) => _awaitsAnswer && _hasAnswered && ConnectionEnd.IsReset(error);
+
+    // A read is pending before the request is written, and must not ask the kernel about bytes that it lacks yet.
+    private bool WasReceived()
+    {
+        lock (_writing)
+        {
+            return !ConnectionEnd.PrecededRequest(socket);
+        }
+    }
+}
