@@ -35,7 +35,10 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
     public bool IsAbandoned(Pod pod) =>
         pod.Metadata.DeletionTimestamp is { } deadline
         && NodeOf(pod) is { } node
-        && (CannotRelease(node) || (IsBroken(node) && context.TimeProvider.GetUtcNow() - deadline >= s_unmountTime));
+        && (
+            CannotRelease(node)
+            || (IsBroken(node) && context.TimeProvider.GetUtcNow() - deadline >= s_unmountTime + DrainTimeOf(pod))
+        );
 
     /// <summary>Whether the node is silent while others reach the API, and automation may act on that.</summary>
     public bool IsLost(Node? node) =>
@@ -123,6 +126,12 @@ internal sealed class VolumeFailover(ControllerContext context, NodeDisruption d
 
         return await HasOnlyReplicatedStateAsync(pod, cancellationToken) && IsAbandoned(pod);
     }
+
+    // Connection draining delays the grace period, except for the pods that a fault has evicted.
+    private static TimeSpan DrainTimeOf(Pod pod) =>
+        pod.Condition(PodConditionType.DisruptionTarget)?.Reason is "NodeUnhealthy" or "DeletionByTaintManager"
+            ? TimeSpan.Zero
+            : TimeSpan.FromSeconds(10);
 
     // A node can be not ready for a cause, such as its CNI plugin, that does not keep pods from stopping.
     private static bool MayStillStopPods(Node node) =>

@@ -278,6 +278,19 @@ public sealed partial class VolumeFailoverTests
         Assert.Equal(["db"], Evicted);
     }
 
+    [Fact]
+    public async Task A_pod_that_a_user_deleted_also_gets_the_time_to_drain_its_connections()
+    {
+        Run("db");
+        await FallIllAsync(NodeProblems.Network, "True");
+        await _harness.Api.DeleteAsync<Pod>(Objects.Ns, "db", null, _harness.Token);
+        await PassAsync(20, 24);
+        Assert.Empty(Detaching);
+
+        await PassAsync(1);
+        Assert.Equal(["db"], Detaching);
+    }
+
     private Pod RunStateless(string name, Action<PodSpec>? change = null)
     {
         var pod = Objects.Pod(name, "10.0.0.8");
