@@ -160,7 +160,7 @@ public sealed class EjectionTests(ServingRig rig) : IClassFixture<ServingRig>
 
         Assert.Equal("c", ejection.InvolvedObject!.Name);
         Assert.Equal(20, site.Arrivals("/?fail&times=1000"));
-        Assert.Equal("a", await site.SendAsync("GET", "/?fail&times=0", cookies["a"] + "; user=other"));
+        Assert.Equal("a", await site.SendAsync("GET", "/?fail&times=0", cookies["a"], "User-Agent: other"));
         Assert.Equal("a", await site.SendAsync("GET", "/", cookies["a"]));
         Assert.StartsWith("200 INGRESSCOOKIE=", await site.Site.HeaderAsync("/", "Set-Cookie", cookies["c"]));
 
@@ -185,7 +185,8 @@ public sealed class EjectionTests(ServingRig rig) : IClassFixture<ServingRig>
         await Rig.BecomesAsync("200 INGRESSCOOKIE", async () =>
         {
             await site.SendAsync("GET", $"/cart/{sent++}", cookies["b"]);
-            return (await site.Site.HeaderAsync($"/cart/{sent++}", "Set-Cookie", cookies["c"])).Split('=')[0];
+            var changingCookies = $"{cookies["c"]}; page={sent}";
+            return (await site.Site.HeaderAsync($"/cart/{sent++}", "Set-Cookie", changingCookies)).Split('=')[0];
         });
 
         Assert.Equal(sent, site.Arrivals("/cart/"));

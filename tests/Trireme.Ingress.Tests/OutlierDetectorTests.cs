@@ -134,6 +134,19 @@ public sealed class OutlierDetectorTests
     }
 
     [Fact]
+    public void One_very_slow_answer_hides_no_hang()
+    {
+        var service = new SimulatedService(0);
+        service.Run(1, 1, (_, _) => new Reply(Outcome.Served, 30));
+        service.AdvanceTo(service.Now + 31);
+        service.Run(25, 2, (_, _) => Good);
+
+        service.Run(20, 2, (replica, _) => replica == 0 ? Hang : Good);
+
+        Assert.Equal(service.Targets[0], Assert.Single(service.Upstream.Outliers.Ejected).Target);
+    }
+
+    [Fact]
     public void A_session_that_a_trial_began_keeps_its_replica()
     {
         var service = new SimulatedService(0);

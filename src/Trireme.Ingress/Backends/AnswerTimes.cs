@@ -3,12 +3,14 @@ namespace Trireme.Ingress.Backends;
 /// <summary>Learns how long each kind of request may take on a healthy replica. Not thread-safe.</summary>
 internal sealed class AnswerTimes
 {
-    public const int LateFactor = 4;
-
+    private const int LateFactor = 4;
     private const float MaxLimitSeconds = 300;
 
     // Slow requests that are rarer than this hardly ever reach one replica several times in a row.
     private const int PromptAnswersToForget = 100;
+
+    // With each late answer, so that one very slow request does not set the limit for good.
+    private const float SlowDecay = 0.9f;
 
     private readonly Timing[] _kinds = new Timing[RequestKind.Count];
     private TimeSpan _answeredAt;
@@ -26,6 +28,13 @@ internal sealed class AnswerTimes
     /// <summary>Whether healthy replicas are slow with it at times, as with a long poll or a report.</summary>
     public bool IsSlowAtTimes(int kind) => _kinds[kind].SlowSeconds > 0;
 
+    /// <summary>Whether a replica should have answered a request that its client gives up now.</summary>
+    public bool HadTime(Member member, int kind, TimeSpan began, TimeSpan now)
+    {
+        var wasSilent = member.AnsweredAt <= began && now - began >= UsualLimitOf(kind);
+        return wasSilent || now - began >= LimitOf(kind) / LateFactor;
+    }
+
     public void Observe(Member member, int kind, TimeSpan began, TimeSpan now)
     {
         ref var timing = ref _kinds[kind];
@@ -42,7 +51,7 @@ internal sealed class AnswerTimes
         // Steps down are larger, so the limit follows the faster answers and a slow replica cannot raise it.
         var step = LateFactor * took > limit ? 1.25 : 0.7;
         timing.LimitSeconds = Math.Min(MaxLimitSeconds, (float)(limit.TotalSeconds * step));
-        _answeredAt = now;
+        _answeredAt = member.AnsweredAt = now;
     }
 
     // A late answer is put down to its request, not its replica, if nothing else was answered meanwhile,
@@ -89,6 +98,7 @@ internal sealed class AnswerTimes
             }
         }
 
-        private void Allow(float seconds) => (SlowSeconds, _promptAnswers) = (Math.Max(SlowSeconds, seconds), 0);
+        private void Allow(float seconds) =>
+            (SlowSeconds, _promptAnswers) = (Math.Max(SlowDecay * SlowSeconds, seconds), 0);
     }
 }

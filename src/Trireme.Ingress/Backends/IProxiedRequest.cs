@@ -22,7 +22,7 @@ internal interface IProxiedRequest
     /// <summary>Whether the client chose the replica, with a session cookie.</summary>
     bool IsPinned { get; }
 
-    /// <summary>Tells the clients of pinned requests apart: a hash of their address and cookies.</summary>
+    /// <summary>Tells the clients of pinned requests apart: a hash of their address, affinity cookie and user agent.</summary>
     int Session { get; }
 
     int Tries { get; }

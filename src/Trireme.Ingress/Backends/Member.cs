@@ -29,6 +29,9 @@ internal sealed class Member(Target target)
 
     public TimeSpan ProbationEnds { get; set; }
 
+    /// <summary>When its latest good response began.</summary>
+    public TimeSpan AnsweredAt { get; set; }
+
     public TimeSpan NextTrial { get; set; }
 
     public EjectionHistory History => field ??= new();

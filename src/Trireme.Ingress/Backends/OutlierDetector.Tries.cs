@@ -48,9 +48,7 @@ internal sealed partial class OutlierDetector
                 _releases.Count(open.Member, outcome);
                 if (outcome == Outcome.Abandoned)
                 {
-                    var hadTime =
-                        !request.IsUploading
-                        && now - open.Since >= _times.LimitOf(request.Kind) / AnswerTimes.LateFactor;
+                    var hadTime = !request.IsUploading && _times.HadTime(open.Member, request.Kind, open.Since, now);
                     outcome = hadTime && !request.IsStreaming ? Outcome.Timeout : Outcome.Unknown;
                 }
 

@@ -235,7 +235,7 @@ internal sealed class RequestHandler(HttpMessageHandler backends, RouteMeter unr
         var pinned = upstream.Find(session);
         exchange.IsPinned = pinned is not null;
         exchange.Kind = RequestKind.Of(exchange.Method, exchange.Path.Text, exchange.Query);
-        exchange.Session = pinned is null ? 0 : HashCode.Combine(exchange.ClientAddress, http.Request.Headers.Cookie.ToString());
+        exchange.Session = pinned is null ? 0 : HashCode.Combine(exchange.ClientAddress, session, http.Request.Headers.UserAgent.ToString());
         return pinned is null ? upstream.PickFor(exchange) : upstream.PickForSession(exchange, pinned);
     }
 
