@@ -62,6 +62,8 @@ has_recovered() { all_clients_are_served && is_ready && storage_is_healthy; }
 running_copies() {
   local pid group
   for pid in $(pgrep -f "^$singleton"); do
+    # With SIGKILL (0x100) pending, a process only waits for its I/O to end.
+    grep -qsE '^ShdPnd:.*[02468ace]..$' "/proc/$pid/status" || continue
     group=$(grep -sE "^(0:|[0-9]+:freezer):.*/$lab/" "/proc/$pid/cgroup" | head -n 1 | cut -d: -f3) || continue
     grep -qsE 'FREEZING|FROZEN|frozen 1' "/sys/fs/cgroup/freezer$group/freezer.state" "/sys/fs/cgroup$group/cgroup.events" ||
       echo "$group"
@@ -97,7 +99,7 @@ deploy() {
 }
 
 undeploy() {
-  app delete namespace "$application" --wait=false && app delete pods --all --now --wait=false --ignore-not-found &&
+  k delete namespace "$application" --wait=false && app delete pods --all --now --wait=false --ignore-not-found &&
     eventually lacks "^$application " k get namespaces
 }
 
@@ -128,10 +130,11 @@ event_partition() {
 
 event_power-cut() { eventually choose_faulty_node && lab poweroff "$faulty_node" && sleep $power_cut_seconds; }
 
-# Rebalancing starts 30 s after the node is ready.
+# Rebalancing starts 30 s after the node is ready, for Deployments with several replicas.
 event_return() {
-  lab poweron "$faulty_node" && eventually k wait "node/$faulty_node" --for condition=Ready --timeout=0 &&
-    sleep 35 && recover
+  lab poweron "$faulty_node" && eventually k wait "node/$faulty_node" --for condition=Ready --timeout=0 || return
+  case $application in celery | wordpress) sleep 30 ;; esac
+  recover
 }
 
 # go_through EVENT...: stops at the first one from which the application does not recover.
@@ -152,6 +155,6 @@ go_through() {
 save_evidence() {
   k -n "$application" get events --sort-by .lastTimestamp &> "$run/kubernetes-events"
   k -n "$application" logs -l app --all-containers --prefix --timestamps --tail 1000 --ignore-errors &> "$run/pod-logs"
-  timeout 20 "$binary" why --name "$lab" &> "$run/why"
+  timeout 20 "$binary" why --since 1h --name "$lab" &> "$run/why"
   save_lab_logs "$run/machines"
 }

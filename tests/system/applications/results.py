@@ -31,8 +31,10 @@ def is_clearly_longer(gap: float, control: float) -> bool:
     return gap > control * 1.25 + 5
 
 
-def regressions(event: str, defaults: Counts, control: Counts) -> list[str]:
-    lost_by_chance = IN_FLIGHT if event in FAULTS else 0
+def regressions(application: str, event: str, defaults: Counts, control: Counts) -> list[str]:
+    # A Celery worker that stops drops the task that Redis is just sending it: celery/kombu#1733.
+    stops_celery_workers = application == "celery" and event != "rest"
+    lost_by_chance = IN_FLIGHT if event in FAULTS or stops_celery_workers else 0
     repeated_by_chance = 0 if event == "rest" else IN_FLIGHT
     findings = {
         "did not recover": not defaults.recovered,
@@ -73,7 +75,7 @@ def compare(file: str, build: str, application: str, event: str) -> None:
     defaults, control = (results.get(Key(build, application, event, mode)) for mode in ("defaults", "control"))
     if defaults is None or control is None:
         sys.exit("a mode has no result")
-    if found := regressions(event, defaults, control):
+    if found := regressions(application, event, defaults, control):
         sys.exit(f"{', '.join(found)}\ndefaults: {defaults}\ncontrol:  {control}")
 
 
@@ -81,7 +83,7 @@ def table_row(key: Key, defaults: Counts, control: Counts) -> str:
     def both(field: str) -> str:
         return f"{getattr(defaults, field):.0f} / {getattr(control, field):.0f}"
 
-    notes = [f"**{finding}**" for finding in regressions(key.event, defaults, control)]
+    notes = [f"**{finding}**" for finding in regressions(key.application, key.event, defaults, control)]
     if not control.recovered:
         notes.append("the control did not recover")
     if defaults.beat_gap or control.beat_gap:

@@ -61,8 +61,8 @@ class CountingTests(unittest.TestCase):
             ("return", {"recovered": False}, "did not recover"),
         ]:
             with self.subTest(finding):
-                self.assertEqual([finding], regressions(event, replace(CLEAN, **change), CLEAN))
-                self.assertEqual([], regressions(event, CLEAN, replace(CLEAN, **change)))
+                self.assertEqual([finding], regressions("redis", event, replace(CLEAN, **change), CLEAN))
+                self.assertEqual([], regressions("redis", event, CLEAN, replace(CLEAN, **change)))
 
 
 if __name__ == "__main__":
