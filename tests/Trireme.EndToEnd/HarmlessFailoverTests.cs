@@ -41,6 +41,7 @@ public sealed class HarmlessFailoverTests(ITestOutputHelper output)
         await CutOffOneNodeAsync();
         await CutOffEveryNodeAsync();
         await DrainLockHolderAsync();
+        await CrashKubeletAsync();
     }
 
     private static Task AwaitAsync(string what, Func<bool> holds) =>
@@ -113,6 +114,28 @@ public sealed class HarmlessFailoverTests(ITestOutputHelper output)
         output.WriteLine($"The drain took {(Now() - began).TotalSeconds:0.0} s");
         await AwaitAsync("the replacement has the lock", () => RunsOf("holder").Exists(run => run[0] > began));
         Assert.Contains("was not ready in time", await _lab.KubectlAsync("get", "events"), StringComparison.Ordinal);
+    }
+
+    private async Task CrashKubeletAsync()
+    {
+        var node = LabFaults.Servers.Single(server => RunsOf("block", server).Count == 1);
+        var end = _lab.PathOn(node, "stop-crashing");
+        const string Crash = "until [ -e $0 ]; do read pid rest < $1; kill -9 $pid; sleep 0.1; done 2> /dev/null";
+        var crashing = _lab.ExecAsync(node, "sh", "-c", Crash, end, _lab.PathOn(node, "run/kubelet.pid"));
+        try
+        {
+            await AwaitAsync("the replacement works", () => RunsOf("block") is [_, { Count: > 10 }]);
+            var runs = RunsOf("block");
+            output.WriteLine(
+                $"Without a kubelet, the old pod stopped {(runs[1][0] - runs[0][^1]).TotalSeconds:0.0} s before the new one started"
+            );
+            Assert.True(runs[0][^1] < runs[1][0], "the pod ran twice");
+        }
+        finally
+        {
+            await File.WriteAllTextAsync(end, "");
+            await crashing;
+        }
     }
 
     private async Task AwaitSameRunAsync(DateTimeOffset since, params string[] names)

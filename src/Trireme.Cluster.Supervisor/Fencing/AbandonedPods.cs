@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Pods;
 using Trireme.Api.Volumes;
@@ -13,12 +14,20 @@ namespace Trireme.Cluster.Fencing;
 /// <param name="client">Has the node's credentials.</param>
 /// <param name="tryKill">Kills the pod with a UID. True once it has no process.</param>
 /// <param name="events">Receives each kill.</param>
-internal sealed class AbandonedPods(string node, IApiClient client, Func<string, bool> tryKill, IEventRecorder events)
+/// <param name="logger">Receives failed requests.</param>
+internal sealed class AbandonedPods(
+    string node,
+    IApiClient client,
+    Func<string, bool> tryKill,
+    IEventRecorder events,
+    ILogger logger
+)
 {
     private readonly HashSet<string> _examined = [];
 
     // A pod can be evicted and removed between two steps.
     private readonly List<Pod> _movable = [];
+    private string? _lastError;
 
     /// <summary>To be called every second. It sends nothing while the components work.</summary>
     public async Task StepAsync(bool hasComponentProblem, CancellationToken cancellationToken)
@@ -36,7 +45,12 @@ internal sealed class AbandonedPods(string node, IApiClient client, Func<string,
         }
         catch (Exception error) when (ExpectedFailure.Is(error))
         {
-            // Other loops report an unreachable API.
+            if (error.Message != _lastError)
+            {
+                logger.LogWarning("Failed to look for pods that have failed over: {Error}", error.Message);
+            }
+
+            _lastError = error.Message;
         }
     }
 
@@ -62,7 +76,10 @@ internal sealed class AbandonedPods(string node, IApiClient client, Func<string,
         // While the kubelet is heard, it stops them itself, with their grace period.
         var isSilent =
             (await client.Confirmed().GetAsync<Node>(null, node, cancellationToken)).Readiness() == "Unknown";
-        var settings = await client.FindAsync<Namespace>(null, FailoverSwitches.NamespaceName, cancellationToken);
+
+        // Nodes may list namespaces, but not get one.
+        var holder = new ListOptions { FieldSelector = $"metadata.name={FailoverSwitches.NamespaceName}" };
+        var settings = (await client.ListAsync<Namespace>(null, holder, cancellationToken)).Items.FirstOrDefault();
         if (!isSilent || !FailoverSwitch.VolumeFailover.IsOn(settings?.Metadata))
         {
             _movable.RemoveAll(known => !pods.Any(pod => pod.Metadata.Uid == known.Metadata.Uid));

@@ -26,7 +26,7 @@ public sealed partial class SupervisorHost
             FollowsWallClock = component => CephComponents.IsDaemon(component) || component == CephComponents.Agent,
             ReadNodeAsync = stop => client.Confirmed().GetAsync<Node>(null, _config.Name, stop),
         };
-        var abandoned = new AbandonedPods(_config.Name, client, new PodKiller(Cgroup.Root).TryKill, events);
+        var abandoned = new AbandonedPods(_config.Name, client, new PodKiller(Cgroup.Root).TryKill, events, _logger);
         NodeProblem? problem = null;
         await Loops.RunTogetherAsync(
             cancellationToken,

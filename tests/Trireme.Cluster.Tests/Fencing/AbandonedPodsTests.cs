@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Volumes;
@@ -40,7 +41,7 @@ public sealed class AbandonedPodsTests : IEventRecorder, IAsyncDisposable
         Run("staying");
         Run("foreign", "disks.example.com");
         HashSet<string?> killed = [];
-        var abandoned = new AbandonedPods("n1", _api, killed.Add, this);
+        var abandoned = new AbandonedPods("n1", _api, killed.Add, this, NullLogger.Instance);
         await abandoned.StepAsync(hasComponentProblem: false, Token);
         Assert.Empty(_api.Requests);
         await abandoned.StepAsync(hasComponentProblem: true, Token);
