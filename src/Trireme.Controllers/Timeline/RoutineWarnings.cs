@@ -17,7 +17,8 @@ internal sealed class RoutineWarnings(WorkloadLookup workloads)
         var subject = new TimelineSubject("Pod", space, name);
         if (warning.Reason != "Unhealthy")
         {
-            return warning.Reason == "FailedScheduling" && workloads.IsSurge(subject);
+            return warning.Reason == "FailedScheduling"
+                && (workloads.IsSurge(subject) || AwaitsNewVolume(warning, subject, seen));
         }
 
         if (workloads.FindPod(subject) is not { Metadata.DeletionTimestamp: null } pod)
@@ -42,6 +43,10 @@ internal sealed class RoutineWarnings(WorkloadLookup workloads)
 
     private static IEnumerable<ContainerStatus> ContainersOf(Pod pod) =>
         (pod.Status?.InitContainerStatuses ?? []).Concat(pod.Status?.ContainerStatuses ?? []);
+
+    private bool AwaitsNewVolume(Event warning, TimelineSubject pod, DateTimeOffset? seen) =>
+        EntryText.Truncate(warning.Message).Contains("unbound immediate", StringComparison.Ordinal)
+        && seen - workloads.FindPod(pod)?.Metadata.CreationTimestamp < Observations.StartupGrace;
 
     private bool WasStarting(Pod pod, DateTimeOffset? seen)
     {

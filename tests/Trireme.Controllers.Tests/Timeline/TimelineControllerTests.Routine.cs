@@ -117,6 +117,21 @@ public sealed partial class TimelineControllerTests
         await ExpectNoFailureAsync();
     }
 
+    [Fact]
+    public async Task A_new_pod_that_waits_for_its_volume_is_no_failure()
+    {
+        await StartAsync();
+        await AddPodAsync(_ => { });
+
+        Warn(
+            "FailedScheduling",
+            "0/3 nodes are available: pod has unbound immediate PersistentVolumeClaims.",
+            pod: "web-2"
+        );
+
+        await ExpectNoFailureAsync();
+    }
+
     private Task AddPodAsync(Action<Pod> change)
     {
         var pod = Objects.Pod("web-2", ready: false);
