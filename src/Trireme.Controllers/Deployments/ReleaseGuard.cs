@@ -3,7 +3,6 @@ using Trireme.Api.Models;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Api.Models.Meta.V1;
-using Trireme.Client;
 using Trireme.Client.Events;
 using Trireme.Client.Informers;
 using Trireme.Controllers.Runtime;
