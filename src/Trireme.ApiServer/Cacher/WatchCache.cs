@@ -261,6 +261,7 @@ public sealed class WatchCache
         lock (_lock)
         {
             var objects = _state.Snapshot.Edit();
+            var applied = new List<WatchCacheEvent>(events.Count);
             foreach (var change in events)
             {
                 if (change.Revision <= _state.Revision)
@@ -287,11 +288,16 @@ public sealed class WatchCache
 
                 var cacheEvent = new WatchCacheEvent(current, previous, change.Revision);
                 _ring.Add(cacheEvent);
+                applied.Add(cacheEvent);
+            }
+
+            // The state comes first: a loop that an observer wakes reads it without the lock, and is not woken again.
+            _state = new State(objects.ToSnapshot(), revision > _state.Revision ? revision : _state.Revision);
+            foreach (var cacheEvent in applied)
+            {
                 Failpoints.Reach(Moment.BeforeWatchers);
                 Dispatch(cacheEvent);
             }
-
-            _state = new State(objects.ToSnapshot(), revision > _state.Revision ? revision : _state.Revision);
         }
     }
 

@@ -151,6 +151,22 @@ public sealed class WatchTests
     }
 
     [Fact]
+    public async Task An_observer_finds_each_change_in_the_cache()
+    {
+        await using var cache = new CacheHarness();
+        await cache.ListAsync();
+        var observer = new ReadingObserver(cache.Pods);
+        cache.Pods.Subscribe(observer);
+
+        await cache.PutAsync("a");
+        await cache.ListAsync();
+        await cache.DeleteAsync("a");
+        await cache.ListAsync();
+
+        Assert.Equal([1, 0], observer.Counts);
+    }
+
+    [Fact]
     public async Task No_bookmark_is_sent_while_the_store_does_not_confirm_it()
     {
         await using var inner = new InMemoryStore();
@@ -485,6 +501,19 @@ public sealed class WatchTests
         }
 
         Assert.Equal(["a"], (await cache.ListAsync("resourceVersion=0")).Body.Names());
+    }
+
+    private sealed class ReadingObserver(WatchCache cache) : ICacheObserver
+    {
+        public List<int> Counts { get; } = [];
+
+        public void OnSet(CacheEntry entry) => Counts.Add(cache.Read().Snapshot.Count);
+
+        public void OnDeleted(CacheEntry entry) => OnSet(entry);
+
+        public void OnSynced()
+        {
+        }
     }
 
     private sealed class BrokenObserver : ICacheObserver
