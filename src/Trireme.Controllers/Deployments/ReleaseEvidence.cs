@@ -10,6 +10,9 @@ internal sealed class ReleaseEvidence(FallbackMark mark)
     // A silent node is noticed after 20 s, and a hung database after three probes, by default 30 s.
     private static readonly TimeSpan s_detectionTime = TimeSpan.FromSeconds(30);
 
+    // Workers exit on purpose after a number of jobs. A wrong command also exits with 0, but at once.
+    private static readonly TimeSpan s_shortestRun = TimeSpan.FromSeconds(10);
+
     private Dictionary<(string? PodUid, string? Container), int> _excusedRestarts = [];
     private DateTimeOffset? _suspected;
 
@@ -57,7 +60,9 @@ internal sealed class ReleaseEvidence(FallbackMark mark)
         var lastExit = container.State?.Terminated ?? container.LastState?.Terminated;
         var hasRecovered = Counts(pod.Condition("Ready")?.LastTransitionTime);
         var excused = hasRecovered ? _excusedRestarts.GetValueOrDefault((pod.Metadata.Uid, container.Name)) : 0;
+        var hasFinishedWork = lastExit?.ExitCode == 0 && lastExit.FinishedAt - lastExit.StartedAt >= s_shortestRun;
         return container.RestartCount - excused >= Crashes
+            && !hasFinishedWork
             && container.State?.Terminated?.ExitCode != 0
             && Counts(lastExit?.FinishedAt);
     }

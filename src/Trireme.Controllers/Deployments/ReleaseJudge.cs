@@ -33,7 +33,8 @@ internal sealed class ReleaseJudge
 
     public ReleaseJudge(ControllerContext context, IEventRecorder events)
     {
-        (_events, _nodes, _services) = (events, new(context), new(context));
+        (_events, _nodes) = (events, new(context));
+        _services = new(context, _nodes);
         _restart = new(context.TimeProvider.GetUtcNow(), "the controller manager restarted");
         var options = new ListOptions { FieldSelector = $"reason={FailoverAnnotations.ReleaseFailing}" };
         _complaints = context.Informers.Filtered<Event>(null, options).Indexer;

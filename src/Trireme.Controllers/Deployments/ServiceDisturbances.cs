@@ -22,17 +22,18 @@ internal sealed class ServiceDisturbances
 
     private readonly TimeProvider _time;
     private readonly DateTimeOffset _started;
+    private readonly NodeDisturbances _nodes;
     private readonly IIndexer<Pod> _pods;
     private readonly IIndexer<Service> _services;
     private readonly Lock _lock = new();
     private readonly Dictionary<string, Loss> _lossByServiceUid = [];
     private bool _hasEarlierLosses;
 
-    public ServiceDisturbances(ControllerContext context)
+    public ServiceDisturbances(ControllerContext context, NodeDisturbances nodes)
     {
         var (pods, services) = (context.Informers.For<Pod>(), context.Informers.For<Service>());
         (_time, _started) = (context.TimeProvider, context.TimeProvider.GetUtcNow());
-        (_pods, _services) = (pods.Indexer, services.Indexer);
+        (_nodes, _pods, _services) = (nodes, pods.Indexer, services.Indexer);
         pods.AddEventHandler(new ResourceEventHandler<Pod>(OnUpdate: OnPodChanged, OnDelete: OnPodDeleted));
         services.AddEventHandler(new ResourceEventHandler<Service>(OnDelete: Forget));
     }
@@ -49,7 +50,7 @@ internal sealed class ServiceDisturbances
             return _lossByServiceUid
                 .Values.Where(loss => released - loss.Time < Disturbance.MaxDelay && MayUse(loss))
                 .Select(loss => new Disturbance(
-                    EndOf(loss, isDoubtful: loss.Time < released || !IsNear(loss)),
+                    EndOf(loss, isOlder: loss.Time < released, IsNear(loss)),
                     $"Service {loss.Namespace}/{loss.Service.Metadata.Name} lost pod {loss.Pod.Metadata.Name}"
                 ))
                 .MaxBy(disturbance => disturbance.End);
@@ -64,18 +65,8 @@ internal sealed class ServiceDisturbances
 
         bool IsNear(Loss loss) =>
             loss.Namespace == deployment.Metadata.Namespace
-            || Mentions(deployment, $"{loss.Service.Metadata.Name}.{loss.Namespace}");
+            || TemplateText.Mentions(deployment.Spec.Template?.Spec, $"{loss.Service.Metadata.Name}.{loss.Namespace}");
     }
-
-    private static bool Mentions(Deployment deployment, string host) =>
-        (deployment.Spec?.Template?.Spec?.Containers ?? [])
-            .SelectMany(container =>
-                (container.Env ?? [])
-                    .Select(variable => variable.Value)
-                    .Concat(container.Command ?? [])
-                    .Concat(container.Args ?? [])
-            )
-            .Any(text => text?.Contains(host, StringComparison.Ordinal) == true);
 
     // Such a pod may be a primary, which its ready siblings do not replace at once.
     private static bool IsStateful(Pod pod) =>
@@ -188,19 +179,30 @@ internal sealed class ServiceDisturbances
     private IEnumerable<Pod> BackendsOf(Service service) =>
         _pods.List(service.Metadata.Namespace!).Where(pod => Serves(pod) && Selects(service, pod));
 
-    private DateTimeOffset EndOf(Loss loss, bool isDoubtful)
+    private DateTimeOffset EndOf(Loss loss, bool isOlder, bool isNear)
     {
         loss.Recovered ??= RecoveryOf(loss);
-        var limit = isDoubtful ? s_doubtfulLimit : TimeSpan.MaxValue;
+        loss.IsNodeFailure |= loss.Recovered is null && _nodes.IsOnFailedNode(loss.Pod);
+        var duration = (loss.Recovered ?? _time.GetUtcNow()) - loss.Time;
+        return loss.Time.AddTicks(Math.Clamp(duration.Ticks, 0, LimitOf(loss, isOlder, isNear).Ticks));
+    }
+
+    private TimeSpan LimitOf(Loss loss, bool isOlder, bool isNear)
+    {
+        // The release cannot have caused that, and the pod may have to wait for its toleration.
+        if (loss.IsNodeFailure)
+        {
+            return isOlder ? s_doubtfulLimit : Disturbance.MaxDelay;
+        }
+
         var isScaledToZero =
             loss.Recovered is null && !_pods.List(loss.Namespace).Any(pod => Selects(loss.Service, pod));
         if (isScaledToZero || !IsStateful(loss.Pod))
         {
-            limit = s_replacementLimit;
+            return s_replacementLimit;
         }
 
-        var duration = (loss.Recovered ?? _time.GetUtcNow()) - loss.Time;
-        return loss.Time.AddTicks(Math.Clamp(duration.Ticks, 0, limit.Ticks));
+        return isOlder || !isNear ? s_doubtfulLimit : TimeSpan.MaxValue;
     }
 
     private DateTimeOffset? RecoveryOf(Loss loss)
@@ -223,5 +225,7 @@ internal sealed class ServiceDisturbances
         public string Namespace => Service.Metadata.Namespace!;
 
         public DateTimeOffset? Recovered { get; set; }
+
+        public bool IsNodeFailure { get; set; }
     }
 }

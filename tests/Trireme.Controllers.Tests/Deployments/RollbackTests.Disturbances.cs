@@ -61,6 +61,48 @@ public sealed partial class RollbackTests
         await _harness.UntilAsync(() => RolledBack?.Reason == "RequestsFailing", s_step);
     }
 
+    [Theory]
+    [InlineData(Objects.Ns, false)]
+    [InlineData("databases", true)]
+    public async Task A_good_release_stays_while_a_neighbour_waits_for_its_failed_node(string space, bool hasClaim)
+    {
+        await ServeWellAsync(space);
+        var neighbour = Database(space);
+        neighbour.Spec!.Volumes = hasClaim ? neighbour.Spec.Volumes : null;
+        await SeedAsync(neighbour);
+        await DisturbAsync("node fails");
+        await SeedAsync(Database(space, isReady: false));
+
+        for (var minute = 0; minute < 8; minute++)
+        {
+            Complain();
+            await StaysForAsync(60);
+        }
+
+        Assert.True(IsWatched);
+    }
+
+    [Theory]
+    [InlineData(60, false)]
+    [InlineData(1, true)]
+    public async Task A_clean_exit_is_a_crash_only_if_it_comes_at_once(int secondsOfWork, bool isCrash)
+    {
+        await ServeWellAsync();
+
+        Crash(restarts: 3);
+        foreach (var pod in WebPods)
+        {
+            var container = pod.Status!.ContainerStatuses![0];
+            var exit = container.State!.Terminated!;
+            (exit.ExitCode, exit.StartedAt) = (0, exit.FinishedAt!.Value.AddSeconds(-secondsOfWork));
+            (container.LastState, container.State) = (container.State, new() { Waiting = new() });
+            _harness.Api.Seed(pod);
+        }
+
+        await (isCrash ? _harness.UntilAsync(() => RolledBack is not null, s_step) : StaysForAsync(120));
+        Assert.Equal(isCrash ? "Crashing" : null, RolledBack?.Reason);
+    }
+
     [Fact]
     public async Task Crashes_during_an_outage_do_not_add_to_later_ones()
     {

@@ -11,5 +11,5 @@ public sealed class ControllerProjectionsTests
     [Fact]
     public void Controllers_read_nothing_that_their_informers_pass_over() =>
         ProjectionUse.Verify(typeof(ControllerProjections).Assembly, ControllerProjections.All, typeof(PodStorage), typeof(SurgePolicy), typeof(PolicyEngines), typeof(RecyclerPod), typeof(TemplatePolicy),
-            typeof(Controllers.Deployments.ProbeTimes), typeof(Controllers.Outages.WorkloadState), typeof(PrefetchPod), typeof(ImagePrefetch));
+            typeof(Controllers.Deployments.ProbeTimes), typeof(Controllers.Deployments.TemplateText), typeof(Controllers.Outages.WorkloadState), typeof(PrefetchPod), typeof(ImagePrefetch));
 }
