@@ -16,6 +16,7 @@ public sealed class ForecastTests
         """;
 
     private const string Protected = "template: {metadata: {annotations: {karpenter.sh/do-not-disrupt: 'true'}}}";
+    private const string Anywhere = "template: {spec: {tolerations: [{operator: Exists, effect: NoSchedule}]}}";
     private const string NoSurge = "strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}}";
 
     [Theory]
@@ -25,6 +26,7 @@ public sealed class ForecastTests
     [InlineData(NoSurge, "NodeFails", "waits 300 s", "maxSurge")]
     [InlineData(NoSurge, "NodeUnhealthy", "The pod stays", "maxSurge")]
     [InlineData(NoSurge, "Drain", "can start while it terminates", "fence")]
+    [InlineData(Anywhere, "NodeFails", "waits 300 s", "NoSchedule")]
     [InlineData(Protected, "NodeFails", "waits 300 s", "karpenter.sh/do-not-disrupt")]
     [InlineData(Protected, "NodeUnhealthy", "only after 300 s", "karpenter.sh/do-not-disrupt")]
     [InlineData(Protected, "AutomaticReboot", "skipped", "karpenter.sh/do-not-disrupt")]
@@ -43,6 +45,7 @@ public sealed class ForecastTests
     [InlineData("", "15 s")]
     [InlineData(NoSurge, "6 min")]
     [InlineData(Protected, "6 min")]
+    [InlineData(Anywhere, "6 min")]
     public async Task The_estimated_outage_agrees(string spec, string outage)
     {
         var picture = await PictureAsync(spec);

@@ -57,7 +57,7 @@ internal sealed class FailoverModel(ClusterModel cluster)
                 ? HasOwnToleration(workload)
                 : workload.Pods.Any(pod => PodFailover.HasOwnToleration(null, pod.Spec));
             return StorageModel.FailoverTime
-                + (waits || LossOf(workload) is not null ? workload.Patience : TimeSpan.Zero);
+                + (waits || WhyWaits(workload) is not null ? workload.Patience : TimeSpan.Zero);
         }
 
         if (workload.Kind is "Pod" or "DaemonSet" || (workload.Kind == "StatefulSet" && !cluster.ControlPlane.IsFenced))
@@ -95,7 +95,7 @@ internal sealed class FailoverModel(ClusterModel cluster)
 
     /// <summary>Whether only its own toleration does.</summary>
     public bool AwaitsToleration(Workload workload) =>
-        IsFast && Is(workload, FailoverClass.Stateless) && HasOwnToleration(workload) && LossOf(workload) is null;
+        IsFast && Is(workload, FailoverClass.Stateless) && HasOwnToleration(workload) && WhyWaits(workload) is null;
 
     /// <summary>Whether the annotation would let a single writer continue on another node with its data.</summary>
     public bool CouldSelfFence(Workload workload) =>
@@ -108,10 +108,10 @@ internal sealed class FailoverModel(ClusterModel cluster)
         && !cluster.Storage.FailsOver(workload)
         && cluster.Placement.Eligible(workload, pod).Skip(1).Any();
 
-    /// <summary>The work or files for which alone it waits for a failed node; null if there are none.</summary>
+    /// <summary>What alone in its manifest makes it wait for a failed node; null if nothing does.</summary>
     public Restriction? AwaitsPermission(Workload workload) =>
         (IsFast && Is(workload, FailoverClass.Stateless)) || cluster.Storage.FailsOver(workload)
-            ? LossOf(workload)
+            ? WhyWaits(workload)
             : null;
 
     public static FailoverOwner OwnerOf(Workload workload) =>
@@ -135,13 +135,15 @@ internal sealed class FailoverModel(ClusterModel cluster)
         workload.Object is Deployment
         && Is(workload, FailoverClass.Stateless)
         && !HasOwnToleration(workload)
-        && LossOf(workload) is null;
+        && WhyWaits(workload) is null;
 
     private bool Is(Workload workload, FailoverClass expected) =>
         PoliciesOf(workload).All(policy => policy.Class == expected);
 
-    private Restriction? LossOf(Workload workload) =>
-        PoliciesOf(workload).Select(policy => policy.Loss).FirstOrDefault(loss => loss is not null);
+    private Restriction? WhyWaits(Workload workload) =>
+        PoliciesOf(workload)
+            .Select(policy => policy.Loss ?? policy.TieToFailedNode)
+            .FirstOrDefault(restriction => restriction is not null);
 
     // Pods decide where there are any, since a webhook or a user may have changed them.
     private IEnumerable<WorkloadPolicy> PoliciesOf(Workload workload) =>

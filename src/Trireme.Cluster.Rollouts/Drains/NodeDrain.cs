@@ -22,10 +22,10 @@ public sealed class NodeDrain(IApiClient client, TimeProvider time)
     internal async Task<ProtectedPod?> FindProtectedAsync(string node, CancellationToken cancellationToken) =>
         (
             from pod in await ListEvictableAsync(node, cancellationToken)
-            where pod.IsActive() && pod.Status?.Phase == PodPhase.Running
+            where pod.HasStarted()
             let restriction = WorkloadPolicy.Of(pod).Interruption
             where restriction is not null
-            let willEnd = WorkloadPolicy.Of(pod).RunsToCompletion
+            let willEnd = WorkloadPolicy.Of(pod).RunsToCompletion || !pod.IsActive()
             orderby willEnd
             select new ProtectedPod(
                 $"pod {NameOf(pod)} is not evicted automatically, because {restriction.Reason}",

@@ -115,7 +115,7 @@ internal sealed class EvacuationPlanner(ControllerContext context, NodeDisruptio
         // A pod that has not started has nothing to lose, and one with its own toleration has had the time it asked for.
         var awaitsRecovery =
             response.IllFor.TotalSeconds < PodFailover.DefaultTolerationSeconds
-            && pod.Status?.Phase != PodPhase.Pending
+            && pod.HasStarted()
             && !PodFailover.HasOwnToleration(template, pod.Spec);
         var loss = response.Problem!.Type == NodeProblems.Disk ? policy.Interruption : policy.Loss;
         if (awaitsRecovery && loss is not null)

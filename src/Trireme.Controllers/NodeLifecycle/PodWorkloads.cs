@@ -1,4 +1,3 @@
-using Trireme.Api;
 using Trireme.Api.Models.Apps.V1;
 using Trireme.Api.Models.Batch.V1;
 using Trireme.Api.Models.Core.V1;
@@ -10,12 +9,6 @@ namespace Trireme.Controllers.NodeLifecycle;
 /// <summary>Finds the workload of a cached pod, and its <see cref="WorkloadPolicy"/>.</summary>
 internal sealed class PodWorkloads(ControllerContext context)
 {
-    private static readonly Taint s_noSchedule = new()
-    {
-        Key = WellKnownTaints.Unreachable,
-        Effect = TaintEffect.NoSchedule,
-    };
-
     private readonly IIndexer<Node> _nodes = context.Informers.For<Node>().Indexer;
     private readonly IIndexer<Namespace> _namespaces = context.Informers.For<Namespace>().Indexer;
     private readonly IIndexer<ReplicaSet> _replicaSets = context.Informers.For<ReplicaSet>().Indexer;
@@ -36,7 +29,7 @@ internal sealed class PodWorkloads(ControllerContext context)
 
         var template = TemplateOf(pod);
         var mayReturnToFailedNode =
-            !string.IsNullOrEmpty(template.NodeName) || new Tolerations(pod.Spec!.Tolerations).Tolerate(s_noSchedule);
+            !string.IsNullOrEmpty(template.NodeName) || WorkloadPolicy.Of(pod).TieToFailedNode is not null;
 
         // Free capacity is left to the scheduler, which can preempt other pods.
         return !PodFailover.HasOwnToleration(template, pod.Spec)

@@ -97,7 +97,12 @@ internal sealed class MoveWriter(IApiClient client, PodControl pods)
     private Task<Pod> PromoteAsync(Pod surge, CancellationToken cancellationToken) =>
         AnnotateAsync(
             surge,
-            [(SurgePod.ReplacesAnnotation, null), (SurgePod.TargetsAnnotation, null), (DrainMark.Annotation, null)],
+            [
+                (SurgePod.ReplacesAnnotation, null),
+                (SurgePod.TargetsAnnotation, null),
+                (DrainMark.Annotation, null),
+                (SurgePod.WaitedAnnotation, surge.IsReady() ? null : "true"),
+            ],
             cancellationToken
         );
 

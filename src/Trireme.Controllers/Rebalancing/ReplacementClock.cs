@@ -60,7 +60,12 @@ internal sealed class ReplacementClock(string uid, TimeProvider time)
 
         // A longer time is no startup: the original has been unready since.
         var startup = original.Condition("Ready")?.LastTransitionTime - original.Status?.StartTime;
-        var observed = startup < Timeout && !SurgePolicy.AllowsGap(deployment) ? 1.5 * startup.Value : TimeSpan.Zero;
+
+        // Nor is the time in which the original waited for its own predecessor's lock.
+        var mayHaveWaited =
+            SurgePolicy.MayWaitForLock(deployment)
+            || original.Metadata.Annotations?.ContainsKey(SurgePod.WaitedAnnotation) == true;
+        var observed = startup < Timeout && !mayHaveWaited ? 1.5 * startup.Value : TimeSpan.Zero;
         return new[] { SurgePolicy.ReadinessTimeout(deployment), declared, observed }.Max();
     }
 

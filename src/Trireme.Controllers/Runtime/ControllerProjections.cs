@@ -11,7 +11,7 @@ internal static class ControllerProjections
     private const string Metadata =
         "name generateName namespace uid resourceVersion generation creationTimestamp deletionTimestamp deletionGracePeriodSeconds labels ownerReferences finalizers";
 
-    private const string ContainerState = "{waiting{reason} running terminated{reason exitCode finishedAt}}";
+    private const string ContainerState = "{waiting{reason} running terminated{reason exitCode startedAt finishedAt}}";
 
     public static IReadOnlyDictionary<Type, Projection> All { get; } = new Dictionary<Type, Projection>
     {
@@ -22,7 +22,7 @@ internal static class ControllerProjections
                 controller.kubernetes.io/pod-deletion-cost
                 batch.kubernetes.io/job-completion-index batch.kubernetes.io/job-index-failure-count batch.kubernetes.io/job-index-ignored-failure-count
                 {{{{SurgePod.ReplacesAnnotation}}}} {{{{DrainMark.Annotation}}}} {{{{FailoverAnnotations.Rebalance}}}} {{{{FailoverAnnotations.Failover}}}}
-                {{{{EvictionAnnotations.Keys}}}}
+                {{{{EvictionAnnotations.Keys}}}} {{{{SurgePod.WaitedAnnotation}}}}
               }
             }
             spec{

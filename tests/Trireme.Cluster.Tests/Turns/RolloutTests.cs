@@ -343,6 +343,44 @@ public sealed class RolloutTests : IAsyncDisposable
         Assert.Empty(Evicted);
     }
 
+    // https://github.com/aws/karpenter-provider-aws/issues/5786 and 7259
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_automatic_reboot_skips_a_protected_pod_that_starts_or_terminates(bool isStarting)
+    {
+        _cluster.Window = "12:00-14:00";
+        SeedPod("neighbour", Worker);
+        var pod = SeedPod("worker", Worker);
+        pod.Metadata.Annotations = new() { ["karpenter.sh/do-not-disrupt"] = "true" };
+        if (isStarting)
+        {
+            pod.Status!.Phase = "Pending";
+            pod.Status.InitContainerStatuses =
+            [
+                new()
+                {
+                    Name = "restore",
+                    State = new() { Running = new() },
+                },
+            ];
+        }
+        else
+        {
+            pod.Metadata.DeletionTimestamp = _cluster.Time.GetUtcNow().AddHours(6);
+        }
+
+        _cluster.Api.Seed(pod);
+        await File.WriteAllTextAsync(_cluster[Worker].RequiredFile, "", Token);
+        await _cluster.RunUntilAsync(rollout =>
+            isStarting || rollout.Current?.Message?.Contains("do-not-disrupt", StringComparison.Ordinal) == true
+        );
+        _cluster.Time.Advance(TimeSpan.FromMinutes(isStarting ? 0 : 6));
+
+        await AssertRebootsAsync();
+        Assert.Equal(isStarting ? [] : ["worker"], Evicted);
+    }
+
     [Fact]
     public async Task A_drain_that_outlasts_the_window_is_undone()
     {

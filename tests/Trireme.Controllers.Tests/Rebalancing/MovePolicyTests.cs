@@ -49,7 +49,7 @@ public sealed class MovePolicyTests
 
     [Theory]
     [InlineData("", "", "http", true)]
-    [InlineData("", "{containerPort: 80}", "metrics", true)]
+    [InlineData("", "{name: pgbouncer, containerPort: 6432}", "metrics", false)]
     [InlineData("", "", "metrics", false)]
     [InlineData("", "{name: http-metrics, containerPort: 80}", "metrics", false)]
     [InlineData("trireme.dev/rebalance: 'true'", "", "metrics", true)]

@@ -45,7 +45,6 @@ internal sealed class RebalancingBench : IAsyncDisposable
     public void AddDeployment(string name = "web", Action<Deployment>? change = null)
     {
         var deployment = Objects.Deployment(2, name);
-        deployment.Spec!.Template!.Spec!.Containers![0].Ports = [new() { ContainerPortValue = 80 }];
         deployment.Status = new()
         {
             Replicas = 2,
@@ -54,6 +53,9 @@ internal sealed class RebalancingBench : IAsyncDisposable
             ObservedGeneration = 1,
         };
         change?.Invoke(deployment);
+        var service = Objects.Service(name);
+        (service.Metadata.Namespace, service.Spec!.Selector) = (deployment.Metadata.Namespace, Objects.Web);
+        Api.Seed(service);
         var replicaSet = Objects.ReplicaSet(2, name);
         replicaSet.Metadata.Namespace = deployment.Metadata.Namespace;
         var template = replicaSet.Spec!.Template = deployment.Spec!.Template!;

@@ -141,6 +141,37 @@ public sealed class SurgeDrainTests : IAsyncDisposable
 
         Assert.Equal(surge.Metadata.Uid, Assert.Single(Pods).Metadata.Uid);
         Assert.Contains(_harness.Events.All, found => found.Reason == "SurgeDrainDeclined");
+        await StepAsync();
+        Assert.Equal("true", Pods[0].Metadata.Annotations?.GetValueOrDefault("trireme.dev/waited-for-predecessor"));
+    }
+
+    [Theory]
+    [InlineData(2, 1, false, true)]
+    [InlineData(1, 0, true, false)]
+    public async Task A_slow_start_is_awaited_unless_it_was_a_wait_for_a_lock(
+        int replicas,
+        int unavailable,
+        bool hasWaited,
+        bool stays
+    )
+    {
+        var pod = (await StartAsync(Objects.Deployment(replicas, unavailable: unavailable)))[0];
+        await _harness.UntilAsync(() =>
+            _harness.Informers.For<Deployment>().Indexer.List().Single().Status?.ReadyReplicas == replicas
+        );
+        pod.Status!.StartTime = pod.Condition("Ready")!.LastTransitionTime!.Value.AddSeconds(-60);
+        pod.Metadata.Annotations = hasWaited ? new() { ["trireme.dev/waited-for-predecessor"] = "true" } : null;
+        _harness.Api.Seed(pod);
+        Assert.False(await TryEvictAsync(pod));
+        await _harness.UntilAsync(() => Surge is not null);
+        await _harness.EndTermAsync();
+        SetState(Surge!, "starts");
+        await StepAsync();
+
+        _harness.Time.Advance(TimeSpan.FromSeconds(45));
+        await StepAsync();
+
+        Assert.Equal(stays, Pods.Exists(found => found.Metadata.Uid == pod.Metadata.Uid));
     }
 
     [Theory]

@@ -183,6 +183,40 @@ public sealed class IsolatedPodsTests : IEventRecorder, IAsyncDisposable
     }
 
     [Theory]
+    [InlineData("has its own toleration of 300 s")]
+    [InlineData("tolerates every NoSchedule taint")]
+    [InlineData("selects its node")]
+    public async Task A_pod_that_the_cluster_leaves_on_its_node_is_not_frozen_early(string reason)
+    {
+        string[] keys = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
+        var tolerations = _pod.Spec!.Tolerations = [
+            .. keys.Select(key => new Toleration
+            {
+                Key = key,
+                Operator = "Exists",
+                Effect = "NoExecute",
+                TolerationSeconds = 300,
+            }),
+        ];
+        switch (reason)
+        {
+            case "has its own toleration of 300 s":
+                tolerations.Reverse();
+                break;
+            case "tolerates every NoSchedule taint":
+                tolerations.Insert(0, new() { Operator = "Exists", Effect = "NoSchedule" });
+                break;
+            default:
+                _pod.Spec.NodeSelector = new() { ["kubernetes.io/hostname"] = "node-1" };
+                break;
+        }
+
+        await PassAsync(300);
+
+        await CutOffAsync();
+    }
+
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Without_an_API_its_volume_decides(bool wasFenced)
