@@ -252,8 +252,13 @@ internal sealed class RuntimeConfigFactory(
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
         var ips = (pod.Status?.PodIPs ?? []).Select(ip => ip.Ip!).ToList();
 
-        // Written in place: running containers have the file itself mounted.
-        File.WriteAllText(path, EtcHosts.Compose(pod, ips, hostname, domain));
+        // Running containers have the file itself mounted. So it is written in place, and only if it changes: they would see it empty meanwhile.
+        var content = EtcHosts.Compose(pod, ips, hostname, domain);
+        if (!File.Exists(path) || File.ReadAllText(path) != content)
+        {
+            File.WriteAllText(path, content);
+        }
+
         File.SetUnixFileMode(path, (UnixFileMode)0x1A4); // 0644
         return path;
     }

@@ -31,6 +31,22 @@ public sealed class PodSyncerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task The_start_of_a_container_leaves_the_hosts_file_of_the_others_alone()
+    {
+        var pod = Pods.Make("main");
+        pod.Spec!.InitContainers = [Pods.Container("prepare")];
+        await _rig.SyncAsync(pod);
+        var hosts = _rig.Paths.EtcHosts(pod.Uid());
+        File.SetLastWriteTimeUtc(hosts, DateTime.UnixEpoch);
+
+        _rig.Cri.Exit("prepare", 0);
+        await _rig.SyncAsync(pod);
+
+        Assert.Contains("StartContainer main", _rig.Cri.Calls);
+        Assert.Equal(DateTime.UnixEpoch, File.GetLastWriteTimeUtc(hosts));
+    }
+
+    [Fact]
     public async Task A_resync_at_rest_rarely_asks_the_runtime_and_a_sync_always_does()
     {
         var pod = Pods.Make("main");
