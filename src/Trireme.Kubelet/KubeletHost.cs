@@ -263,10 +263,10 @@ public static class KubeletHost
         var urgent = new UrgentEviction(eviction, cgroups, () => pods.Pods, time);
         var shutdown = new NodeShutdown(
             options,
-            Running,
+            () => [.. pods.Pods.Where(p => workers.StateOf(p.Uid()) is PodWorkState.Syncing or PodWorkState.Terminating)],
             (pod, grace, reason) => workers.Kill(pod, grace, reason, removed: false),
             pod => workers.Kill(pod, null, null, removed: true), // as it is wanted all the same, it begins anew
-            uid => pods.HasEnded(uid) && !csi.Volumes.Holds(uid), // a volume that is still in use could not follow its pod
+            uid => (pods.HasEnded(uid) || workers.StateOf(uid) is null) && !csi.Volumes.Holds(uid), // a volume that is still in use could not follow its pod
             events,
             time,
             loggers.CreateLogger<NodeShutdown>());

@@ -157,7 +157,7 @@ public sealed record KubeletOptions
     public TimeSpan EvictionPressureTransitionPeriod { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>How long pods have to end when the machine goes down, one kind after the other; none when nothing is done then.</summary>
-    public IReadOnlyList<ShutdownGrace> ShutdownGracePeriods { get; init; } = ShutdownGrace.Of(TimeSpan.FromSeconds(30), TimeSpan.FromSeconds(10));
+    public IReadOnlyList<ShutdownGrace> ShutdownGracePeriods { get; init; } = ShutdownGrace.Of(ShutdownGrace.DefaultTotal, ShutdownGrace.DefaultTotal / 3);
 
     /// <summary>Where the CNI plugin host-local keeps the addresses of this runtime's pods; null if unknown.</summary>
     public string? AddressLeaseDirectory { get; init; }
@@ -191,6 +191,9 @@ public sealed record KubeletOptions
 public readonly record struct ShutdownGrace(int Priority, TimeSpan Grace)
 {
     private const int SystemCritical = 2_000_000_000;
+
+    /// <summary>Leaves ordinary pods five minutes. Only a pod whose own grace period is that long can use them.</summary>
+    public static TimeSpan DefaultTotal { get; } = TimeSpan.FromSeconds(450);
 
     /// <summary>Critical pods after all others.</summary>
     /// <param name="total">For all pods together.</param>

@@ -220,8 +220,11 @@ internal sealed partial class ResourceStore
         {
             // A deletion under way may be hurried, never slowed down.
             var began = metadata.DeletionTimestamp!.Value - TimeSpan.FromSeconds(metadata.DeletionGracePeriodSeconds ?? 0);
-            metadata.DeletionTimestamp = began + TimeSpan.FromSeconds(grace);
-            metadata.DeletionGracePeriodSeconds = grace;
+            var (deadline, now) = (began + TimeSpan.FromSeconds(grace), time.GetUtcNow());
+
+            // A deadline in the past would invalidate the tokens of a pod that still runs. One second keeps the deletion graceful.
+            metadata.DeletionTimestamp = deadline < now ? now : deadline;
+            metadata.DeletionGracePeriodSeconds = deadline < now ? Math.Min(grace, 1) : grace;
         }
 
         return stays;

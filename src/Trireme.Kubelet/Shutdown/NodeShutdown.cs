@@ -7,7 +7,7 @@ namespace Trireme.Kubelet.Shutdown;
 
 /// <summary>What a node does when its machine goes down: it says so, takes no new pods, and ends those it has, the least important first (KEP-2000, KEP-2712).</summary>
 /// <param name="options">How long which pods have.</param>
-/// <param name="activePods">The pods that run.</param>
+/// <param name="activePods">The pods that run, including those that already terminate.</param>
 /// <param name="end">Ends a pod within a time.</param>
 /// <param name="restart">Starts a pod anew that this node has of itself, from a manifest: nobody else replaces it.</param>
 /// <param name="hasEnded">Whether a pod, by uid, has ended.</param>
@@ -25,6 +25,8 @@ internal sealed class NodeShutdown(
     ILogger<NodeShutdown> logger)
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(200);
+
+    private static readonly TimeSpan s_unmountTime = TimeSpan.FromSeconds(20);
 
     private static readonly WaitingReason s_refusal = new("NodeShutdown", "Pod was rejected as the node is shutting down.");
 
@@ -59,11 +61,24 @@ internal sealed class NodeShutdown(
             foreach (var pod in pods)
             {
                 var own = pod.TerminationGracePeriod();
-                end(pod, own < grace ? own : grace, s_end);
-                _ended.Add(pod);
+                if (own > grace)
+                {
+                    events.Event(pod, "Warning", "GracePeriodShortened", FormattableString.Invariant(
+                        $"The node shuts down, and gives the pod {grace.TotalSeconds:0} s of its {own.TotalSeconds:0} s"));
+                }
+
+                // A second request would run the preStop hook of a deleted pod again.
+                if (pod.Metadata.DeletionTimestamp is null)
+                {
+                    end(pod, own < grace ? own : grace, s_end);
+                    _ended.Add(pod);
+                }
             }
 
-            while (!pods.All(p => hasEnded(p.Uid())) && time.GetElapsedTime(began) < grace)
+            // The period is a ceiling. A volume that cannot be unmounted must not use it up.
+            var needed = pods.Max(pod => pod.TerminationGracePeriod()) + s_unmountTime;
+            var timeout = needed < grace ? needed : grace;
+            while (!pods.All(p => hasEnded(p.Uid())) && time.GetElapsedTime(began) < timeout)
             {
                 await Task.Delay(s_pause, time, cancellationToken);
             }

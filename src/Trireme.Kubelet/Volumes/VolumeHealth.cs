@@ -8,7 +8,11 @@ using Trireme.Primitives;
 namespace Trireme.Kubelet.Volumes;
 
 /// <summary>A volume that must be mounted again. Call <c>Release</c> once the pod's containers have stopped.</summary>
-internal sealed record LostVolume(string Name, string Symptom, Func<CancellationToken, Task> Release);
+internal sealed record LostVolume(string Name, string Symptom, Func<CancellationToken, Task> Release)
+{
+    /// <summary>Whether the pod may have a successor elsewhere, so that it must stop at once.</summary>
+    public bool MayBeFenced { get; init; }
+}
 
 /// <summary>A pod's mount of a volume. Pods that share the volume have the same <c>Name</c> for it.</summary>
 internal sealed record WatchedVolume(Pod Pod, string Name, string Path, bool IsWritten)
@@ -91,14 +95,18 @@ internal sealed class VolumeHealth(IEventRecorder events, TimeProvider time)
             }
 
             mount.Reported = symptom;
-            if (mount.NeedsRemount && !IsPaused() && TryCountRemount(mount.Volume.Name))
+            var sharers = mounts.Where(m => m.Volume.Name == mount.Volume.Name && m.HasError);
+            if (mount.NeedsRemount && !IsPaused() && sharers.All(MayInterrupt) && TryCountRemount(mount.Volume.Name))
             {
-                MarkLost(mounts.Where(m => m.Volume.Name == mount.Volume.Name && m.HasError), mount.Watch.Symptom);
+                MarkLost(sharers, mount.Watch.Symptom);
             }
         }
 
         return Summarize(mounts.FindAll(mount => mount.Reported is not null));
     }
+
+    // The pod may no longer need the volume, and then a new mount would only cost it its work.
+    private static bool MayInterrupt(Mount mount) => WorkloadPolicy.Of(mount.Volume.Pod).Interruption is null;
 
     private NodeProblem? Summarize(List<Mount> unhealthy)
     {

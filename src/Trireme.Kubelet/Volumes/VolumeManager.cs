@@ -29,6 +29,8 @@ internal sealed record MountedVolumes(IReadOnlyDictionary<string, string> Places
 internal sealed class VolumeManager(
     KubeletPaths paths, VolumePayload payload, IPersistentVolumes claims, long memory, TimeProvider time, ILogger<VolumeManager> logger)
 {
+    private static readonly TimeSpan s_renewalPeriod = TimeSpan.FromMinutes(1);
+
     /// <summary>Brings the volumes of CSI drivers; without it there are none.</summary>
     public CsiVolumes? Drivers { get; init; }
 
@@ -94,6 +96,17 @@ internal sealed class VolumeManager(
         return first is null ? new MountedVolumes(places, problems) : throw first;
     }
 
+    /// <summary>Keeps the projected volumes of a terminating pod current, because a grace period can outlast a token.</summary>
+    public async Task RenewTokensUntilAsync(Pod pod, Task stopped)
+    {
+        var projected = pod.Spec?.Volumes?.FindAll(volume => volume.Projected is not null && AtomicWriter.IsWritten(FilesOf(pod, volume))) ?? [];
+        using var stop = new CancellationTokenSource();
+        var renewing = projected.Count == 0 ? Task.CompletedTask : RenewAsync(pod, projected, stop.Token);
+        await stopped.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await stop.CancelAsync();
+        await renewing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
     /// <summary>Unmounts and removes what was set up for a pod; hostPath and claimed content stays.</summary>
     /// <param name="podUid">Uid of the pod.</param>
     /// <param name="wholePod">Whether its termination messages and /etc/hosts go too.</param>
@@ -135,6 +148,25 @@ internal sealed class VolumeManager(
         }
 
         TryRemove(podUid, directory);
+    }
+
+    private async Task RenewAsync(Pod pod, List<Volume> projected, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            await Task.Delay(s_renewalPeriod, time, cancellationToken);
+            foreach (var volume in projected)
+            {
+                try
+                {
+                    await SetUpFilesAsync(pod, volume, cancellationToken);
+                }
+                catch (Exception e) when (e is VolumeException or ApiException or ApiUnavailableException or IOException or UnauthorizedAccessException)
+                {
+                    logger.LogInformation("Failed to renew volume {Volume} of terminating pod {Pod}: {Error}", volume.Name, pod.Describe(), e.Message);
+                }
+            }
+        }
     }
 
     private void TryRemove(string podUid, string directory)

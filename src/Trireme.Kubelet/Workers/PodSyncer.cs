@@ -106,11 +106,12 @@ internal sealed class PodSyncer(
             return new SyncOutcome(IsTerminal: true);
         }
 
-        if (volumes.LostOf(pod.Uid()) is [var first, ..])
+        if (volumes.LostOf(pod.Uid()) is [var first, ..] lost)
         {
-            // No grace period: nothing can be saved, and a clean exit would count as success.
+            // The pod may have work or other volumes to save. But the clean exit of one that runs to completion would count as success.
+            var mustStopNow = lost.Exists(volume => volume.MayBeFenced) || WorkloadPolicy.Of(pod).RunsToCompletion;
             events.Event(pod, "Warning", "VolumeFailed", $"Volume {first.Name} {first.Symptom}: stopping the pod's containers to mount it again");
-            await runtime.KillPodAsync(pod, current, TimeSpan.Zero, cancellationToken);
+            await runtime.KillPodAsync(pod, current, mustStopNow ? TimeSpan.Zero : pod.TerminationGracePeriod(), cancellationToken);
             try
             {
                 await volumes.ReleaseLostAsync(pod.Uid(), cancellationToken);
@@ -253,7 +254,9 @@ internal sealed class PodSyncer(
 
         var stopping = DrainAndKillAsync(pod, current, grace, mayDrain: failure is null, cancellationToken);
         await (pod.Spec is not null && current.HasRunningContainers
-            ? _terminating.FollowAsync(pod.Uid(), stopping, () => RefreshTerminatingAsync(pod, failure, cancellationToken))
+            ? Task.WhenAll(
+                _terminating.FollowAsync(pod.Uid(), stopping, () => RefreshTerminatingAsync(pod, failure, cancellationToken)),
+                volumes.RenewTokensUntilAsync(pod, stopping))
             : stopping);
         current = await PodRuntimeStatus.ReadAsync(cri, pod.Uid(), cancellationToken);
         if (current.HasRunningContainers)

@@ -147,10 +147,10 @@ internal static class KubeletCommand
         "--eviction-pressure-transition-period", TimeSpan.FromMinutes(5), "How long a pressure condition remains after the pressure ends");
 
     private static readonly Option<TimeSpan> s_shutdownGrace = ComponentFlags.Duration(
-        "--shutdown-grace-period", TimeSpan.FromSeconds(30), "Time for pods to terminate at node shutdown; 0 disables graceful shutdown");
+        "--shutdown-grace-period", ShutdownGrace.DefaultTotal, "Longest time for pods to terminate at node shutdown; 0 disables graceful shutdown");
 
     private static readonly Option<TimeSpan> s_shutdownCritical = ComponentFlags.Duration(
-        "--shutdown-grace-period-critical-pods", TimeSpan.FromSeconds(10), "Part of the shutdown grace period reserved for critical pods; a third by default");
+        "--shutdown-grace-period-critical-pods", ShutdownGrace.DefaultTotal / 3, "Part of the shutdown grace period reserved for critical pods; a third by default");
 
     private static readonly Option<string[]> s_shutdownByPriority = ComponentFlags.List(
         "--shutdown-grace-period-by-pod-priority", "Shutdown grace periods as PRIORITY=DURATION, instead of the other two flags; the highest priority stops last");

@@ -79,6 +79,22 @@ public sealed class DeleteTests
         (await api.GetAsync(Pods + "/p")).Demand(404);
     }
 
+    // https://github.com/kubernetes/kubernetes/issues/122568
+    [Fact]
+    public async Task A_shorter_grace_period_never_ends_in_the_past()
+    {
+        var time = new Microsoft.Extensions.Time.Testing.FakeTimeProvider(new DateTimeOffset(2030, 1, 1, 12, 0, 0, TimeSpan.Zero));
+        await using var api = await new RegistryHarness(time: time).WithNamespaceAsync();
+        await RunAsync(api);
+        (await api.DeleteAsync(Pods + "/p", """{"gracePeriodSeconds":3600}""")).Demand(200);
+        time.Advance(TimeSpan.FromMinutes(10));
+
+        var hurried = (await api.DeleteAsync(Pods + "/p", """{"gracePeriodSeconds":60}""")).Demand(200);
+
+        Assert.Equal("2030-01-01T12:10:00Z", hurried.Text("metadata.deletionTimestamp"));
+        Assert.Equal("1", hurried.Text("metadata.deletionGracePeriodSeconds"));
+    }
+
     [Fact]
     public async Task A_terminating_pod_stays_with_its_agent_however_often_it_is_deleted_or_evicted()
     {

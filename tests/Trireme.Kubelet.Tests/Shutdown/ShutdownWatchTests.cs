@@ -21,7 +21,7 @@ public sealed class ShutdownWatchTests : IEventRecorder, IAsyncLifetime
     private Task _running = Task.CompletedTask;
 
     public ShutdownWatchTests() => _shutdown = new NodeShutdown(
-        new KubeletOptions { NodeName = "node-1" },
+        new KubeletOptions { NodeName = "node-1", ShutdownGracePeriods = ShutdownGrace.Of(TimeSpan.FromSeconds(30), TimeSpan.FromSeconds(10)) },
         () => [Pod("critical", 2_000_000_000), Pod("quick", 0, grace: 5), Pod("slow", 1000, grace: 600), Pod("static", 0, isStatic: true)],
         (pod, grace, reason) => Say($"{pod.Name()} {grace.TotalSeconds} {reason.Reason}"),
         pod => Say($"{pod.Name()} starts anew"),

@@ -52,6 +52,9 @@ public sealed class VolumeHealthTests : IAsyncLifetime
         Assert.Empty(_rig.Driver.Mounts);
         await kubelet.SyncAsync(writer);
 
+        Assert.All(kubelet.Cri.Calls.Where(call => call.StartsWith("StopContainer", StringComparison.Ordinal)), call =>
+            Assert.EndsWith(" 30", call, StringComparison.Ordinal)
+        );
         Assert.Equal(1, kubelet.Statuses.Get(writer.Uid())!.ContainerStatuses![0].RestartCount);
         Assert.Null(await CheckTwiceAsync());
 
@@ -64,6 +67,19 @@ public sealed class VolumeHealthTests : IAsyncLifetime
         Assert.Single(_rig.Volumes.LostOf(writer.Uid()));
         await _rig.TearDownAsync(writer);
         Assert.Null(await CheckTwiceAsync());
+    }
+
+    [Fact]
+    public async Task The_volume_of_a_pod_that_may_not_be_interrupted_is_only_reported()
+    {
+        var job = _rig.Pod("a", change: spec => spec.RestartPolicy = "Never");
+        await _rig.MountAsync(job);
+        Assert.Null(await CheckTwiceAsync());
+
+        await MakeReadOnlyAsync();
+
+        Assert.Equal("ReadOnly", await CheckTwiceAsync());
+        Assert.Empty(_rig.Volumes.LostOf(job.Uid()));
     }
 
     [Fact]

@@ -21,7 +21,10 @@ internal sealed class LostVolumes(Publications publications, TimeProvider time)
     public IEnumerable<LostVolume> Of(string podUid) =>
         publications
             .All.Where(p => p.PodUid == podUid && IsLost(p))
-            .Select(p => new LostVolume(p.Name, "failed or was fenced", _ => BeginRecoveryAsync(p)));
+            .Select(p => new LostVolume(p.Name, "failed or was fenced", _ => BeginRecoveryAsync(p))
+            {
+                MayBeFenced = true,
+            });
 
     public bool HasAny(string podUid)
     {
