@@ -219,9 +219,11 @@ public static partial class ActionTable
                     "In two probes it is stale, failing or newly read-only, or its Ceph client is dead or blocklisted",
                 Check = "The new mount is probed; backoff up to 10 minutes",
                 WayBack = "Synced data is kept",
-                Deadline = "Its pods are killed at once, and start when the mount works",
+                Deadline =
+                    "Its pods get their grace period, except on a replicated volume. They start when the mount works",
                 StopsInPause = true,
                 Switch = FailoverSwitch.VolumeRemounts,
+                OptOut = "`safe-to-evict: \"false\"`, except on a replicated volume",
                 Events = ["VolumeFailed"],
             },
             new("Pull an image from another node", "concepts/image-mirror.md")
@@ -244,6 +246,26 @@ public static partial class ActionTable
                 StopsInPause = false,
                 OptOut = "Lower `evictionMemory` and `evictionDisk`",
                 Events = ["Evicted"],
+            },
+            new("Evict a pod for a device taint", "guides/resource-claims.md")
+            {
+                Evidence = "A device of its ResourceClaim has a `NoExecute` taint",
+                Check = "None",
+                WayBack = "Its controller recreates it",
+                Deadline = NoWait,
+                StopsInPause = false,
+                OptOut = "A toleration in the ResourceClaim",
+                Events = ["DeviceTaintManagerEviction"],
+            },
+            new("Stop pods when the machine shuts down", "guides/nodes.md#drain-and-reboot")
+            {
+                Evidence = "logind announces a shutdown or reboot",
+                Check = "The pods have ended and their volumes are unmounted",
+                WayBack = "Their controllers recreate them",
+                Deadline = "Each pod's grace period, up to 5 minutes; then half of that for critical pods",
+                StopsInPause = false,
+                OptOut = "`--shutdown-grace-period=0` in `kubeletArgs`",
+                Events = ["NodeShutdown", "GracePeriodShortened"],
             },
             new("Preempt a pod", "guides/scale.md")
             {

@@ -118,7 +118,10 @@ internal sealed class EventObserver(Observations observations, WorkloadLookup wo
         var message = subject == about ? text : $"{kind} {name}: {text}";
         var users = workloads.UsersOf(FailingService(e) ?? subject);
         var isRelevant =
-            subject.IsWorkload || users is not null || kind is "Node" or "Ingress" or "HTTPRoute" or "GRPCRoute";
+            subject.IsWorkload
+            || users is not null
+            || kind is "Node" or "Ingress" or "HTTPRoute" or "GRPCRoute"
+            || (kind, type) is ("Pod", TimelineEntry.Action);
         if (isRelevant)
         {
             // Events are stamped in whole seconds, which would put them before their causes. None is from the future.

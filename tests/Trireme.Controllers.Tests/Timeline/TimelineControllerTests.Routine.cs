@@ -23,6 +23,18 @@ public sealed partial class TimelineControllerTests
         Assert.Equal(reasons.Append("RequestsRetried").Order(), Entries.Select(e => e.Reason).Order());
     }
 
+    [Fact]
+    public async Task An_action_on_a_pod_without_a_workload_is_recorded_and_its_warnings_are_not()
+    {
+        await StartAsync();
+
+        Warn("BackOff", pod: "job-1");
+        Warn("VolumeFailed", pod: "job-1");
+
+        await UntilAsync(e => e is { Type: TimelineEntry.Action, Subject: { Kind: "Pod", Name: "job-1" } });
+        Assert.Single(Entries);
+    }
+
     [Theory]
     [InlineData("namespace")]
     [InlineData("foreground")]
