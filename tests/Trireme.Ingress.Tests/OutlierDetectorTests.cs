@@ -146,6 +146,37 @@ public sealed class OutlierDetectorTests
         Assert.Equal(service.Targets[0], Assert.Single(service.Upstream.Outliers.Ejected).Target);
     }
 
+    [Theory]
+    [InlineData(2, 1, true)]
+    [InlineData(2, 3, false)]
+    [InlineData(60, 1, false)]
+    public void Streams_that_break_early_eject_a_replica(int seconds, int brokenReplicas, bool isEjected)
+    {
+        var service = new SimulatedService(0);
+
+        service.Run(90, 20, (replica, _) =>
+            new(replica < brokenReplicas ? Outcome.Error : Outcome.Served, seconds, IsStreamed: true)
+        );
+
+        Assert.Equal(isEjected ? [service.Targets[0]] : [], service.Ejections.Select(e => e.Member.Target).Distinct());
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Sessions_outlast_a_pause_of_their_replica_but_not_a_hang(bool answers)
+    {
+        var service = new SimulatedService(0);
+        var (upstream, paused) = (service.Upstream, service.Targets[0]);
+        service.Run(4, 20, (replica, _) => replica == 0 ? new(answers ? Outcome.Served : Outcome.Abandoned, 5) : Good);
+        Assert.Single(upstream.Outliers.Ejected);
+        Assert.Same(paused, upstream.Find(paused.Id));
+
+        service.AdvanceTo(20);
+
+        Assert.Equal(answers, upstream.Find(paused.Id) is not null);
+    }
+
     [Fact]
     public void A_session_that_a_trial_began_keeps_its_replica()
     {

@@ -22,18 +22,19 @@ internal sealed class ScriptedProxy : IAsyncDisposable
     private readonly OpenDoors _doors;
     private readonly RouteMeter _meter;
 
-    private ScriptedProxy(string script)
+    private ScriptedProxy(string script, IPEndPoint? busyBackend)
     {
         var (time, metrics) = (TimeProvider.System, new MetricsRegistry());
         Backend = new ScriptedBackend(script);
-        var address = Backend.Start();
+        var address = busyBackend ?? Backend.Start();
 
         // Idle connections do not expire here, however slow the machine is.
-        Target = new Target(address, address, new VerdictFile("/nonexistent", time), new FakeTimeProvider());
+        var targetTime = busyBackend is null ? new FakeTimeProvider() : time;
+        Target = new Target(address, address, new VerdictFile("/nonexistent", time), targetTime);
         _handler = Upstreams.NewHandler(
             (_, token) =>
             {
-                HasUsedYarp = true;
+                Connects++;
                 return Target.ConnectAsync(token);
             }
         );
@@ -42,7 +43,7 @@ internal sealed class ScriptedProxy : IAsyncDisposable
         _doors = new OpenDoors(
             IPAddress.Loopback,
             new LocalPorts(null, NullLogger.Instance),
-            new RequestHandler(_handler, _meter, _log, time),
+            new RequestHandler(_handler, _meter, _log, busyBackend is null ? time : new StoppedTime()),
             TimeSpan.Zero,
             NullLoggerFactory.Instance,
             time
@@ -55,16 +56,19 @@ internal sealed class ScriptedProxy : IAsyncDisposable
 
     public Visitor Visitor { get; private set; } = null!;
 
-    public bool HasUsedYarp { get; private set; }
+    public int Connects { get; private set; }
+
+    public bool HasUsedYarp => Connects > 0;
 
     public static async Task<ScriptedProxy> StartAsync(
         string script,
         bool forcesYarp,
         TimeSpan? idleTimeout = null,
-        RetryPolicy? retry = null
+        RetryPolicy? retry = null,
+        IPEndPoint? busyBackend = null
     )
     {
-        var proxy = new ScriptedProxy(script);
+        var proxy = new ScriptedProxy(script, busyBackend);
         var upstream = new Upstream("n/a", TimeProvider.System, new Random(0), new IngressSwitches());
         upstream.Set([proxy.Target], []);
         var backend = new Backend(upstream, IsHttp2: false) { Handler = forcesYarp ? proxy._handler : null };
@@ -132,4 +136,10 @@ internal sealed class ScriptedProxy : IAsyncDisposable
                 .Select(header => $"{header.Key}: {string.Join('|', header.Value)}")
                 .Order(StringComparer.Ordinal)
         );
+
+    // No request reaches its connect timeout, however slow the machine is.
+    private sealed class StoppedTime : TimeProvider
+    {
+        public override long GetTimestamp() => 0;
+    }
 }

@@ -63,8 +63,14 @@ internal sealed class SimulatedService
             var target = Upstream.PickFor(request)!;
             var replica = Array.IndexOf(Targets, target);
             var reply = answer(replica, path);
+            request.IsStreaming = reply.IsStreamed;
             target.Begin();
             Upstream.Outliers.Begin(request, target);
+            if (reply.IsStreamed)
+            {
+                Upstream.Outliers.ObserveAnswer(request);
+            }
+
             _agenda.Enqueue(() => End(request, target, reply), Now + reply.Seconds);
             results.Add((Now - start, replica, reply == Good));
         }
@@ -75,7 +81,7 @@ internal sealed class SimulatedService
     private void End(Post request, Target target, Reply reply)
     {
         target.End();
-        if (reply.Outcome == Outcome.Served)
+        if (reply is { Outcome: Outcome.Served, IsStreamed: false })
         {
             Upstream.Outliers.ObserveAnswer(request);
         }
@@ -104,7 +110,7 @@ internal sealed class SimulatedService
         }
     }
 
-    public sealed record Reply(Outcome Outcome, double Seconds);
+    public sealed record Reply(Outcome Outcome, double Seconds, bool IsStreamed = false);
 
     public sealed class Post(string path) : IProxiedRequest
     {
@@ -118,6 +124,6 @@ internal sealed class SimulatedService
 
         public bool IsUploading => false;
 
-        public bool IsStreaming => false;
+        public bool IsStreaming { get; set; }
     }
 }

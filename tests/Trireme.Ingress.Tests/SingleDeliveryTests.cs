@@ -148,6 +148,7 @@ public sealed class SingleDeliveryTests(ServingRig rig) : IClassFixture<ServingR
         var site = await Site.CreateAsync(rig);
         await site.ApplyAsync("i", "/");
         var old = site.Backend;
+        Assert.Equal("a /page", await site.AskAsync("/page"));
         var held = new ConcurrentQueue<HttpContext>();
         old.Fault = async http =>
         {
@@ -184,6 +185,31 @@ public sealed class SingleDeliveryTests(ServingRig rig) : IClassFixture<ServingR
         await site.ReportsAsync(
             $"The ingress retried 1 request to 10.201.0.1:{old.Port} of Service {site.Namespace}/a: {cause}"
         );
+    }
+
+    [Theory]
+    [InlineData("/export", 1)]
+    [InlineData("/", 2)]
+    public async Task A_GET_that_crashes_its_process_leaves_a_replica_alive(string path, int crashes)
+    {
+        var site = await ReplicatedSite.CreateAsync(rig);
+        Array.ForEach(site.Pods, pod => pod.Fault = async http =>
+            {
+                if (http.Request.Headers.ContainsKey("Crash"))
+                {
+                    pod.StopListening();
+                    await Eventually.HoldsAsync(() => RefusesAsync(pod.Port), "the port is closed");
+                    await HangUpAsync(http);
+                }
+
+                await http.Response.WriteAsync("alive");
+            });
+        var before = site.Arrivals(path);
+
+        Assert.Equal("502", await site.SendAsync("GET", path, "Crash: now"));
+
+        Assert.Equal(crashes, site.Arrivals(path) - before);
+        Assert.Equal("alive", await site.SendAsync("GET"));
     }
 
     private static async ValueTask<bool> RefusesAsync(int port)

@@ -20,14 +20,26 @@ internal sealed class Ejection(ulong kinds, int relapses, TimeSpan began)
     // Without requests there are no trials, as on a server that has lost the virtual IP, and its alert would never end.
     private static readonly TimeSpan s_idleLimit = TimeSpan.FromMinutes(2);
 
+    // A garbage collection or a warm-up, after which the sessions in its memory are still there.
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(10);
+
+    private readonly TimeSpan _began = began;
     private TimeSpan _failedAt = began;
     private TimeSpan _requestedAt = began;
     private double _requestsSinceFailure;
     private int _passed;
+    private bool _hasAnswered;
 
     public TimeSpan FailedAt => _failedAt;
 
-    public bool HasPassedLastTrial => _passed > 0;
+    /// <summary>Whether it was ejected for late answers, and not for errors.</summary>
+    public bool IsForTimeouts { get; init; }
+
+    /// <summary>A trial may have begun a session. And a replica that is only slow is better than a lost login.</summary>
+    public bool KeepsSessions(TimeSpan now) =>
+        _passed > 0 || (IsForTimeouts && (_hasAnswered || now - _began < s_longestPause));
+
+    public void RecordAnswer() => _hasAnswered = true;
 
     public bool IsOver(TimeSpan now) => _passed >= TrialsToPass || now - _requestedAt >= s_idleLimit;
 

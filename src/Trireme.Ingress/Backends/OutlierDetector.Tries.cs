@@ -8,6 +8,9 @@ internal sealed partial class OutlierDetector
     private const double MaxRetryBudget = 20;
     private const double RetriesPerRequest = 0.2;
 
+    // Healthy workers are recycled too, which breaks all their old streams at once.
+    private static readonly TimeSpan s_youngStream = TimeSpan.FromSeconds(30);
+
     private readonly Dictionary<IProxiedRequest, OpenTry> _open = [];
     private readonly Dictionary<IProxiedRequest, OpenTry> _overdue = [];
     private readonly AnswerTimes _times = new();
@@ -59,6 +62,11 @@ internal sealed partial class OutlierDetector
             {
                 outcome = outcome == Outcome.Abandoned && !request.IsStreaming ? Outcome.Timeout : outcome;
                 _releases.Count(open.Member, outcome);
+                if (open.CountedAsServed && outcome == Outcome.Error && now - open.Since < s_youngStream)
+                {
+                    Settle(request, open, outcome, now);
+                }
+
                 RecordForSessions(request, open.Member, outcome, now);
             }
         }
@@ -87,6 +95,7 @@ internal sealed partial class OutlierDetector
         if (outcome == Outcome.Served)
         {
             member.SessionFailuresInARow = 0;
+            member.Ejection?.RecordAnswer();
             _sessions?.AddServed(request.Kind, now);
         }
         else if (request.IsPinned && (outcome == Outcome.Error || isUnanswered))
@@ -107,7 +116,7 @@ internal sealed partial class OutlierDetector
             else if (now - open.Since >= limit)
             {
                 _open.Remove(request);
-                _overdue[request] = open;
+                _overdue[request] = open with { CountedAsServed = request.IsStreaming };
                 Settle(request, open, request.IsStreaming ? Outcome.Served : Outcome.Timeout, now);
             }
         }
@@ -166,5 +175,10 @@ internal sealed partial class OutlierDetector
         }
     }
 
-    private readonly record struct OpenTry(Member Member, Ejection? Ejection, TimeSpan Since);
+    private readonly record struct OpenTry(
+        Member Member,
+        Ejection? Ejection,
+        TimeSpan Since,
+        bool CountedAsServed = false
+    );
 }

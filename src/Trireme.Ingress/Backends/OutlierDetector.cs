@@ -109,6 +109,12 @@ internal sealed partial class OutlierDetector(TimeProvider time, IngressSwitches
         }
     }
 
+    /// <summary>Whether the sessions of a replica stay with it, although it may be ejected.</summary>
+    public bool KeepsSessions(Member member) => member.Ejection?.KeepsSessions(Now) != false;
+
+    /// <summary>Whether any replica has served this kind of request.</summary>
+    public bool HasServed(int kind) => RequestKind.IsIn(kind, _evidence.ServedKinds);
+
     /// <summary>Whether a session's request should go to a sibling of its replica.</summary>
     public bool FailsSession(Target target, IProxiedRequest request)
     {
@@ -162,7 +168,10 @@ internal sealed partial class OutlierDetector(TimeProvider time, IngressSwitches
             // A replica that fails only some paths would pass a test with the others.
             var failsEverything = member.HasStreak && own.Served < 1 && !isOnProbation;
             member.Relapses = isOnProbation ? member.Relapses + 1 : 0;
-            member.Ejection = new(failsEverything ? _evidence.ServedKinds : failedKinds, member.Relapses, now);
+            member.Ejection = new(failsEverything ? _evidence.ServedKinds : failedKinds, member.Relapses, now)
+            {
+                IsForTimeouts = member.LastFailure == Outcome.Timeout,
+            };
             Regroup();
             _ejectedOrOnProbation.Add(member);
             return new EjectionNotice(member, member.History.Eject(now));

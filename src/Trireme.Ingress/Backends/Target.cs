@@ -23,6 +23,8 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
     private static readonly TimeSpan s_connectTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_haste = TimeSpan.FromMilliseconds(500);
 
+    private static readonly TimeSpan s_longestProbePause = TimeSpan.FromMinutes(1);
+
     private readonly Lock _lock = new();
     private readonly HashSet<Socket> _sockets = [];
     private volatile bool _isDown;
@@ -32,6 +34,7 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
     private long _heard = time.GetTimestamp();
     private long _timedOut;
     private int _waiting;
+    private volatile int _probesSinceAnswer;
 
     public IPEndPoint Address => address;
 
@@ -65,16 +68,37 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
 
     public bool IsHealthy => !_isDown && verdicts.Current.Of(address.Address) != Verdict.Unreachable;
 
+    /// <summary>Whether its machine or network has failed. The machine of a crashed process still refuses connections.</summary>
+    public bool IsUnreachable => _isSilent || verdicts.Current.Of(address.Address) == Verdict.Unreachable;
+
     /// <summary>Who answers needs no probe. The others get one the sooner the more depends on them.</summary>
     public bool IsProbeDue => !_isProbing && (!IsLeaving || _isDown || Waiting > 0)
-        && time.GetElapsedTime(Volatile.Read(ref _heard)) >= (Waiting > 0 ? s_haste / 2 : _isDown || _sockets.Count > 0 ? s_haste * 2 : s_haste * 20);
+        && time.GetElapsedTime(Volatile.Read(ref _heard)) >= ProbePause;
 
-    public void Begin() => Interlocked.Increment(ref _waiting);
+    // A probe stays in the accept queue of a busy pod, and a full queue refuses clients. So probes thin out until it answers again.
+    private TimeSpan ProbePause
+    {
+        get
+        {
+            var usual = Waiting > 0 ? s_haste / 2 : _isDown || _sockets.Count > 0 ? s_haste * 2 : s_haste * 20;
+            var pause = IsHealthy ? usual * (1 << (2 * Math.Min(_probesSinceAnswer, 4))) : usual;
+            return pause < s_longestProbePause ? pause : s_longestProbePause;
+        }
+    }
+
+    public void Begin()
+    {
+        if (Interlocked.Increment(ref _waiting) == 1)
+        {
+            _probesSinceAnswer = 0;
+        }
+    }
 
     public void End() => Interlocked.Decrement(ref _waiting);
 
     public void Answered()
     {
+        _probesSinceAnswer = 0;
         if (!_isDown)
         {
             Volatile.Write(ref _heard, time.GetTimestamp());
@@ -106,7 +130,8 @@ internal sealed class Target(IPEndPoint address, IPEndPoint dialed, VerdictFile 
         _isProbing = true;
         try
         {
-            (await OpenAsync(s_haste, cancellationToken))?.Dispose();
+            using var socket = await OpenAsync(s_haste, cancellationToken);
+            _probesSinceAnswer = socket is null ? 0 : _probesSinceAnswer + 1;
         }
         finally
         {

@@ -39,10 +39,9 @@ internal sealed class Upstream(string service, TimeProvider time, Random random,
             }
         }
 
-        // A trial may have begun this session.
         foreach (var member in session is null ? [] : Outliers.Ejected)
         {
-            if (member.Target.Id == session && member.Target.IsHealthy && member.Ejection?.HasPassedLastTrial != false)
+            if (member.Target.Id == session && member.Target.IsHealthy && Outliers.KeepsSessions(member))
             {
                 return member.Target;
             }

@@ -57,8 +57,10 @@ internal sealed class Upstreams : IDisposable
         AllowAutoRedirect = false,
         ActivityHeadersPropagator = null,
         EnableMultipleHttp2Connections = true,
-        PooledConnectionIdleTimeout = ConnectionPool.IdleTimeout,
         MaxResponseHeadersLength = HeaderKiB,
+
+        // Gunicorn closes an idle connection after 2 s, and a body on its way cannot be sent again. The pool checks once a second.
+        PooledConnectionIdleTimeout = TimeSpan.FromMilliseconds(800),
 
         // Bytes pass as they are.
         RequestHeaderEncodingSelector = static (_, _) => Encoding.Latin1,

@@ -17,6 +17,7 @@ internal sealed class ResendGuard(Stream stream, Socket socket) : UnseekableStre
     private readonly Lock _writing = new();
     private volatile bool _awaitsAnswer;
     private volatile bool _hasAnswered;
+    private volatile Upload? _upload;
 
     public override bool CanRead => true;
 
@@ -41,6 +42,7 @@ internal sealed class ResendGuard(Stream stream, Socket socket) : UnseekableStre
         if (count > 0)
         {
             (_awaitsAnswer, _hasAnswered) = (false, true);
+            _upload?.IsAnswered = true;
         }
         else if (!buffer.IsEmpty && _awaitsAnswer && WasReceived())
         {
@@ -60,7 +62,7 @@ internal sealed class ResendGuard(Stream stream, Socket socket) : UnseekableStre
             ValueTask writing;
             lock (_writing)
             {
-                _awaitsAnswer = s_isGuarded.Value;
+                (_awaitsAnswer, _upload) = (s_isGuarded.Value, Upload.Current);
                 writing = stream.WriteAsync(buffer, cancellationToken);
             }
 
@@ -69,6 +71,10 @@ internal sealed class ResendGuard(Stream stream, Socket socket) : UnseekableStre
         catch (IOException e) when (IsStale(e))
         {
             throw new StaleConnectionException(e);
+        }
+        catch (IOException e) when (IsRefusedUpload(e))
+        {
+            // The client goes on to read the refusal.
         }
     }
 
@@ -92,6 +98,17 @@ internal sealed class ResendGuard(Stream stream, Socket socket) : UnseekableStre
         }
 
         base.Dispose(disposing);
+    }
+
+    private bool IsRefusedUpload(IOException error)
+    {
+        if (_upload is not { } upload || !ConnectionEnd.IsReset(error))
+        {
+            return false;
+        }
+
+        upload.IsAnswered = socket.Available > 0 || upload.IsAnswered;
+        return upload.MayDiscard();
     }
 
     private bool IsStale(IOException error) => _awaitsAnswer && _hasAnswered && ConnectionEnd.IsReset(error);

@@ -98,7 +98,9 @@ internal sealed class IngressRules(
                 Session = NginxFilters.Session(nginx, path),
                 MaxBodyBytes = AnnotationValues.Size(nginx["proxy-body-size"]) is > 0 and var bytes ? bytes : null,
                 IdleTimeout = NginxFilters.IdleTimeout(nginx),
-                ConnectTimeout = TimeSpan.FromSeconds(nginx.Number("proxy-connect-timeout") ?? 0),
+                ConnectTimeout = TimeSpan.FromSeconds(
+                    nginx.Number("proxy-connect-timeout") ?? Rule.DefaultConnectTimeout.TotalSeconds
+                ),
                 Retry = nginx["proxy-next-upstream"] == "off" ? new RetryPolicy(0, [], TimeSpan.Zero) : null,
                 IsPatient = IsGrpc(nginx),
             };

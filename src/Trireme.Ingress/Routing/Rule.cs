@@ -92,7 +92,10 @@ internal sealed class Rule(RouteMeter meter, Backend[] backends, Dice dice)
     public TimeSpan? IdleTimeout { get; init; }
 
     /// <summary>How long endpoints that do not answer a connection are tried, at least.</summary>
-    public TimeSpan ConnectTimeout { get; init; }
+    public TimeSpan ConnectTimeout { get; init; } = DefaultConnectTimeout;
+
+    /// <summary>As in ingress-nginx. A busy pod with a full accept queue does not answer either.</summary>
+    public static TimeSpan DefaultConnectTimeout { get; } = TimeSpan.FromSeconds(5);
 
     /// <summary>A rule that keeps its requests from every backend.</summary>
     public static Rule Closed(RouteMeter meter, TunnelMode tunnel = TunnelMode.None) => new(meter, [], new Dice(0)) { Tunnel = tunnel, IsClosed = true, WithoutBackend = 503 };

@@ -62,7 +62,11 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
             KeptBody.Attach(body, request);
         }
 
-        if (!HasBody)
+        if (HasBody)
+        {
+            Upload.Begin(time);
+        }
+        else
         {
             ResendGuard.Enable();
         }
@@ -275,8 +279,11 @@ internal sealed class Tries(HttpMessageHandler handler, Exchange exchange, TimeP
         // If the pod still accepts connections, only this request has failed, and it may have done its work.
         await Task.Delay(s_exitPause, time, cancellationToken);
         await target.ProbeAsync(cancellationToken);
-        return IsGone(target);
+
+        // This request may be what crashed it, and would go on to crash every replica.
+        var mayRepeatAfterCrash = _repeats == 0 && Outliers.HasServed(exchange.Kind);
+        return IsGone(target) || (!target.IsHealthy && mayRepeatAfterCrash);
     }
 
-    private bool IsGone(Target target) => !target.IsHealthy || !Upstream.IsReady(target);
+    private bool IsGone(Target target) => target.IsUnreachable || !Upstream.IsReady(target);
 }
