@@ -99,8 +99,8 @@ deploy() {
 }
 
 undeploy() {
-  k delete namespace "$application" --wait=false && app delete pods --all --now --wait=false --ignore-not-found &&
-    eventually lacks "^$application " k get namespaces
+  k delete namespace "$1" --wait=false && k -n "$1" delete pods --all --now --wait=false --ignore-not-found &&
+    eventually lacks "^$1 " k get namespaces
 }
 
 start_clients() {
