@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.RegularExpressions;
 using Trireme.Commands;
 using Trireme.Packaging;
 using Trireme.TestKit;
@@ -6,9 +7,10 @@ using Trireme.TestKit;
 namespace Trireme.Tests.Packaging;
 
 /// <summary>The generated pages of the manual match the binary.</summary>
-public sealed class ReferencePagesTests
+public sealed partial class ReferencePagesTests
 {
     [Theory]
+    [InlineData("annotations.md")]
     [InlineData("automatic-actions.md")]
     [InlineData("cli-reference.md")]
     [InlineData("configuration-reference.md")]
@@ -26,6 +28,23 @@ public sealed class ReferencePagesTests
             stop
         );
         Assert.True(generated == committed, $"{page} is outdated. Run: ./trireme packaging reference docs/reference");
+    }
+
+    [Fact]
+    public void The_table_of_names_has_exactly_those_of_the_source()
+    {
+        var source = Path.Combine(Commands.DocumentedCommandTests.FindRoot(), "src");
+        var used = Directory
+            .EnumerateFiles(source, "*.cs", SearchOption.AllDirectories)
+            .Where(file => Path.GetFileName(file) != "NameTable.cs")
+            .SelectMany(file => OwnName().Matches(File.ReadAllText(file)).Select(match => match.Value));
+        var listed = NameTable
+            .Settings.Concat(NameTable.Selectors)
+            .Concat(NameTable.Reports)
+            .Select(name => name.Name)
+            .Concat(NameTable.Internal.Select(name => "trireme.dev/" + name));
+
+        Assert.Equal(used.Distinct().Order(StringComparer.Ordinal), listed.Order(StringComparer.Ordinal));
     }
 
     [Fact]
@@ -47,4 +66,7 @@ public sealed class ReferencePagesTests
         Assert.Contains(@"| `--threshold THRESHOLD` | a\|b\<1\* (default: 5) |", page, StringComparison.Ordinal);
         Assert.DoesNotContain("build-host", page, StringComparison.Ordinal);
     }
+
+    [GeneratedRegex(@"(check\.)?trireme\.dev/[\w-]+(\.[\w-]+)*")]
+    private static partial Regex OwnName();
 }
