@@ -24,7 +24,11 @@ internal sealed class CommandHelp(IReadOnlyList<CommandGroup> groups, string[] c
             return 0;
         }
 
+        // The library prints nothing for a hidden command, but whoever typed its name wants its help.
+        var isHidden = command.Hidden;
+        command.Hidden = false;
         var exitCode = new HelpAction().Invoke(parseResult);
+        command.Hidden = isHidden;
         if (CommandExamples.Of(command) is [_, ..] examples)
         {
             output.WriteLine("Examples:");

@@ -53,6 +53,17 @@ public sealed class CommandHelpTests
         Assert.Same(list.Action, ls.Action);
     }
 
+    [Theory]
+    [InlineData("lab ls")]
+    [InlineData("etcd snapshot")]
+    [InlineData("etcd snapshot restore")]
+    [InlineData("etcd recover")]
+    public void A_former_spelling_has_its_help(string command)
+    {
+        Assert.Matches($"(?s)Usage:\n[^\n]* {command} .*Options:", HelpOf(command));
+        Assert.True(s_root.Parse(command).CommandResult.Command.Hidden);
+    }
+
     [Fact]
     public void The_full_overview_lists_every_command_with_setup_first()
     {
