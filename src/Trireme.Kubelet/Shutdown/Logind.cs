@@ -72,8 +72,10 @@ internal sealed class Logind : IDisposable
     {
         const int hangUp = 1;
         Directory.CreateDirectory(directory);
+
+        // The last name wins, and Debian's unattended-upgrades sets 30 s in a file of its own name.
         await File.WriteAllTextAsync(
-            System.IO.Path.Combine(directory, "99-kubelet.conf"), string.Create(CultureInfo.InvariantCulture, $"[Login]\nInhibitDelayMaxSec={Math.Ceiling(delay.TotalSeconds)}\n"));
+            System.IO.Path.Combine(directory, "zz-kubelet.conf"), string.Create(CultureInfo.InvariantCulture, $"[Login]\nInhibitDelayMaxSec={Math.Ceiling(delay.TotalSeconds)}\n"));
         await _bus.CallMethodAsync(Signal());
 
         MessageBuffer Signal()

@@ -28,6 +28,9 @@ internal sealed class NodeShutdown(
 
     private static readonly TimeSpan s_unmountTime = TimeSpan.FromSeconds(20);
 
+    // systemd takes a while to reach the pods after logind has stopped waiting, so shorter periods would only kill them sooner.
+    private static readonly TimeSpan s_shortestTotal = TimeSpan.FromSeconds(30);
+
     private static readonly WaitingReason s_refusal = new("NodeShutdown", "Pod was rejected as the node is shutting down.");
 
     private static readonly WaitingReason s_end = new("Terminated", "Pod was terminated in response to imminent node shutdown.") { IsDisruption = true };
@@ -40,6 +43,9 @@ internal sealed class NodeShutdown(
 
     /// <summary>How long all pods have together.</summary>
     public TimeSpan Total => options.ShutdownGracePeriods.Aggregate(TimeSpan.Zero, (sum, p) => sum + p.Grace);
+
+    /// <summary>How long logind will wait. If that is less than <see cref="Total"/>, the periods shrink, so that critical pods get their turn.</summary>
+    public TimeSpan Granted { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>Why the node is not ready; null when the machine stays.</summary>
     public string? Problem => _isShuttingDown ? "node is shutting down" : null;
@@ -54,7 +60,9 @@ internal sealed class NodeShutdown(
         _isShuttingDown = true;
         Changed();
         events.OfNode(options.NodeName, "Normal", "NodeShutdown", "Shutdown manager detected shutdown event");
-        foreach (var (grace, pods) in Group(activePods(), options.ShutdownGracePeriods))
+        var available = Granted > s_shortestTotal ? Granted : s_shortestTotal;
+        var periods = options.ShutdownGracePeriods.Select(period => available < Total ? period with { Grace = available * (period.Grace / Total) } : period);
+        foreach (var (grace, pods) in Group(activePods(), periods))
         {
             logger.LogInformation("Node is shutting down: terminating {Count} pods within {Grace}", pods.Count, grace);
             var began = time.GetTimestamp();

@@ -140,6 +140,7 @@ internal sealed class ShutdownWatch(string bus, string configuration, NodeShutdo
     private async Task AskForTimeAsync(Logind logind, CancellationToken cancellationToken)
     {
         var granted = await logind.LongestDelayAsync().WaitAsync(Logind.CallTimeout, cancellationToken);
+        shutdown.Granted = granted;
         if (granted >= shutdown.Total)
         {
             return;
@@ -159,6 +160,7 @@ internal sealed class ShutdownWatch(string bus, string configuration, NodeShutdo
             logger.LogInformation("Failed to increase logind's inhibit delay: {Error}", e.Message);
         }
 
+        shutdown.Granted = granted;
         if (granted < shutdown.Total)
         {
             logger.LogWarning("The shutdown grace period for pods is {Granted} instead of {Wanted}: set InhibitDelayMaxSec in logind.conf", granted, shutdown.Total);

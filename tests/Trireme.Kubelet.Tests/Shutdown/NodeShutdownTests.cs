@@ -34,6 +34,17 @@ public sealed class NodeShutdownTests : IEventRecorder
         Assert.Equal(80, seconds);
     }
 
+    [Theory]
+    [InlineData(90, 60)]
+    [InlineData(5, 20)]
+    public async Task The_periods_shrink_if_logind_waits_less(int logindSeconds, int granted)
+    {
+        await ShutDownAsync(120, isTerminating: false, logindSeconds);
+
+        Assert.Equal(granted, Assert.Single(_granted), precision: 3);
+        Assert.Equal(["GracePeriodShortened"], _warnings);
+    }
+
     void IEventRecorder.Event(
         IKubernetesObject regarding,
         string type,
@@ -48,7 +59,7 @@ public sealed class NodeShutdownTests : IEventRecorder
         }
     }
 
-    private async Task<double> ShutDownAsync(int grace, bool isTerminating)
+    private async Task<double> ShutDownAsync(int grace, bool isTerminating, int logindSeconds = 450)
     {
         var pod = Pods.Make("main");
         pod.Spec!.TerminationGracePeriodSeconds = grace;
@@ -67,7 +78,10 @@ public sealed class NodeShutdownTests : IEventRecorder
             this,
             _time,
             NullLogger<NodeShutdown>.Instance
-        );
+        )
+        {
+            Granted = TimeSpan.FromSeconds(logindSeconds),
+        };
         await shutdown.BeginAsync(TestContext.Current.CancellationToken);
         return _time.Skipped.TotalSeconds;
     }

@@ -64,6 +64,16 @@ public sealed class ShutdownWatchTests : IEventRecorder, IAsyncLifetime
         Assert.Equal("NodeShutdown", _shutdown.Refusal?.Reason);
     }
 
+    // https://github.com/kubernetes/kubernetes/issues/102818
+    [Fact]
+    public void The_delay_overrides_that_of_unattended_upgrades()
+    {
+        var name = Path.GetFileName(Assert.Single(Directory.GetFiles(_directory["logind"])));
+
+        Assert.True(string.CompareOrdinal(name, "unattended-upgrades-logind-maxdelay.conf") > 0, name);
+        Assert.Equal(Logind.Longest, _shutdown.Granted);
+    }
+
     [Fact]
     public async Task A_shutdown_that_is_called_off_leaves_who_was_not_told_yet_and_restarts_static_pods()
     {
