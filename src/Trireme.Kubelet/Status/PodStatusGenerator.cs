@@ -119,6 +119,19 @@ internal static class PodStatusGenerator
         return reset;
     }
 
+    /// <summary>The status of a pod that is about to stop its containers, so that its Services send it nothing more.</summary>
+    public static PodStatus AsUnready(PodStatus status, DateTimeOffset now)
+    {
+        var unready = status.Clone();
+        unready.ContainerStatuses?.ForEach(container => container.Ready = false);
+        foreach (var condition in unready.Conditions?.FindAll(c => c is { Type: "Ready" or "ContainersReady", Status: "True" }) ?? [])
+        {
+            (condition.Status, condition.Reason, condition.LastTransitionTime) = ("False", "ContainersNotReady", now);
+        }
+
+        return unready;
+    }
+
     private static List<ContainerStatus>? NullIfEmpty(IEnumerable<ContainerStatus> statuses) => statuses.ToList() is { Count: > 0 } list ? list : null;
 
     private static void SetAddresses(PodStatus status, Pod pod, PodStatusInput input)

@@ -48,8 +48,13 @@ internal sealed class VolumeHealth(IEventRecorder events, TimeProvider time)
     /// <summary>While it holds, nothing is mounted again.</summary>
     public Func<bool> IsPaused { get; init; } = () => false;
 
-    public void Add(WatchedVolume volume) =>
-        _mounts.TryAdd((volume.Pod.Uid(), volume.Path), new(volume, new(volume.Path, new(Period, s_hungAfter), time)));
+    /// <summary>Called at each sync of the pod, whose annotations may have changed.</summary>
+    public void Add(WatchedVolume volume)
+    {
+        var key = (volume.Pod.Uid(), volume.Path);
+        var mount = _mounts.GetOrAdd(key, _ => new(volume, new(volume.Path, new(Period, s_hungAfter), time)));
+        mount.IsProtected = WorkloadPolicy.Of(volume.Pod).Interruption is not null;
+    }
 
     /// <summary>Stops probing before an unmount, which a probe would keep busy.</summary>
     public void Suspend(string podUid) => Of(podUid).ForEach(mount => mount.IsSuspended = true);
@@ -95,8 +100,9 @@ internal sealed class VolumeHealth(IEventRecorder events, TimeProvider time)
             }
 
             mount.Reported = symptom;
+            mount.FailedAt = mount.NeedsRemount ? mount.FailedAt ?? time.GetTimestamp() : null;
             var sharers = mounts.Where(m => m.Volume.Name == mount.Volume.Name && m.HasError);
-            if (mount.NeedsRemount && !IsPaused() && sharers.All(MayInterrupt) && TryCountRemount(mount.Volume.Name))
+            if (MayRemount(mount, sharers) && !IsPaused() && TryCountRemount(mount.Volume.Name))
             {
                 MarkLost(sharers, mount.Watch.Symptom);
             }
@@ -105,8 +111,14 @@ internal sealed class VolumeHealth(IEventRecorder events, TimeProvider time)
         return Summarize(mounts.FindAll(mount => mount.Reported is not null));
     }
 
-    // The pod may no longer need the volume, and then a new mount would only cost it its work.
-    private static bool MayInterrupt(Mount mount) => WorkloadPolicy.Of(mount.Volume.Pod).Interruption is null;
+    // A protected pod may no longer need the volume, and a new mount would cost it its work. So it is stopped only
+    // for the sake of another pod, which has waited as long as it would for a failed node.
+    private bool MayRemount(Mount mount, IEnumerable<Mount> sharers) =>
+        mount is { FailedAt: { } failedAt, IsProtected: false }
+        && (
+            !sharers.Any(sharer => sharer.IsProtected)
+            || time.GetElapsedTime(failedAt).TotalSeconds >= PodFailover.DefaultTolerationSeconds
+        );
 
     private NodeProblem? Summarize(List<Mount> unhealthy)
     {
@@ -158,6 +170,12 @@ internal sealed class VolumeHealth(IEventRecorder events, TimeProvider time)
         public string? Reported { get; set; }
 
         public bool IsSuspended { get; set; }
+
+        /// <summary>Whether its pod may not be interrupted.</summary>
+        public bool IsProtected { get; set; }
+
+        /// <summary>Since when it has needed a new mount.</summary>
+        public long? FailedAt { get; set; }
 
         /// <summary>Also true for a reader of a read-only file system, which must let go for the writers.</summary>
         public bool HasError { get; private set; }

@@ -111,7 +111,9 @@ internal sealed class PodSyncer(
             // The pod may have work or other volumes to save. But the clean exit of one that runs to completion would count as success.
             var mustStopNow = lost.Exists(volume => volume.MayBeFenced) || WorkloadPolicy.Of(pod).RunsToCompletion;
             events.Event(pod, "Warning", "VolumeFailed", $"Volume {first.Name} {first.Symptom}: stopping the pod's containers to mount it again");
-            await runtime.KillPodAsync(pod, current, mustStopNow ? TimeSpan.Zero : pod.TerminationGracePeriod(), cancellationToken);
+            statuses.Set(pod, PodStatusGenerator.AsUnready(status, time.GetUtcNow()));
+            var stopping = runtime.KillPodAsync(pod, current, mustStopNow ? TimeSpan.Zero : pod.TerminationGracePeriod(), cancellationToken);
+            await Task.WhenAll(stopping, volumes.RenewTokensUntilAsync(pod, stopping));
             try
             {
                 await volumes.ReleaseLostAsync(pod.Uid(), cancellationToken);

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using Trireme.Api.Models;
 using Trireme.Api.Models.Core.V1;
 using Trireme.Kubelet.Tests.Workers;
 using Trireme.Kubelet.Volumes;
@@ -47,6 +48,7 @@ public sealed class VolumeHealthTests : IAsyncLifetime
         Assert.Equal("ReadOnly", await CheckTwiceAsync());
         Assert.Contains(("VolumeUnhealthy", "Volume pv-disk is read-only"), _rig.Events);
         await kubelet.SyncAsync(writer);
+        Assert.Equal("False", kubelet.Statuses.Get(writer.Uid())!.Conditions!.Single(c => c.Type == "Ready").Status);
         Assert.True((await kubelet.SyncAsync(writer)).Failed);
         await kubelet.SyncAsync(reader);
         Assert.Empty(_rig.Driver.Mounts);
@@ -79,7 +81,30 @@ public sealed class VolumeHealthTests : IAsyncLifetime
         await MakeReadOnlyAsync();
 
         Assert.Equal("ReadOnly", await CheckTwiceAsync());
+        _time.Advance(TimeSpan.FromHours(1));
+        await CheckTwiceAsync();
         Assert.Empty(_rig.Volumes.LostOf(job.Uid()));
+    }
+
+    [Fact]
+    public async Task A_pod_that_was_protected_while_it_ran_delays_the_remount_for_others_by_five_minutes()
+    {
+        var (worker, web) = (_rig.Pod("a"), _rig.Pod("b"));
+        await _rig.MountAsync(worker);
+        await _rig.MountAsync(web);
+        Assert.Null(await CheckTwiceAsync());
+        worker = worker.Clone();
+        worker.Metadata.Annotations = new() { ["karpenter.sh/do-not-disrupt"] = "true" };
+        await _rig.MountAsync(worker);
+
+        await MakeReadOnlyAsync();
+        Assert.Equal("ReadOnly", await CheckTwiceAsync());
+        Assert.Empty(_rig.Volumes.LostOf(worker.Uid()));
+        _time.Advance(TimeSpan.FromMinutes(5));
+        await CheckTwiceAsync();
+
+        Assert.Single(_rig.Volumes.LostOf(worker.Uid()));
+        Assert.Single(_rig.Volumes.LostOf(web.Uid()));
     }
 
     [Fact]
