@@ -19,6 +19,14 @@ internal static class ProbeTimes
             ) ?? 0
         );
 
+    /// <summary>Whether a failed probe can stop the container with this name.</summary>
+    public static bool CanStop(PodSpec template, string? name) =>
+        (template.Containers ?? [])
+            .Concat(template.InitContainers ?? [])
+            .Any(container =>
+                container.Name == name && (container.LivenessProbe ?? container.StartupProbe) is not null
+            );
+
     private static long StartupSeconds(Container container)
     {
         var probe = container.StartupProbe;

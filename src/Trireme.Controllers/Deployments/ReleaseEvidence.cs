@@ -55,12 +55,17 @@ internal sealed class ReleaseEvidence(FallbackMark mark)
     public TimeSpan? Elapsed(DateTimeOffset? start, DateTimeOffset now) =>
         now - (start < Excuse?.Settled ? Excuse?.Settled : start);
 
-    public bool KeepsCrashing(Pod pod, ContainerStatus container)
+    public bool KeepsCrashing(Pod pod, ContainerStatus container, PodSpec template)
     {
         var lastExit = container.State?.Terminated ?? container.LastState?.Terminated;
         var hasRecovered = Counts(pod.Condition("Ready")?.LastTransitionTime);
         var excused = hasRecovered ? _excusedRestarts.GetValueOrDefault((pod.Metadata.Uid, container.Name)) : 0;
-        var hasFinishedWork = lastExit?.ExitCode == 0 && lastExit.FinishedAt - lastExit.StartedAt >= s_shortestRun;
+
+        // Many servers also exit with 0 when a probe stops them.
+        var hasFinishedWork =
+            lastExit?.ExitCode == 0
+            && lastExit.FinishedAt - lastExit.StartedAt >= s_shortestRun
+            && !ProbeTimes.CanStop(template, container.Name);
         return container.RestartCount - excused >= Crashes
             && !hasFinishedWork
             && container.State?.Terminated?.ExitCode != 0

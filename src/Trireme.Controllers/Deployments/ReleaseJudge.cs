@@ -159,7 +159,7 @@ internal sealed class ReleaseJudge
     {
         var allowed = ProbeTimes.Startup(deployment.Spec!.Template!.Spec).TotalSeconds;
         var startup = TimeSpan.FromSeconds(Math.Max(allowed, 2.0 * evidence.Mark.StartupSeconds));
-        if (ReleaseVerdict.Of(pods, startup, evidence, now) is { } verdict)
+        if (ReleaseVerdict.Of(pods, deployment.Spec.Template.Spec!, startup, evidence, now) is { } verdict)
         {
             return verdict;
         }

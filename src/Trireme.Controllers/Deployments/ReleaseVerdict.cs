@@ -22,21 +22,29 @@ internal sealed record ReleaseVerdict(string Reason, string Message)
 
     /// <summary>Judges a release by its pods. One bad node cannot condemn it, unless that has half of them.</summary>
     /// <param name="pods">Its active pods.</param>
+    /// <param name="template">Their template.</param>
     /// <param name="startup">How long its containers are known to need until they are ready.</param>
     /// <param name="evidence">Which failures count.</param>
     /// <param name="now">The time.</param>
     public static ReleaseVerdict? Of(
         IReadOnlyList<Pod> pods,
+        PodSpec template,
         TimeSpan startup,
         ReleaseEvidence evidence,
         DateTimeOffset now
     )
     {
-        var failures = pods.Select(pod => Of(pod, startup, evidence, now)).OfType<ReleaseVerdict>().ToList();
+        var failures = pods.Select(pod => Of(pod, template, startup, evidence, now)).OfType<ReleaseVerdict>().ToList();
         return failures is [var first, ..] && 2 * failures.Count >= pods.Count ? first : null;
     }
 
-    private static ReleaseVerdict? Of(Pod pod, TimeSpan startup, ReleaseEvidence evidence, DateTimeOffset now)
+    private static ReleaseVerdict? Of(
+        Pod pod,
+        PodSpec template,
+        TimeSpan startup,
+        ReleaseEvidence evidence,
+        DateTimeOffset now
+    )
     {
         if (pod.IsReady())
         {
@@ -45,7 +53,7 @@ internal sealed record ReleaseVerdict(string Reason, string Message)
 
         var containers = pod.Status?.ContainerStatuses ?? [];
         var all = ReleaseEvidence.ContainersOf(pod).ToList();
-        if (all.Find(container => evidence.KeepsCrashing(pod, container)) is { } crashed)
+        if (all.Find(container => evidence.KeepsCrashing(pod, container, template)) is { } crashed)
         {
             return new("Crashing", $"container {crashed.Name} of pod {pod.Metadata.Name} keeps crashing");
         }

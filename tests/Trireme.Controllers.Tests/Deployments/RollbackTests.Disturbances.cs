@@ -83,11 +83,16 @@ public sealed partial class RollbackTests
     }
 
     [Theory]
-    [InlineData(60, false)]
-    [InlineData(1, true)]
-    public async Task A_clean_exit_is_a_crash_only_if_it_comes_at_once(int secondsOfWork, bool isCrash)
+    [InlineData(60, false, false)]
+    [InlineData(60, true, true)]
+    [InlineData(1, false, true)]
+    public async Task A_clean_exit_after_some_work_is_no_crash(int secondsOfWork, bool isProbed, bool isCrash)
     {
-        await ServeWellAsync();
+        await ServeWellAsync(change: web =>
+            web.Spec!.Template!.Spec!.Containers![0].LivenessProbe = isProbed
+                ? new() { TcpSocket = new() { Port = 80 } }
+                : null
+        );
 
         Crash(restarts: 3);
         foreach (var pod in WebPods)
@@ -244,10 +249,10 @@ public sealed partial class RollbackTests
         _harness.Api.Seed(Database(space));
     }
 
-    private async Task ServeWellAsync(string databaseNamespace = Objects.Ns)
+    private async Task ServeWellAsync(string databaseNamespace = Objects.Ns, Action<Deployment>? change = null)
     {
         SeedSurroundings(databaseNamespace);
-        await StartAsync();
+        await StartAsync(change);
         await ReleaseAsync("web:2");
         await _harness.UntilAsync(
             () =>
