@@ -178,6 +178,19 @@ public sealed class OutlierDetectorTests
     }
 
     [Fact]
+    public void What_only_sessions_ask_for_counts_as_served()
+    {
+        var service = new SimulatedService(0);
+        var (outliers, request) = (service.Upstream.Outliers, new Post("/dashboard") { IsPinned = true });
+        outliers.Begin(request, service.Targets[0]);
+        Assert.False(outliers.HasServed(request.Kind));
+
+        outliers.End(request, Outcome.Served);
+
+        Assert.True(outliers.HasServed(request.Kind));
+    }
+
+    [Fact]
     public void A_session_that_a_trial_began_keeps_its_replica()
     {
         var service = new SimulatedService(0);

@@ -116,7 +116,7 @@ internal sealed class SimulatedService
     {
         public int Kind => RequestKind.Of("POST", path, "");
 
-        public bool IsPinned => false;
+        public bool IsPinned { get; init; }
 
         public int Session => 0;
 

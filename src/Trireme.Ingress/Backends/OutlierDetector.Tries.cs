@@ -19,6 +19,7 @@ internal sealed partial class OutlierDetector
     private long _failedSinceServed;
     private TimeSpan _failingSince;
     private long _failures;
+    private ulong _servedKinds;
     private bool _hasNewFailure;
 
     /// <summary>Whether the latest results of the replicas in rotation are all failures.</summary>
@@ -96,6 +97,7 @@ internal sealed partial class OutlierDetector
         {
             member.SessionFailuresInARow = 0;
             member.Ejection?.RecordAnswer();
+            _servedKinds |= RequestKind.SetOf(request.Kind);
             _sessions?.AddServed(request.Kind, now);
         }
         else if (request.IsPinned && (outcome == Outcome.Error || isUnanswered))

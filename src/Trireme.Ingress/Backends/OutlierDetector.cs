@@ -112,8 +112,8 @@ internal sealed partial class OutlierDetector(TimeProvider time, IngressSwitches
     /// <summary>Whether the sessions of a replica stay with it, although it may be ejected.</summary>
     public bool KeepsSessions(Member member) => member.Ejection?.KeepsSessions(Now) != false;
 
-    /// <summary>Whether any replica has served this kind of request.</summary>
-    public bool HasServed(int kind) => RequestKind.IsIn(kind, _evidence.ServedKinds);
+    /// <summary>Whether any replica has served this kind of request, even late or for a session.</summary>
+    public bool HasServed(int kind) => RequestKind.IsIn(kind, Volatile.Read(ref _servedKinds));
 
     /// <summary>Whether a session's request should go to a sibling of its replica.</summary>
     public bool FailsSession(Target target, IProxiedRequest request)
