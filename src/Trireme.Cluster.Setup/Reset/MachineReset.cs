@@ -271,7 +271,9 @@ public sealed class MachineReset(MachineDirectory directory, ILoggerFactory logg
     private void RemoveLeftovers()
     {
         var paths = RuntimeLeftovers.Find(directory.ContainerdState, directory.ContainerdSocket);
-        paths.AddRange(Directory.Exists(directory.Kubelet) ? ["/run/trireme-dns/resolv.conf", "/run/trireme-dns", "/run/systemd/logind.conf.d/99-kubelet.conf", "/run/systemd/logind.conf.d/zz-kubelet.conf", VolumeUdevRules.Path] : []);
+        paths.AddRange(Directory.Exists(directory.Kubelet)
+            ? ["/run/trireme-dns/resolv.conf", "/run/trireme-dns", "/run/systemd/logind.conf.d/99-kubelet.conf", "/run/systemd/logind.conf.d/zz-kubelet.conf", VolumeUdevRules.Path]
+            : []);
         paths.AddRange(new[] { directory.PodLogs, directory.ContainerLogs }.Where(logs => Directory.Exists(logs) && !Directory.EnumerateFileSystemEntries(logs).Any()));
         foreach (var path in paths.Where(p => Path.Exists(p) && !MountPoints.IsMountPoint(p)))
         {
