@@ -7,6 +7,7 @@ results.py table RESULTS PAGE APPLICATIONS EVENTS           replaces the page's 
 """
 
 import json
+import re
 import sys
 from dataclasses import asdict
 from pathlib import Path
@@ -107,7 +108,7 @@ def table(file: str, page: str, applications: str, events: str) -> None:
     for application in applications.split():
         keys = [pairs[application, event] for event in events.split() if (application, event) in pairs]
         rows += [table_row(key, results[key], results[key._replace(mode="control")]) for key in keys]
-        builds = ", ".join(sorted({key.build for key in keys}))
+        builds = ", ".join(sorted({re.sub(r"\+\S+", "", key.build) for key in keys}))
         missing = ", ".join(event for event in events.split() if (application, event) not in pairs)
         coverage.append(f"| {application} | {builds} | {missing if keys else 'every event'} |")
     before, _, after = Path(page).read_text().split(MARKER)
