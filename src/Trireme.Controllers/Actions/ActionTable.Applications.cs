@@ -267,7 +267,7 @@ public static partial class ActionTable
                 OptOut = "`--shutdown-grace-period=0` in `kubeletArgs`",
                 Events = ["NodeShutdown", "GracePeriodShortened"],
             },
-            new("Preempt a pod", "guides/scale.md")
+            new("Preempt a pod", "guides/resources.md#when-no-node-has-room")
             {
                 Evidence = "A pod of higher priority fits nowhere else",
                 Check = "That pod is scheduled",
