@@ -37,7 +37,9 @@ internal static class SettingsSteps
         Assert.Equal(["kubelet", "kubelet"], after.Except(before).Select(process => process.Name));
 
         // The flag parses, and then stops the API server from starting.
-        await lab.RefusedAsync("rolled back", Server, "config", "set", "apiServerArgs=--token-auth-file=/missing");
+        var settings = lab.PathOn(Server, "../settings.yaml");
+        await File.WriteAllTextAsync(settings, "apiServerArgs: [--token-auth-file=/missing]\n");
+        await lab.RefusedAsync("rolled back", Server, "config", "apply", "-f", settings);
         await AwaitRevisionAsync(lab, 1);
         Assert.Equal(["apiserver"], (await ProcessesAsync(lab)).Except(after).Select(process => process.Name));
         await lab.AwaitAsync(voters: 3, servers: 2);
