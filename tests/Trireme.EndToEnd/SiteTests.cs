@@ -39,7 +39,7 @@ public class SiteTests
         SetDefaultExpectTimeout(120_000);
         page.SetDefaultTimeout(120_000);
         await page.GotoAsync(Origin, new() { WaitUntil = WaitUntilState.NetworkIdle });
-        await Expect(page.Locator("main")).ToContainTextAsync("three banks of oars");
+        await Expect(page.Locator("main")).ToContainTextAsync("Trireme is a highly available Kubernetes");
         await page.GetByRole(AriaRole.Switch).First.ClickAsync();
         await Expect(page.Locator("html.dark")).ToHaveCountAsync(1);
         await page.GetByRole(AriaRole.Button, new() { Name = "Search" }).ClickAsync();
