@@ -7,11 +7,13 @@ namespace Trireme.Component.Files;
 public static partial class FileData
 {
     /// <summary>The parts of a file that are not holes.</summary>
+    /// <remarks>To bound the list, the holes after the first million count as data.</remarks>
     public static List<(long Offset, long Length)> Extents(SafeFileHandle file, long length)
     {
         const int SeekData = 3;
         const int SeekHole = 4;
         const int NoMoreData = 6;
+        const int MaxExtents = 1_000_000;
         var extents = new List<(long, long)>();
         for (long offset = 0; offset < length; )
         {
@@ -28,7 +30,8 @@ public static partial class FileData
 
             // tar needs whole blocks, and the file may be changing.
             var end = Seek(file, start, SeekHole);
-            offset = end <= start ? length : Math.Min((end + 511) / 512 * 512, length);
+            var takesRest = end <= start || extents.Count == MaxExtents;
+            offset = takesRest ? length : Math.Min((end + 511) / 512 * 512, length);
             extents.Add((start, offset - start));
         }
 

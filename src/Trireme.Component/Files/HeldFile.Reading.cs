@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using Trireme.Component.Resources;
@@ -45,7 +46,8 @@ public sealed partial class HeldFile
     }
 
     /// <summary>The extended attributes, which include ACLs and capabilities.</summary>
-    public List<(byte[] Name, byte[] Value)> ReadAttributes()
+    /// <returns>Null if their values take more than <paramref name="maxTotalBytes"/>.</returns>
+    public List<(byte[] Name, byte[] Value)>? ReadAttributes(int maxTotalBytes)
     {
         const int NotSupported = 95;
         const int MaxBytes = 64 << 10;
@@ -57,14 +59,24 @@ public sealed partial class HeldFile
             return length == 0 || error == NotSupported ? attributes : throw Failure(Path, error);
         }
 
-        var (names, value) = (new byte[MaxBytes], new byte[MaxBytes]);
+        // With SELinux, every file has attributes.
+        using var buffer = MemoryPool<byte>.Shared.Rent(2 * MaxBytes);
+        var names = buffer.Memory.Span[..MaxBytes];
+        var value = buffer.Memory.Span[MaxBytes..];
+        var totalBytes = 0;
         length = Math.Max(0, (int)ListAttributes(ref path[0], ref names[0], MaxBytes));
-        foreach (var range in names.AsSpan(0, length).TrimEnd((byte)0).Split((byte)0))
+        foreach (var range in names[..length].TrimEnd((byte)0).Split((byte)0))
         {
             byte[] name = [.. names[range], 0];
             if ((int)GetAttribute(ref path[0], ref name[0], ref value[0], MaxBytes) is >= 0 and var size)
             {
-                attributes.Add((name[..^1], value[..size]));
+                attributes.Add((name[..^1], value[..size].ToArray()));
+                totalBytes += size;
+            }
+
+            if (totalBytes > maxTotalBytes)
+            {
+                return null;
             }
         }
 

@@ -100,18 +100,25 @@ public sealed partial class HeldFile : IDisposable
         : throw new IOException("not a regular file");
 
     /// <summary>Names in this directory, each ended by a zero.</summary>
-    public List<byte[]> Names()
+    public List<byte[]> Names() => [.. EnumerateNames()];
+
+    /// <inheritdoc cref="Names"/>
+    public IEnumerable<byte[]> EnumerateNames()
     {
         const int nameOffset = 19;
         using var readable = Open(CurrentDirectory, Terminated(Path), 0, 0, out var error) ?? throw Failure(Path, error);
-        var names = new List<byte[]>();
-        var buffer = new byte[32 * 1024];
+        var buffer = GC.AllocateUninitializedArray<byte>(32 * 1024);
         while (true)
         {
             var size = (int)GetDirectoryEntries((int)readable.DangerousGetHandle(), ref buffer[0], (nuint)buffer.Length);
-            if (size <= 0)
+            if (size < 0)
             {
-                return size == 0 ? names : throw Failure(Path, Marshal.GetLastPInvokeError());
+                throw Failure(Path, Marshal.GetLastPInvokeError());
+            }
+
+            if (size == 0)
+            {
+                yield break;
             }
 
             for (var at = 0; at < size; at += BitConverter.ToUInt16(buffer, at + 16))
@@ -120,7 +127,7 @@ public sealed partial class HeldFile : IDisposable
                 name = name[..(name.IndexOf((byte)0) + 1)];
                 if (!name.SequenceEqual(".\0"u8) && !name.SequenceEqual("..\0"u8))
                 {
-                    names.Add(name.ToArray());
+                    yield return name.ToArray();
                 }
             }
         }

@@ -1,6 +1,7 @@
 namespace Trireme.Component.Files;
 
 /// <summary>How GNU tar restores a volume's files from standard input.</summary>
+/// <remarks>Pass its input through a <see cref="TarCheck"/>, and give it an empty directory.</remarks>
 public static class TarExtraction
 {
     public const string Program = "tar";
@@ -16,6 +17,8 @@ public static class TarExtraction
         [
             "--extract",
             "--file=-",
+            "--blocking-factor=512", // By default, it reads and writes only 10 KiB at a time.
+            "--read-full-records",
             "--numeric-owner",
             "--same-owner",
             "--same-permissions",

@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
@@ -16,11 +18,22 @@ public sealed class TreeExport(TreeOutput output, IReadOnlySet<UInt128> known, T
     // What tar, and any program that uses paths, can extract.
     private const int MaxPathLength = 4095;
     private const Way Inside = Way.NoLinks | Way.SameMount;
+    private const int MaxAttributeBytes = TarCheck.MaxRecordBytes / 2;
+    private const int LateBatchBytes = 4 << 20;
+
+    // What the runtime needs beside the bytes of a name in a list, and of a path in a dictionary.
+    private const int NameOverhead = 48;
+    private const int LinkOverhead = 96;
 
     private static readonly byte[] s_itself = [0];
 
-    private readonly Dictionary<ulong, byte[]> _firstLinks = [];
-    private readonly List<(UInt128 Stamp, TarHeader Header)> _late = [];
+    private readonly Dictionary<ulong, (byte[] Path, uint UnseenLinks)> _firstLinks = [];
+    private readonly ArrayBufferWriter<byte> _late = new();
+    private long _heldBytes;
+
+    /// <summary>The memory for the names in the open directories, and for files whose hard links are yet to come.</summary>
+    /// <remarks>A pod decides on both, but the memory is not charged to it. A tree that needs more fails.</remarks>
+    public long MaxHeldBytes { get; init; } = 256 << 20;
 
     /// <summary>Leaves out files that are being written, because a later pass must read them anyway.</summary>
     public bool SkipsBusyFiles { get; init; }
@@ -44,8 +57,7 @@ public sealed class TreeExport(TreeOutput output, IReadOnlySet<UInt128> known, T
             return;
         }
 
-        // Together and last, so that a restore finds them in few chunks.
-        _late.ForEach(late => WriteHeader(FrameKind.LateEntry, late.Stamp, late.Header));
+        output.Write(_late.WrittenSpan);
         output.Write(new TreeFrame(FrameKind.End, 0, 0).ToBytes());
         output.Flush();
     }
@@ -64,17 +76,47 @@ public sealed class TreeExport(TreeOutput output, IReadOnlySet<UInt128> known, T
         }
     }
 
-    private static List<byte[]> SortedNames(HeldFile directory)
+    private static UInt128 RandomStamp() => MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16));
+
+    private static string Shortened(byte[] path) =>
+        path.Length > 100 ? $"{Encoding.UTF8.GetString(path, 0, 100)}…" : Encoding.UTF8.GetString(path);
+
+    private static byte[] FrameAndHeader(FrameKind kind, UInt128 stamp, TarHeader entry)
     {
+        var (header, dataLength) = (entry.ToBytes(), entry.DataLength);
+        var length = header.Length + dataLength + TarHeader.PaddingOf(dataLength);
+        return [.. new TreeFrame(kind, stamp, length).ToBytes(), .. header];
+    }
+
+    private List<byte[]> SortedNames(HeldFile directory, byte[] path)
+    {
+        var names = new List<byte[]>();
         try
         {
-            var names = directory.Names();
-            names.Sort((left, right) => left.AsSpan().SequenceCompareTo(right));
-            return names;
+            foreach (var name in directory.EnumerateNames())
+            {
+                names.Add(name);
+                Hold(name.Length + NameOverhead, path);
+            }
         }
         catch (IOException) when (directory.StatusOf(s_itself) is null or { Links: 0 })
         {
-            return [];
+            // It has been deleted, and so have the entries that were read.
+        }
+
+        names.Sort((left, right) => left.AsSpan().SequenceCompareTo(right));
+        return names;
+    }
+
+    private void Hold(int bytes, byte[] path)
+    {
+        _heldBytes += bytes;
+        if (_heldBytes > MaxHeldBytes)
+        {
+            throw new IOException(
+                $"The volume has too many hard links, or too many names in one directory: at {Shortened(path)}, "
+                    + $"they need more than {MaxHeldBytes >> 20} MiB of memory"
+            );
         }
     }
 
@@ -85,13 +127,19 @@ public sealed class TreeExport(TreeOutput output, IReadOnlySet<UInt128> known, T
             return;
         }
 
+        if (!RuntimeHelpers.TryEnsureSufficientExecutionStack())
+        {
+            throw new IOException($"The directory {Shortened(path)} is nested too deeply");
+        }
+
         AddLate(new(path, own), directory);
-        foreach (var name in SortedNames(directory))
+        var names = SortedNames(directory, path);
+        foreach (var name in names)
         {
             byte[] childPath = [.. path, (byte)'/', .. name.AsSpan()[..^1]];
             if (childPath.Length > MaxPathLength)
             {
-                throw new IOException($"The path {Encoding.UTF8.GetString(childPath, 0, 100)}… is too long");
+                throw new IOException($"The path {Shortened(childPath)} is too long");
             }
 
             if (directory.StatusOf(name) is { } status && KindOf(status) != FileKind.Socket)
@@ -99,6 +147,8 @@ public sealed class TreeExport(TreeOutput output, IReadOnlySet<UInt128> known, T
                 Visit(directory, name, new(childPath, status));
             }
         }
+
+        _heldBytes -= names.Sum(name => (long)name.Length + NameOverhead);
     }
 
     private void Visit(HeldFile directory, byte[] name, TarHeader entry)
@@ -112,13 +162,24 @@ public sealed class TreeExport(TreeOutput output, IReadOnlySet<UInt128> known, T
                 VisitDirectory(child, entry.Path);
             }
         }
-        else if (status.Links > 1 && _firstLinks.TryGetValue(status.Inode, out var first))
+        else if (status.Links > 1 && _firstLinks.Remove(status.Inode, out var first))
         {
-            AddLate(entry with { IsHardLink = true, Target = first }, null);
+            _heldBytes -= first.Path.Length + LinkOverhead;
+            AddLate(entry with { IsHardLink = true, Target = first.Path }, null);
+            AwaitLinks(status.Inode, first.Path, first.UnseenLinks - 1);
         }
         else if ((TryReuse(FrameKind.Entry, entry) || TryWrite(directory, name, entry)) && status.Links > 1)
         {
-            _firstLinks[status.Inode] = entry.Path;
+            AwaitLinks(status.Inode, entry.Path, status.Links - 1);
+        }
+    }
+
+    private void AwaitLinks(ulong inode, byte[] path, uint unseenLinks)
+    {
+        if (unseenLinks > 0)
+        {
+            Hold(path.Length + LinkOverhead, path);
+            _firstLinks[inode] = (path, unseenLinks);
         }
     }
 
@@ -135,7 +196,7 @@ public sealed class TreeExport(TreeOutput output, IReadOnlySet<UInt128> known, T
             return false;
         }
 
-        WriteHeader(FrameKind.Entry, NewStamp(entry), entry);
+        output.Write(FrameAndHeader(FrameKind.Entry, NewStamp(entry), entry));
         return true;
     }
 
@@ -150,16 +211,16 @@ public sealed class TreeExport(TreeOutput output, IReadOnlySet<UInt128> known, T
         using var file = held.OpenForBackup();
         var entry = new TarHeader(path, status)
         {
-            Attributes = AttributesOf(held),
+            Attributes = AttributesOf(held, path),
             Extents = status.Bytes < status.Length ? FileData.Extents(file, status.Length) : [(0, status.Length)],
         };
-        var stamp = NewStamp(entry);
-        if (!IsSnapshot && stamp == StampOf(entry))
+        var isRecent = IsRecent(status);
+        if (!IsSnapshot && !isRecent)
         {
             FileData.CleanPages(file);
         }
 
-        WriteHeader(FrameKind.Entry, stamp, entry);
+        output.Write(FrameAndHeader(FrameKind.Entry, isRecent ? RandomStamp() : StampOf(entry), entry));
         try
         {
             entry.Extents.ForEach(extent => output.Copy(file, extent.Offset, extent.Length));
@@ -173,42 +234,47 @@ public sealed class TreeExport(TreeOutput output, IReadOnlySet<UInt128> known, T
         return true;
     }
 
+    // They are written in batches, so that a restore finds them in few chunks.
     private void AddLate(TarHeader entry, HeldFile? file)
     {
-        if (!TryReuse(FrameKind.LateEntry, entry))
+        if (TryReuse(FrameKind.LateEntry, entry))
         {
-            _late.Add((NewStamp(entry), entry with { Attributes = file is null ? [] : AttributesOf(file) }));
+            return;
+        }
+
+        var whole = entry with { Attributes = file is null ? [] : AttributesOf(file, entry.Path) };
+        _late.Write(FrameAndHeader(FrameKind.LateEntry, NewStamp(entry), whole));
+        if (_late.WrittenCount >= LateBatchBytes)
+        {
+            output.Write(_late.WrittenSpan);
+            _late.ResetWrittenCount();
         }
     }
 
-    private List<(byte[] Name, byte[] Value)> AttributesOf(HeldFile file) =>
-        file.ReadAttributes().FindAll(attribute => !(IsSnapshot && attribute.Name.AsSpan().StartsWith("ceph."u8)));
+    private List<(byte[] Name, byte[] Value)> AttributesOf(HeldFile file, byte[] path) =>
+        file.ReadAttributes(MaxAttributeBytes)
+            ?.FindAll(attribute => !(IsSnapshot && attribute.Name.AsSpan().StartsWith("ceph."u8)))
+        ?? throw new IOException(
+            $"The extended attributes of {Shortened(path)} take more than {MaxAttributeBytes >> 20} MiB"
+        );
 
     private bool TryReuse(FrameKind kind, TarHeader entry)
     {
         var stamp = StampOf(entry);
-        if (known.Contains(stamp))
+        if (!known.Contains(stamp))
         {
-            output.Write(new TreeFrame(kind, stamp, 0).ToBytes());
+            return false;
         }
 
-        return known.Contains(stamp);
-    }
-
-    private void WriteHeader(FrameKind kind, UInt128 stamp, TarHeader entry)
-    {
-        var header = entry.ToBytes();
-        var length = header.Length + entry.DataLength + TarHeader.PaddingOf(entry.DataLength);
-        output.Write(new TreeFrame(kind, stamp, length).ToBytes());
-        output.Write(header);
+        output.Write(new TreeFrame(kind, stamp, 0).ToBytes());
+        return true;
     }
 
     // File times are coarse, so a recent file can change again without a new time. It never counts as known.
     private bool IsRecent(FileStatus status) =>
         status.Changed.Seconds >= time.GetUtcNow().ToUnixTimeSeconds() - (IsSnapshot ? 60 : 2);
 
-    private UInt128 NewStamp(TarHeader entry) =>
-        IsRecent(entry.Status) ? MemoryMarshal.Read<UInt128>(RandomNumberGenerator.GetBytes(16)) : StampOf(entry);
+    private UInt128 NewStamp(TarHeader entry) => IsRecent(entry.Status) ? RandomStamp() : StampOf(entry);
 
     private UInt128 StampOf(TarHeader entry)
     {
